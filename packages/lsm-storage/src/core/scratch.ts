@@ -27,7 +27,7 @@ export class Scratch {
   }
 }
 
-const MOST_BLOCK_BYTES = 64 * 1024;
+export const MOST_BLOCK_BYTES: number = 64 * 1024;
 const block = new Scratch();
 
 /** Memory for a block that is copied or decompressed before this thread reads another one. `undefined`: the block is too long. */

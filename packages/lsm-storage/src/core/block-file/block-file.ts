@@ -102,18 +102,18 @@ export class BlockFile {
 
   /** A whole block, checked; it may lie in `memory`, which has room for it. */
   async read(kind: BlockKind, pointer: BlockPointer, memory?: Uint8Array): Promise<Uint8Array> {
-    const bytes = this.#bytesOf(pointer);
+    const bytes = this.bytesOf(pointer);
     return this.check(kind, pointer, await this.file.read(pointer.position, bytes, memory));
   }
 
   /** As `read`, without leaving the call. */
   readSync(kind: BlockKind, pointer: BlockPointer, memory?: Uint8Array): Uint8Array {
-    return this.check(kind, pointer, this.file.readSync(pointer.position, this.#bytesOf(pointer), memory));
+    return this.check(kind, pointer, this.file.readSync(pointer.position, this.bytesOf(pointer), memory));
   }
 
   /** As `readSync`, through a window on this file. The bytes are valid until this thread reads another block. */
   readThrough(window: BlockWindow, kind: BlockKind, pointer: BlockPointer): Uint8Array {
-    return this.check(kind, pointer, window.read(this.file, pointer.position, this.#bytesOf(pointer), this.end));
+    return this.check(kind, pointer, window.read(this.file, pointer.position, this.bytesOf(pointer), this.end));
   }
 
   /** Returns the block if it is the one that the pointer means, and throws a `CorruptionError` otherwise. */
@@ -127,8 +127,8 @@ export class BlockFile {
     await this.file.close();
   }
 
-  /** No memory is asked for on the word of a pointer that leads out of the file. */
-  #bytesOf({ position, storedLength }: BlockPointer): number {
+  /** Bytes of the whole block. Throws for a pointer that leads out of the file, so that no memory is allocated for it. */
+  bytesOf({ position, storedLength }: BlockPointer): number {
     const bytes = BLOCK_HEADER_BYTES + storedLength;
     if (position >= FILE_HEADER_BYTES && position + bytes <= this.end) return bytes;
     throw new CorruptionError(this.path, position, `a block of ${storedLength} bytes would lie outside the file`);

@@ -1,21 +1,26 @@
 /**
  * The entries that one step of an iterator takes. Those are found first, and then the values that are not in memory are
- * read, several at once.
+ * read, several at once. Values that lie next to each other in their file take one read.
  */
 
+import { wholeBytes } from '../block-file/block.ts';
 import { copyBytes } from '../bytes.ts';
 import type { KeyedEntry } from '../entry.ts';
+import { MOST_BLOCK_BYTES } from '../scratch.ts';
 import type { StoreVersion } from '../store/store-version.ts';
+import type { ValueFile } from '../value-file/value-file.ts';
 import { BytesPart, PackedValue, type FoundEntry, type ValuePointer } from '../versioned-entry.ts';
 import { readValue, valueFileOf } from './read-value.ts';
 
-/** Values that are read at once. */
 const READS_AT_ONCE = 16;
 
-/** A value that is to be read, and the entry that it belongs to. */
-interface MissingValue {
-  readonly pointer: ValuePointer;
-  readonly entry: { value: Uint8Array | undefined };
+/** Values that fill a value file from `start` to `end`, and the entries that they belong to. */
+interface MissingValues {
+  readonly file: ValueFile;
+  start: number;
+  end: number;
+  readonly pointers: ValuePointer[];
+  readonly entries: { value: Uint8Array | undefined }[];
 }
 
 export class EntryPiece {
@@ -23,7 +28,9 @@ export class EntryPiece {
   readonly #count: number;
   readonly #bytes: number;
   readonly #values: boolean;
-  readonly #missing: MissingValue[] = [];
+  readonly #missing: MissingValues[] = [];
+  /** The last of them in each file. */
+  #lastMissing: Map<ValueFile, MissingValues> | undefined;
   #taken = 0;
   #isLast = false;
 
@@ -69,10 +76,11 @@ export class EntryPiece {
   }
 
   /** Reads the values that are missing. The version must be held. */
-  async readMissing(version: StoreVersion): Promise<void> {
+  async readMissing(): Promise<void> {
     for (let start = 0; start < this.#missing.length; start += READS_AT_ONCE) {
-      const reads = this.#missing.slice(start, start + READS_AT_ONCE).map(async ({ pointer, entry }) => {
-        entry.value = await valueFileOf(pointer, version).loadPassing(pointer);
+      const reads = this.#missing.slice(start, start + READS_AT_ONCE).map(async ({ file, pointers, entries }) => {
+        const values = await file.loadPassing(pointers);
+        entries.forEach((entry, i) => (entry.value = values[i]));
       });
       // None may go on when this ends, since what is read may be closed then.
       const outcomes = await Promise.allSettled(reads);
@@ -82,10 +90,26 @@ export class EntryPiece {
 
   #addApart(found: FoundEntry, pointer: ValuePointer, version: StoreVersion): void {
     this.#taken += pointer.rawLength;
-    const cached = valueFileOf(pointer, version).peek(pointer);
-    const entry = ownedEntry(found, cached);
+    const file = valueFileOf(pointer, version);
+    const entry = ownedEntry(found, file.peek(pointer));
     this.entries.push(entry);
-    if (cached === undefined) this.#missing.push({ pointer, entry });
+    if (entry.value !== undefined) return;
+    const { pointers, entries } = this.#readFor(file, pointer.position, pointer.position + wholeBytes(pointer));
+    pointers.push(pointer);
+    entries.push(entry);
+  }
+
+  /** Extends the last read of the file by these bytes, or plans another one. */
+  #readFor(file: ValueFile, start: number, end: number): MissingValues {
+    const last = (this.#lastMissing ??= new Map<ValueFile, MissingValues>()).get(file);
+    if (last !== undefined && last.end - last.start + end - start <= MOST_BLOCK_BYTES) {
+      if (last.end === start) return Object.assign(last, { end });
+      if (last.start === end) return Object.assign(last, { start });
+    }
+    const next = { file, start, end, pointers: [], entries: [] };
+    this.#lastMissing.set(file, next);
+    this.#missing.push(next);
+    return next;
   }
 }
 

@@ -155,6 +155,23 @@ describe('an iterator that steps asynchronously', () => {
     expect(most).toBeLessThan(1_100_000);
   });
 
+  it.each([false, true])('reads values that lie next to each other in one read (reverse: %s)', async (reverse) => {
+    const disk = new CrashableFileSystem();
+    const engine = await openOn(disk, { cacheBytes: 0, separateBytes: 100, scaling: 8 });
+    opened.push(engine);
+    // Neighbouring keys are in different files, and one value in the middle is replaced.
+    for (const file of [0, 1]) {
+      for (let i = file; i < COUNT; i += 2) await engine.put(key(i), value(3 * i, 1));
+      await engine.flush();
+    }
+    await engine.put(key(60), value(0, 2));
+    const expected = shown([...engine.scan({ reverse })]);
+    let reads = 0;
+    disk.observe(({ operation, path }) => void (operation === 'read' && path.endsWith('.values') && reads++));
+    expect(shown(await engine.iterator({ reverse }).takeMany(COUNT))).toEqual(expected);
+    expect(reads).toBe(3);
+  });
+
   it('answers what is in memory within the call', async () => {
     const { engine } = await cold();
     await engine.compact();

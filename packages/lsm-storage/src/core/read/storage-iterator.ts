@@ -243,7 +243,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
         await this.#cursor?.supply();
         this.#assertOpen();
       }
-      await piece.readMissing(version);
+      await piece.readMissing();
       this.#assertOpen();
       return this.#done(piece);
     } finally {

@@ -44,7 +44,7 @@ describe('value file', () => {
           const found = [
             file.readPassing(pointer, window),
             file.read(pointer, 'disk'),
-            await file.loadPassing(pointer),
+            ...(await file.loadPassing([pointer])),
           ];
           for (const each of found) expect(Buffer.compare(each, value)).toBe(0);
         }
@@ -97,7 +97,7 @@ describe('value file', () => {
     expect(reads).toBe(0);
     await (miss as CacheMiss).load();
     for (const from of ['memory', 'disk'] as const) expect(file.read(pointer, from)).toEqual(zeros(500));
-    expect([file.peek(pointer), await file.loadPassing(pointer)]).toEqual([zeros(500), zeros(500)]);
+    expect(file.peek(pointer)).toEqual(zeros(500));
     expect(reads).toBe(1);
   });
 

@@ -109,17 +109,30 @@ export class ValueFile {
     return this.peek(pointer) ?? this.#open(pointer, this.#file.readThrough(window, 'value', pointer));
   }
 
-  /** As `readPassing`, off the calling thread; where that takes longer, only now and then. */
-  async loadPassing(pointer: ValuePointer): Promise<Uint8Array> {
-    const cached = this.peek(pointer);
-    if (cached !== undefined) return cached;
-    if (bytesWithin < MOST_BYTES_WITHIN && this.#file.isQuick) {
-      bytesWithin += pointer.rawLength;
-      return this.#open(pointer, this.#file.readSync('value', pointer));
+  /**
+   * Reads values that lie next to each other, in one read that leaves no trace in the cache. It reads off the calling thread;
+   * where that takes longer, only now and then.
+   */
+  async loadPassing(pointers: readonly ValuePointer[]): Promise<Uint8Array[]> {
+    const blocks = this.#file;
+    let start = Infinity;
+    let length = 0;
+    for (const pointer of pointers) {
+      start = Math.min(start, pointer.position);
+      length += blocks.bytesOf(pointer);
     }
-    const block = await this.#file.read('value', pointer);
-    bytesWithin = 0;
-    return this.#open(pointer, block);
+    let bytes: Uint8Array;
+    if (bytesWithin < MOST_BYTES_WITHIN && blocks.isQuick) {
+      for (const { rawLength } of pointers) bytesWithin += rawLength;
+      bytes = blocks.file.readSync(start, length, blockScratch(length));
+    } else {
+      bytes = await blocks.file.read(start, length);
+      bytesWithin = 0;
+    }
+    return pointers.map((pointer) => {
+      const at = pointer.position - start;
+      return this.#open(pointer, blocks.check('value', pointer, bytes.subarray(at, at + wholeBytes(pointer))));
+    });
   }
 
   /** The value if it is cached, without leaving a trace in the cache. */
