@@ -31,6 +31,18 @@ describe('value packer', () => {
     expect(new ValuePacker(noCodec, 4096).pack(text(10_000))).toBeUndefined();
   });
 
+  it('does not compress a zstd frame again, neither for the log nor in the flush', async () => {
+    const codec = new CountingCodec();
+    const frame = new ZstdCodec().compress(noise(10_000)).slice();
+    const engine = await openOn(new CrashableFileSystem(), {}, { codec });
+    for (let i = 0; i < 50; i++) await engine.put(bytes(`key ${i}`), frame);
+    await engine.flush();
+    // The one block of entries.
+    expect(codec.calls).toBe(1);
+    expect(engine.getSync(bytes('key 7'))).toEqual(frame);
+    await engine.close();
+  });
+
   it('tries ever fewer of values that do not become smaller, and all again after one that did', () => {
     const codec = new CountingCodec();
     const packer = new ValuePacker(codec, 4096);

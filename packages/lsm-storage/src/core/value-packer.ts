@@ -4,7 +4,7 @@
  * compress better together; and none so large that the caller would notice.
  */
 
-import { worthStoring } from './block-file/block.ts';
+import { isCompressed, worthStoring } from './block-file/block.ts';
 import { PACKED_HEAD_BYTES, writePackedHead } from './memtable/log-entry.ts';
 import type { Codec } from './ports/codec.ts';
 
@@ -31,7 +31,8 @@ export class ValuePacker {
   /** The compressed value as a log entry holds it, valid until the next call; `undefined`: the value stays uncompressed. */
   pack(value: Uint8Array): Uint8Array | undefined {
     const { length } = value;
-    if (length < this.#leastBytes || length > MOST_BYTES || this.#codec.id === 0) return undefined;
+    if (length < this.#leastBytes || length > MOST_BYTES || this.#codec.id === 0 || isCompressed(value))
+      return undefined;
     // If one value does not become smaller, the next ones mostly do not either: photographs come in albums.
     if (this.#skip > 0) {
       this.#skip--;

@@ -41,9 +41,17 @@ export function worthStoring(compressedLength: number, rawLength: number): boole
   return compressedLength <= rawLength - rawLength / 8;
 }
 
+/** The first four bytes of a Zstandard frame (RFC 8878, section 3.1.1). */
+const ZSTD_MAGIC = 0xfd2fb528;
+
+/** Whether the caller has compressed the value already, as the nodes of a cluster do. Another attempt would only take time. */
+export function isCompressed(value: Uint8Array): boolean {
+  return value.length >= 4 && readU32(value, 0) === ZSTD_MAGIC;
+}
+
 /** Compressed only if that is worthwhile. Valid until the codec compresses again. */
 export function storedBytes(raw: Uint8Array, codec: Codec): StoredBytes {
-  if (codec.id === 0) return { bytes: raw, codec: 0 };
+  if (codec.id === 0 || isCompressed(raw)) return { bytes: raw, codec: 0 };
   const compressed = codec.compress(raw);
   return worthStoring(compressed.length, raw.length)
     ? { bytes: compressed, codec: codec.id }
