@@ -37,6 +37,17 @@ describe('the threads that all stores share', () => {
     expect(await threadOf({})).not.toBe(first);
   });
 
+  it('give a job to the thread that did the last one of its kind', async () => {
+    const patient = new JobPool(new URL('./testing/rehearsing-worker.ts', import.meta.url));
+    const confess = async (kind: Job['kind']) => {
+      const asked = request(CONFESS);
+      const error = await patient.run({ ...asked, job: { ...asked.job, kind } as Job }, wanted).catch((cause) => cause);
+      return (error as Error).message.split(' ').at(-1);
+    };
+    const threads = await Promise.all([confess('flush'), confess('compaction')]);
+    expect([await confess('flush'), await confess('compaction')]).toEqual(threads);
+  });
+
   it('leave a job to its starter if none can be started', async () => {
     // With such a URL no thread begins.
     const none = new JobPool(new URL('none:at-all.js'), IDLE_MS);

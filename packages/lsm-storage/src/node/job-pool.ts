@@ -33,6 +33,8 @@ const HEAP_LIMITS: ResourceLimits = { maxYoungGenerationSizeMb: 12 };
 
 interface IdleThread {
   readonly thread: JobThread;
+  /** The kind of its last job. */
+  readonly kind: Job['kind'];
   readonly end: NodeJS.Timeout;
 }
 
@@ -62,9 +64,9 @@ export class JobPool {
     const { kind } = request.job;
     await this.#turn(kind, signal);
     try {
-      const thread = this.#take();
+      const thread = this.#take(kind);
       if (thread === undefined) return await here();
-      return await thread.carryOut(request).finally(() => this.#giveBack(thread));
+      return await thread.carryOut(request).finally(() => this.#giveBack(thread, kind));
     } finally {
       const [next] = this.#waiting[kind];
       if (next === undefined) this.#busy[kind]--;
@@ -90,12 +92,17 @@ export class JobPool {
     });
   }
 
-  /** `undefined`: no thread is idle, and none can be started. */
-  #take(): JobThread | undefined {
-    const idle = this.#idle.pop();
+  /**
+   * Prefers a thread whose last job was of this kind, because it has compiled the code for it. `undefined`: no thread is idle, and
+   * none can be started.
+   */
+  #take(kind: Job['kind']): JobThread | undefined {
+    // The index -1 is that of the last thread.
+    const at = this.#idle.findLastIndex((each) => each.kind === kind);
+    const [idle] = this.#idle.splice(at, 1);
     if (idle === undefined) return this.#start();
     clearTimeout(idle.end);
-    return idle.thread.lost ? this.#take() : idle.thread;
+    return idle.thread.lost ? this.#take(kind) : idle.thread;
   }
 
   #start(): JobThread | undefined {
@@ -106,13 +113,13 @@ export class JobPool {
     }
   }
 
-  #giveBack(thread: JobThread): void {
+  #giveBack(thread: JobThread, kind: Job['kind']): void {
     if (thread.lost) return;
     const end = setTimeout(() => {
       this.#idle.splice(this.#idle.indexOf(idle), 1);
       thread.end();
     }, this.#idleMs).unref();
-    const idle: IdleThread = { thread, end };
+    const idle: IdleThread = { thread, kind, end };
     this.#idle.push(idle);
   }
 }
