@@ -41,6 +41,11 @@ export const countedBy = {
   hintsKept: ['kv_hints_kept_total', 'Hints kept here for owners that were away.'],
   hintsReplayed: ['kv_hints_replayed_total', 'Hints handed over to their owners.'],
   hintsDropped: ['kv_hints_dropped_total', 'Hints refused, or removed before their owner had them, by owner.'],
+  copiesTaken: ['kv_copies_taken_total', 'Ranges that this node began to copy, because it is to own them.'],
+  copiedBytes: [
+    'kv_copied_bytes_total',
+    'Bytes of keys and stored values that this node received for ranges that move.',
+  ],
   standIns: ['kv_stand_ins_total', 'Reads that asked another replica because one was slow.'],
   standInsRefused: [
     'kv_stand_ins_refused_total',

@@ -104,9 +104,13 @@ describe('a member that joins', () => {
       if (message.type === 'copy-range') pages.asked += 1;
       if (message.type === 'copied-range') pages.entries += message.entries.length;
     });
-    await cluster.addMember();
+    const { node } = await cluster.addMember();
     await settled();
     expect(pages.entries).toBeGreaterThan(2000);
+    const { topology, counters, id } = node!;
+    const copies = topology.state.keyspaces.reduce((sum, each) => sum + topology.shareOf(id, each).copies, 0);
+    expect(counters.copiesTaken).toBe(copies);
+    expect(counters.copiedBytes).toBeGreaterThanOrEqual(pages.entries * 'many 0value'.length);
     // Its parts of three keyspaces are about 150 ranges.
     expect(pages.asked).toBeLessThan(500);
   });

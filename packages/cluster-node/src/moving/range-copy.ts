@@ -7,6 +7,8 @@ import type { BatchOperation } from '@kv/lsm-storage/core';
 import { compareStamps, type Stamp, zeroStamp } from '@kv/quorum';
 import {
   type CopiedEntry,
+  type CopiedRange,
+  type CopyRange,
   decodeRegisterMeta,
   decodeRegisterValue,
   deadlineOfMeta,
@@ -23,8 +25,10 @@ import { type Range, type RangeRecords, sealedBallot } from '../repair/range-rec
 import { maxDeadlineMs } from '../time-to-live.ts';
 import { smallPageBytes } from './courtesy.ts';
 
-export type RangeCopyDependencies = Uses<'ceiling' | 'clock' | 'courtesy' | 'deletions' | 'engine' | 'failures'> &
-  Uses<'options' | 'peers' | 'records' | 'repairer' | 'replica' | 'self' | 'slices' | 'takings' | 'timers'> &
+export type RangeCopyDependencies = Uses<'ceiling' | 'clock' | 'counters' | 'courtesy' | 'deletions' | 'engine'> &
+  Uses<
+    'failures' | 'options' | 'peers' | 'records' | 'repairer' | 'replica' | 'self' | 'slices' | 'takings' | 'timers'
+  > &
   Uses<'trees' | 'watermarks'>;
 
 export interface CopiedStep {
@@ -73,8 +77,7 @@ export class RangeCopy {
 
   /** Copies all pages without the hash tree. Continues behind the last key that is already here. */
   async copyPages(from: string, isFirstAttempt: boolean): Promise<void> {
-    const { range, since } = this.#step;
-    const { courtesy, failures } = this.#dependencies;
+    const { counters, courtesy, failures } = this.#dependencies;
     // The last attempt failed, and this one may fail too: it must not take the turns of other ranges.
     let comesLast = !isFirstAttempt;
     let after = this.#lastKey();
@@ -86,10 +89,8 @@ export class RangeCopy {
           // As for what clients write: the storage engine needs some room itself.
           const { missing } = failures.room;
           if (missing !== undefined) throw missing;
-          const next = await this.#ask(from, {
-            ...{ type: 'copy-range', partition: range.partition, since, keys: [], maxBytes: courtesy.pageBytes },
-            ...(after !== undefined && { after }),
-          });
+          const next = await this.#askPage(from, { keys: [], maxBytes: courtesy.pageBytes, ...(after && { after }) });
+          if (after === undefined) counters.copiesTaken += 1;
           await written;
           written = this.#store(next.entries);
           // The next `await written` reports a failure.
@@ -174,13 +175,11 @@ export class RangeCopy {
     differences: readonly Difference[],
     take: (entries: readonly CopiedEntry[]) => Promise<void>,
   ): Promise<void> {
-    const { range, since } = this.#step;
-    const { partition } = range;
     // These pages do not wait for their turn, and many ranges may request them at once. So they are small.
     const maxBytes = smallPageBytes;
     for (let left = differences.map(({ key }) => key); left.length > 0; ) {
       const keys = left.slice(0, mostKeys);
-      const { entries } = await this.#ask(from, { type: 'copy-range', partition, since, keys, maxBytes });
+      const { entries } = await this.#askPage(from, { keys, maxBytes });
       if (entries.length === 0) throw new Interrupted();
       await take(entries);
       left = left.slice(entries.length);
@@ -260,6 +259,14 @@ export class RangeCopy {
     const { range, since, stays } = this.#step;
     const isOver = stays !== true && takings.of(range)?.since !== since;
     if (this.#isStopped || isOver) throw new Interrupted();
+  }
+
+  async #askPage(from: string, wanted: Pick<CopyRange, 'after' | 'keys' | 'maxBytes'>): Promise<CopiedRange> {
+    const { range, since } = this.#step;
+    const page = await this.#ask(from, { type: 'copy-range', partition: range.partition, since, ...wanted });
+    for (const { key, value } of page.entries)
+      this.#dependencies.counters.copiedBytes += key.length + (value?.length ?? 0);
+    return page;
   }
 
   #ask<Asking extends Question>(to: string, message: Asking): Promise<AnswerTo<Asking>> {
