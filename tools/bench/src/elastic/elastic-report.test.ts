@@ -3,7 +3,7 @@ import { failuresIn, judgeElastic } from './elastic-report.ts';
 import type { Elastic } from './elastic-run.ts';
 
 const phase = { seconds: 60, done: 60_000, failed: {}, p50Us: 1000, p99Us: 10_000 };
-const move = { ...phase, copies: 194, idealCopies: 192 };
+const move = { ...phase, copies: 192, takenCopies: 194, idealCopies: 192 };
 const good: Elastic = {
   ...{ before: phase, joining: move, between: phase, leaving: move, staleReads: 0, lost: 0 },
   alone: { seconds: 8, bytes: 800_000_000, copySeconds: 5 },
@@ -18,7 +18,7 @@ describe('what a run with a node that joins and leaves says', () => {
 
   it.each([
     [{ leaving: { ...move, seconds: 600 } }, 'time missed'],
-    [{ joining: { ...move, copies: 230 } }, 'copies missed'],
+    [{ joining: { ...move, takenCopies: 230 } }, 'copies missed'],
     [{ joining: { ...move, p99Us: 60_000 } }, 'latency missed'],
     [{ alone: { ...good.alone, seconds: 11 } }, 'alone missed'],
   ])('is bad with %j', (change, missed) => {

@@ -32,7 +32,7 @@ export function judgeElastic({ before, joining, leaving, alone }: Elastic): Targ
   const slowest = Math.max(joining.p99Us ?? 0, leaving.p99Us ?? 0);
   const figures: Readonly<Record<string, number | undefined>> = {
     time: (joining.seconds + leaving.seconds) / 60,
-    copies: (joining.copies + leaving.copies) / (joining.idealCopies + leaving.idealCopies),
+    copies: (joining.takenCopies + leaving.takenCopies) / (joining.idealCopies + leaving.idealCopies),
     latency: slowest / Math.max(before.p99Us ?? 0, unnoticedUs),
     alone: alone.bytes < leastBytes ? undefined : alone.seconds / alone.copySeconds,
   };

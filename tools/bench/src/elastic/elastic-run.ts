@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { connect } from '@kv/client-sdk';
-import { LocalCluster } from '@kv/local-cluster';
+import { askNode, LocalCluster, type LocalNode } from '@kv/local-cluster';
 import { copyFolder } from '../measurement/copy-folder.ts';
 import { ElasticLoad, type LoadOptions, type Phase } from './elastic-load.ts';
 import { type MovedCopies, PlanWatch } from './plan-watch.ts';
@@ -16,7 +16,10 @@ export interface ElasticOptions extends LoadOptions {
   readonly signal?: AbortSignal;
 }
 
-export interface Move extends Phase, MovedCopies {}
+export interface Move extends Phase, MovedCopies {
+  /** Copies that nodes really began, by their own count. A copy that began anew counts twice. */
+  readonly takenCopies: number;
+}
 
 /** A join without load. */
 export interface Alone {
@@ -59,14 +62,20 @@ export async function runElastic(options: ElasticOptions): Promise<Elastic> {
     say('three nodes');
     const before = await calm();
     say('a fourth node joins');
-    const { number } = await cluster.join();
+    const founders = cluster.nodes;
+    const fourth = await cluster.join();
     await watched.until(4);
-    const joining = { ...load.endPhase(), ...watched.take() };
+    const joining = { ...load.endPhase(), ...watched.take(), takenCopies: await copiesTakenBy(cluster.nodes) };
+    const takenBefore = await copiesTakenBy(founders);
     say('four nodes');
     const between = await calm();
     say('the fourth node leaves');
-    await Promise.all([cluster.leave(number), watched.until(3)]);
-    const leaving = { ...load.endPhase(), ...watched.take() };
+    await Promise.all([cluster.leave(fourth.number), watched.until(3)]);
+    const leaving = {
+      ...load.endPhase(),
+      ...watched.take(),
+      takenCopies: (await copiesTakenBy(founders)) - takenBefore,
+    };
     await load.stop();
     say('reading everything back');
     const lost = await load.countLost();
@@ -76,6 +85,19 @@ export async function runElastic(options: ElasticOptions): Promise<Elastic> {
   } finally {
     await load.stop();
   }
+}
+
+/** Since these nodes started. */
+async function copiesTakenBy(nodes: readonly LocalNode[]): Promise<number> {
+  let taken = 0;
+  for (const { name, address } of nodes) {
+    const status = await askNode<{ counters: { copiesTaken: number } }>(address, '/v1/cluster/status', {
+      patienceMs: 10_000,
+    });
+    if (status === undefined) throw new Error(`${name} does not tell its status`);
+    taken += status.counters.copiesTaken;
+  }
+  return taken;
 }
 
 /** @param copied a new folder for the copies of the node's files */

@@ -33,7 +33,7 @@ export const elasticSuite: Suite<ElasticArguments, ElasticReport> = {
   parse: parseElasticArguments,
   measure,
   print: printReport,
-  isWhole: (report) => report.lost === 0 && failuresIn(report) === 0,
+  isWhole: (report) => report.lost === 0 && report.staleReads === 0 && failuresIn(report) === 0,
 };
 
 export function parseElasticArguments(argv: readonly string[]): ElasticArguments | undefined {

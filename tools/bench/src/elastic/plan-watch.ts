@@ -10,7 +10,7 @@ export interface Plan {
 }
 
 export interface MovedCopies {
-  /** Copies of partitions that moved, and how many at least have to. */
+  /** Copies of partitions that the plan moves, and how many at least have to. */
   readonly copies: number;
   readonly idealCopies: number;
 }
