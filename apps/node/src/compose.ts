@@ -171,6 +171,7 @@ class Node implements RunningNode {
     this.#frames = new FrameServer({
       member: () => this.#member,
       heard: (member) => this.#links.heard(member),
+      connected: (member) => this.#links.connected(member),
       admit: gate && ((socket, hello) => gate.greet(socket, hello)),
       nameOf,
       faults,

@@ -25,6 +25,8 @@ export interface FrameServerDependencies {
   heard(member: string): void;
   /** Told which connections are in use; a connection of a member always is. Default: no limit. */
   readonly room?: Pick<ConnectionRoom, 'begin' | 'end' | 'countClosing'>;
+  /** A member has opened a connection. Called before its first frame is received. */
+  readonly connected?: (member: string) => void;
   /** Finds the sender of this hello. Default: no check, and everybody may do everything. @throws Problem UNAUTHENTICATED */
   readonly admit?: ((socket: Duplex, hello: Hello) => Caller) | undefined;
   /** The name of a member, for the log. Default: its id. */
@@ -177,6 +179,7 @@ export class FrameServer {
     }
     const from = hello.nodeId;
     room.begin(socket);
+    this.#dependencies.connected?.(from);
     return (frame) => {
       this.#dependencies.heard(from);
       member.receive(from, frame);

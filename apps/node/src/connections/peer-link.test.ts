@@ -157,6 +157,21 @@ describe('a link to a peer', () => {
     expect(reasons).toHaveLength(1);
   });
 
+  it('stops resting when the peer has connected to this end', async () => {
+    // The clock stands still, so a rest never ends by itself.
+    links = new PeerLinks(dependencies, () => 0);
+    await peer.listen();
+    await peer.stop();
+    send(1);
+    await eventually(() => losses === 1);
+    await peer.listen();
+    send(2);
+    links.connected(peer.id);
+    send(3);
+    await eventually(() => peer.operations.length > 0);
+    expect(peer.operations).toEqual([3]);
+  });
+
   it('is one outage while the peer refuses this end, and made again once it does not', async () => {
     peer.refusal = new Error('of another cluster');
     await peer.listen();

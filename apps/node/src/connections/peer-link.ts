@@ -97,6 +97,11 @@ export class PeerLink {
     if (this.#connection?.isOpen === true && !this.#isRefused) this.#accepted();
   }
 
+  /** The peer has opened a connection to this end, so it runs. The link must not rest: the peer waits for answers. */
+  wake(): void {
+    this.#restingUntil = 0;
+  }
+
   close(): void {
     this.#closed = true;
     this.#abort?.();

@@ -44,6 +44,11 @@ export class PeerLinks implements Transport {
     this.#links.get(member)?.heard();
   }
 
+  /** `member` has opened a connection to this node. */
+  connected(member: string): void {
+    this.#links.get(member)?.wake();
+  }
+
   close(): void {
     this.#closed = true;
     for (const link of this.#links.values()) link.close();
