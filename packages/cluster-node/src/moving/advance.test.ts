@@ -112,6 +112,17 @@ describe('copies on their way to another ring', () => {
     );
   });
 
+  it('begin in the epoch in which other steps end, and a member takes part in at most 32 steps', () => {
+    const facts = { isUp: () => true, isAway: () => false, hasDone: () => true };
+    const steps: number[] = [];
+    for (let state = joined(clusterOf(3, 64), 1); state.elastic!.moving.length > 0; ) {
+      state = advance(new RingTopology(state), facts);
+      steps.push(state.elastic!.moving.filter(({ step }) => step?.to === 3).length);
+    }
+    expect(steps.slice(0, 4)).toEqual([32, 32, 32, 32]);
+    expect(Math.max(...steps)).toBe(32);
+  });
+
   it('wait while moves are paused, and only what is copied by then is handed over', () => {
     const state = joined(clusterOf(3, 64), 1);
     const facts = { isUp: () => true, isAway: () => false, hasDone: () => false };

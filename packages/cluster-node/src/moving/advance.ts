@@ -5,7 +5,7 @@
 import { type MoveReport, type MoveStep, type MovingRange, type TopologyState, vacant } from '@kv/wire';
 import type { Range } from '../repair/range-records.ts';
 import type { PlacedTopology } from '../topology/places.ts';
-import { isInPlace, nextPlaces, type Situation } from './next-places.ts';
+import { isInPlace, isOver, nextPlaces, type Situation } from './next-places.ts';
 import { settled } from './next-ring.ts';
 
 export interface MoveFacts {
@@ -32,7 +32,15 @@ export function advance(topology: PlacedTopology, facts: MoveFacts): TopologySta
   const count = ({ from = vacant, to = vacant }: Partial<MoveStep> = {}): void => {
     for (const member of [from, to]) busy.set(member, (busy.get(member) ?? 0) + 1);
   };
-  for (const { step } of elastic.moving) if (step !== undefined) count(step);
+  const hasDoneIn =
+    (range: Range): Situation['hasDone'] =>
+    (member, since, what) =>
+      facts.hasDone(idOf(member), range, since, what);
+  for (const range of elastic.moving) {
+    // A step that ends in this epoch makes room for another one in the same epoch.
+    const ends = range.step?.phase === 'handing-over' && isOver(range, hasDoneIn(range));
+    if (range.step !== undefined && !ends) count(range.step);
+  }
 
   /** Keyspaces of which a range has another number of copies from this epoch on: no request may be two such numbers behind. */
   const fenced = new Set<number>();
@@ -47,7 +55,7 @@ export function advance(topology: PlacedTopology, facts: MoveFacts): TopologySta
       ...{ epoch, goal },
       isUp: (member) => facts.isUp(idOf(member)) && (step !== undefined || mayBegin(member)),
       isAway: (member) => facts.isAway(idOf(member)),
-      hasDone: (member, since, what) => facts.hasDone(idOf(member), range, since, what),
+      hasDone: hasDoneIn(range),
       areTogether: (one, other) => members[one]?.dataCentre === members[other]?.dataCentre,
     };
     const { phase, to = vacant, since = 0 } = step ?? {};
@@ -64,7 +72,7 @@ export function advance(topology: PlacedTopology, facts: MoveFacts): TopologySta
   const isSame = moving.length === elastic.moving.length && moving.every((range, at) => range === elastic.moving[at]);
   if (isSame) return state;
   // The pause applies to these moves, not to later ones.
-  const isOver = moving.length === 0 && { ringBefore: [], paused: false };
+  const ended = moving.length === 0 && { ringBefore: [], paused: false };
   const keyspaces = state.keyspaces.map((one) => (fenced.has(one.id) ? { ...one, since: epoch } : one));
-  return settled({ ...state, epoch, keyspaces, elastic: { ...elastic, moving, ...isOver } });
+  return settled({ ...state, epoch, keyspaces, elastic: { ...elastic, moving, ...ended } });
 }
