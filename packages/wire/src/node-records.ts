@@ -3,6 +3,7 @@
  * UNSUPPORTED_VERSION for a later layout, MALFORMED for bytes that are no such record. A range is one keyspace in one partition.
  */
 import type { AcceptorState, Stamp } from '@kv/quorum';
+import { text } from './layout/byte-strings.ts';
 import { list, optional, struct } from './layout/composites.ts';
 import { ballot, lostKeys, stamp, uuid } from './layout/fields.ts';
 import { choice, u64 } from './layout/scalars.ts';
@@ -36,6 +37,28 @@ const lives = versionedRecord(
 );
 export const encodeLivesRecord: Encode<LivesRecord> = lives.encode;
 export const decodeLivesRecord: Decode<LivesRecord> = lives.decode;
+
+export interface KnownAddress {
+  readonly id: string;
+  /** In which the member told this address. */
+  readonly generation: number;
+  readonly address: string;
+}
+
+/** The addresses of the members that have moved, as a node remembers them over restarts: addresses.md. */
+export interface AddressesRecord {
+  /** At most 1024. */
+  readonly members: readonly KnownAddress[];
+}
+
+const knownAddress = struct<KnownAddress>({ id: uuid, generation: u64, address: text(255) });
+const addresses = versionedRecord(
+  'a record of addresses',
+  1,
+  struct<AddressesRecord>({ members: list(knownAddress, 1024) }),
+);
+export const encodeAddresses: Encode<AddressesRecord> = addresses.encode;
+export const decodeAddresses: Decode<AddressesRecord> = addresses.decode;
 
 /** How far a range was purged, and up to where this node takes nothing any more from outside: purge.md. */
 export interface PurgeRecord {
