@@ -186,7 +186,7 @@ export class ClientServer {
         return coordinator.put({ contentType, value, ...expiry, ...asked }, wrote, refuse);
       }
       case 'topology-request':
-        return answer({ type: 'topology', ...clientView(this.#parts.topology().state) });
+        return answer({ type: 'topology', ...clientView(this.#parts.addresses.applyTo(this.#parts.topology().state)) });
       case 'change-keyspace': {
         const { id, change } = message;
         // No request has more time, and a timer of more than 2^31 - 1 ms would end at once.
@@ -194,7 +194,7 @@ export class ClientServer {
         return changeKeyspaces(this.#parts, { id, change, timeoutMs }, (result) => {
           const { outcome } = result;
           if (caller !== undefined) access.note(caller, `${change.kind} keyspace ${change.name}`, { outcome });
-          answer(keyspaceReply(result));
+          answer(keyspaceReply(result, this.#parts));
         });
       }
       default:
@@ -258,11 +258,11 @@ function numberIn(message: object): number | undefined {
   return r ?? w;
 }
 
-function keyspaceReply(result: TopologyChangeResult): Message {
+function keyspaceReply(result: TopologyChangeResult, { addresses }: Parts): Message {
   if (result.outcome === 'refused') return refusal(result.error.code, result.error.message);
   if (result.outcome === 'changed') {
     const { behind } = result;
-    const topology = clientView(result.topology);
+    const topology = clientView(addresses.applyTo(result.topology));
     return behind.length === 0 ? { type: 'topology', ...topology } : { type: 'topology-behind', topology, behind };
   }
   if (result.outcome === 'unavailable') {

@@ -128,10 +128,13 @@ export class ClusterNode {
     return this.#parts.handshake.hello(role);
   }
 
-  /** @throws ClusterNodeError or WireError when whoever said this hello has no business here */
-  checkHello(theirs: Hello): void {
+  /**
+   * @param dialed the address of the other side, if this member made the connection
+   * @throws ClusterNodeError or WireError when whoever said this hello has no business here
+   */
+  checkHello(theirs: Hello, dialed?: string): void {
     this.#parts.handshake.check(theirs, this.topology);
-    if (this.#state !== 'stopped') this.#parts.membership.greeted(theirs.nodeId);
+    if (this.#state !== 'stopped') this.#parts.membership.greeted(theirs.nodeId, dialed);
   }
 
   /** Takes in a complete frame from a member. A frame that is malformed or not expected changes nothing. */

@@ -6,6 +6,7 @@ export type ClusterNodeErrorCode =
   | 'IDENTITY_MISMATCH'
   | 'STORAGE_MISSING'
   | 'GENERATION_BEHIND'
+  | 'ADDRESS_TAKEN'
   | 'LEFT'
   | 'STOPPED';
 

@@ -10,6 +10,7 @@ import { type BatchOperation, type FileSystem, replaceFile, StorageEngine, withF
 import { decodeIdentity, encodeIdentity, type Identity, systemKey, type TopologyState } from '@kv/wire';
 import { type FollowingClock, storageClock } from './clock/certain-time.ts';
 import { ClusterNodeError } from './errors.ts';
+import { forgetGenerations, type GivenAddresses } from './membership/address-book.ts';
 import { forgetOthers } from './membership/member-lives.ts';
 import { hasLeft } from './membership/membership.ts';
 import { type ClusterNodeOptions, defaultOptions } from './options.ts';
@@ -26,6 +27,10 @@ export interface ClusterNodeConfig {
   readonly topology: TopologyConfig | TopologyState;
   /** Which of the topology's members this is. */
   readonly nodeId: string;
+  /** Where the others reach this member. It may differ at each start. Default: its address in `topology`. */
+  readonly address?: string | undefined;
+  /** Addresses at which this member also looks for members that it cannot reach. Default: none. */
+  readonly seeds?: readonly string[] | undefined;
   /** This member's first start: it may have no identity yet. Default false. */
   readonly create?: boolean | undefined;
   /**
@@ -38,6 +43,7 @@ export interface ClusterNodeConfig {
 
 export interface NodeParts {
   readonly topology: TopologyState;
+  readonly addresses: GivenAddresses;
   readonly identity: Identity;
   readonly engine: StorageEngine;
   readonly storageClock: FollowingClock;
@@ -59,9 +65,13 @@ export async function openParts<Member>(
   const { topology: origin, nodeId, create = false, restored = false, options: given } = config;
   if (!('epoch' in origin)) checkTopologyConfig(origin);
   const { clusterId } = origin;
-  if (!origin.members.some(({ id }) => id === nodeId)) {
+  const self = origin.members.find(({ id }) => id === nodeId);
+  if (self === undefined) {
     throw new ClusterNodeError('NOT_A_MEMBER', `${nodeId} is not a member of cluster ${clusterId}`);
   }
+  // The topology that a member got when it joined is older than the stored one, but an operator may have changed a file.
+  const configured = new Map('epoch' in origin ? [] : origin.members.map(({ id, address }) => [id, address]));
+  const addresses = { own: config.address ?? self.address, configured, seeds: config.seeds ?? [] };
   const set = Object.entries(given ?? {}).filter(([, value]) => value !== undefined);
   const options: ClusterNodeOptions = { ...defaultOptions, ...Object.fromEntries(set) };
   const expected = { clusterId, nodeId, create };
@@ -74,12 +84,12 @@ export async function openParts<Member>(
   );
   try {
     const identity = await raiseGeneration(fileSystem, engine, expected, previous);
-    if (restored) await forgetOthers(engine);
+    if (restored) await Promise.all([forgetOthers(engine), forgetGenerations(engine)]);
     const topology = await recallTopology(engine, origin);
     checkSame('cluster', clusterId, topology.clusterId);
     if (!topology.members.some(({ id }) => id === nodeId)) throw hasLeft(nodeId);
     const dotActor = await readDotActor(engine, nodeId, ports.clock.wallMs());
-    return make({ topology, identity, engine, storageClock: clock, options, dotActor });
+    return make({ topology, addresses, identity, engine, storageClock: clock, options, dotActor });
   } catch (error) {
     await engine.close();
     throw error;

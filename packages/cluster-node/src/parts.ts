@@ -22,6 +22,7 @@ import type { Losses } from './healing/losses.ts';
 import { HintReplayer } from './hints/hint-replayer.ts';
 import type { HintStore } from './hints/hint-store.ts';
 import { DirtyRanges, openHints } from './hints/hinted-handoff.ts';
+import { AddressBook } from './membership/address-book.ts';
 import { MemberLives } from './membership/member-lives.ts';
 import { Membership, type MemberState } from './membership/membership.ts';
 import { Courtesy } from './moving/courtesy.ts';
@@ -136,6 +137,7 @@ export class Parts extends Basis {
   readonly trees: RangeTrees = new RangeTrees(this);
   readonly replica: Replica = new Replica(this);
   readonly lives: MemberLives = new MemberLives(this);
+  readonly addresses: AddressBook = new AddressBook(this, this.given.opened.addresses);
   readonly membership: Membership = new Membership(this);
   readonly acceptors: AcceptorStore = this.strategies.acceptorStore(this);
   readonly ballots: BallotSource = new BallotSource(this);

@@ -88,7 +88,7 @@ export function statusOf(parts: Parts, requestBytes: number): NodeStatus {
     clusterId,
     id: identity.nodeId,
     name: self?.name ?? '',
-    address: self?.address ?? '',
+    address: parts.addresses.given.own,
     generation: identity.generation,
     epoch: topology.epoch,
     partitions,
@@ -115,7 +115,7 @@ export function statusOf(parts: Parts, requestBytes: number): NodeStatus {
 
 function memberStatus(
   member: TopologyMember,
-  { identity, topology, membership }: Parts,
+  { addresses, identity, topology, membership }: Parts,
   keyspace: TopologyKeyspace | undefined,
 ): MemberStatus {
   const { id } = member;
@@ -124,7 +124,7 @@ function memberStatus(
   return {
     ...member,
     ...(keyspace === undefined ? { share: 0, copies: 0 } : topology().shareOf(id, keyspace)),
-    address: membership.addressOf(id),
+    address: addresses.of(id),
     state: state === 'unheard' ? 'down' : state,
     voter: topology().state.voters.includes(id),
     ...(generation !== undefined && { generation }),

@@ -281,7 +281,7 @@ export class Healer {
 
 /** All that this member keeps on disk for itself alone, as it is in memory: to be written anew before what rotted of it is cut out. */
 function ownRecords(parts: Parts): BatchOperation[] {
-  const { ceiling, clocks, dotActor, identity, lives, repairer, store, takings, voter, watermarks } = parts;
-  const kept = [store, voter, clocks.stamps, clocks.certain, watermarks, ceiling, repairer, lives, takings];
+  const { addresses, ceiling, clocks, dotActor, identity, lives, repairer, store, takings, voter, watermarks } = parts;
+  const kept = [store, voter, clocks.stamps, clocks.certain, watermarks, ceiling, repairer, lives, addresses, takings];
   return [...kept.flatMap((each) => each.restated()), restatedOwner(identity), restatedDotActor(dotActor)];
 }

@@ -4,16 +4,19 @@
  *
  * It also says when this member may serve: once every other member was heard or found unreachable, so that a disk that
  * was wiped or rolled back is noticed (somebody has seen a higher generation, or later writes) before it answers anything.
+ *
+ * Answers go to the address that the other member knows. So a member that has moved tells its address without being asked.
  */
 import { Gossiper, type GossipEffect, type GossipMessage, type Liveness, type MemberView } from '@kv/gossip';
-import type { GossipAck, GossipAck2, GossipSyn, Lives } from '@kv/wire';
+import type { GossipAck, GossipAck2, GossipState, GossipSyn, Lives } from '@kv/wire';
 import { ClusterNodeError } from '../errors.ts';
 import type { Uses } from '../parts.ts';
 import { isVacant } from '../topology/places.ts';
 import type { Topology } from '../topology/topology.ts';
+import { MemberSearch } from './member-search.ts';
 
 type MembershipParts = Uses<'clock' | 'counters' | 'fatal' | 'faults' | 'identity' | 'log' | 'options' | 'random'> &
-  Uses<'clocks' | 'lives' | 'peers' | 'self' | 'topology'>;
+  Uses<'addresses' | 'clocks' | 'lives' | 'membership' | 'peers' | 'self' | 'topology'>;
 
 /** What is known of one member of the topology; `unheard` since this member started. */
 export type MemberState = Liveness | 'unheard';
@@ -26,6 +29,9 @@ export class Membership {
   changes = 0;
   readonly #parts: MembershipParts;
   readonly #gossiper: Gossiper;
+  readonly #search: MemberSearch;
+  /** Members that answered the last time that this member began an exchange with them. They know its address. */
+  readonly #answering = new Set<string>();
   /** Members that were neither heard nor found unreachable yet. */
   readonly #ungreeted: Set<string>;
   /** Where members listened that are none any more: they are still answered. */
@@ -33,12 +39,13 @@ export class Membership {
   #greetingEnds = Number.POSITIVE_INFINITY;
 
   constructor(parts: MembershipParts) {
-    const { identity, random, self, topology } = parts;
+    const { addresses, identity, random, self, topology } = parts;
     const { clusterId, members } = topology().state;
     const others = members.filter(({ id }) => id !== self);
-    const seeds = others.map(({ address }) => address);
-    const address = addressIn(topology(), self);
+    const seeds = others.map(({ id }) => addresses.of(id));
+    const address = addresses.given.own;
     this.#parts = parts;
+    this.#search = new MemberSearch(parts);
     this.#ungreeted = new Set(others.map(({ id }) => id));
     this.#gossiper = new Gossiper(
       { random, admits: (id) => topology().member(id) !== undefined },
@@ -48,43 +55,63 @@ export class Membership {
 
   /** The topology may have other members now, or tell other addresses of them. */
   follow(topology: Topology): void {
-    const { fatal, self } = this.#parts;
+    const { addresses, fatal, self } = this.#parts;
     if (topology.member(self) === undefined) fatal(hasLeft(self));
-    const others = topology.state.members.filter(({ id }) => id !== self);
-    this.#gossiper.setSeeds(others.map(({ address }) => address));
+    addresses.follow();
+    this.#renewSeeds();
     const former = this.#gossiper.members().filter(({ id }) => id !== self && topology.member(id) === undefined);
     for (const { id, address } of former) {
       this.#former.set(id, address);
       this.#ungreeted.delete(id);
+      this.#answering.delete(id);
       this.#carryOut(this.#gossiper.forget(id));
     }
   }
 
   /** Greets every other member at once: a first round of gossip reaches only some. */
   start(): void {
-    const { clock, topology, identity, options, self } = this.#parts;
+    const { clock, options } = this.#parts;
     this.#greetingEnds = clock.monotonicMs() + options.greetingMs;
-    const { clusterId } = topology().state;
-    const digests = [{ id: self, generation: identity.generation, heartbeat: 0 }];
-    for (const member of this.#ungreeted) this.#send(member, { type: 'gossip-syn', clusterId, digests, suspects: [] });
+    for (const member of this.#ungreeted) this.#greet(member);
     this.tick();
   }
 
   tick(): void {
     this.#parts.lives.tick();
+    this.#parts.addresses.tick();
+    for (const member of this.#search.guess()) this.#greet(member);
     this.#carryOut(this.#gossiper.tick(this.#parts.clock.monotonicMs()));
   }
 
   /** @param operationId of the frame */
   receive(from: string, message: GossipSyn | GossipAck | GossipAck2, operationId: number): void {
     const { clock, peers, lives } = this.#parts;
-    if (message.type === 'gossip-ack') peers.answer(from, operationId, message);
-    this.#carryOut(this.#gossiper.receive(from, message, clock.monotonicMs()), operationId);
+    const told = message.type === 'gossip-syn' ? undefined : message.states.find(({ id }) => id === from);
+    if (told !== undefined && !this.#allows(told)) return;
+    if (message.type === 'gossip-syn') this.#search.asked(from);
+    if (message.type === 'gossip-ack') {
+      peers.answer(from, operationId, message);
+      this.#answering.add(from);
+      this.#search.end(from);
+    }
+    const effects = this.#gossiper.receive(from, message, clock.monotonicMs());
+    if (told !== undefined && !effects.some(({ type }) => type === 'refused')) this.#hearAddress(told);
+    this.#carryOut(effects, operationId);
     if (message.type !== 'gossip-syn' && lives.isJudgedBy(from)) this.#ungreeted.delete(from);
   }
 
-  /** A connection with a member begins. Before it is asked for anything it finds out whether its folder is behind. */
-  greeted(member: string): void {
+  /**
+   * A connection with a member begins. Before it is asked for anything it finds out whether its folder is behind.
+   * @param dialed the address at which the member answered, if this one made the connection
+   */
+  greeted(member: string, dialed: string | undefined): void {
+    const { addresses, fatal, self } = this.#parts;
+    // This member has taken the former address of another one, and looked for that one there.
+    if (member === self) return;
+    if (dialed === addresses.given.own) {
+      const found = `${this.#nameOf(member)} listens at ${dialed} already`;
+      return fatal(new ClusterNodeError('ADDRESS_TAKEN', `${found}: start this member with another address`));
+    }
     if (Number.isFinite(this.#greetingEnds)) this.#tellLives(member);
   }
 
@@ -96,7 +123,9 @@ export class Membership {
 
   /** No frame reaches the member at the moment. */
   unreachable(member: string): void {
-    this.#ungreeted.delete(member);
+    this.#search.lost(member);
+    // It may be up at another address, and know that this member's folder is behind.
+    if (this.#ungreeted.has(member) && this.#search.candidates(member).length === 1) this.#ungreeted.delete(member);
   }
 
   /**
@@ -132,9 +161,59 @@ export class Membership {
     return doubts[this.stateOf(member)];
   }
 
-  /** Where a member listens: as it said itself, or as the topology says until it was heard. */
+  /** Where frames for a member go. Empty if it is not known. */
   addressOf(member: string): string {
-    return this.viewOf(member)?.address ?? this.#former.get(member) ?? addressIn(this.#parts.topology(), member);
+    return this.#search.guessFor(member) ?? (this.#parts.addresses.of(member) || (this.#former.get(member) ?? ''));
+  }
+
+  /** Whether a member may have the address that it tells. If not, the log says why. */
+  #allows(told: GossipState): boolean {
+    const { id, address } = told;
+    const { addresses, faults } = this.#parts;
+    if (address === addresses.of(id)) return true;
+    const reason = this.#objectionTo(told);
+    if (reason !== undefined) faults.met('address-refused', { member: id, address }, { reason });
+    return reason === undefined;
+  }
+
+  #objectionTo(told: GossipState): string | undefined {
+    const { addresses } = this.#parts;
+    const known = addresses.of(told.id);
+    const isThere = (member: string): boolean => this.stateOf(member) === 'alive' && !this.#search.isLost(member);
+    if (addresses.knowsLater(told)) return `a later start of it has told the address ${known}`;
+    // A second process on a copy of the folder must not cut the member off. Gossip alone may know of a true move already.
+    const view = this.viewOf(told.id);
+    if (view?.address === known && isThere(told.id)) return `it still seems to run at ${known}`;
+    const holder = this.#search.holderOf(told.address);
+    const isTaken = holder !== undefined && isThere(holder);
+    return isTaken ? `${this.#nameOf(holder)} listens there already` : undefined;
+  }
+
+  #hearAddress(told: GossipState): void {
+    const { addresses, log } = this.#parts;
+    const { id: member, address } = told;
+    const before = addresses.of(member);
+    addresses.hear(told);
+    if (address === before) return;
+    log.info('member-moved', { member, address, before });
+    this.#search.end(member);
+    this.#renewSeeds();
+  }
+
+  #renewSeeds(): void {
+    const { addresses, self, topology } = this.#parts;
+    const others = topology().state.members.filter(({ id }) => id !== self);
+    this.#gossiper.setSeeds(others.map(({ id }) => addresses.of(id)));
+  }
+
+  #nameOf(member: string): string {
+    return this.#parts.topology().member(member)?.name ?? member;
+  }
+
+  #greet(member: string): void {
+    const { clusterId, nodeId, generation } = this.#parts.identity;
+    const digests = [{ id: nodeId, generation, heartbeat: 0 }];
+    this.#send(member, { type: 'gossip-syn', clusterId, digests, suspects: [] });
   }
 
   /** @param operationId of the frame that they come of */
@@ -143,12 +222,12 @@ export class Membership {
   }
 
   #carryOutOne(effect: GossipEffect, operationId: number): void {
-    const { log, fatal, counters, faults, identity, self, topology } = this.#parts;
+    const { addresses, log, fatal, counters, faults, identity, self, topology } = this.#parts;
     if (effect.type !== 'send') this.changes += 1;
     switch (effect.type) {
       case 'send': {
         const { members } = topology().state;
-        const to = effect.to ?? members.find(({ address }) => address === effect.address)?.id;
+        const to = effect.to ?? members.find(({ id }) => addresses.of(id) === effect.address)?.id;
         if (to !== undefined && to !== self) this.#send(to, effect.message, operationId);
         return;
       }
@@ -175,7 +254,7 @@ export class Membership {
 
   /** @param operationId for an ack: that of the frame that it answers */
   #send(to: string, message: GossipMessage, operationId = 0): void {
-    const { clock, clocks, peers } = this.#parts;
+    const { addresses, clock, clocks, peers } = this.#parts;
     if (message.type === 'gossip-ack2') return peers.tell(to, message);
     // Before the answer: with that, whoever starts may serve.
     this.#tellLives(to);
@@ -183,11 +262,20 @@ export class Membership {
       const wallMs = Math.max(0, Math.trunc(clocks.offsets.toldMs()));
       return peers.tell(to, { ...message, wallMs }, { operationId });
     }
+    if (!this.#answering.delete(to) && addresses.hasMoved) this.#tellAddress(to);
     const sentAt = clock.monotonicMs();
     const answered = ({ wallMs }: GossipAck): void =>
       clocks.offsets.heard({ member: to, sentAt, receivedAt: clock.monotonicMs(), wallMs });
     const deadline = sentAt + longestRoundTripMs;
     peers.ask({ to, keyspaceId: 0, message, deadline, answered, failed: () => undefined });
+  }
+
+  /** Every version takes in the last message of an exchange, also without the two before it. */
+  #tellAddress(to: string): void {
+    const { identity, peers, self } = this.#parts;
+    const own = this.viewOf(self);
+    if (own === undefined) return;
+    peers.tell(to, { type: 'gossip-ack2', clusterId: identity.clusterId, states: [own], suspects: [] });
   }
 
   #tellLives(to: string): void {
@@ -198,10 +286,6 @@ export class Membership {
 }
 
 const doubts: Readonly<Record<MemberState, number>> = { alive: 0, unheard: 1, suspect: 2, down: 3 };
-
-function addressIn(topology: Topology, id: string): string {
-  return topology.member(id)?.address ?? '';
-}
 
 export function hasLeft(self: string): ClusterNodeError {
   return new ClusterNodeError(

@@ -27,6 +27,7 @@ async function turnsFor(ask: (plans: MovePlans) => Promise<unknown>): Promise<nu
     ...{ self: idOf(1), clock, ready, slices: new TimeSlices({ clock, ready, timers }) },
     topology: () => topology,
     stateOf: (member: string) => (member === idOf(2) ? 'unheard' : 'alive'),
+    addresses: { applyTo: (state: object) => state },
     handshake: { checkReaders: () => undefined },
     engine: { stats: () => ({ memtableBytes: 0, runBytes: 0, valueBytes: 0, garbageBytes: 0 }) },
     agree: (next: (state: object) => object, _: number, done: (state: object) => void) => done(next(topology.state)),

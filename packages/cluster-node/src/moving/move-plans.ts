@@ -40,7 +40,7 @@ export interface MemberPlan {
 export type PlanChange = 'pause' | 'resume' | 'call-off';
 
 type MovePlansParts = Uses<'agree' | 'changer' | 'clock' | 'engine' | 'handshake' | 'ready' | 'self' | 'slices'> &
-  Uses<'stateOf' | 'topology'>;
+  Uses<'addresses' | 'stateOf' | 'topology'>;
 type Done = Parameters<TopologyChanger['agree']>[2];
 
 export class MovePlans {
@@ -91,9 +91,14 @@ export class MovePlans {
 
   /** As `ClusterNode.changeMembers`. */
   changeMembers(change: MemberChange, timeoutMs: number, done: Done): void {
-    const { agree, changer, clock, stateOf, topology } = this.#parts;
+    const { addresses, agree, changer, clock, stateOf, topology } = this.#parts;
     const deadline = clock.monotonicMs() + timeoutMs;
-    const next = (current: TopologyState): TopologyState => changeMembers(current, change, stateOf);
+    const next = (current: TopologyState): TopologyState => {
+      // A new server may take an address that a member has left, and must learn where the members are now.
+      const present = addresses.applyTo(current);
+      const changed = changeMembers(present, change, stateOf);
+      return changed === present ? current : changed;
+    };
     const decide = (): void => {
       const leftMs = deadline - clock.monotonicMs();
       if (change.kind === 'recover') void changer.recover(change.lost, next, leftMs).then(done);
@@ -105,9 +110,9 @@ export class MovePlans {
 
   /** @throws RequestError NOT_READY */
   #changed(state: TopologyState, change: MemberChange): Promise<TopologyState> {
-    const { ready, slices, stateOf } = this.#parts;
+    const { addresses, ready, slices, stateOf } = this.#parts;
     if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
-    return slices.run(changeMembersInSteps(state, change, stateOf));
+    return slices.run(changeMembersInSteps(addresses.applyTo(state), change, stateOf));
   }
 
   change(change: PlanChange, timeoutMs: number, done: Done): void {

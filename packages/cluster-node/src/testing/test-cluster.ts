@@ -5,6 +5,7 @@ import { decodeFrame, type KeyspaceSettings, type Message, type TopologyState } 
 import { ClusterNode } from '../cluster-node.ts';
 import { ClusterNodeError, type RequestError } from '../errors.ts';
 import type { MemberChange } from '../moving/member-change.ts';
+import type { ClusterNodeConfig } from '../open-parts.ts';
 import type { ClusterNodeOptions } from '../options.ts';
 import type { ClusterNodePorts, DiskSpace } from '../ports.ts';
 import type {
@@ -43,6 +44,8 @@ export interface TestClusterSettings {
 /** One member: its disk survives its lives. */
 export interface TestMember {
   readonly id: string;
+  /** Frames reach it only here. It tells a new one at its next start. */
+  address: string;
   disk: CrashableFileSystem;
   manifest: MemoryManifest;
   node: ClusterNode | undefined;
@@ -67,6 +70,7 @@ const textEncoder = new TextEncoder();
 function newMember(n: number): TestMember {
   return {
     id: `00000000-0000-4000-8000-${String(n).padStart(12, '0')}`,
+    address: `memory:${n}`,
     disk: new CrashableFileSystem(),
     manifest: new MemoryManifest(),
     node: undefined,
@@ -136,11 +140,11 @@ export class TestCluster {
   }
 
   /** Opens the member's folder; it does nothing before `start`. */
-  async open(member: TestMember, { create = false, restored = false, nodeId = member.id } = {}): Promise<ClusterNode> {
+  async open(member: TestMember, more: Partial<ClusterNodeConfig> = {}): Promise<ClusterNode> {
     member.fatal = undefined;
-    const config = { nodeId, create, restored, options: this.#settings.options };
+    const config = { nodeId: member.id, address: member.address, options: this.#settings.options };
     const topology = member.joined ?? this.topology;
-    member.node = await ClusterNode.open(this.#portsOf(member), { topology, ...config });
+    member.node = await ClusterNode.open(this.#portsOf(member), { topology, ...config, ...more });
     this.#greet(member.node);
     return member.node;
   }
@@ -187,9 +191,9 @@ export class TestCluster {
   }
 
   /** It starts again on what it had, with its links. */
-  async restart(member: TestMember): Promise<void> {
+  async restart(member: TestMember, more: Partial<ClusterNodeConfig> = {}): Promise<void> {
     for (const other of this.members) this.join(member, other);
-    (await this.open(member)).start();
+    (await this.open(member, more)).start();
     await this.settle();
   }
 
@@ -292,7 +296,7 @@ export class TestCluster {
       timers: this.time,
       random: { next: () => this.#nextRandom() },
       transport: {
-        send: (to, _, frame) => this.#deliver(member.id, to, frame),
+        send: (to, address, frame) => this.#deliver(member.id, to, address, frame),
         queuedBytes: (to) => member.queuedBytes.get(to) ?? 0,
       },
       log: { info: log, warn, error: warn },
@@ -304,9 +308,9 @@ export class TestCluster {
     };
   }
 
-  #deliver(from: string, to: string, frame: Uint8Array): void {
+  #deliver(from: string, to: string, address: string, frame: Uint8Array): void {
     const [sender, receiver] = [this.#member(from), this.#member(to)];
-    const isCut = this.#cut.has(link(from, to));
+    const isCut = this.#cut.has(link(from, to)) || (receiver !== undefined && receiver.address !== address);
     if (this.#taps.length > 0) for (const tap of this.#taps) tap(decodeFrame(frame).message);
     this.time.set(0, () => {
       if (isCut) sender?.node?.linkLost(to);

@@ -10,7 +10,7 @@ import { changeKeyspace, rememberedId } from './change-keyspace.ts';
 import type { TopologyChangeResult } from './topology-changer.ts';
 
 type ChangeParts = Uses<'agree' | 'clock' | 'clocks' | 'random' | 'ready' | 'stateOf'>;
-type ServeParts = Uses<'failures' | 'ready' | 'store' | 'voter'>;
+type ServeParts = Uses<'addresses' | 'failures' | 'ready' | 'store' | 'voter'>;
 
 /** What a client asks of the topology. */
 export interface KeyspaceChangeRequest {
@@ -63,10 +63,11 @@ export function changeKeyspaces(
 }
 
 /** Answers what other members ask of this one about the topology. */
-export function serveTopology({ failures, ready, store, voter }: ServeParts, message: Message, reply: Reply): void {
+export function serveTopology(parts: ServeParts, message: Message, reply: Reply): void {
+  const { addresses, failures, ready, store, voter } = parts;
   switch (message.type) {
     case 'topology-request':
-      return reply({ type: 'topology', ...store.current.state });
+      return reply({ type: 'topology', ...addresses.applyTo(store.current.state) });
     case 'topology-adopt':
       return store.adoptDurably(message.topology, (stored) => {
         if (stored) reply({ type: 'topology-adopted', epoch: store.current.epoch });

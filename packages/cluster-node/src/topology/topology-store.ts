@@ -120,14 +120,8 @@ export async function recallTopology(
   origin: TopologyConfig | TopologyState,
 ): Promise<TopologyState> {
   const stored = engine.getSync(topologyKey);
-  if (stored === undefined) {
-    const first = 'epoch' in origin ? origin : firstTopology(origin);
-    await engine.put(topologyKey, encodeTopologyRecord(first));
-    return first;
-  }
-  const state = decodeTopologyRecord(stored);
-  // The addresses of members may have changed.
-  const addresses = new Map(origin.members.map(({ id, address }) => [id, address]));
-  const members = state.members.map((member) => ({ ...member, address: addresses.get(member.id) ?? member.address }));
-  return { ...state, members };
+  if (stored !== undefined) return decodeTopologyRecord(stored);
+  const first = 'epoch' in origin ? origin : firstTopology(origin);
+  await engine.put(topologyKey, encodeTopologyRecord(first));
+  return first;
 }

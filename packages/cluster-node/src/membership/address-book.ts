@@ -1,0 +1,118 @@
+/**
+ * Where the members listen. The first of these counts: what a member said itself, what the topology file says, what the topology says.
+ * What a member said is stored if it differs from the other two, so that a restart does not forget a move.
+ */
+import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
+import { decodeAddresses, encodeAddresses, type KnownAddress, systemKey, type TopologyState } from '@kv/wire';
+import type { Uses } from '../parts.ts';
+
+const addressesKey = systemKey('addresses');
+
+/** The addresses that a member is started with. */
+export interface GivenAddresses {
+  readonly own: string;
+  /** Those of the topology file, by id. */
+  readonly configured: ReadonlyMap<string, string>;
+  /** Any member may listen at one of these. */
+  readonly seeds: readonly string[];
+}
+
+function recallAddresses(engine: StorageEngine): readonly KnownAddress[] {
+  const stored = engine.getSync(addressesKey);
+  return stored === undefined ? [] : decodeAddresses(stored).members;
+}
+
+/** For restored folders: the generation of a member may be lower now than the one in which it told its address. */
+export async function forgetGenerations(engine: StorageEngine): Promise<void> {
+  const members = recallAddresses(engine).map((each) => ({ ...each, generation: 0 }));
+  if (members.length > 0) await engine.put(addressesKey, encodeAddresses({ members }));
+}
+
+export class AddressBook {
+  readonly given: GivenAddresses;
+  readonly #parts: Uses<'engine' | 'failures' | 'identity' | 'self' | 'topology'>;
+  /** What each member said last. This member is included. */
+  readonly #told: Map<string, KnownAddress>;
+  /** The members that have moved at some time. Their addresses are stored. */
+  readonly #moved: Set<string>;
+  #isStored = true;
+
+  constructor(parts: Uses<'engine' | 'failures' | 'identity' | 'self' | 'topology'>, given: GivenAddresses) {
+    const { engine, identity, self, topology } = parts;
+    this.given = given;
+    this.#parts = parts;
+    this.#told = new Map(recallAddresses(engine).map((each) => [each.id, each]));
+    this.#moved = new Set(this.#told.keys());
+    // The others may have another topology file, so the own one does not count here.
+    if (given.own !== (this.#told.get(self) ?? topology().member(self))?.address) this.#noteMove(self);
+    this.#told.set(self, { id: self, generation: identity.generation, address: given.own });
+  }
+
+  /** Whether other members may know another address of this one. */
+  get hasMoved(): boolean {
+    return this.#moved.has(this.#parts.self);
+  }
+
+  /** Empty if the member is not known. */
+  of(member: string): string {
+    return this.#told.get(member)?.address ?? this.#listed(member) ?? '';
+  }
+
+  /** Returns the topology with the addresses of this book; the same object if it has them already. */
+  applyTo(state: TopologyState): TopologyState {
+    const members = state.members.map((member) => {
+      const address = this.#told.get(member.id)?.address ?? this.given.configured.get(member.id) ?? member.address;
+      return address === member.address ? member : { ...member, address };
+    });
+    return members.every((member, index) => member === state.members[index]) ? state : { ...state, members };
+  }
+
+  /** Whether the member has told its present address in this generation or a later one. */
+  knowsLater({ id, generation }: KnownAddress): boolean {
+    return generation <= (this.#told.get(id)?.generation ?? 0);
+  }
+
+  /** Takes in what a member says of itself. */
+  hear(told: KnownAddress): void {
+    if (this.knowsLater(told)) return;
+    const { id, generation, address } = told;
+    if (address !== this.of(id)) this.#noteMove(id);
+    this.#told.set(id, { id, generation, address });
+  }
+
+  /** A new epoch may have lost members, or name an older address than the epoch before. */
+  follow(): void {
+    for (const { id, address } of this.#told.values()) {
+      const listed = this.#listed(id);
+      if (listed === undefined) this.#told.delete(id);
+      else if (listed !== address && !this.#moved.has(id)) this.#noteMove(id);
+    }
+  }
+
+  /** Stores what has changed. */
+  tick(): void {
+    if (this.#isStored) return;
+    this.#isStored = true;
+    const { engine, failures } = this.#parts;
+    engine.batch(this.restated()).catch((error: unknown) => {
+      this.#isStored = false;
+      failures.ofWrite(error);
+    });
+  }
+
+  /** Returns the write that stores the addresses. The healer repeats it before it removes damaged data. */
+  restated(): BatchOperation[] {
+    const members = [...this.#told.values()].filter(({ id }) => this.#moved.has(id));
+    return members.length === 0 ? [] : [{ type: 'put', key: addressesKey, value: encodeAddresses({ members }) }];
+  }
+
+  #listed(member: string): string | undefined {
+    const inTopology = this.#parts.topology().member(member)?.address;
+    return inTopology && (this.given.configured.get(member) ?? inTopology);
+  }
+
+  #noteMove(member: string): void {
+    this.#moved.add(member);
+    this.#isStored = false;
+  }
+}

@@ -1,0 +1,91 @@
+/**
+ * Looks for members that cannot be reached: it tries one address after the other at which they may listen. A wrong guess does no harm,
+ * because the transport hands frames only to the member that they are for.
+ */
+import type { Uses } from '../parts.ts';
+
+/** Shorter finds a member sooner. Longer makes fewer connections while a member is down. */
+const guessEveryMs = 1000;
+
+interface Search {
+  /** Frames go here. `undefined`: to the address of the book. */
+  guess: string | undefined;
+  guesses: number;
+  /** Whether the link was lost since the last guess. */
+  hasFailed: boolean;
+  nextAt: number;
+}
+
+type MemberSearchParts = Uses<'addresses' | 'clock' | 'membership' | 'topology'>;
+
+export class MemberSearch {
+  readonly #parts: MemberSearchParts;
+  /** By the members that have not answered since their link was lost. */
+  readonly #searches = new Map<string, Search>();
+
+  constructor(parts: MemberSearchParts) {
+    this.#parts = parts;
+  }
+
+  isLost(member: string): boolean {
+    return this.#searches.has(member);
+  }
+
+  guessFor(member: string): string | undefined {
+    return this.#searches.get(member)?.guess;
+  }
+
+  lost(member: string): void {
+    const search = this.#searches.get(member);
+    if (search === undefined) this.#searches.set(member, { guess: undefined, guesses: 0, hasFailed: true, nextAt: 0 });
+    else search.hasFailed = true;
+  }
+
+  /** The member waits for an answer, which goes to the address of the book: that is more likely right than a guess. */
+  asked(member: string): void {
+    const search = this.#searches.get(member);
+    if (search !== undefined) search.guess = undefined;
+  }
+
+  end(member: string): void {
+    this.#searches.delete(member);
+  }
+
+  /** Makes the guesses that are due. Returns the members that are to be greeted at another address now. */
+  guess(): string[] {
+    const { clock, topology } = this.#parts;
+    const now = clock.monotonicMs();
+    for (const member of this.#searches.keys()) if (topology().member(member) === undefined) this.end(member);
+    const guessed: string[] = [];
+    for (const [member, search] of this.#searches) {
+      if (!search.hasFailed || now < search.nextAt) continue;
+      search.nextAt = now + guessEveryMs;
+      const candidates = this.candidates(member);
+      search.guesses += 1;
+      search.guess = candidates[search.guesses % candidates.length];
+      if (candidates.length === 1) continue;
+      search.hasFailed = false;
+      guessed.push(member);
+    }
+    return guessed;
+  }
+
+  /** The addresses at which the member may listen. The first one is that of the book. */
+  candidates(member: string): string[] {
+    const { addresses, membership, topology } = this.#parts;
+    const { configured, seeds } = addresses.given;
+    const known = addresses.of(member);
+    const view = membership.viewOf(member);
+    // Other members hear it, so they know best.
+    if (view?.liveness === 'alive') return [...new Set([known, view.address])];
+    const listed = [view?.address, configured.get(member), topology().member(member)?.address, ...seeds];
+    const others = listed.filter((each): each is string => each !== undefined && each !== known);
+    return [known, ...new Set(others.filter((address) => this.holderOf(address) === undefined))];
+  }
+
+  /** The member that has this address in the book and is not lost, if there is one. */
+  holderOf(address: string): string | undefined {
+    const { addresses, topology } = this.#parts;
+    return topology().state.members.find(({ id }) => addresses.of(id) === address && !this.isLost(id))?.id;
+  }
+}
