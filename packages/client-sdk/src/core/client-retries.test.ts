@@ -209,6 +209,15 @@ describe('a write that is tried again', () => {
     expect((await cluster.settle(values.set('a', 'x'))).outcome).toBe('applied');
   });
 
+  it('learns that two nodes have exchanged their addresses, though the epoch stays and no link is lost', async () => {
+    const kv = await cluster.connect();
+    const [, second, third] = cluster.nodes;
+    [second!.address, third!.address] = [third!.address, second!.address];
+    cluster.everywhere(writeReply(cluster, 'applied'));
+    for (let key = 0; key < 20; key += 1) await cluster.settle(kv.keyspace().set(`${key}`, 'x'));
+    expect(kv.cluster.members.map(({ address }) => address)).toEqual(cluster.nodes.map(({ address }) => address));
+  });
+
   it('is rejected when no node could be reached at all', async () => {
     for (const node of cluster.nodes) cluster.stop(node);
     await cluster.time.pass(10);

@@ -67,7 +67,7 @@ export class Cluster {
   /** Where that node was: it is taken to be the client's data centre, also once the node has left. */
   #home: string | undefined;
   #topology: TopologyView | undefined;
-  /** A node was lost since the topology was fetched: it may have moved. */
+  /** Since the topology was fetched, a node was lost or another one answered in its place: it may have moved. */
   #isStale = false;
   #refreshedAt = Number.NEGATIVE_INFINITY;
   readonly #seeker: KeyspaceSeeker;
@@ -106,7 +106,7 @@ export class Cluster {
         const authentication = new TextEncoder().encode(isPrivate ? target.token?.() : undefined);
         return { ...this.#hello, clusterId: this.#topology?.clusterId ?? anyClusterId, authentication };
       },
-      checkHello: (theirs) => this.#checkHello(theirs),
+      checkHello: (theirs, address) => this.#checkHello(theirs, address),
       heard: (header, clock) => this.#heard(header, clock),
       lost: () => (this.#isStale = true),
       avoided: (address, reason) => this.#tellOfNode(address, reason),
@@ -224,11 +224,14 @@ export class Cluster {
     else this.observers.tell('nodeLost', { ...node, reason });
   }
 
-  #checkHello(theirs: Hello): void {
+  #checkHello(theirs: Hello, address: string): void {
     negotiate(this.#hello, theirs);
     const expected = this.#topology?.clusterId ?? theirs.clusterId;
     if (theirs.clusterId === expected) {
       this.#first ??= theirs.nodeId;
+      // A move raises no epoch, so nothing else tells that another member has this address now.
+      this.#isStale ||=
+        this.#topology?.info.members.some((each) => each.address === address && each.id !== theirs.nodeId) === true;
       return;
     }
     throw new Error(`needed a node of cluster ${expected}, got one of ${theirs.clusterId}`);

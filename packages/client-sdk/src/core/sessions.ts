@@ -3,7 +3,9 @@ import type { Hello } from '@kv/wire';
 import type { ClientPorts } from './ports.ts';
 import { Session, type SessionHandlers } from './session.ts';
 
-export interface SessionsHandlers extends Pick<SessionHandlers, 'checkHello' | 'heard'> {
+export interface SessionsHandlers extends Pick<SessionHandlers, 'heard'> {
+  /** Throws when the node at this address is none of the cluster. */
+  checkHello(theirs: Hello, address: string): void;
   /** Makes the hello that opens a session with the node at this address. */
   hello(address: string): Hello;
   /** A node could not be reached, or was lost: what is known of the cluster may be out of date. */
@@ -50,7 +52,7 @@ export class Sessions {
     const session = new Session(this.#ports, address, {
       hello: () => this.#handlers.hello(address),
       checkHello: (theirs) => {
-        this.#handlers.checkHello(theirs);
+        this.#handlers.checkHello(theirs, address);
         this.#answers(address);
       },
       heard: (header, clock) => {
