@@ -101,11 +101,12 @@ interface Origin {
 }
 
 /** @throws ConfigError, StartError */
-function originIn({ topology: path = '', node = '', create }: Config): Origin {
+function originIn({ topology: path = '', node = '', address, create }: Config): Origin {
   const file = readTopologyFile(path);
   if (file.type === 'faulty') throw new ConfigError(file.faults);
   const { topology } = file;
-  const self = memberNamed(node, topology, path);
+  const listed = memberNamed(node, topology, path);
+  const self = { ...listed, address: address ?? listed.address };
   const { clusterId, members } = topology;
   return { clusterId, self, members, topology, create, started: () => Promise.resolve() };
 }
@@ -157,7 +158,7 @@ class Node implements RunningNode {
     this.#gate = gate;
     this.#links = new PeerLinks({
       hello: () => helloFrame(this.member.hello('node')),
-      checkHello: (theirs) => this.member.checkHello(theirs),
+      checkHello: (theirs, address) => this.member.checkHello(theirs, address),
       tls: (member, address) => gate?.dial(member, address),
       refused: (code, epoch) => this.member.refused(code, epoch),
       linkLost: (member) => this.member.linkLost(member),
@@ -244,7 +245,15 @@ class Node implements RunningNode {
     const options = optionsOf(config);
     const { self, topology, create } = this.#origin;
     const { restored } = config;
-    const member = await ClusterNode.open(ports, { topology, nodeId: self.id, create, restored, options });
+    const addresses = { address: self.address, seeds: config.join?.split(',') };
+    const member = await ClusterNode.open(ports, {
+      topology,
+      nodeId: self.id,
+      ...addresses,
+      create,
+      restored,
+      options,
+    });
     this.#member = member;
     if (this.#gate === undefined && config.insecure !== true) needCertificateForTokens(member);
     await this.#copy.remove();

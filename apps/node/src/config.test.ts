@@ -209,7 +209,6 @@ describe('the configuration', () => {
     const both = ['--join', '127.0.0.1:7400', '--data', 'd4', '--topology', topology];
     expect(faultsOf(both)).toEqual(['--join (KV_JOIN) goes without a topology']);
     expect(faultsOf([...needed, '--address', '127.0.0.1:7400', '--rack', 'a', '--data-centre', 'b'])).toEqual([
-      '--address (KV_ADDRESS) goes with --join',
       '--rack (KV_RACK) goes with --join',
       '--data-centre (KV_DATA_CENTRE) goes with --join',
     ]);

@@ -64,7 +64,7 @@ const options = z.strictObject({
     .optional()
     .meta({
       value: 'HOST:PORT',
-      description: 'where the other members reach a node that joins, if it listens elsewhere',
+      description: 'where the other members reach this node; it may change from start to start',
     }),
   rack: text
     .optional()
@@ -203,7 +203,6 @@ export const configSchema: typeof options = options
     given('join', 'goes without a topology'),
   )
   .refine(({ node, join }) => node !== undefined || join !== undefined, given('node', 'is required'))
-  .refine(({ address, join }) => address === undefined || join !== undefined, given('address', 'goes with --join'))
   .refine(({ rack, join }) => rack === undefined || join !== undefined, given('rack', 'goes with --join'))
   .refine(
     ({ dataCentre, join }) => dataCentre === undefined || join !== undefined,

@@ -60,11 +60,12 @@ export async function joinCluster(at: string, config: Config): Promise<Joined> {
   makeFolder(data);
   const keep = (kept: Kept): Promise<void> =>
     replaceFile(new NodeFileSystem(data), joinFile, new TextEncoder().encode(`${JSON.stringify(kept, null, 2)}\n`));
-  let kept = readKept(data);
+  const found = readKept(data);
+  let kept = found;
   if (kept === undefined && existsSync(joinPath(data, 'identity.json'))) {
     throw new StartError('CANNOT_JOIN', `${data} is the folder of another node: name a new one with --data`);
   }
-  // Until the node has started once, its address can change: another node may listen there, or this node cannot.
+  // Until the node has started once, it chooses its port anew: another node may listen there, or this node cannot.
   if (kept === undefined || (!kept.hasStarted && told !== kept.address)) {
     const address = told ?? (await freeAddressBehind(members[0] ?? ''));
     kept = { id: kept?.id ?? idOf(files), address, hasStarted: false };
@@ -79,13 +80,22 @@ export async function joinCluster(at: string, config: Config): Promise<Joined> {
     const asked = { address, ...(node !== undefined && { name: node }), ...place, ...size, ...instead };
     kept = { ...kept, topology: await askToJoin(members, { id, files, asked }) };
     await keep(kept);
+  } else if (told !== undefined && !isEveryInterface(told)) {
+    kept = { ...kept, address: told };
   }
-  const { id, hasStarted } = kept;
+  const { id, address, hasStarted } = kept;
   const topology = decodeTopologyRecord(Buffer.from(kept.topology ?? '', 'base64'));
   const self = topology.members.find((member) => member.id === id);
   if (self === undefined) throw new StartError('CANNOT_JOIN', `${joinPath(data, joinFile)} is of another node`);
-  const started = async (): Promise<void> => (hasStarted ? undefined : keep({ ...kept, hasStarted: true }));
-  return { topology, self, create: !hasStarted, started };
+  // A new address is kept only when the node has started at it, so that later starts do not repeat a typing error.
+  const isKept = hasStarted && address === found?.address;
+  const started = async (): Promise<void> => (isKept ? undefined : keep({ ...kept, hasStarted: true }));
+  return { topology, self: { ...self, address }, create: !hasStarted, started };
+}
+
+/** A node can listen there, but other machines cannot reach it by this address. */
+function isEveryInterface(address: string): boolean {
+  return ['0.0.0.0', '::'].includes(splitAddress(address).host);
 }
 
 function readKept(data: string): Kept | undefined {

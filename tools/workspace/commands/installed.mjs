@@ -26,6 +26,7 @@ const usage = `usage:
   kv join FILE|- [--data .data]                       on such a machine: start the node that the invitation is for
   kv invite MEMBER [--ca kv-cluster]                  print its command again, with a new certificate
   kv invite --new HOST [--ca kv-cluster]              print the command for a new server, which joins the cluster
+  kv invite --move MEMBER HOST                        the command for a member that gets another address
   kv invite --replace MEMBER [HOST]                   the same if it takes the place of a member that is gone
   kv certificate NAME [--ca kv-cluster]               make a certificate for somebody who may do everything
   kv token create NAME --allow 'get,put KEYSPACE'     make a token for a client: kv token --help

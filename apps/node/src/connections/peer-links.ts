@@ -7,7 +7,7 @@ import type { DialedTls } from './upgrade.ts';
 export interface PeerLinksDependencies {
   hello(): Uint8Array;
   /** @throws when the hello is not that of a member of this cluster */
-  checkHello(theirs: Hello): void;
+  checkHello(theirs: Hello, address: string): void;
   /** Undefined, or absent: the member speaks plain HTTP. */
   readonly tls?: (member: string, address: string) => DialedTls | undefined;
   /** See {@link PeerLinkHandlers.refused}. */
@@ -60,7 +60,7 @@ export class PeerLinks implements Transport {
     known?.close();
     const handlers: PeerLinkHandlers = {
       hello: () => this.#dependencies.hello(),
-      checkHello: (theirs) => this.#checkHello(to, theirs),
+      checkHello: (theirs) => this.#checkHello(to, address, theirs),
       tls: () => this.#dependencies.tls?.(to, address),
       refused: (code, epoch) => this.#dependencies.refused?.(code, epoch),
       made: () => this.#made(to),
@@ -83,8 +83,8 @@ export class PeerLinks implements Transport {
     linkLost(member);
   }
 
-  #checkHello(to: string, theirs: Hello): void {
-    this.#dependencies.checkHello(theirs);
+  #checkHello(to: string, address: string, theirs: Hello): void {
+    this.#dependencies.checkHello(theirs, address);
     if (theirs.role !== 'node' || theirs.nodeId !== to) {
       throw new Error(`expected member ${to}, got ${theirs.role} ${theirs.nodeId}`);
     }

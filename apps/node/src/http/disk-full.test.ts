@@ -48,6 +48,7 @@ function askFor(method: string, write: CoordinatingMember['delete']): Promise<Re
     change: nothing,
     changeKeyspace: nothing,
     changeMembers: nothing,
+    status: nothing as never,
     plans: {} as ClusterNode['plans'],
     access: {} as ClusterNode['access'],
     refreshTopology: (done: (unheard: undefined) => void) => done(undefined),

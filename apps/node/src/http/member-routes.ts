@@ -21,7 +21,7 @@ import { decidedIn } from './topology-answers.ts';
 
 export interface MemberRoutesDependencies {
   /** @throws RequestError NOT_READY while there is no member */
-  readonly member: () => Pick<ClusterNode, 'topology' | 'changeMembers' | 'plans'>;
+  readonly member: () => Pick<ClusterNode, 'topology' | 'changeMembers' | 'plans' | 'status'>;
 }
 
 type MemberChange = Parameters<ClusterNode['changeMembers']>[0];
@@ -134,7 +134,7 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
     const isDry = booleanOf(parameters, 'dry');
     const { instead, acceptDataLoss, ...asked } = await readSettings(incoming, joinSchema);
     const here = member();
-    checkReachable(asked.address, here.topology.state);
+    checkReachable(asked.address, here.status());
     // A missing name or weight is chosen when the members agree on the change, because other servers may join at the same time.
     const change = { kind: 'join', member: { id, ...asked }, instead, acceptDataLoss } as const;
     if (isDry) return context.json(viewPlan(await here.plans.preview(change)));
@@ -179,7 +179,7 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
 }
 
 /** Members that listen only on their own machine reach nobody on another, and nobody there reaches them. */
-function checkReachable(address: string, { members }: TopologyState): void {
+function checkReachable(address: string, { members }: Pick<TopologyState, 'members'>): void {
   const other = members.find((member) => isLocal(member.address) !== isLocal(address));
   if (other === undefined) return;
   const why = `${other.name} listens at ${other.address}, and either reaches the other only if both or neither is on one machine`;

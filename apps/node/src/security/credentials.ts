@@ -27,7 +27,7 @@ export interface Credentials {
 export interface Owner {
   readonly clusterId: string;
   readonly id: string;
-  /** In the topology. */
+  /** Where the other members reach it. */
   readonly address: string;
 }
 

@@ -123,6 +123,24 @@ export class ClusterFolder {
   }
 
   /**
+   * Notes the new address of a member, and returns the member with it. If the folder lists another member there, that one gets the old
+   * address: it has left or moves too, and a topology file must not name an address twice.
+   */
+  move(member: MemberConfig, address: string): MemberConfig {
+    const moved = { ...member, address };
+    const exchanged = (each: MemberConfig): MemberConfig => {
+      if (each === member) return moved;
+      if (each.address === address) return { ...each, address: member.address };
+      return each.address === member.address ? { ...each, address } : each;
+    };
+    const { topology, joined = [] } = this.#cluster;
+    const members = topology.members.map(exchanged);
+    this.#cluster = { ...this.#cluster, topology: { ...topology, members }, joined: joined.map(exchanged) };
+    this.#writeCluster();
+    return moved;
+  }
+
+  /**
    * Returns the invitation with which the member joins, with a new certificate in it, and writes it to a file as well.
    * @param replace name of a member that is down for good, whose place the new one takes
    */

@@ -12,7 +12,7 @@ const defaultPort = 7400;
  * @throws SetupError, ClusterNodeError
  */
 export function layOutCluster(typed: readonly string[]): TopologyConfig {
-  const servers = typed.map(readServer);
+  const servers = typed.map((each) => readServer(each));
   if (servers.some(({ host }) => isShared(host))) throw new SetupError('a new cluster needs the name of each server');
   const labels = servers.map(({ name, host }) => name ?? (isIP(unbracketed(host)) === 0 ? labelOf(host) : undefined));
   const areTold = labels.every((label, index) => label !== undefined && labels.indexOf(label) === index);
@@ -51,6 +51,13 @@ export function layOutNewcomer(typed: string, members: readonly MemberConfig[], 
   return { id: randomUUID(), name: given ?? before ?? free, address, ...place };
 }
 
+/** Reads `HOST[:PORT]`, the new address of a member. Without a port the member keeps its own. @throws SetupError */
+export function movedAddress(typed: string, { address }: MemberConfig): string {
+  const { name, host, port, place } = readServer(typed, Number(address.slice(address.lastIndexOf(':') + 1)));
+  if (name === undefined && place.rack === undefined && !isShared(host)) return `${host}:${port}`;
+  throw new SetupError(`a member that moves keeps its name and its rack: write only HOST[:PORT], got ${typed}`);
+}
+
 /** Whether it stands for all servers of a domain, as `*.kv.default.svc` does. */
 export function isShared(address: string): boolean {
   return address.startsWith('*.');
@@ -68,8 +75,8 @@ interface TypedServer {
   readonly place: Pick<MemberConfig, 'rack' | 'dataCentre'>;
 }
 
-function readServer(text: string): TypedServer {
-  const [, name, host, port = defaultPort, dataCentre, rack] = form.exec(text) ?? [];
+function readServer(text: string, usualPort = defaultPort): TypedServer {
+  const [, name, host, port = usualPort, dataCentre, rack] = form.exec(text) ?? [];
   const place = { ...(rack !== undefined && { rack }), ...(dataCentre !== undefined && { dataCentre }) };
   if (host !== undefined && Number(port) > 0 && Number(port) < 65_536) return { name, host, port: Number(port), place };
   const details = `with the name in lowercase and an IPv6 address in brackets, got ${JSON.stringify(text)}`;

@@ -1,27 +1,34 @@
 /**
- * `kv invite` prints the command for a server again, with a new certificate. It also invites a new server to the running cluster. The new
- * server can replace a member that is gone.
+ * `kv invite` prints the command for a server again, with a new certificate, also for a new address. It also invites a new server to the
+ * running cluster. The new server can replace a member that is gone.
  */
 import { randomUUID } from 'node:crypto';
 import type { MemberConfig } from '@kv/cluster-node';
 import { ClusterFolder, defaultFolder } from './cluster-folder.ts';
 import { readCommandLine } from './command-line.ts';
-import { isShared, layOutNewcomer } from './first-members.ts';
+import { isShared, layOutNewcomer, movedAddress } from './first-members.ts';
 import { joinCommand } from './invitation.ts';
 import { SetupError } from './setup-error.ts';
 
 export async function run(args: readonly string[], kv: string): Promise<string> {
-  const usage = `${kv} invite MEMBER, ${kv} invite --new HOST, or ${kv} invite --replace MEMBER [HOST]`;
+  const usage = `${kv} invite MEMBER, ${kv} invite --new HOST, ${kv} invite --move MEMBER HOST, or ${kv} invite --replace MEMBER [HOST]`;
   const { values, positionals } = readCommandLine(args, {
     usage,
     options: {
       ca: { type: 'string', default: defaultFolder },
       new: { type: 'boolean', default: false },
+      move: { type: 'string' },
       replace: { type: 'string' },
     },
     arguments: [0, 1],
   });
-  const { ca, new: isNew, replace } = values;
+  const { ca, new: isNew, move, replace } = values;
+  if (move !== undefined) {
+    const [to] = positionals;
+    if (to === undefined || isNew || replace !== undefined)
+      throw new SetupError(`write ${kv} invite --move MEMBER HOST`);
+    return joinCommand(await inviteMoved(ClusterFolder.open(ca), move, to), kv);
+  }
   const [asked, host] = replace === undefined ? positionals : [replace, ...positionals];
   if (asked === undefined) throw new SetupError(`something is missing: write ${usage}`);
   const folder = ClusterFolder.open(ca);
@@ -46,4 +53,12 @@ export async function run(args: readonly string[], kv: string): Promise<string> 
   // The same server has lost its data. It needs a new id, because the other members rely on the data of the old one.
   if (replace !== undefined) return inviteNew({ ...member, id: randomUUID() }, member.name);
   return joinCommand(await folder.invite(member), kv);
+}
+
+/** The member keeps its id, and gets a certificate for its new host. @throws SetupError */
+async function inviteMoved(folder: ClusterFolder, asked: string, to: string): Promise<string> {
+  const member = folder.find(asked);
+  if (member !== undefined) return folder.invite(folder.move(member, movedAddress(to, member)));
+  const names = folder.members.map(({ name }) => name).join(', ');
+  throw new SetupError(`the cluster has no member ${asked}: choose one of ${names}`);
 }
