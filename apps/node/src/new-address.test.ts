@@ -8,6 +8,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { type RunningNode, startNode } from './compose.ts';
 import { type Config, readConfig } from './config.ts';
 import { run as runInit } from './setup/init.ts';
+import { readInvitation } from './setup/invitation.ts';
 import { run as runInvite } from './setup/invite.ts';
 import { run as runJoin } from './setup/join.ts';
 import { eventually, freePorts, TestCluster } from './testing/test-cluster.ts';
@@ -128,9 +129,16 @@ it('a server with a certificate moves by the steps in docs/operations.md', async
   await stop(b);
   writeFileSync(yamlOf('node-2'), `${line}\n`, { flag: 'a' });
   await allFound([a, await paste('node-2', command)], [first, moved]);
-
-  await runInvite(['--move', 'node-2', 'kv-2.example', '--ca', made], 'kv');
-  await runJoin([join(made, 'node-2.invitation'), '--only-write', '--data', join(folder, 'other')], 'kv');
-  const certificate = new X509Certificate(readFileSync(join(folder, 'other/security/certificate.pem')));
-  expect(certificate.checkHost('kv-2.example')).toBe('kv-2.example');
 }, 60_000);
+
+it('kv invite --move makes a certificate for the new host, and never lists an address twice', async () => {
+  const made = join(folder, 'kv-cluster');
+  await runInit(['10.0.0.1:7500', '10.0.0.2:7500', '--out', made], 'kv');
+  const move = (...args: string[]): Promise<string> => runInvite(['--ca', made, '--move', ...args], 'kv');
+  const { certificate, topology } = readInvitation(/kvi1\.\S+/.exec(await move('node-1', '10.0.0.2'))?.[0] ?? '');
+  expect(new X509Certificate(certificate).checkIP('10.0.0.2')).toBe('10.0.0.2');
+  expect(topology.members.map(({ address }) => address)).toEqual(['10.0.0.2:7500', '10.0.0.1:7500']);
+  await expect(move('node-1')).rejects.toThrow('write kv invite --move MEMBER HOST');
+  await expect(move('node-9', '10.0.0.3')).rejects.toThrow('has no member node-9');
+  await expect(move('node-1', '10.0.0.3@a')).rejects.toThrow('keeps its name and its rack');
+});
