@@ -7,7 +7,7 @@
 import { changedOwners } from './allocation/changed-owners.ts';
 import { balanceFresh, strewn } from './allocation/fresh-owners.ts';
 import { type Before, type Goals, tolerance } from './allocation/goals.ts';
-import { type PrimaryQuotas, primaryQuotas } from './allocation/primary-quotas.ts';
+import { type PrimaryQuotas, primaryQuotas, sharesByWeight, sharesForAll } from './allocation/primary-quotas.ts';
 import { RandomSequence } from './allocation/random-sequence.ts';
 import { type Copies, zoneCounts } from './copies.ts';
 import { RingError } from './errors.ts';
@@ -60,7 +60,8 @@ export function* allocateInSteps(options: AllocateOptions): Generator<void, Ring
 }
 
 function fresh(servers: readonly Server[], partitions: number, copies: Copies): Int32Array {
-  const quotas = primaryQuotas(servers, partitions, new Int32Array(servers.length));
+  // Not `sharesForAll`: members of different releases each compute the first ring of a cluster, and must get the same one.
+  const quotas = primaryQuotas(sharesByWeight(servers, partitions), partitions, new Int32Array(servers.length));
   const random = new RandomSequence(1);
   const ideals = idealsOf(servers, partitions, copies);
   const goals = { quotas, ideals, tolerances: ideals.map(tolerance), before: undefined, ...firstWeights };
@@ -73,7 +74,7 @@ function* changed(servers: readonly Server[], previous: Ring, copies: Copies): G
   const owners = Int32Array.from(table, (owner) => place.get(previous.servers[owner]?.id ?? '') ?? -1);
   const owned = new Int32Array(servers.length);
   for (const owner of owners) if (owner >= 0) owned[owner] = (owned[owner] ?? 0) + 1;
-  const quotas = primaryQuotas(servers, previous.partitions, owned);
+  const quotas = primaryQuotas(sharesForAll(servers, previous.partitions), previous.partitions, owned);
   const ideals = idealsOf(servers, previous.partitions, copies);
   const before = keep(servers, previous, copies, owners, ideals);
   const tolerances = ideals.map((ideal, i) =>

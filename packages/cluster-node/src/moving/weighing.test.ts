@@ -50,3 +50,35 @@ it('a member gets as much of the data as its weight says, also after that change
   await cluster.elapse(20_000);
   expect(await change('node-2', 2)).toBe('MEMBER_DOWN');
 });
+
+/** Waits until no copy moves. @returns the number of replicas, and each number of owners that a partition has */
+async function copiesAt({ node }: TestMember): Promise<number[]> {
+  await cluster.elapse(3000);
+  await cluster.elapseUntil(() => node!.topology.state.elastic?.moving.length === 0);
+  const { topology } = node!;
+  const keyspace = topology.keyspace('default')!;
+  const counts = topology.state.owners.map((_, partition) => topology.owners(keyspace, partition).length);
+  return [keyspace.replicas, ...new Set(counts)];
+}
+
+it('every key keeps its number of copies, however much heavier one member gets', async () => {
+  cluster = await TestCluster.start({ turn: () => setImmediate() });
+  await cluster.elapse(100);
+  const [first] = cluster.members as [TestMember];
+  const weigh = { kind: 'weigh', name: 'node-1', weight: 1000 } as const;
+  expect((await cluster.changeMembers(first, weigh)).outcome).toBe('changed');
+  expect(await copiesAt(first)).toEqual([3, 3]);
+});
+
+it('a member that the first ring left without a partition gets its copies after the next change of a weight', async () => {
+  cluster = await TestCluster.start({ turn: () => setImmediate(), weights: [1000, 1, 1] });
+  await cluster.elapse(100);
+  const [first, , third] = cluster.members as [TestMember, TestMember, TestMember];
+  // Members of release 0.1.0 compute this ring from the same file.
+  expect(new Set(first.node!.topology.state.owners)).toEqual(new Set([0, 1]));
+  for (const key of keys) await cluster.put(first, key, 'value');
+  const weigh = { kind: 'weigh', name: 'node-1', weight: 999 } as const;
+  expect((await cluster.changeMembers(first, weigh)).outcome).toBe('changed');
+  expect(await copiesAt(first)).toEqual([3, 3]);
+  for (const key of keys) expect(await cluster.get(third, key, { r: 3 }), key).toMatchObject(found);
+});

@@ -1,7 +1,7 @@
 /** Real members in one process, over memory: frames travel at once or not at all, and time moves when a test says so. */
 import { CrashableFileSystem } from '@kv/lsm-storage/contract';
 import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
-import { decodeFrame, type KeyspaceSettings, type Message, type TopologyState } from '@kv/wire';
+import { decodeFrame, type KeyspaceChange, type Message, type TopologyState } from '@kv/wire';
 import { ClusterNode } from '../cluster-node.ts';
 import { ClusterNodeError, type RequestError } from '../errors.ts';
 import type { MemberChange } from '../moving/member-change.ts';
@@ -29,8 +29,11 @@ export interface TestClusterSettings {
   /** Lets promises of the storage settle: one turn of the event loop. */
   readonly turn: () => Promise<void>;
   readonly members?: number;
+  readonly partitions?: number;
   /** Of each member. Default: none has one. */
   readonly dataCentres?: readonly string[];
+  readonly racks?: readonly string[];
+  readonly weights?: readonly number[];
   readonly options?: Partial<ClusterNodeOptions>;
   /** Of each member's disk, which takes writes all the same. */
   readonly diskSpace?: (member: TestMember) => DiskSpace;
@@ -38,7 +41,7 @@ export interface TestClusterSettings {
   /** Beside `default`, of three replicas if there are as many members: ids 2, 3, … in this order. */
   readonly keyspaces?: readonly NamedKeyspace[];
   /** Of `default`. */
-  readonly defaultKeyspace?: KeyspaceSettings & { readonly replicas?: number };
+  readonly defaultKeyspace?: Partial<Omit<NamedKeyspace, 'name'>>;
 }
 
 /** One member: its disk survives its lives. */
@@ -99,10 +102,11 @@ export class TestCluster {
     this.members = numbers.map(newMember);
     this.topology = {
       clusterId: '00000000-0000-4000-8000-000000000000',
-      partitions: 64,
+      partitions: settings.partitions ?? 64,
       members: this.members.map(({ id }, index) => {
-        const dataCentre = settings.dataCentres?.[index];
-        return { id, name: `node-${index + 1}`, address: `memory:${index + 1}`, dataCentre };
+        const place = { dataCentre: settings.dataCentres?.[index], rack: settings.racks?.[index] };
+        const weight = settings.weights?.[index];
+        return { id, name: `node-${index + 1}`, address: `memory:${index + 1}`, weight, ...place };
       }),
       keyspaces: [
         { id: 1, name: 'default', replicas: Math.min(3, numbers.length), ...settings.defaultKeyspace },
@@ -124,14 +128,26 @@ export class TestCluster {
     return this.#until((done) => running(at).changeMembers(change, 5000, done));
   }
 
+  changeKeyspace(at: TestMember, change: KeyspaceChange): Promise<TopologyChangeResult> {
+    return this.#until((done) => running(at).changeKeyspace({ change, timeoutMs: 5000 }, done));
+  }
+
   /** One more member, by word of the first one that runs; it gets its part of all ranges by itself. */
-  async addMember({ name, instead }: { name?: string; instead?: string } = {}): Promise<TestMember> {
+  async addMember({
+    name,
+    instead,
+    rack,
+  }: {
+    name?: string;
+    instead?: string;
+    rack?: string;
+  } = {}): Promise<TestMember> {
     const number = this.members.length + 1;
     const member = newMember(number);
-    const place = { id: member.id, name: name ?? `node-${number}`, address: `memory:${number}`, weight: 1 };
+    const place = { id: member.id, name: name ?? `node-${number}`, address: `memory:${number}`, weight: 1, rack };
     const first = this.members.find(({ node }) => node !== undefined) as TestMember;
     const result = await this.changeMembers(first, { kind: 'join', member: place, instead });
-    if (result.outcome !== 'changed') throw new Error(`the member did not join: ${result.outcome}`);
+    if (result.outcome !== 'changed') throw new Error(`the member did not join: ${JSON.stringify(result)}`);
     member.joined = result.topology;
     this.members.push(member);
     (await this.open(member, { create: true })).start();
@@ -215,6 +231,14 @@ export class TestCluster {
     for (let passed = 0; passed < ms; passed += 50) {
       this.time.advance(50);
       await this.settle();
+    }
+  }
+
+  /** Moves time until the condition holds. @throws if it does not within a minute */
+  async elapseUntil(isSo: () => boolean): Promise<void> {
+    for (let passed = 0; !isSo(); passed += 50) {
+      if (passed >= 60_000) throw new Error(`this did not happen within a minute: ${String(isSo)}`);
+      await this.elapse(50);
     }
   }
 

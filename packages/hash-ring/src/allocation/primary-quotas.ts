@@ -1,5 +1,5 @@
 /**
- * How many partitions each server owns: the floor or the ceiling of its exact weight share, whoever owned what before.
+ * How many partitions each server owns: the floor or the ceiling of its exact share, whoever owned what before.
  */
 import type { Server } from '../server.ts';
 
@@ -14,9 +14,29 @@ export interface PrimaryQuotas {
 /** Shares that are whole but for rounding count as whole. */
 const rounding = 1e-9;
 
-export function primaryQuotas(servers: readonly Server[], partitions: number, before: Int32Array): PrimaryQuotas {
+export function sharesByWeight(servers: readonly Server[], partitions: number): Float64Array {
   const total = servers.reduce((sum, server) => sum + server.weight, 0);
-  const share = Float64Array.from(servers, (server) => (server.weight / total) * partitions);
+  return Float64Array.from(servers, (server) => (server.weight / total) * partitions);
+}
+
+/**
+ * Shares by weight, except that no server gets a second partition while another one has none. A server without a partition is in no
+ * preference list, so keys could have fewer copies than there are servers for.
+ */
+export function sharesForAll(servers: readonly Server[], partitions: number): Float64Array {
+  if (servers.length > partitions) return sharesByWeight(servers, partitions).map((exact) => Math.min(1, exact));
+  let weight = servers.reduce((sum, server) => sum + server.weight, 0);
+  let left = partitions;
+  // The lightest servers get one partition each, and the others share what is left.
+  for (const lightest of Float64Array.from(servers, (server) => server.weight).sort()) {
+    if ((lightest / weight) * left >= 1 - rounding) break;
+    weight -= lightest;
+    left -= 1;
+  }
+  return Float64Array.from(servers, (server) => Math.max(1, (server.weight / weight) * left));
+}
+
+export function primaryQuotas(share: Float64Array, partitions: number, before: Int32Array): PrimaryQuotas {
   const least = Int32Array.from(share, (exact) => Math.floor(exact + rounding));
   const most = Int32Array.from(share, (exact) => Math.ceil(exact - rounding));
   const quota = before.map((owned, i) => Math.min(most[i] ?? 0, Math.max(least[i] ?? 0, owned)));
