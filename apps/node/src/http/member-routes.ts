@@ -37,7 +37,7 @@ const joinSchema = z.strictObject({
     .meta({ description: 'Default: that of `instead`, or the next `node-N` that is free.' }),
   address: z.string().refine(isAddress, { error: addressForm }),
   weight: weightSchema.optional().meta({ description: 'Default: that of `instead`, or 1.' }),
-  rack: z.string().max(64).optional(),
+  rack: z.string().max(64).optional().meta({ description: 'Default: that of `instead`.' }),
   dataCentre: z.string().max(64).optional(),
   instead: z.string().optional().meta({
     description: 'Name of a member that is down for good: it is none any more, and this one gets all that it had.',

@@ -36,14 +36,15 @@ describe('a server that joins', () => {
     expect(() => changed(first, join(5, { name: 'm1' }))).toThrow('there is a member m1 already');
   });
 
-  it('gets the name and the weight of the member that it replaces, unless it brings its own', () => {
-    const state = { ...first, members: first.members.map((member) => ({ ...member, weight: 2 })) };
+  it('gets the name, the weight and the rack of the member that it replaces, unless it brings its own', () => {
+    const state = { ...first, members: first.members.map((member) => ({ ...member, weight: 2, rack: 'a' })) };
     const joined = (more = {}) => {
       const change = join(5, { instead: 'm2', ...more });
       return changeMembers(state, change, (id) => (id === idOf(2) ? 'down' : 'alive')).members.at(-1);
     };
-    expect(joined()).toMatchObject({ id: idOf(5), name: 'm2', weight: 2 });
-    expect(joined({ name: 'mine', weight: 3 })).toMatchObject({ id: idOf(5), name: 'mine', weight: 3 });
+    expect(joined()).toMatchObject({ id: idOf(5), name: 'm2', weight: 2, rack: 'a' });
+    const own = { name: 'mine', weight: 3, rack: 'b' };
+    expect(joined(own)).toMatchObject({ id: idOf(5), ...own });
   });
 
   it('has the same fields in the same order at every member, so that no ring is computed twice', () => {
@@ -65,6 +66,10 @@ describe('a server that was taken in and did not start', () => {
     expect(changed(joined, elsewhere(9)).members[3]).toEqual({ ...memberOf(4), address: 'm:9' });
     expect(changed(joined, elsewhere(9), 'alive')).toBe(joined);
     expect(() => changed(joined, elsewhere(1))).toThrow('m1 listens at m:1 already');
+  });
+
+  it('does not count as down', () => {
+    expect(changed(joined, { kind: 'weigh', name: 'm1', weight: 2 }).epoch).toBe(joined.epoch + 1);
   });
 
   it('counts for nobody who wants to leave', () => {

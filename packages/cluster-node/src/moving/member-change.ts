@@ -18,8 +18,8 @@ export type MemberChange =
   | (Terms & {
       readonly kind: 'join';
       /**
-       * If the name or the weight is missing, the server gets that of the member that it replaces, or else the next free name and the
-       * weight 1.
+       * If the name, the weight, the rack or the data centre is missing, the server gets that of the member that it replaces. Otherwise it
+       * gets the next free name and the weight 1.
        */
       readonly member: Omit<MemberConfig, 'name'> & { readonly name?: string | undefined };
       /** Name of a member that is down for good, whose part the new one gets. */
@@ -100,11 +100,12 @@ function* joined(
 ): Steps<TopologyState> {
   const { members, elastic = still } = state;
   // Its copies belong to the data centre of the member whose place it takes.
-  const { dataCentre, weight } = members.find(({ name }) => name === instead) ?? {};
+  const { dataCentre, rack, weight } = members.find(({ name }) => name === instead) ?? {};
   const member = memberOf({
     ...asked,
     name: asked.name ?? instead ?? nextName(members),
     weight: asked.weight ?? weight,
+    rack: asked.rack ?? rack,
     dataCentre: asked.dataCentre ?? dataCentre,
   });
   const known = members.find(({ id }) => id === member.id);
