@@ -17,8 +17,8 @@ const topology = new RingTopology(
   }),
 );
 
-/** Turns of the event loop until it is done, where the first steps take long. The second member was never heard. */
-async function turnsFor(ask: (plans: MovePlans) => Promise<unknown>): Promise<number> {
+/** Turns of the event loop until it is done, where the first steps take long. */
+async function turnsFor(ask: (plans: MovePlans) => Promise<unknown>, stateOfSecond = 'alive'): Promise<number> {
   const timers = new VirtualTime();
   let now = 0;
   const clock = { monotonicMs: () => (now = Math.min(100, now + 10)), wallMs: () => now };
@@ -26,8 +26,8 @@ async function turnsFor(ask: (plans: MovePlans) => Promise<unknown>): Promise<nu
   const plans = new MovePlans({
     ...{ self: idOf(1), clock, ready, slices: new TimeSlices({ clock, ready, timers }) },
     topology: () => topology,
-    stateOf: (member: string) => (member === idOf(2) ? 'unheard' : 'alive'),
     addresses: { applyTo: (state: object) => state },
+    stateOf: (member: string) => (member === idOf(2) ? stateOfSecond : 'alive'),
     handshake: { checkReaders: () => undefined },
     engine: { stats: () => ({ memtableBytes: 0, runBytes: 0, valueBytes: 0, garbageBytes: 0 }) },
     agree: (next: (state: object) => object, _: number, done: (state: object) => void) => done(next(topology.state)),
@@ -43,10 +43,10 @@ async function turnsFor(ask: (plans: MovePlans) => Promise<unknown>): Promise<nu
 }
 
 it.each([
-  ['another weight', { kind: 'weigh', name: 'm1', weight: 2 }],
-  ['a removal', { kind: 'remove', name: 'm2' }],
-] as const)('%s is proposed when its ring is computed, which takes more than one turn', async (_, change) => {
-  const turns = await turnsFor((plans) => new Promise((done) => plans.changeMembers(change, 5000, done)));
+  ['another weight', { kind: 'weigh', name: 'm1', weight: 2 }, 'alive'],
+  ['a removal', { kind: 'remove', name: 'm2' }, 'unheard'],
+] as const)('%s is proposed when its ring is computed, which takes more than one turn', async (_, change, second) => {
+  const turns = await turnsFor((plans) => new Promise((done) => plans.changeMembers(change, 5000, done)), second);
   expect(turns).toBeGreaterThan(1);
 });
 

@@ -46,10 +46,6 @@ async function change(asked: MemberChange): Promise<TopologyChangeResult> {
 describe('a member that leaves', () => {
   it('gives up all that it has first, and then stops by itself, while the cluster serves', async () => {
     const fourth = await started();
-    const [key = ''] = keys.filter((each) => cluster.placesOf(each).owners.includes(fourth));
-    const seen = await cluster.put(fourth, key, 'seen', { keyspace: 'beside' });
-    expect(seen.outcome).toBe('applied');
-    const read = await cluster.get(first, key, { keyspace: 'beside', r: 3 });
     expect((await leave('node-4')).outcome).toBe('changed');
     await until(() => fourth.fatal !== undefined);
     expect(fourth.fatal).toMatchObject({ code: 'LEFT' });
@@ -64,10 +60,32 @@ describe('a member that leaves', () => {
     for (const each of keys) {
       expect(await cluster.get(first, each, { r: 3 })).toMatchObject({ outcome: 'found', value: bytesOf('value') });
     }
-    // What was read from a context that names writes of the former member still replaces them.
+  });
+
+  it('has its siblings replaced by a write with their context, even at an owner that never saw them', async () => {
+    const keyspaces = [{ name: 'beside', replicas: 3, conflict: 'siblings' } as const];
+    cluster = await TestCluster.start({ turn, members: 4, keyspaces, options: { repairIntervalMs: 3_600_000 } });
+    await cluster.elapse(100);
+    const [, , , fourth] = cluster.members as [TestMember, TestMember, TestMember, TestMember];
+    [first] = cluster.members as [TestMember];
+    const key = keys.find((each) => cluster.placesOf(each).owners.includes(fourth)) ?? '';
+    const unaware = cluster.placesOf(key).owners.find((owner) => owner !== fourth) as TestMember;
+    const beside = { keyspace: 'beside' };
+    // Neither the write nor its hint reaches this owner.
+    unaware.intercept = (frame, from) => {
+      if (decodeFrame(frame).message.type !== 'replica-write') unaware.node?.receive(from, frame);
+    };
+    expect((await cluster.put(fourth, key, 'before', beside)).outcome).toBe('applied');
+    const read = await cluster.get(fourth, key, { ...beside, r: 1 });
+    expect((await leave('node-4')).outcome).toBe('changed');
+    await until(() => unaware.node?.topology.member(fourth.id) === undefined);
+    expect((await cluster.get(unaware, key, { ...beside, r: 1 })).outcome).toBe('absent');
+
     const context = 'context' in read ? read.context : undefined;
-    await cluster.put(first, key, 'after', { keyspace: 'beside', context });
-    expect(await cluster.get(first, key, { keyspace: 'beside', r: 3 })).toMatchObject({ value: bytesOf('after') });
+    expect((await cluster.put(unaware, key, 'after', { ...beside, context })).outcome).toBe('applied');
+    unaware.intercept = undefined;
+    const found = await cluster.get(unaware, key, { ...beside, r: 3 });
+    expect(found).toMatchObject({ outcome: 'found', value: bytesOf('after') });
   });
 
   it('is none any more at once if it never started', async () => {
@@ -189,4 +207,22 @@ describe('a member that leaves', () => {
     expect(await refused('node-4')).toBe('MEMBER_DOWN');
     expect(fourth.fatal).toBeUndefined();
   });
+});
+
+it('no copies begin to move while a member is down, also if all others have restarted and never heard it', async () => {
+  cluster = await TestCluster.start({ turn, members: 4, partitions: 16 });
+  await cluster.elapse(100);
+  [first] = cluster.members as [TestMember];
+  // Before the first move of a cluster, a member that was not heard is refused for its unknown version already.
+  await cluster.addMember();
+  await cluster.elapse(3000);
+  await until(() => first.node?.topology.state.elastic?.moving.length === 0);
+  for (const member of cluster.members) await cluster.kill(member);
+  for (const member of cluster.members.slice(0, 4)) await cluster.restart(member);
+  await cluster.elapse(20_000);
+  const refusal = { outcome: 'refused', error: { code: 'MEMBER_DOWN' } };
+  expect(await leave('node-4')).toMatchObject(refusal);
+  expect(await change({ kind: 'weigh', name: 'node-1', weight: 2 })).toMatchObject(refusal);
+  const alter = { kind: 'alter', name: 'default', replicas: 4, settings: {} } as const;
+  expect(await cluster.changeKeyspace(first, alter)).toMatchObject(refusal);
 });

@@ -79,6 +79,15 @@ describe('a server that was taken in and did not start', () => {
   });
 });
 
+it('a member that leaves and was not heard counts as down while it still has copies', () => {
+  const joined = changed(first, { kind: 'join', member: memberOf(4) });
+  const four = { ...joined, ...atOnce(growRing(joined)) };
+  const leaving = changed(four, { kind: 'leave', name: 'm4' }, 'alive');
+  const giving = withRing(leaving, atOnce(growRing(leaving)));
+  expect(giving.owners).not.toContain(3);
+  expect(() => changed(giving, { kind: 'weigh', name: 'm1', weight: 2 })).toThrow('m4 is down');
+});
+
 it('servers whose joining was called off get nothing when another one joins, though there are fewer members than copies', () => {
   const keyspaces = [{ id: 1, name: 'default', replicas: 1 }];
   const single = firstTopology({ clusterId: idOf(0), partitions: 16, members: [memberOf(1)], keyspaces });
@@ -104,22 +113,22 @@ describe('another weight', () => {
   const six = firstTopology({ clusterId: idOf(0), partitions: 64, members, keyspaces });
 
   it('makes a ring that is not computed again when other members were agreed with first', () => {
-    const { owners } = changed(six, weigh('m2'));
-    expect(changed({ ...six, epoch: six.epoch + 1 }, weigh('m2')).owners).toBe(owners);
-    expect(changed(six, weigh('m3')).owners).not.toEqual(owners);
+    const { owners } = changed(six, weigh('m2'), 'alive');
+    expect(changed({ ...six, epoch: six.epoch + 1 }, weigh('m2'), 'alive').owners).toBe(owners);
+    expect(changed(six, weigh('m3'), 'alive').owners).not.toEqual(owners);
   });
 
   it('can be asked for again after its moves were called off', () => {
     const partOf = ({ owners }: TopologyState): number => owners.filter((owner) => owner === 1).length;
-    const heavier = changed(six, weigh('m2'));
+    const heavier = changed(six, weigh('m2'), 'alive');
     // Two sevenths of 64.
     expect([18, 19]).toContain(partOf(heavier));
-    expect(changed(heavier, weigh('m2'))).toBe(heavier);
+    expect(changed(heavier, weigh('m2'), 'alive')).toBe(heavier);
     const calledOff = changePlan(heavier, 'call-off');
     expect(partOf(calledOff)).toBe(partOf(six));
-    const again = changed(calledOff, weigh('m2'));
+    const again = changed(calledOff, weigh('m2'), 'alive');
     expect([18, 19]).toContain(partOf(again));
-    expect(changed(again, weigh('m2'))).toBe(again);
+    expect(changed(again, weigh('m2'), 'alive')).toBe(again);
   });
 
   it('gives a new member no part of the ring: that comes later, together with more copies', () => {

@@ -58,11 +58,16 @@ export function* changeMembersInSteps(
 /** Before copies are made or given up at servers that stay. @throws RequestError NOT_SUPPORTED, MEMBER_DOWN */
 export function checkMoves(state: TopologyState, stateOf: StateOf): void {
   checkRanges(state);
-  checkUp(state.members, stateOf, 'its data gets no other number of copies before it is back');
+  checkUp(state, state.members, stateOf, 'its data gets no other number of copies before it is back');
 }
 
-function checkUp(members: readonly TopologyMember[], stateOf: StateOf, consequence: string): void {
-  const down = members.find(({ id }) => stateOf(id) === 'down');
+/** A dead member stays unheard if all others have restarted since. So an unheard member counts as down if it has copies. */
+function checkUp(state: TopologyState, needed: readonly TopologyMember[], stateOf: StateOf, consequence: string): void {
+  const { members, owners, elastic = still } = state;
+  const holders = new Set([...owners, ...elastic.moving.flatMap((range) => [...range.owners, range.step?.from])]);
+  const isDown = (member: TopologyMember): boolean =>
+    stateOf(member.id) === 'down' || (stateOf(member.id) === 'unheard' && holders.has(members.indexOf(member)));
+  const down = needed.find(isDown);
   if (down !== undefined) throw new RequestError('MEMBER_DOWN', `${down.name} is down: ${consequence}`);
 }
 
@@ -170,7 +175,7 @@ function leaving(state: TopologyState, goer: TopologyMember, stateOf: StateOf): 
   if (elastic.leaving.includes(index)) return state;
   checkLeft(state, goer, stayingOwners(state), 'lower the number of replicas');
   const others = members.filter((member) => member !== goer);
-  checkUp(others, stateOf, 'nobody leaves before it is back, or copies would be too few');
+  checkUp(state, others, stateOf, 'nobody leaves before it is back, or copies would be too few');
   return { ...state, epoch: epoch + 1, elastic: { ...elastic, leaving: [...elastic.leaving, index] } };
 }
 
@@ -187,7 +192,7 @@ function* weighed(
   const owned = owners.filter((owner) => members[owner] === member).length;
   const due = (partitions * weight) / (others + weight);
   if (member.weight === weight && (owned === 0 || Math.abs(owned - due) < 1)) return state;
-  checkUp(members, stateOf, 'nobody gets another part of the data before it is back');
+  checkUp(state, members, stateOf, 'nobody gets another part of the data before it is back');
   const withWeight = (its: number): TopologyMember[] =>
     members.map((each) => (each === member ? { ...each, weight: its } : each));
   // When moves are called off, its part is the one from before, but its weight stays. So the part tells by which weight the ring was made.
