@@ -33,3 +33,13 @@ it('a member that decides about the topology can leave: another one decides in i
   await until(() => change !== '');
   expect(change).toBe('changed');
 });
+
+it('a cluster that began with two members has two voters, as in release 0.1.0, and one after a new weight', async () => {
+  cluster = await TestCluster.start({ turn: () => setImmediate(), members: 2 });
+  await cluster.elapse(3000);
+  const [first] = cluster.members as [TestMember];
+  const voters = () => first.node?.topology.state.voters;
+  expect(voters()).toHaveLength(2);
+  await cluster.changeMembers(first, { kind: 'weigh', name: 'node-2', weight: 2 });
+  await until(() => voters()?.length === 1);
+});

@@ -37,7 +37,10 @@ export function firstTopology(config: TopologyConfig): TopologyState {
   return topology;
 }
 
-/** An odd number, so that each of them makes a difference: as many of the first members as may be, by id. */
+/**
+ * An odd number, so that each of them makes a difference: as many of the first members as may be, by id. Two members are both voters,
+ * because members of release 0.1.0 compute that from the same file.
+ */
 function votersAmong(members: readonly TopologyMember[]): string[] {
   const most = Math.min(mostVoters, members.length);
   const ids = members.map(({ id }) => id).sort();
