@@ -25,11 +25,13 @@ describe('negotiate', () => {
     else expect(agree).toThrow(expect.objectContaining({ code: 'UNSUPPORTED_VERSION' }) as Error);
   });
 
-  it('names both ranges when there is no common version', () => {
-    const theirs = { ...base, lowestProtocol: 2, highestProtocol: 3 };
-    expect(() => negotiate(base, theirs)).toThrow(
-      'needed a protocol version that both speak: 1 to 1 here, got 2 to 3 there',
+  it('names both ranges when there is no common version, and says which program to upgrade', () => {
+    const newer = { ...base, lowestProtocol: 2, highestProtocol: 3 };
+    const remedy = 'Upgrade the program that speaks 1 to 1 to a release that speaks version 2';
+    expect(() => negotiate(base, newer)).toThrow(
+      `needed a protocol version that both speak: 1 to 1 here, got 2 to 3 there. ${remedy}`,
     );
+    expect(() => negotiate(newer, base)).toThrow(`2 to 3 here, got 1 to 1 there. ${remedy}`);
   });
 
   it('keeps the features and the codecs that both named, the highest bit included', () => {

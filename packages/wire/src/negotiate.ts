@@ -47,11 +47,13 @@ export interface Agreement {
 /** @throws WireError UNSUPPORTED_VERSION, naming both ranges, where no protocol version is in both */
 export function negotiate(mine: Offer, theirs: Offer): Agreement {
   const protocol = Math.min(mine.highestProtocol, theirs.highestProtocol);
-  if (protocol < Math.max(mine.lowestProtocol, theirs.lowestProtocol)) {
-    throw new WireError(
-      'UNSUPPORTED_VERSION',
-      `needed a protocol version that both speak: ${range(mine)} here, got ${range(theirs)} there`,
-    );
+  const needed = Math.max(mine.lowestProtocol, theirs.lowestProtocol);
+  if (protocol < needed) {
+    const found = `needed a protocol version that both speak: ${range(mine)} here, got ${range(theirs)} there`;
+    // Both ends show this message, so it names the older program by its versions.
+    const older = mine.highestProtocol < needed ? mine : theirs;
+    const remedy = `Upgrade the program that speaks ${range(older)} to a release that speaks version ${needed}`;
+    throw new WireError('UNSUPPORTED_VERSION', `${found}. ${remedy}`);
   }
   return {
     protocol,
