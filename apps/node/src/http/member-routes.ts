@@ -1,13 +1,13 @@
 /**
  * `PUT /v1/cluster/members/{id}`: a server becomes a member. It asks by itself, under the id that it drew (see `--join`).
- * `DELETE /v1/cluster/members/{name}`: a member is to leave. `PATCH`: it gets another part of the data.
+ * `DELETE /v1/cluster/members/{name}`, or `POST …/leave`: a member is to leave. `PATCH`: it gets another part of the data.
  */
 import type { IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
 import type { HttpBindings } from '@hono/node-server';
 import type { ClusterNode, TopologyChangeResult } from '@kv/cluster-node';
 import { encodeTopologyRecord, type TopologyState } from '@kv/wire';
-import type { Hono } from 'hono';
+import type { Handler, Hono } from 'hono';
 import { type DescribeRouteOptions, describeRoute } from 'hono-openapi';
 import { z } from 'zod';
 import { addressForm, isAddress, parseAddress } from '../address-forms.ts';
@@ -50,7 +50,7 @@ const joinedSchema = z.object({
   topology: z.string().meta({ description: 'What the member starts with, in Base64.' }),
 });
 
-const dryParameter = {
+export const dryParameter = {
   name: 'dry',
   in: 'query',
   schema: { type: 'boolean' },
@@ -161,11 +161,13 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
     return undefined;
   };
 
-  app.delete('/v1/cluster/members/:name', describeRoute(describeLeave), async (context) => {
+  const leave: Handler<{ Bindings: HttpBindings }, '/:name'> = async (context) => {
     const name = context.req.param('name');
     const plan = await change(context.env.incoming, async () => ({ kind: 'leave', name }));
     return plan === undefined ? context.body(null, 202) : context.json(plan);
-  });
+  };
+  app.delete('/v1/cluster/members/:name', describeRoute(describeLeave), leave);
+  app.post('/v1/cluster/members/:name/leave', describeRoute({ ...describeLeave, operationId: 'leaveMember' }), leave);
 
   app.patch('/v1/cluster/members/:name', describeRoute(describeWeigh), async (context) => {
     const { incoming } = context.env;

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { problemOf, type RawResponse, send } from '../testing/raw-http.ts';
-import { TestCluster } from '../testing/test-cluster.ts';
+import { eventually, TestCluster } from '../testing/test-cluster.ts';
 import { planSchema, ringSchema } from './plan-schema.ts';
 
 let cluster: TestCluster;
@@ -46,6 +46,12 @@ describe('what moves', () => {
   });
 });
 
+it('a member is asked to leave by POST as by DELETE', async () => {
+  const leave = async (path: string) => problemOf(await ask(`members/${path}`, { method: 'POST' }));
+  expect(await leave('node-3/leave')).toMatchObject({ code: 'TOO_FEW_MEMBERS' });
+  expect(await leave('node-9/leave?dry=true')).toMatchObject({ code: 'UNKNOWN_MEMBER' });
+});
+
 it('nobody goes on without members that answer', async () => {
   const recover = async (query: string) => problemOf(await ask(`recover${query}`, { method: 'POST' }));
   expect(await recover('?lost=node-2,node-3')).toMatchObject({ code: 'MEMBER_ALIVE' });
@@ -62,4 +68,27 @@ it('the ring names the owners of each partition', async () => {
     expect(more).toEqual({});
   }
   expect((await ask('ring?keyspace=none')).status).toBe(404);
+});
+
+it('the plan to remove or to replace a member can be seen first, which changes nothing', async () => {
+  const four = await TestCluster.start({ nodes: 4 });
+  try {
+    const planOf = async (path: string, more: { method: string; body?: string }) => {
+      const answer = await send({ port: four.ports[0] ?? 0, path: `/v1/cluster/${path}?dry=true`, ...more });
+      const { copies, members } = planSchema.parse(JSON.parse(answer.body.toString()));
+      expect(copies.left).toBeGreaterThan(0);
+      return members.filter(({ shareAfter }) => shareAfter > 0).map(({ name }) => name);
+    };
+    const three = ['node-1', 'node-2', 'node-3'];
+    expect(await planOf('members/node-4/leave', { method: 'POST' })).toEqual(three);
+    await four.stopNode(3);
+    const { member } = four.node(0);
+    await eventually(() => member.status().members[3]?.state === 'down', 60_000);
+    expect(await planOf('members/node-4/remove', { method: 'POST' })).toEqual(three);
+    const body = '{"address":"127.0.0.1:1","name":"heir","instead":"node-4"}';
+    expect(await planOf(newcomer, { method: 'PUT', body })).toEqual([...three, 'heir']);
+    expect(member.topology.epoch).toBe(1);
+  } finally {
+    await four.close();
+  }
 });

@@ -6,9 +6,10 @@ import type { HttpBindings } from '@hono/node-server';
 import type { ClusterNode, TopologyChangeResult } from '@kv/cluster-node';
 import type { Hono } from 'hono';
 import { type DescribeRouteOptions, describeRoute } from 'hono-openapi';
-import { problemResponses, timeoutParameter } from './key-openapi.ts';
+import { jsonAnswer, problemResponses, timeoutParameter } from './key-openapi.ts';
 import { booleanOf, readParameters } from './key-request.ts';
-import type { MemberRoutesDependencies } from './member-routes.ts';
+import { dryParameter, type MemberRoutesDependencies } from './member-routes.ts';
+import { planSchema, viewPlan } from './plan-schema.ts';
 import { Problem } from './problem-details.ts';
 import { decidedIn } from './topology-answers.ts';
 
@@ -34,8 +35,10 @@ const describeRemoval: DescribeRouteOptions = {
     { name: 'name', in: 'path', required: true, schema: { type: 'string' }, description: 'Of the member.' },
     acceptsLossParameter,
     timeoutParameter,
+    dryParameter,
   ],
   responses: {
+    200: jsonAnswer('Of a dry run.', planSchema),
     202: { description: 'It is decided. To copy what it had takes a while.' },
     ...problemResponses([400, 404, 409, 503, 504]),
   },
@@ -75,9 +78,11 @@ export function addRemovalRoute(app: Hono<{ Bindings: HttpBindings }>, { member 
   };
 
   app.post('/v1/cluster/members/:name/remove', describeRoute(describeRemoval), async (context) => {
-    const { parameters, timeoutMs } = readParameters(context.env.incoming, [acceptsLoss, 'timeout']);
+    const { parameters, timeoutMs } = readParameters(context.env.incoming, [acceptsLoss, 'timeout', 'dry']);
     const acceptDataLoss = booleanOf(parameters, acceptsLoss);
-    await decide({ kind: 'remove', name: context.req.param('name'), acceptDataLoss }, timeoutMs);
+    const change = { kind: 'remove', name: context.req.param('name'), acceptDataLoss } as const;
+    if (booleanOf(parameters, 'dry')) return context.json(viewPlan(await member().plans.preview(change)));
+    await decide(change, timeoutMs);
     return context.body(null, 202);
   });
 
