@@ -11,12 +11,13 @@ export async function autoscalingCommand(args: readonly string[]): Promise<numbe
   const say = (what: string): void => console.log(`${new Date().toISOString().slice(11, 19)} ${what}`);
   const found = await runAutoscaling({ ...(values.quick ? quick : long), data: folder.path, say });
   console.log(JSON.stringify(found, undefined, 1));
-  const { calm, growing, shrinking, lost } = found;
+  const { calm, growing, shrinking, lost, staleReads } = found;
   const scaled = [calm, growing, shrinking];
   const failures = scaled.flatMap(({ failed }) => Object.keys(failed));
   const { bounds, grown } = values.quick ? quick : long;
   const isScaled = scaled.map(({ wanted }) => wanted).join() === [bounds.from, grown, bounds.from].join();
-  return lost === 0 && failures.length === 0 && isScaled && growing.seconds <= answeredWithinSeconds ? 0 : 1;
+  const isWhole = lost + staleReads + failures.length === 0;
+  return isWhole && isScaled && growing.seconds <= answeredWithinSeconds ? 0 : 1;
 }
 
 /** The cluster must have grown so soon after the load rose. */
