@@ -150,6 +150,24 @@ describe.skipIf(whyNot !== undefined)(`docs/operations.md ${whyNot ?? ''}`.trim(
     expect(await type(ownMachine, `${variables}; node program.mjs`)).toBe('hello\n');
   });
 
+  it('lowers and raises the number of copies', { timeout: 120_000 }, async () => {
+    const [copies = ''] = await blocksOf('Changing the number of copies');
+    const withTls = copies.replace('curl', asAdmin).replace('http://127.0.0.1', `https://${servers[0]}`);
+    const ask = async (path: string): Promise<unknown> =>
+      JSON.parse(await type(ownMachine, `${asAdmin} https://${servers[0]}:7400/v1/${path}`));
+    for (const replicas of [2, 3]) {
+      await type(ownMachine, withTls.replace('"replicas": 5', `"replicas": ${replicas}`));
+      const isStill = async (): Promise<void> => expect(await ask('cluster/plan')).toMatchObject({ state: 'still' });
+      await vi.waitFor(isStill, { timeout: 50_000, interval: 250 });
+      expect(await ask('keyspaces/default')).toMatchObject({ replicas });
+      const { partitions } = (await ask('cluster/ring')) as { partitions: readonly { owners: readonly string[] }[] };
+      expect(new Set(partitions.map(({ owners }) => owners.length))).toEqual(new Set([replicas]));
+    }
+    const variables = /^export .*$/m.exec(printed)?.[0] ?? '';
+    const [, , , , curl = ''] = await blocksOf('A cluster on several machines');
+    expect(await type(ownMachine, `${variables}; ${curl}`)).toBe('hello');
+  });
+
   it('weighs a larger server more', { timeout: 60_000 }, async () => {
     const [weigh = ''] = await blocksOf('Servers of different sizes');
     expect(await type(ownMachine, weigh)).toBe('');
@@ -307,14 +325,13 @@ describe.skipIf(whyNot !== undefined)(`docs/operations.md ${whyNot ?? ''}`.trim(
   });
 
   itIfLong(
-    'adds, replaces and removes servers on one machine, and changes the number of copies',
+    'adds, replaces and removes servers on one machine',
     {
       timeout: 300_000,
     },
     async () => {
       const [, status = '', join = ''] = await blocksOf('Adding a server');
       const [replace = '', remove = ''] = await blocksOf('Replacing a server that is gone');
-      const [copies = ''] = await blocksOf('Changing the number of copies');
       const key = 'http://127.0.0.1:7400/v1/keyspaces/default/keys/greeting';
       const until = (isSo: (told: string) => void): Promise<void> =>
         vi.waitFor(async () => isSo(await type(singleMachine, status)), { timeout: 90_000, interval: 1000 });
@@ -338,9 +355,6 @@ describe.skipIf(whyNot !== undefined)(`docs/operations.md ${whyNot ?? ''}`.trim(
       await stop(heir);
       await until(isDown);
       expect(await type(singleMachine, remove)).toBe('');
-      await until(haveAll(3));
-
-      expect(await type(singleMachine, copies.replace('"replicas": 5', '"replicas": 2'))).toContain('"name":"default"');
       await until(haveAll(3));
       expect(await type(singleMachine, `curl --silent --fail ${key}`)).toBe('hello');
     },
