@@ -36,7 +36,7 @@ export interface Round {
   readonly seconds: number;
   /** The longest that a client waited for its key, since the round before. */
   readonly longestWaitMs: number;
-  /** From the kill on, until 99 of 100 calls took less than 50 ms. */
+  /** From the kill on, until 99 of 100 calls took less than 50 ms. Only the time before the node comes back counts. */
   readonly slowForSeconds: number;
 }
 
@@ -47,8 +47,8 @@ export interface KilledMovers extends CountedFound {
   readonly lostValues: number;
 }
 
-/** Longer than any key may be away, and than it takes the others to notice. */
-const awayMs = 8000;
+/** Longer than a key may be away or calls may be slow, and than it takes the others to notice. */
+const awayMs = 12_000;
 const lookEveryMs = 50;
 const phaseWithinMs = 120_000;
 const readyWithinMs = 120_000;
@@ -70,14 +70,15 @@ export async function killMovers(options: KillOptions): Promise<KilledMovers> {
     victim.kill();
     await victim.exited;
     await sleep(awayMs);
+    const whileAway = clients.take();
     await startAgain(victim);
     if (move === 'leave') await hasLeft(cluster);
     await watched.until(move === 'join' ? 4 : 3);
-    const { longestWaitMs, slowUntil } = clients.take();
+    const longestWaitMs = Math.max(whileAway.longestWaitMs, clients.take().longestWaitMs);
     const round: Round = {
       ...{ move, ...journey, killed: victim.name, longestWaitMs },
       seconds: (performance.now() - killedAt) / 1000,
-      slowForSeconds: Math.max(0, slowUntil - killedAt) / 1000,
+      slowForSeconds: Math.max(0, whileAway.slowUntil - killedAt) / 1000,
     };
     rounds.push(round);
     say(JSON.stringify(round));
