@@ -141,10 +141,21 @@ export class Healer {
   #cannotHeal(ranges: readonly Range[]): string | undefined {
     for (const range of ranges) {
       const others = this.#othersOf(range).length;
-      if (others === 0) return 'NO_OTHER_OWNER';
+      if (others === 0 || this.#givesOnlyCopy(range)) return 'NO_OTHER_OWNER';
       if (this.#isStrong(range) && others < majority(others + 1)) return 'NO_MAJORITY_OF_OTHERS';
     }
     return undefined;
+  }
+
+  /**
+   * The member that takes the range over is no other owner to heal from: it makes its copy equal to this one, so a cut would erase the
+   * records there too. It cannot serve them instead, because the damaged part may hold newer writes or deletions.
+   */
+  #givesOnlyCopy(range: Range): boolean {
+    const { self, topology } = this.#parts;
+    const { owners = [], step } = topology().moveOf(range) ?? {};
+    const isGiving = step?.from === self && step.phase === 'handing-over';
+    return isGiving && owners.every((owner) => owner === step.to || isVacant(owner));
   }
 
   #notCut(file: string, error: unknown): void {

@@ -148,3 +148,53 @@ it.each([
     expect(await cluster.get(first, key, { keyspace: 'strong' }), key).toMatchObject({ outcome: 'found', value });
   }
 });
+
+/** Starts a join, and holds the handovers back. Returns a key of a keyspace with one copy that waits for its handover, and its giver. */
+async function handOverOnlyCopy(mode: 'eventual' | 'strong') {
+  const keyspaces = [{ name: 'single', replicas: 1, mode, sloppy: false }];
+  const options = { storage, healAfterMs: 2000 };
+  cluster = await TestCluster.start({ turn: () => setImmediate(), options, keyspaces });
+  await cluster.elapse(100);
+  const givers = [...cluster.members];
+  const [first] = givers as [TestMember];
+  const write = mode === 'strong' ? 'change' : 'put';
+  for (const key of keys) await cluster[write](first, key, key.repeat(150), { keyspace: 'single' });
+  for (const each of givers) {
+    each.intercept = (frame, from) => {
+      const { header, message } = decodeFrame(frame);
+      if (header.keyspaceId !== 2 || message.type !== 'hand-over') each.node?.receive(from, frame);
+    };
+  }
+  const fourth = await cluster.addMember();
+  await cluster.elapse(10_000);
+  for (const key of keys) {
+    const { topology } = fourth.node ?? {};
+    const partition = topology?.partitionOf(new TextEncoder().encode(key)) ?? 0;
+    const step = topology?.moveOf({ partition, keyspaceId: 2 })?.step;
+    const giver = givers.find(({ id }) => step?.phase === 'handing-over' && id === step.from);
+    if (giver !== undefined && (await rot(giver, key.repeat(150)))) return { key, giver, fourth };
+  }
+  throw new Error('no key that waits for its handover is in a run');
+}
+
+it.each(['eventual', 'strong'] as const)('damage at the only owner erases no new copy (%s)', async (mode) => {
+  const { key, giver, fourth } = await handOverOnlyCopy(mode);
+  // The member reads its ranges when it starts, so it finds the damage.
+  await cluster.kill(giver);
+  await cluster.restart(giver);
+  await until(() => giver.logged.includes('storage-damaged'));
+  await cluster.elapse(2000);
+  for (const each of cluster.members) each.intercept = undefined;
+  await cluster.elapse(15_000);
+  // The damaged block may hold a deletion of the key, so the new owner must not answer from its copy.
+  expect((await cluster.get(fourth, key, { keyspace: 'single' })).outcome).toBe('unavailable');
+  expect(giver.logged).toContain('storage-not-healed');
+  await cluster.kill(giver);
+  await cluster.elapse(20_000);
+  const removal = { kind: 'remove', name: fourth.node?.topology.member(giver.id)?.name ?? '' } as const;
+  expect(await cluster.changeMembers(fourth, removal)).toMatchObject({ error: { code: 'DATA_LOSS' } });
+  expect((await cluster.changeMembers(fourth, { ...removal, acceptDataLoss: true })).outcome).toBe('changed');
+  await until(() => fourth.node?.topology.state.elastic?.moving.length === 0);
+  const value = new TextEncoder().encode(key.repeat(150));
+  expect(await cluster.get(fourth, key, { keyspace: 'single' })).toMatchObject({ outcome: 'found', value });
+});
