@@ -219,3 +219,30 @@ it('ranges that are counted after a restart leave time to requests, however many
     timers.advance(0);
   }
 });
+
+it('an owner that loses records while a vacant place is filled does not count as a whole copy', async () => {
+  const owners = ['self', 'a', 'b', 'c', 'down'];
+  const note = vi.fn(() => Promise.resolve());
+  const takeover = takeoverFrom(undefined, () => undefined, {
+    self: 'self',
+    topology: () => ({ keyspaceById: () => ({}), owners: () => owners }),
+    stateOf: (member: string) => (member === 'down' ? 'down' : 'alive'),
+    takings: { of: () => ({ since: 5, state: 'copied' }), note },
+  });
+  const damaged = new Set<string>();
+  const lost = [{ gte: Uint8Array.of(1), lt: Uint8Array.of(2) }];
+  vi.spyOn(takeover.copy, 'handOver').mockImplementation((from) => Promise.resolve(damaged.has(from) ? lost : []));
+  const look = vi.spyOn(takeover.copy, 'look').mockImplementation((from) => {
+    damaged.add(from);
+    return Promise.resolve(0);
+  });
+  takeover.tick('handing-over');
+  await setImmediate();
+  expect(look).toHaveBeenCalled();
+  expect(note).not.toHaveBeenCalled();
+  damaged.clear();
+  look.mockResolvedValue(0);
+  takeover.tick('handing-over');
+  await setImmediate();
+  expect(note).toHaveBeenCalledOnce();
+});

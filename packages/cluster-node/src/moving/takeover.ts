@@ -123,11 +123,16 @@ export class Takeover {
     const [first] = others;
     let whole = 0;
     for (const other of others) {
-      const isWhole = (await this.copy.handOver(other)).length === 0;
-      // The first owner must have a whole copy. The next attempt begins with another owner.
-      if (!isWhole && other === first && others.length > 1) throw new Interrupted();
+      const isWhole = async (): Promise<boolean> => {
+        const lost = await this.copy.handOver(other);
+        // The first owner must have a whole copy. The next attempt begins with another owner.
+        if (lost.length > 0 && other === first && others.length > 1) throw new Interrupted();
+        return lost.length === 0;
+      };
+      const wasWhole = await isWhole();
       await this.copy.look(other, other === first ? 'as-there' : 'news');
-      if (isWhole) whole += 1;
+      // The owner may have cut damage out during the comparison.
+      if (wasWhole && (await isWhole())) whole += 1;
     }
     // An owner that is down may have records that damaged copies lack, so this waits for it, unless all owners answered.
     if (whole < least && others.length < this.#present().length) throw new Interrupted();
