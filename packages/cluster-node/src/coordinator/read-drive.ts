@@ -32,6 +32,8 @@ export abstract class ReadDrive<
   #awaited: Inquiry[] = [];
   /** In monotonic milliseconds; `undefined`: when those who are awaited take longer than usual. */
   #standInAt: number | undefined;
+  /** A read may do so once, when half of its time is over. */
+  #exceededBudget = false;
 
   override start(): void {
     this.#awaited = [];
@@ -83,17 +85,22 @@ export abstract class ReadDrive<
     // A member that has not answered by now takes at least this long. So the next reads ask others first.
     for (const { to, askedAt } of this.#awaited) latencies.record(to, now - askedAt, now);
     this.#standInAt = undefined;
-    if (!hedges.take()) {
+    const isInBudget = hedges.take();
+    // Otherwise a read would time out because of one owner that has died silently, although the others are enough.
+    const halfTime = (this.driven.startedAt + this.driven.deadline) / 2;
+    if (!isInBudget && (now < halfTime || this.#exceededBudget)) {
       counters.standInsRefused += 1;
+      if (now < halfTime) this.#standInAt = Math.min(now + this.#patienceMs(), halfTime);
       return;
     }
     const awaited = this.#awaited.length;
     this.run(this.machine.standIn());
     if (this.#awaited.length > awaited) {
       counters.standIns += 1;
+      this.#exceededBudget ||= !isInBudget;
       return;
     }
-    hedges.giveBack();
+    if (isInBudget) hedges.giveBack();
     this.#standInAt = now + options.standInAfterMs;
   }
 

@@ -114,6 +114,19 @@ describe('a read that waits', () => {
     read.stop();
   });
 
+  it('asks one more than its share when half of its time is over, and only one', () => {
+    const { asked, read } = make(0, 0);
+    read.others = () => ['b'];
+    read.start();
+    time.advance(29_999);
+    expect(asked).toHaveLength(1);
+    time.advance(1);
+    expect(asked).toHaveLength(2);
+    time.advance(20_000);
+    expect(asked).toHaveLength(2);
+    read.stop();
+  });
+
   it('tells how long an answer took, who is silent so far, and nothing of who failed', () => {
     const { latencies, asked, read } = make(1, 10, ['answers', 'silent', 'fails']);
     read.start();
