@@ -1,4 +1,5 @@
 /** What a campaign of many seeds adds up to: the figures that say whether "no violation" means anything. */
+import { addAvailability, type Availability } from './checkers/availability.ts';
 import type { Violation } from './history.ts';
 import type { SeedResult } from './run-seed.ts';
 import type { PlannedKind } from './scenario/fault-plan.ts';
@@ -42,6 +43,8 @@ export interface Report {
   readonly faults: Readonly<Record<FaultKind, { readonly fired: number; readonly seeds: number }>>;
   /** How often an ambush killed a node, by the part that the node had and the message that it sent or was to get. */
   readonly kills: Readonly<Record<string, number>>;
+  /** Of the seeds whose only faults are kills of one node at a time. */
+  readonly availability: Availability;
   readonly operations: number;
   readonly succeeded: number;
   readonly duringFaults: { readonly begun: number; readonly succeeded: number };
@@ -76,6 +79,7 @@ export function makeReport(campaign: CampaignResults): Report {
     plantedBugs: { planted: bugs.length, found: found.length, medianSeeds: median(found), each: bugs },
     faults: addFaults(results),
     kills: addKills(results),
+    availability: addAvailability(results.flatMap(({ availability }) => availability ?? [])),
     operations: sum(results.map(({ counts }) => counts.operations)),
     succeeded: sum(results.map(({ counts }) => counts.succeeded)),
     duringFaults: {

@@ -12,13 +12,15 @@ const firstSeed = 6;
 
 /** Where the rarer ones were found last: the search begins there, to be short as long as nothing changes what the seeds do. */
 const lastFoundAt: Readonly<Record<string, number>> = {
-  'answers-before-taken': 15,
+  'answers-before-taken': 16,
   'answers-what-it-lost': 219,
   'context-not-kept': 41,
+  'erases-early': 7,
   'forgets-hints-early': 358,
   'forgets-seals': 19,
   'giver-goes-on': 1,
   'keeps-first-deadline': 33,
+  'no-last-look': 7,
   'no-repair-before-answer': 109,
   'old-voters-decide': 17,
   'refusal-is-absent': 12,
@@ -40,9 +42,17 @@ describe('runSeed', () => {
 
   it('finds no violation while servers join and leave', async () => {
     let ambushes = 0;
-    for (let seed = firstSeed; seed < firstSeed + 4; seed += 1) {
-      const { violations, faults } = await runSeed({ scenario: 'membership', seed });
+    for (const [seed, focus] of [
+      [7, undefined],
+      [17, 'death'],
+      [43, 'damage'],
+      [81, 'kills'],
+    ] as const) {
+      expect(new Simulation({ scenario: 'membership', seed }).focus).toBe(focus);
+      const { violations, faults, availability } = await runSeed({ scenario: 'membership', seed });
       expect(violations, `seed ${seed}`).toEqual([]);
+      expect(faults.wipe.fired > 0).toBe(focus === 'damage');
+      expect((availability?.kills ?? 0) > 0).toBe(focus === 'kills');
       ambushes += faults.ambush.fired;
     }
     expect(ambushes).toBeGreaterThan(2);

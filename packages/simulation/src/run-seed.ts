@@ -1,4 +1,5 @@
 /** One seed, from nothing to a verdict. */
+import type { Availability } from './checkers/availability.ts';
 import type { Violation } from './history.ts';
 import type { FaultEpisode } from './scenario/fault-plan.ts';
 import type { ScenarioOptions } from './scenario/options.ts';
@@ -16,6 +17,8 @@ export interface SeedResult {
   readonly faults: Readonly<Record<FaultKind, FaultCount>>;
   /** See `FaultLog.kills`. */
   readonly kills: Readonly<Record<string, number>>;
+  /** Only of a seed in which every key must stay available. */
+  readonly availability?: Availability | undefined;
   readonly counts: OperationCounts;
   /** Events of virtual time, and their last moment in milliseconds. */
   readonly events: number;
@@ -42,6 +45,7 @@ export async function runSeed(settings: SeedSettings): Promise<SeedResult> {
     violations,
     faults: world.faults.counts(),
     kills: world.faults.kills(),
+    availability: simulation.availability,
     counts: recorder.counts,
     events: world.scheduler.events,
     virtualMs: world.now,

@@ -161,6 +161,7 @@ describe('the report', () => {
     strikeAfterMs: 1,
     pairs: others.map((to) => ['node-2', to]),
   };
+  const killed = { kills: 2, longestWaitMs: 1234 };
   const results = [
     resultOf({ scenario: 'mixed', seed: 1, without: [] }, { kills: { 'taker at hand-over': 2 } }, [
       'loss',
@@ -172,6 +173,7 @@ describe('the report', () => {
       {
         violations: [violation, violation],
         plan: [cut],
+        availability: { seeds: 1, ...killed, roles: { 'giver in copying': killed } },
         kills: { 'giver at hand-over': 1, 'taker at hand-over': 1 },
       },
       ['loss'],
@@ -193,6 +195,7 @@ describe('the report', () => {
     expect(report).toMatchObject({ operations: 600, succeeded: 580, virtualHours: 0.03, violations: 2, seeds: 2 });
     expect(report.duringFaults).toEqual({ begun: 200, succeeded: 180 });
     expect(report.kills).toEqual({ 'giver at hand-over': 1, 'taker at hand-over': 3 });
+    expect(report.availability).toMatchObject({ seeds: 1, ...killed });
   });
 
   it('tells people what broke, in which seed, with which options, and how to see it again', () => {
@@ -204,6 +207,7 @@ describe('the report', () => {
     expect(text).toContain('replay with: npm run simulate -- --scenario mixed --seed 2 --count 1\n');
     expect(text).toContain('npm run simulate -- --scenario mixed --seed 2 --count 1 --without loss,pause');
     expect(text).toContain('"replicas":');
+    expect(text).toMatch(/giver in copying +2 +1234 ms/);
     expect(text).toContain(`  fault   ${describeFault(cut)}\n`);
     expect(report.failures[0]?.plan).toEqual([cut]);
     expect(text).not.toContain('seed 1 of mixed');

@@ -20,6 +20,7 @@ export function printReport(report: Report, print: Print): void {
   print(`  hash mismatches  ${hashMismatches}`);
   printFaults(report, print);
   printKills(report, print);
+  if (report.availability.seeds > 0) printAvailability(report.availability, print);
   if (report.plantedBugs.planted > 0) printPlantedBugs(report.plantedBugs, print);
 }
 
@@ -58,6 +59,13 @@ function printKills({ kills }: Report, print: Print): void {
   const all = Object.entries(kills);
   if (all.length > 0) print('  nodes killed by ambushes');
   for (const [doing, count] of all) print(`    ${doing.padEnd(27)} ${String(count).padStart(5)}`);
+}
+
+function printAvailability({ seeds, roles, ...all }: Report['availability'], print: Print): void {
+  print(`  availability     kills, and the longest wait for a key, in ${seeds} seeds without other faults`);
+  for (const [role, { kills, longestWaitMs }] of Object.entries({ ...roles, all })) {
+    print(`    ${role.padEnd(27)} ${String(kills).padStart(5)} ${String(longestWaitMs).padStart(6)} ms`);
+  }
 }
 
 function faultLine(kind: FaultKind, count: Report['faults'][FaultKind], seeds: number): string {

@@ -17,6 +17,14 @@ it('an ambush lets others pass, and is sprung once', () => {
   expect(sprung.map((message) => ambushes.sprung(message).length)).toEqual([0, 0, 1, 0]);
 });
 
+it('ambushes that take turns wait only when those before them are sprung', () => {
+  const ambushes = new Ambushes();
+  ambushes.lay({ ...episode, passing: 0 });
+  ambushes.lay({ ...episode, message: 'copy-range', passing: 0 });
+  const copy: Message = { ...handOver, type: 'copy-range', keys: [], maxBytes: 1 };
+  expect([copy, handOver, copy].map((message) => ambushes.sprung(message, true).length)).toEqual([0, 1, 1]);
+});
+
 it('an ambush waits for topologies of servers that come and go', () => {
   const ambushes = new Ambushes();
   ambushes.lay({ ...episode, message: 'topology-adopt', passing: 0 });

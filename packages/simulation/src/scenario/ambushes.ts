@@ -1,6 +1,25 @@
 /** Faults that wait for a message by which copies move, so that each step of that meets some. */
 import type { Message } from '@kv/wire';
-import type { AmbushEpisode, CrashEpisode, CutEpisode, Direction, PauseEpisode } from './fault-plan.ts';
+import type { SeededRandom } from '../world/seeded-random.ts';
+import {
+  type AmbushEpisode,
+  type CrashEpisode,
+  type CutEpisode,
+  type Direction,
+  drawAmbush,
+  type FaultPlanRequest,
+  type PauseEpisode,
+} from './fault-plan.ts';
+
+/** Ambushes that wait from the beginning, and keep their victims down for longer than a key may be unavailable. */
+export function drawKills(random: SeededRandom, { without }: FaultPlanRequest): AmbushEpisode[] {
+  if (without?.has('ambush') === true) return [];
+  return Array.from({ length: 6 }, () => {
+    const forMs = random.between(6000, 15_000);
+    const passing = Math.floor(random.logBetween(1, 12)) - 1;
+    return { ...drawAmbush(random, { at: 0, until: 0 }), hit: 'crash', passing, forMs, until: forMs };
+  });
+}
 
 export class Ambushes {
   /** Each with the messages that are yet to pass. */
@@ -10,12 +29,12 @@ export class Ambushes {
     this.#waiting.set(episode, episode.passing);
   }
 
-  /** Those that waited for this message. */
-  sprung(message: Message): AmbushEpisode[] {
+  /** Those that waited for this message. @param inTurn only the first one waits: else those for the earliest messages would always win */
+  sprung(message: Message, inTurn = false): AmbushEpisode[] {
     // Before servers ever came or went the members agree on other things.
     if ('topology' in message && message.topology.elastic === undefined) return [];
     const sprung: AmbushEpisode[] = [];
-    for (const [episode, passing] of this.#waiting) {
+    for (const [episode, passing] of inTurn ? [...this.#waiting].slice(0, 1) : this.#waiting) {
       if (episode.message !== message.type) continue;
       this.#waiting.set(episode, passing - 1);
       if (passing > 0) continue;

@@ -7,8 +7,8 @@ import { Burials } from './burials.ts';
 it('nobody dies where all members are to leave', () => {
   const world = { scheduler: { after: (_: number, run: () => void) => run() } } as unknown as World;
   const cluster = { nodes: new Map([['node-1', { isToLeave: true }]]) } as unknown as SimulatedCluster;
-  const random = Object.assign(new SeededRandom(1), { chance: () => true });
-  const burials = new Burials({ world, cluster, random, mayLoseOne: true });
+  const random = new SeededRandom(1);
+  const burials = new Burials({ world, cluster, random, deathChance: 1 });
   expect(burials.ended).toBe(false);
   burials.begin(1000);
   expect(burials.ended).toBe(true);

@@ -1,6 +1,6 @@
 /**
- * A member that never comes back: its process ends in the middle of everything, and the others are asked to do without it, or to have a
- * new server take its place. They refuse until they believe it down.
+ * A member that never comes back: its process ends in the middle of everything, or it cannot start on its damaged disk. The others are
+ * asked to do without it, or to have a new server take its place. They refuse until they believe it down.
  */
 import type { ClusterNode } from '@kv/cluster-node';
 import type { Recruit, SimulatedCluster } from '../cluster/simulated-cluster.ts';
@@ -12,8 +12,8 @@ export interface BurialsDependencies {
   readonly world: World;
   readonly cluster: SimulatedCluster;
   readonly random: SeededRandom;
-  /** Whether no promise depends on one member alone. */
-  readonly mayLoseOne: boolean;
+  /** That a member dies. It must be 0 if a promise depends on one member alone. */
+  readonly deathChance: number;
 }
 
 type MemberChange = Parameters<ClusterNode['changeMembers']>[0];
@@ -24,11 +24,12 @@ const timeoutMs = 2500;
 export class Burials {
   readonly #dependencies: BurialsDependencies;
   #isOpen: boolean;
+  #watchesDisks = false;
 
   constructor(dependencies: BurialsDependencies) {
-    const { mayLoseOne, random } = dependencies;
+    const { deathChance, random } = dependencies;
     this.#dependencies = dependencies;
-    this.#isOpen = mayLoseOne && random.chance(0.5);
+    this.#isOpen = random.chance(deathChance);
   }
 
   begin(durationMs: number): void {
@@ -36,9 +37,29 @@ export class Burials {
     if (this.#isOpen) world.scheduler.after(random.between(0, durationMs), () => this.#choose());
   }
 
+  /** Until {@link stop}, a member that is left out because of its disk counts as dead: no move that needs it would end. */
+  watchDisks(): void {
+    this.#watchesDisks = true;
+    this.#look();
+  }
+
+  stop(): void {
+    this.#watchesDisks = false;
+  }
+
   /** Whether nobody waits for the dead any more. */
   get ended(): boolean {
-    return !this.#isOpen;
+    return !this.#isOpen && this.#leftOut === undefined;
+  }
+
+  get #leftOut(): SimulatedNode | undefined {
+    return this.#watchesDisks ? [...this.#dependencies.cluster.nodes.values()].find(({ isOut }) => isOut) : undefined;
+  }
+
+  #look(): void {
+    const dead = this.#leftOut;
+    if (dead !== undefined) this.#bury(dead);
+    else if (this.#watchesDisks) this.#dependencies.world.scheduler.after(askEveryMs, () => this.#look());
   }
 
   #choose(): void {
@@ -48,7 +69,12 @@ export class Burials {
       this.#isOpen = false;
       return;
     }
-    const dead = random.pick(members);
+    this.#bury(random.pick(members));
+  }
+
+  #bury(dead: SimulatedNode): void {
+    const { cluster, random } = this.#dependencies;
+    this.#isOpen = true;
     dead.isToLeave = true;
     dead.leaveOut();
     this.#ask(dead, random.chance(0.5) ? cluster.drawMember() : undefined);
@@ -72,6 +98,8 @@ export class Burials {
       const refusal = result.outcome === 'refused' ? result.error.code : undefined;
       // Others leave at the same time.
       if (refusal === 'TOO_FEW_MEMBERS') end(() => this.#ask(dead, cluster.drawMember()));
+      // A member that was leaving may be gone already.
+      if (refusal === 'UNKNOWN_MEMBER' && heir !== undefined) end(() => this.#ask(dead, undefined));
       if (result.outcome !== 'changed' && !(refusal === 'UNKNOWN_MEMBER' && heir === undefined)) return;
       end(() => {
         cluster.dismiss(dead);

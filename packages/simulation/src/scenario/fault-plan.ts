@@ -315,7 +315,7 @@ function drawCrash(random: SeededRandom, { nodes, durationMs }: FaultPlanRequest
   };
 }
 
-function drawAmbush(random: SeededRandom, { at }: Span): AmbushEpisode {
+export function drawAmbush(random: SeededRandom, { at }: Span): AmbushEpisode {
   const forMs = random.logBetween(50, 15_000);
   return {
     kind: 'ambush',

@@ -1,4 +1,5 @@
 /** Carries out a fault plan: begins each episode at its time and ends it, and puts everything right at the end. */
+import type { ClusterNode } from '@kv/cluster-node';
 import type { Frame } from '@kv/wire';
 import { addressOfNode } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
@@ -36,6 +37,13 @@ export interface Prey {
   atNextBegin(work: () => void): void;
 }
 
+/** Lets ambushes kill only one node at a time. */
+export interface Referee {
+  readonly mayKill: boolean;
+  /** The node is about to be killed. */
+  kill(node: ClusterNode): void;
+}
+
 export class Nemesis {
   readonly #world: World;
   readonly #nodes: ReadonlyMap<string, SimulatedNode>;
@@ -43,15 +51,17 @@ export class Nemesis {
   readonly #blocks = new Set<Block>();
   readonly #noisyLinks: Direction[] = [];
   readonly #prey: Prey;
+  readonly #referee: Referee | undefined;
   readonly #disks: DiskFaults;
   readonly #ambushes = new Ambushes();
   #ended = false;
 
   /** @param nodes by the name of their machine */
-  constructor(world: World, nodes: ReadonlyMap<string, SimulatedNode>, prey: Prey) {
+  constructor(world: World, nodes: ReadonlyMap<string, SimulatedNode>, prey: Prey, referee?: Referee) {
     this.#world = world;
     this.#nodes = nodes;
     this.#prey = prey;
+    this.#referee = referee;
     this.#disks = new DiskFaults(world, nodes);
   }
 
@@ -72,7 +82,8 @@ export class Nemesis {
 
   /** A node sends another one a frame: somebody may have waited for that. */
   heard(from: string, to: string, { message }: Frame): void {
-    for (const { afterMs, ...hit } of this.#ambushes.sprung(message)) {
+    if (this.#referee?.mayKill === false) return;
+    for (const { afterMs, ...hit } of this.#ambushes.sprung(message, this.#referee !== undefined)) {
       const address = hit.victim === 'sender' ? from : to;
       this.#world.scheduler.after(afterMs, () => this.#hit(hit, address));
     }
@@ -120,11 +131,13 @@ export class Nemesis {
   #hit(ambush: Omit<AmbushEpisode, 'afterMs'>, address: string): void {
     const names = [...this.#nodes.keys()];
     const victim = names.find((name) => this.#addressOf(name) === address);
-    if (this.#ended || victim === undefined) return;
+    if (this.#ended || victim === undefined || this.#referee?.mayKill === false) return;
     this.#world.faults.fired('ambush');
     const episode = hitOf(ambush, victim, names);
     if (episode.kind !== 'crash') return this.#begin(episode);
-    if (this.#nodes.get(victim)?.machine.running === true) this.#world.faults.killed(partOf(ambush));
+    const { machine, node } = this.#nodes.get(victim) ?? {};
+    if (machine?.running === true) this.#world.faults.killed(partOf(ambush));
+    if (node !== undefined) this.#referee?.kill(node);
     this.#active.add(episode);
     this.#crash(episode, [victim]);
   }

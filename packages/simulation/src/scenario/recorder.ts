@@ -192,7 +192,7 @@ export class Recorder {
 
   #see({ client, intent }: BegunOperation, result: OperationResult, isStrong: boolean): void {
     const { outcome, version, winner, values, context } = result;
-    if (outcome === 'unknown' || outcome === 'rejected' || outcome === 'failed') return;
+    if (!succeeded(result)) return;
     const name = seenKey(client, intent.keyspaceId, intent.key);
     if (values !== undefined) this.#known.set(name, { context, values: values.map(fingerprint) });
     const isGone = outcome === 'absent' || (outcome === 'applied' && intent.kind === 'delete');
@@ -201,17 +201,21 @@ export class Recorder {
     else if (newest !== undefined) this.#seen.set(name, newest);
   }
 
-  #count({ duringFaults }: BegunOperation, { outcome }: OperationResult): void {
-    const succeeded = outcome !== 'unknown' && outcome !== 'rejected' && outcome !== 'failed' ? 1 : 0;
+  #count({ duringFaults }: BegunOperation, result: OperationResult): void {
+    const success = succeeded(result) ? 1 : 0;
     const during = duringFaults ? 1 : 0;
     const { operations, begunDuringFaults, succeededDuringFaults } = this.#counts;
     this.#counts = {
       operations: operations + 1,
-      succeeded: this.#counts.succeeded + succeeded,
+      succeeded: this.#counts.succeeded + success,
       begunDuringFaults: begunDuringFaults + during,
-      succeededDuringFaults: succeededDuringFaults + during * succeeded,
+      succeededDuringFaults: succeededDuringFaults + during * success,
     };
   }
+}
+
+export function succeeded({ outcome }: OperationResult): boolean {
+  return outcome !== 'unknown' && outcome !== 'rejected' && outcome !== 'failed';
 }
 
 function seenKey(client: string, keyspaceId: number, key: string): string {

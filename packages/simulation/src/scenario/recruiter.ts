@@ -12,6 +12,8 @@ export interface RecruiterDependencies {
   readonly world: World;
   readonly cluster: SimulatedCluster;
   readonly random: SeededRandom;
+  /** Whether ambushes are the only faults. They need copies that move, so at least one server joins. */
+  readonly onlyAmbushes: boolean;
 }
 
 const mostRecruits = 2;
@@ -25,9 +27,9 @@ export class Recruiter {
   #waiting: number;
 
   constructor(dependencies: RecruiterDependencies) {
-    const { cluster, random } = dependencies;
+    const { cluster, random, onlyAmbushes } = dependencies;
     this.#dependencies = dependencies;
-    this.#waiting = random.pick([0, 1, 1, mostRecruits]);
+    this.#waiting = random.pick([onlyAmbushes ? mostRecruits : 0, 1, 1, mostRecruits]);
     this.names = Array.from({ length: this.#waiting }, (_, index) => nameOf(cluster.nodes.size + index + 1));
   }
 
@@ -45,7 +47,7 @@ export class Recruiter {
 
   /** @param identity of a try before */
   #ask(identity: Recruit | undefined): void {
-    const { world, cluster, random } = this.#dependencies;
+    const { world, cluster, random, onlyAmbushes } = this.#dependencies;
     const member = identity ?? cluster.drawMember();
     const asked = random.pick([...cluster.nodes.values()]).node;
     let isOver = false;
@@ -61,7 +63,8 @@ export class Recruiter {
         this.#waiting -= 1;
         const node = cluster.recruit(member);
         node.join(result.topology);
-        if (random.chance(0.5)) world.scheduler.after(random.logBetween(1, 10_000), () => this.#restart(node));
+        if (!onlyAmbushes && random.chance(0.5))
+          world.scheduler.after(random.logBetween(1, 10_000), () => this.#restart(node));
       });
     });
   }

@@ -19,6 +19,8 @@ export interface Scenario {
   readonly faults: boolean;
   /** The part of the seeds in which servers join and leave meanwhile. */
   readonly moving?: number;
+  /** Whether some seeds have a focus, see `focus.ts`. */
+  readonly hasFocus?: boolean;
 }
 
 /**
@@ -34,7 +36,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   siblings: { keyspaces: ['siblings'], faults: true },
   mixed: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true, moving: 0.1 },
   calm: { keyspaces: ['eventual', 'strong', 'siblings'], faults: false },
-  membership: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true, moving: 1 },
+  membership: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true, moving: 1, hasFocus: true },
   centres: { keyspaces: ['centres'], faults: true },
 };
 

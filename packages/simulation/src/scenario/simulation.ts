@@ -2,11 +2,11 @@
  * One run: a cluster comes up, clients work while the nemesis does too, then all faults end, every key is read at R =
  * N, the nodes shut down and their disks are looked into.
  */
-import { ScanClient } from '../cluster/scan-client.ts';
-import { SimulatedClient } from '../cluster/simulated-client.ts';
+import { type Availability, availabilityOf, checkAvailability } from '../checkers/availability.ts';
+import type { ScanClient } from '../cluster/scan-client.ts';
+import type { SimulatedClient } from '../cluster/simulated-client.ts';
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { readStoredCopies } from '../cluster/stored-copies.ts';
-import { majority } from '@kv/quorum';
 import { shortVersion, type StoredCopy, type Violation } from '../history.ts';
 import type { PlantedBug } from '../planted-bugs/planted-bug.ts';
 import { totalPowerLoss } from '../world/disk/crash.ts';
@@ -15,11 +15,14 @@ import type { WallClock } from '../world/wall-clock.ts';
 import { World } from '../world/world.ts';
 import { Administrator } from './administrator.ts';
 import { BelievedClocks } from './believed-clocks.ts';
-import { drawBounds } from './draw-bounds.ts';
+import { drawKills } from './ambushes.ts';
 import { drawFaultPlan, type FaultEpisode, type PlannedKind } from './fault-plan.ts';
 import { FinalReads } from './final-reads.ts';
+import { drawFocus, type Focus, withFocus } from './focus.ts';
+import { makeClients, makeScanners } from './make-clients.ts';
 import { Nemesis } from './nemesis.ts';
 import { calmed, drawOptions, type ScenarioOptions, toleratesLoss } from './options.ts';
+import { Probes } from './probes.ts';
 import { forgets, needsLeaps } from './purge-options.ts';
 import { configOf, type KeyspaceOptions, keysOf } from './keyspaces/keyspace-options.ts';
 import { limits } from './limits.ts';
@@ -47,6 +50,7 @@ const settleMs = 8000;
 export class Simulation {
   readonly world: World;
   readonly options: ScenarioOptions;
+  readonly focus: Focus | undefined;
   readonly plan: readonly FaultEpisode[];
   readonly recorder: Recorder;
   readonly #settings: SeedSettings;
@@ -60,6 +64,7 @@ export class Simulation {
   /** Where members come and go. */
   readonly #staff: Staff | undefined;
   readonly #risks: Risks;
+  readonly #probes: Probes | undefined;
   readonly #violations: Violation[] = [];
   /** Deletions stamped before this must be gone in the end, in milliseconds since 1970. */
   #forgottenUpTo = 0;
@@ -67,10 +72,11 @@ export class Simulation {
   constructor(settings: SeedSettings) {
     const { scenario, seed, without, bug, onTrace } = settings;
     const random = new SeededRandom(`${seed}/scenario`);
-    const { faults, moving = 0 } = scenarios[scenario];
+    const { faults, moving = 0, hasFocus = false } = scenarios[scenario];
     const copiesMove = random.fork('moving').chance(moving);
     const drawn = drawOptions(random.fork('options'), scenario);
-    const options = faults ? drawn : calmed(drawn);
+    const focus = hasFocus ? drawFocus(random.fork('focus')) : undefined;
+    const options = faults ? withFocus(drawn, focus) : calmed(drawn);
     const clocks = () => [...this.#cluster.everybody.values()].map(({ machine }) => machine.wallClock);
     const { purge } = options.cluster;
     const forgetting = forgets(purge) ? { forgetsAfterMs: purge.afterMs } : {};
@@ -79,6 +85,7 @@ export class Simulation {
     this.#settings = settings;
     this.#random = random;
     this.options = options;
+    this.focus = focus;
     this.recorder = recorder;
     const operationsUnderWay = (): number => recorder.underWay;
     this.world = new World({ seed, network: options.network, operationsUnderWay, onTrace });
@@ -100,16 +107,19 @@ export class Simulation {
       random: random.fork('administrator'),
       topologies: this.#witnesses.topologies,
     });
-    this.#staff = copiesMove ? new Staff({ ...shared, random }) : undefined;
-    this.#clients = this.#makeClients(options.workload.clients);
-    this.#scanners = this.#makeScanners();
+    this.#staff = copiesMove ? new Staff({ ...shared, random, focus }) : undefined;
+    this.#clients = makeClients({ ...shared, random }, options);
+    this.#scanners = makeScanners({ ...shared, random }, options);
+    this.#probes = focus === 'kills' ? new Probes({ ...shared, random: random.fork('probes') }) : undefined;
     const first = [...this.#cluster.nodes.keys()];
     const names = { nodes: [...first, ...(this.#staff?.names ?? [])], clients: this.#clients.map(({ name }) => name) };
     const { durationMs } = options.workload;
-    const casualty = toleratesLoss(options) && !copiesMove ? random.fork('casualty').pick(first) : undefined;
+    const mayBeDamaged = copiesMove ? focus === 'damage' : toleratesLoss(options);
+    const casualty = mayBeDamaged ? random.fork('casualty').pick(first) : undefined;
     const places = { copiesMove, hasCentres: options.keyspaces.some(({ centres }) => centres !== undefined) };
     const request = { ...names, ...places, durationMs, casualty, without };
-    const plan = faults ? drawFaultPlan(random.fork('faults'), request) : [];
+    const drawPlan = focus === 'kills' ? drawKills : drawFaultPlan;
+    const plan = faults ? drawPlan(random.fork('faults'), request) : [];
     const isMortal =
       faults && without?.has('clock-jump') !== true && options.keyspaces.some(({ ttlShare }) => ttlShare > 0);
     const clockFaults = random.fork('wrong-clocks');
@@ -131,7 +141,12 @@ export class Simulation {
 
   /** What was found while it ran, in addition to what the history tells. */
   get violations(): readonly Violation[] {
-    return [...this.#violations, ...this.#witnesses.violations];
+    return [...this.#violations, ...this.#witnesses.violations, ...checkAvailability(this.#probes?.waits ?? [])];
+  }
+
+  /** `undefined`: the faults of this seed may make keys unavailable, so it is not measured. */
+  get availability(): Availability | undefined {
+    return this.#probes && availabilityOf(this.#probes.kills, this.#probes.waits);
   }
 
   /** Returns what the replicas hold in the end. */
@@ -149,7 +164,7 @@ export class Simulation {
 
   async #work(): Promise<Nemesis> {
     const { world, recorder } = this;
-    const nemesis = new Nemesis(world, this.#cluster.nodes, recorder);
+    const nemesis = new Nemesis(world, this.#cluster.nodes, recorder, this.#probes);
     this.#witnesses.onSent((from, to, frame) => nemesis.heard(from, to, frame));
     const workload = new Workload(
       {
@@ -167,15 +182,25 @@ export class Simulation {
     for (const scanner of this.#scanners) scanner.begin();
     for (const { at, byMs } of this.options.leaps) world.scheduler.after(at, () => this.#leap(byMs));
     workload.begin();
+    this.#probes?.begin(workload, this.options.keyspaces);
     const names = this.options.keyspaces.map((keyspace) => configOf(keyspace).name);
     this.#administrator.begin(this.options.workload.durationMs, names);
     this.#staff?.begin(this.options.workload.durationMs, this.#risks);
     await world.run(this.options.workload.durationMs);
     await this.#until('operations did not end', limits.workload, () => workload.ended);
+    await this.#probeToTheEnd();
     nemesis.heal();
     for (const scanner of this.#scanners) scanner.stop();
     if (!scenarios[this.#settings.scenario].faults) this.#checkCalm();
     return nemesis;
+  }
+
+  /** A kill tells something only if the node stays down for longer than a key may be unavailable. So none is cut short. */
+  async #probeToTheEnd(): Promise<void> {
+    const probes = this.#probes;
+    if (probes === undefined) return;
+    probes.stop();
+    await this.#until('keys stayed unavailable', limits.healed, () => probes.ended);
   }
 
   async #settle(nemesis: Nemesis): Promise<void> {
@@ -214,6 +239,7 @@ export class Simulation {
       await this.#until('copies still moved', limits.moved, isStill);
       await this.world.run(settleMs);
     } while (!isStill());
+    staff?.stop();
   }
 
   async #setBack(nemesis: Nemesis): Promise<void> {
@@ -306,59 +332,6 @@ export class Simulation {
       this.#violated('copies-in-place', `${stray} is on the disk of a node that does not own it`);
     if (nodes.every((node) => !node.isOut) && !this.#someDiskIsDamaged) this.#checkForgotten(copies);
     return copies;
-  }
-
-  #makeClients(count: number): SimulatedClient[] {
-    const { workload, clockSpreadMs } = this.options;
-    const { tryTimeoutMs, timeoutMs } = workload;
-    const clocks = this.#random.fork('client-clocks');
-    const old = this.#random.fork('old-clients');
-    const cluster = this.#cluster;
-    return Array.from({ length: count }, (_, index) => {
-      const name = `client-${index + 1}`;
-      const machine = this.world.machine(name, { clockAheadMs: clocks.between(-clockSpreadMs, clockSpreadMs) });
-      return new SimulatedClient(this.world, machine, {
-        get nodes() {
-          return cluster.addressesFor(name);
-        },
-        ownersOf: (keyspaceId, key) => cluster.ownersOf(keyspaceId, key),
-        epoch: 1,
-        tryTimeoutMs,
-        timeoutMs,
-        isOld: old.chance(0.3),
-        random: this.#random.fork(name),
-      });
-    });
-  }
-
-  /** One for each keyspace, in half of the seeds; half of them look for some of the keys only. */
-  #makeScanners(): ScanClient[] {
-    const random = this.#random.fork('scanners');
-    const cluster = this.#cluster;
-    return this.options.keyspaces.flatMap((keyspace) => {
-      const { id, name, mode, conflict, replicas } = keyspace;
-      const draws = random.fork(name);
-      if (draws.chance(0.5)) return [];
-      const bounds = draws.fork('bounds');
-      const isBounded = bounds.chance(0.5);
-      const keys = keysOf(keyspace);
-      return new ScanClient(this.world, this.world.machine(`scanner-${id}`), {
-        get nodes() {
-          return cluster.addresses;
-        },
-        keyspaceId: id,
-        siblings: conflict === 'siblings',
-        r:
-          mode === 'strong'
-            ? undefined
-            : draws.pick([majority(replicas), majority(replicas), draws.integer(1, replicas)]),
-        limit: draws.pick([1, 3, 100]),
-        tryTimeoutMs: this.options.workload.tryTimeoutMs,
-        pauseMs: draws.logBetween(200, 10_000),
-        random: draws.fork('client'),
-        drawBounds: () => (isBounded ? drawBounds(bounds, keys) : { prefix: '' }),
-      });
-    });
   }
 
   #checkCalm(): void {

@@ -3,6 +3,7 @@ import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SeededRandom } from '../world/seeded-random.ts';
 import type { World } from '../world/world.ts';
 import { Burials } from './burials.ts';
+import type { Focus } from './focus.ts';
 import { Leaves } from './leaves.ts';
 import { PlanChanges } from './plan-changes.ts';
 import { Recruiter } from './recruiter.ts';
@@ -11,6 +12,7 @@ export interface StaffDependencies {
   readonly world: World;
   readonly cluster: SimulatedCluster;
   readonly random: SeededRandom;
+  readonly focus: Focus | undefined;
 }
 
 export interface Risks {
@@ -25,24 +27,34 @@ export class Staff {
   readonly names: readonly string[];
   readonly #dependencies: StaffDependencies;
   readonly #recruiter: Recruiter;
-  #others: readonly { readonly ended: boolean }[] = [];
+  #leaves: Leaves | undefined;
+  #burials: Burials | undefined;
 
   constructor(dependencies: StaffDependencies) {
     this.#dependencies = dependencies;
-    this.#recruiter = new Recruiter({ ...dependencies, random: dependencies.random.fork('recruiter') });
+    const { random, focus, ...shared } = dependencies;
+    this.#recruiter = new Recruiter({ ...shared, random: random.fork('recruiter'), onlyAmbushes: focus === 'kills' });
     this.names = this.#recruiter.names;
   }
 
   begin(durationMs: number, { wrongClocks, mayLoseOne }: Risks): void {
-    const { random, ...shared } = this.#dependencies;
+    const { random, focus, ...shared } = this.#dependencies;
     const leaves = new Leaves({ ...shared, random: random.fork('leaves'), wrongClocks });
     const plans = new PlanChanges({ ...shared, random: random.fork('plans'), needsClocks: wrongClocks.size > 0 });
-    const burials = new Burials({ ...shared, random: random.fork('burials'), mayLoseOne });
+    const deathChance = focus === undefined ? (mayLoseOne ? 0.5 : 0) : Number(focus === 'death');
+    const burials = new Burials({ ...shared, random: random.fork('burials'), deathChance });
     for (const each of [this.#recruiter, leaves, plans, burials]) each.begin(durationMs);
-    this.#others = [leaves, burials];
+    if (focus === 'damage') burials.watchDisks();
+    this.#leaves = leaves;
+    this.#burials = burials;
+  }
+
+  /** The members stay as they are from now on. */
+  stop(): void {
+    this.#burials?.stop();
   }
 
   get ended(): boolean {
-    return this.#recruiter.ended && this.#others.every(({ ended }) => ended);
+    return [this.#recruiter, this.#leaves, this.#burials].every((each) => each?.ended !== false);
   }
 }

@@ -2,7 +2,13 @@
  * The clients' share of a run: each begins its operations at times drawn beforehand, one after the other, on keys
  * that it shares with the others.
  */
-import { describeAnswer, type KnownSiblings, nothingKnown, type OperationIntent } from '../cluster/client-operation.ts';
+import {
+  describeAnswer,
+  type KnownSiblings,
+  nothingKnown,
+  type OperationIntent,
+  type OperationResult,
+} from '../cluster/client-operation.ts';
 import type { SimulatedClient } from '../cluster/simulated-client.ts';
 import type { SeededRandom } from '../world/seeded-random.ts';
 import type { World } from '../world/world.ts';
@@ -56,27 +62,33 @@ export class Workload {
     for (const client of clients) this.#next(client, plans.get(client.name) ?? [], this.#dependencies.world.now);
   }
 
+  /** Begins an operation now, and records it. The client must not be busy. */
+  perform(client: SimulatedClient, id: string, planned: PlannedIntent, done: (result: OperationResult) => void): void {
+    const { world, recorder, faultActive } = this.#dependencies;
+    const intent = this.#intentOf(client, planned);
+    const version = client.begin(intent, (result) => {
+      world.trace.record(world.now, 'answer', describeAnswer(id, result), result.value);
+      end(result, world.now);
+      done(result);
+    });
+    const duringFaults = faultActive();
+    const { fixesDeadline, clockHeardAt } = client;
+    const begun = {
+      ...{ id, client: client.name, intent, startedAt: world.now, version, final: false, duringFaults },
+      ...{ fixesDeadline, ...(clockHeardAt !== undefined && { clockHeardAt }) },
+    };
+    const end = recorder.begin(begun);
+  }
+
   /** Begins the first of the operations left when its time has come, and the next one when it has ended. */
   #next(client: SimulatedClient, plan: readonly PlannedOperation[], startedAt: number): void {
-    const { world, recorder, faultActive } = this.#dependencies;
     const [operation, ...rest] = plan;
     if (operation === undefined) return;
-    world.scheduler.at(startedAt + operation.at, () => {
-      const { id } = operation;
-      const intent = this.#intentOf(client, operation.intent);
-      const version = client.begin(intent, (result) => {
-        world.trace.record(world.now, 'answer', describeAnswer(id, result), result.value);
-        end(result, world.now);
+    this.#dependencies.world.scheduler.at(startedAt + operation.at, () => {
+      this.perform(client, operation.id, operation.intent, () => {
         this.#left -= 1;
         this.#next(client, rest, startedAt);
       });
-      const duringFaults = faultActive();
-      const { fixesDeadline, clockHeardAt } = client;
-      const begun = {
-        ...{ id, client: client.name, intent, startedAt: world.now, version, final: false, duringFaults },
-        ...{ fixesDeadline, ...(clockHeardAt !== undefined && { clockHeardAt }) },
-      };
-      const end = recorder.begin(begun);
     });
   }
 

@@ -1,0 +1,44 @@
+/**
+ * Some faults can be judged only if every keyspace can do without one member, and few seeds draw such keyspaces by chance. So some seeds
+ * have a focus, and get the settings that it needs.
+ */
+import { majority } from '@kv/quorum';
+import type { SeededRandom } from '../world/seeded-random.ts';
+import type { KeyspaceOptions } from './keyspaces/keyspace-options.ts';
+import { calmed, type ScenarioOptions } from './options.ts';
+
+/**
+ * - `kills`: the only faults are ambushes that kill one node at a time, so every key must stay available.
+ * - `death`: a member dies for good.
+ * - `damage`: the disk of a member may be damaged or emptied.
+ */
+export type Focus = 'kills' | 'death' | 'damage';
+
+const shares: readonly (readonly [Focus, number])[] = [
+  ['kills', 0.2],
+  ['death', 0.3],
+  ['damage', 0.15],
+];
+
+/** Each key has a client of its own where availability is measured, so more keys make a seed slower. */
+const mostProbedKeys = 4;
+
+export function drawFocus(random: SeededRandom): Focus | undefined {
+  let left = random.next();
+  return shares.find(([, share]) => (left -= share) < 0)?.[0];
+}
+
+export function withFocus(options: ScenarioOptions, focus: Focus | undefined): ScenarioOptions {
+  if (focus === undefined) return options;
+  const keyspaces = options.keyspaces.map(withSpareCopy);
+  if (focus !== 'kills') return { ...options, keyspaces };
+  const probed = keyspaces.map((keyspace) => ({ ...keyspace, keys: Math.min(keyspace.keys, mostProbedKeys) }));
+  return { ...calmed(options), workload: options.workload, leaps: [], keyspaces: probed };
+}
+
+/** Times to live bring wrong clocks with them, and these must stay a minority whichever member is lost. */
+function withSpareCopy(keyspace: KeyspaceOptions): KeyspaceOptions {
+  const replicas = keyspace.replicas < 5 ? 3 : 5;
+  const quorums = keyspace.quorums.slice(0, 1).map(() => ({ r: majority(replicas), w: majority(replicas) }));
+  return { ...keyspace, replicas, quorums, sloppy: false, ttlShare: 0 };
+}

@@ -1,0 +1,71 @@
+/** The clients that work in every run. */
+import { majority } from '@kv/quorum';
+import { ScanClient } from '../cluster/scan-client.ts';
+import { SimulatedClient } from '../cluster/simulated-client.ts';
+import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
+import type { SeededRandom } from '../world/seeded-random.ts';
+import type { World } from '../world/world.ts';
+import { drawBounds } from './draw-bounds.ts';
+import { keysOf } from './keyspaces/keyspace-options.ts';
+import type { ScenarioOptions } from './options.ts';
+
+export interface ClientsDependencies {
+  readonly world: World;
+  readonly cluster: SimulatedCluster;
+  readonly random: SeededRandom;
+}
+
+export function makeClients(
+  { world, cluster, random }: ClientsDependencies,
+  options: ScenarioOptions,
+): SimulatedClient[] {
+  const { workload, clockSpreadMs } = options;
+  const { tryTimeoutMs, timeoutMs } = workload;
+  const clocks = random.fork('client-clocks');
+  const old = random.fork('old-clients');
+  return Array.from({ length: workload.clients }, (_, index) => {
+    const name = `client-${index + 1}`;
+    const machine = world.machine(name, { clockAheadMs: clocks.between(-clockSpreadMs, clockSpreadMs) });
+    return new SimulatedClient(world, machine, {
+      get nodes() {
+        return cluster.addressesFor(name);
+      },
+      ownersOf: (keyspaceId, key) => cluster.ownersOf(keyspaceId, key),
+      epoch: 1,
+      tryTimeoutMs,
+      timeoutMs,
+      isOld: old.chance(0.3),
+      random: random.fork(name),
+    });
+  });
+}
+
+/** One for each keyspace, in half of the seeds; half of them look for some of the keys only. */
+export function makeScanners(dependencies: ClientsDependencies, options: ScenarioOptions): ScanClient[] {
+  const { world, cluster } = dependencies;
+  const random = dependencies.random.fork('scanners');
+  return options.keyspaces.flatMap((keyspace) => {
+    const { id, name, mode, conflict, replicas } = keyspace;
+    const draws = random.fork(name);
+    if (draws.chance(0.5)) return [];
+    const bounds = draws.fork('bounds');
+    const isBounded = bounds.chance(0.5);
+    const keys = keysOf(keyspace);
+    return new ScanClient(world, world.machine(`scanner-${id}`), {
+      get nodes() {
+        return cluster.addresses;
+      },
+      keyspaceId: id,
+      siblings: conflict === 'siblings',
+      r:
+        mode === 'strong'
+          ? undefined
+          : draws.pick([majority(replicas), majority(replicas), draws.integer(1, replicas)]),
+      limit: draws.pick([1, 3, 100]),
+      tryTimeoutMs: options.workload.tryTimeoutMs,
+      pauseMs: draws.logBetween(200, 10_000),
+      random: draws.fork('client'),
+      drawBounds: () => (isBounded ? drawBounds(bounds, keys) : { prefix: '' }),
+    });
+  });
+}
