@@ -18,7 +18,7 @@ const lastFoundAt: Readonly<Record<string, number>> = {
   'erases-early': 7,
   'forgets-hints-early': 358,
   'forgets-seals': 19,
-  'giver-goes-on': 1,
+  'giver-goes-on': 109,
   'keeps-first-deadline': 33,
   'no-last-look': 7,
   'no-repair-before-answer': 109,
@@ -46,7 +46,7 @@ describe('runSeed', () => {
       [7, undefined],
       [17, 'death'],
       [43, 'damage'],
-      [81, 'kills'],
+      [16, 'kills'],
     ] as const) {
       expect(new Simulation({ scenario: 'membership', seed }).focus).toBe(focus);
       const { violations, faults, availability } = await runSeed({ scenario: 'membership', seed });
