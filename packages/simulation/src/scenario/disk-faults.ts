@@ -17,6 +17,8 @@ interface Copy {
   readonly content: Directory;
   readonly counters: Readonly<Counters>;
   readonly writes: number;
+  /** The ids of the members then. */
+  readonly members: readonly string[];
 }
 
 export class DiskFaults {
@@ -75,19 +77,23 @@ export class DiskFaults {
 
   copy({ machine }: SetBackEpisode): void {
     for (const node of this.#named([machine])) {
-      const counters = node.node?.counters;
-      if (counters === undefined) continue;
-      this.#copy = { node, content: node.machine.disk.copy(), counters, writes: counters.replicaWrites };
+      if (node.node === undefined) continue;
+      const { counters, topology } = node.node;
+      const members = topology.state.members.map(({ id }) => id);
+      this.#copy = { node, content: node.machine.disk.copy(), counters, writes: counters.replicaWrites, members };
     }
   }
 
   /** Cuts all power and puts the copy back, unless its node has taken no write since, or is out. */
   setBack(): SimulatedNode | undefined {
     if (this.#copy === undefined) return undefined;
-    const { node, content, counters, writes } = this.#copy;
+    const { node, content, counters, writes, members } = this.#copy;
     const now = node.node?.counters;
     const since = now === counters ? writes : 0;
     if (now === undefined || now.replicaWrites <= since || node.machine.disk.wiped) return undefined;
+    // A node talks only to members that its folder knows. If all of them are gone, nobody can tell it that the folder is old.
+    const isKnown = (other: SimulatedNode): boolean => other !== node && members.includes(other.config.nodeId);
+    if (![...this.#nodes.values()].some(isKnown)) return undefined;
     for (const each of this.#nodes.values()) if (each.machine.running) each.crash(totalPowerLoss);
     node.machine.disk.setBackTo(content);
     this.#world.faults.fired('set-back');
