@@ -16,6 +16,8 @@ const movementWeights = [1, 0.5, 0.25, 0.1, 0.02];
 const joinSearches = 4;
 /** Of the copies that move on a join, the part that may end at those who were there before. */
 const toOthersAtMost = 0.05;
+/** A larger part is no bad luck: the weights are very unequal, and further searches find the same. */
+const toOthersByChance = 0.2;
 
 /**
  * One search does, but for a join after which too many copies moved to servers that were there before: which of them
@@ -30,7 +32,8 @@ export function* changedOwners(
   if (before === undefined) throw new TypeError('a change needs the owners before it');
   const isJoin = before.forced === 0 && before.gains.includes(1);
   let best = yield* searched(goals, before, rule, random);
-  for (let search = 1; isJoin && search < joinSearches && toOthers(best) > toOthersAtMost; search++) {
+  const mayImprove = isJoin && toOthers(best) <= toOthersByChance;
+  for (let search = 1; mayImprove && search < joinSearches && toOthers(best) > toOthersAtMost; search++) {
     const other = yield* searched(goals, before, rule, random);
     const isBalanced = other.isBalanced(1) || !best.isBalanced(1);
     if (isBalanced && toOthers(other) < toOthers(best)) best = other;
