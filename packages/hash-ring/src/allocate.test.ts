@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { allocate, allocateInSteps } from './allocate.ts';
+import { primaryQuotas, sharesForAll } from './allocation/primary-quotas.ts';
 import { hashedRing } from './hashed-ring.ts';
 import { idealCopies } from './ideal-copies.ts';
 import { ringOf } from './ring.ts';
@@ -171,14 +172,16 @@ describe('an allocation that follows another', () => {
   });
 
   it('gives no server a second partition while another one has none, whatever the weights', () => {
+    const weighed = (weights: number[]) => numbered(weights.length, (i) => ({ weight: weights[i]! }));
+    const previous = allocate({ servers: numbered(3) });
+    expect(new Set(allocate({ servers: weighed([1000, 1, 1]), previous }).owners()).size).toBe(3);
     const weights = fc.array(fc.constantFrom(0.01, 1, 3, 1000), { minLength: 3, maxLength: 12 });
     fc.assert(
-      fc.property(weights, fc.constantFrom(8, 16), (drawn, partitions) => {
-        const previous = allocate({ servers: numbered(drawn.length - 1), partitions });
-        const ring = allocate({ servers: numbered(drawn.length, (i) => ({ weight: drawn[i]! })), previous });
-        expect(new Set(ring.owners()).size).toBe(Math.min(drawn.length, partitions));
+      fc.property(weights, fc.constantFrom(8, 64), (drawn, partitions) => {
+        const shares = sharesForAll(weighed(drawn), partitions);
+        const { quota } = primaryQuotas(shares, partitions, new Int32Array(drawn.length));
+        expect(quota.filter((owned) => owned > 0)).toHaveLength(Math.min(drawn.length, partitions));
       }),
-      { numRuns: 6 },
     );
   });
 
