@@ -145,6 +145,25 @@ describe('several members that move at once', () => {
   });
 });
 
+describe('a copy of a cluster whose topology file has other addresses', () => {
+  it('sends nothing to the addresses of the original, and does not wait for an answer from there', async () => {
+    const [a, b, c] = await start();
+    await killAll();
+    const members = cluster.topology.members.map((each, index) => ({ ...each, address: `copy:${index + 1}` }));
+    // In the copy, c is down. The original of c still listens at its address.
+    const received: string[] = [];
+    c.intercept = (_, from) => void received.push(from);
+    for (const member of [a, b]) {
+      member.address = member.address.replace('memory', 'copy');
+      await cluster.restart(member, { topology: { ...cluster.topology, members } });
+    }
+    await cluster.elapse(500);
+    const ready = [a, b].map(({ node }) => node?.ready);
+    await cluster.elapse(5000);
+    expect({ received, ready }).toEqual({ received: [], ready: [true, true] });
+  });
+});
+
 describe('an address is not taken over', () => {
   it('from an earlier start of the member, also after a restart', async () => {
     const [a, , c] = await start();

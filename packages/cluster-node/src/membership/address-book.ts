@@ -55,7 +55,7 @@ export class AddressBook {
 
   /** Empty if the member is not known. */
   of(member: string): string {
-    return this.#told.get(member)?.address ?? this.#listed(member) ?? '';
+    return this.#told.get(member)?.address ?? this.listed(member) ?? '';
   }
 
   /** Returns the topology with the addresses of this book; the same object if it has them already. */
@@ -83,7 +83,7 @@ export class AddressBook {
   /** A new epoch may have lost members, or name an older address than the epoch before. */
   follow(): void {
     for (const { id, address } of this.#told.values()) {
-      const listed = this.#listed(id);
+      const listed = this.listed(id);
       if (listed === undefined) this.#told.delete(id);
       else if (listed !== address && !this.#moved.has(id)) this.#noteMove(id);
     }
@@ -106,7 +106,8 @@ export class AddressBook {
     return members.length === 0 ? [] : [{ type: 'put', key: addressesKey, value: encodeAddresses({ members }) }];
   }
 
-  #listed(member: string): string | undefined {
+  /** The topology file hides the address in the topology: if the folder is a copy, the original member may listen there. */
+  listed(member: string): string | undefined {
     const inTopology = this.#parts.topology().member(member)?.address;
     return inTopology && (this.given.configured.get(member) ?? inTopology);
   }
