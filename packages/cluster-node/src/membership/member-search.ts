@@ -14,6 +14,8 @@ interface Search {
   /** Whether the link was lost since the last guess. */
   hasFailed: boolean;
   nextAt: number;
+  /** Whether the guess is the address of a process that runs on an older folder of the member. */
+  isOlder: boolean;
 }
 
 type MemberSearchParts = Uses<'addresses' | 'clock' | 'membership' | 'topology'>;
@@ -36,15 +38,20 @@ export class MemberSearch {
   }
 
   lost(member: string): void {
+    const search = this.#searches.get(member) ?? { guess: undefined, guesses: 0, nextAt: 0 };
+    this.#searches.set(member, Object.assign(search, { hasFailed: true, isOlder: false }));
+  }
+
+  /** A process runs on an older folder of the member. If the member is lost, frames go to this process, so that it finds out and stops. */
+  foundOlder(member: string, address: string): void {
     const search = this.#searches.get(member);
-    if (search === undefined) this.#searches.set(member, { guess: undefined, guesses: 0, hasFailed: true, nextAt: 0 });
-    else search.hasFailed = true;
+    if (search !== undefined) Object.assign(search, { guess: address, hasFailed: false, isOlder: true });
   }
 
   /** The member waits for an answer, which goes to the address of the book: that is more likely right than a guess. */
   asked(member: string): void {
     const search = this.#searches.get(member);
-    if (search !== undefined) search.guess = undefined;
+    if (search?.isOlder === false) search.guess = undefined;
   }
 
   end(member: string): void {

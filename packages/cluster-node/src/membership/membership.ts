@@ -172,8 +172,13 @@ export class Membership {
     const { addresses, faults } = this.#parts;
     if (address === addresses.of(id)) return true;
     const reason = this.#objectionTo(told);
-    if (reason !== undefined) faults.met('address-refused', { member: id, address }, { reason });
-    return reason === undefined;
+    if (reason === undefined) return true;
+    faults.met('address-refused', { member: id, address }, { reason });
+    if (addresses.knowsLater(told)) {
+      this.#search.foundOlder(id, address);
+      this.#tellLives(id);
+    }
+    return false;
   }
 
   #objectionTo(told: GossipState): string | undefined {

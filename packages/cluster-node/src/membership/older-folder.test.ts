@@ -66,6 +66,24 @@ describe('a member whose folder is older than what it acknowledged', () => {
     expect(await cluster.get(a, 'key', { r: 2 })).toMatchObject({ value: bytesOf('new') });
   });
 
+  it('does not serve at another address, and the original folder serves again afterwards', async () => {
+    await cluster.kill(c);
+    const older = copyOf(c);
+    await cluster.restart(c);
+    await cluster.put(a, 'key', 'new', { w: 3 });
+    await cluster.elapse(5000);
+    await cluster.kill(c);
+    await cluster.elapse(1000);
+    const original = { ...copyOf(c), address: c.address };
+    await cluster.restart(Object.assign(c, older, { address: 'new:3' }));
+    expect(await servesWithin(c, 5000)).toBe(false);
+    expect(c.fatal).toMatchObject({ code: 'GENERATION_BEHIND' });
+    await cluster.kill(c);
+    await cluster.restart(Object.assign(c, original));
+    await cluster.elapse(1000);
+    expect(await cluster.get(c, 'key', { r: 3 })).toMatchObject({ value: bytesOf('new') });
+  });
+
   it('stops as soon as it meets one that remembers, whatever it has acknowledged since', async () => {
     const folder = copyOf(c);
     await cluster.put(a, 'key', 'new', { w: 3 });
