@@ -45,17 +45,22 @@ export interface KnownAddress {
   readonly address: string;
 }
 
+export interface StoredAddress extends KnownAddress {
+  /** What the topology file of the storing node said of the member; empty if it said nothing. */
+  readonly configured: string;
+}
+
 /** The addresses of the members that have moved, as a node remembers them over restarts: addresses.md. */
 export interface AddressesRecord {
   /** At most 1024. */
-  readonly members: readonly KnownAddress[];
+  readonly members: readonly StoredAddress[];
 }
 
-const knownAddress = struct<KnownAddress>({ id: uuid, generation: u64, address: text(255) });
+const storedAddress = struct<StoredAddress>({ id: uuid, generation: u64, address: text(255), configured: text(255) });
 const addresses = versionedRecord(
   'a record of addresses',
   1,
-  struct<AddressesRecord>({ members: list(knownAddress, 1024) }),
+  struct<AddressesRecord>({ members: list(storedAddress, 1024) }),
 );
 export const encodeAddresses: Encode<AddressesRecord> = addresses.encode;
 export const decodeAddresses: Decode<AddressesRecord> = addresses.decode;

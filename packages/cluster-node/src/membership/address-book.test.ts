@@ -146,8 +146,10 @@ describe('several members that move at once', () => {
 });
 
 describe('a copy of a cluster whose topology file has other addresses', () => {
-  it('sends nothing to the addresses of the original, and does not wait for an answer from there', async () => {
+  it.each(['memory:3', 'new:3'])('neither sends to the original member at %s nor waits for it', async (address) => {
     const [a, b, c] = await start();
+    await move(c, address);
+    await expectAllFound();
     await killAll();
     const members = cluster.topology.members.map((each, index) => ({ ...each, address: `copy:${index + 1}` }));
     // In the copy, c is down. The original of c still listens at its address.

@@ -1,9 +1,17 @@
 /**
  * Where the members listen. The first of these counts: what a member said itself, what the topology file says, what the topology says.
- * What a member said is stored if it differs from the other two, so that a restart does not forget a move.
+ * What a member said is stored if it differs from the other two, so that a restart does not forget a move. A stored address
+ * counts only until an operator changes the address of this member in the topology file.
  */
 import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
-import { decodeAddresses, encodeAddresses, type KnownAddress, systemKey, type TopologyState } from '@kv/wire';
+import {
+  decodeAddresses,
+  encodeAddresses,
+  type KnownAddress,
+  type StoredAddress,
+  systemKey,
+  type TopologyState,
+} from '@kv/wire';
 import type { Uses } from '../parts.ts';
 
 const addressesKey = systemKey('addresses');
@@ -17,7 +25,7 @@ export interface GivenAddresses {
   readonly seeds: readonly string[];
 }
 
-function recallAddresses(engine: StorageEngine): readonly KnownAddress[] {
+function recallAddresses(engine: StorageEngine): readonly StoredAddress[] {
   const stored = engine.getSync(addressesKey);
   return stored === undefined ? [] : decodeAddresses(stored).members;
 }
@@ -41,7 +49,9 @@ export class AddressBook {
     const { engine, identity, self, topology } = parts;
     this.given = given;
     this.#parts = parts;
-    this.#told = new Map(recallAddresses(engine).map((each) => [each.id, each]));
+    const counts = ({ id, configured }: StoredAddress): boolean => id === self || configured === this.#configured(id);
+    const stored = recallAddresses(engine).filter(counts);
+    this.#told = new Map(stored.map((each) => [each.id, each]));
     this.#moved = new Set(this.#told.keys());
     // The others may have another topology file, so the own one does not count here.
     if (given.own !== (this.#told.get(self) ?? topology().member(self))?.address) this.#noteMove(self);
@@ -102,7 +112,8 @@ export class AddressBook {
 
   /** Returns the write that stores the addresses. The healer repeats it before it removes damaged data. */
   restated(): BatchOperation[] {
-    const members = [...this.#told.values()].filter(({ id }) => this.#moved.has(id));
+    const moved = [...this.#told.values()].filter(({ id }) => this.#moved.has(id));
+    const members = moved.map((each) => ({ ...each, configured: this.#configured(each.id) }));
     return members.length === 0 ? [] : [{ type: 'put', key: addressesKey, value: encodeAddresses({ members }) }];
   }
 
@@ -110,6 +121,10 @@ export class AddressBook {
   listed(member: string): string | undefined {
     const inTopology = this.#parts.topology().member(member)?.address;
     return inTopology && (this.given.configured.get(member) ?? inTopology);
+  }
+
+  #configured(member: string): string {
+    return this.given.configured.get(member) ?? '';
   }
 
   #noteMove(member: string): void {
