@@ -33,7 +33,10 @@ export function withFocus(options: ScenarioOptions, focus: Focus | undefined): S
   const keyspaces = options.keyspaces.map(withSpareCopy);
   if (focus !== 'kills') return { ...options, keyspaces };
   const probed = keyspaces.map((keyspace) => ({ ...keyspace, keys: Math.min(keyspace.keys, mostProbedKeys) }));
-  return { ...calmed(options), workload: options.workload, leaps: [], keyspaces: probed };
+  const calm = calmed(options);
+  // With memtables of a few kB, flushes that begin late hold writes up for seconds, as a stalled disk does.
+  const cluster = { ...calm.cluster, jobWaitMs: 0.1 };
+  return { ...calm, cluster, workload: options.workload, leaps: [], keyspaces: probed };
 }
 
 /** Times to live bring wrong clocks with them, and these must stay a minority whichever member is lost. */
