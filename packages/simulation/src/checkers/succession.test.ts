@@ -47,6 +47,13 @@ describe('a member that takes a copy over', () => {
     ]);
   });
 
+  it('gets a copy with a name of its own if the giver dies, and the same step fills its place', () => {
+    const succession = new Succession();
+    succession.takes(taking);
+    succession.takes({ ...taking, from: undefined, at: 20 });
+    expect(succession.copyOf('n4', 'r')).toBe('n4 since 5');
+  });
+
   it('keeps to the first message of a step: who was asked may have moved on since', () => {
     const succession = new Succession();
     succession.takes(taking);

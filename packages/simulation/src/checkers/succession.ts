@@ -27,11 +27,12 @@ export class Succession {
     return this.#violations;
   }
 
-  /** To be told with each message by which a member takes over: the first one of a step counts. */
+  /** To be told with each message by which a member takes over: the first one of a step counts, unless the giver has died since. */
   takes(taking: Taking): void {
     const { member, from, range, since } = taking;
     const name = nameOf(member, range);
-    if (this.#takings.get(name)?.since === since) return;
+    const known = this.#takings.get(name);
+    if (known?.since === since && known.from === from) return;
     const copy = from === undefined ? `${member} since ${since}` : this.copyOf(from, range);
     this.#takings.set(name, { ...taking, copy });
     this.#given.delete(name);
