@@ -12,14 +12,14 @@ const firstSeed = 6;
 
 /** Where the rarer ones were found last: the search begins there, to be short as long as nothing changes what the seeds do. */
 const lastFoundAt: Readonly<Record<string, number>> = {
-  'answers-before-taken': 16,
+  'answers-before-taken': 22,
   'answers-what-it-lost': 219,
-  'context-not-kept': 41,
+  'context-not-kept': 77,
   'erases-early': 7,
   'forgets-hints-early': 358,
   'forgets-seals': 19,
   'giver-goes-on': 109,
-  'keeps-first-deadline': 33,
+  'keeps-first-deadline': 41,
   'no-last-look': 7,
   'no-repair-before-answer': 109,
   'old-voters-decide': 17,
