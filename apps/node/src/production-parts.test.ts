@@ -18,7 +18,15 @@ describe('a node', () => {
     expect(open).toHaveBeenCalledTimes(1);
     const [ports, config, ...more] = open.mock.calls[0] ?? [];
     expect(more).toEqual([]);
-    expect(Object.keys(config ?? {}).sort()).toEqual(['create', 'nodeId', 'options', 'restored', 'topology']);
+    expect(Object.keys(config ?? {}).sort()).toEqual([
+      'address',
+      'create',
+      'nodeId',
+      'options',
+      'restored',
+      'seeds',
+      'topology',
+    ]);
     expect(config?.options).toEqual({
       requestBytes: 64 * 1024 * 1024,
       requestBytesPerClient: 32 * 1024 * 1024,

@@ -23,6 +23,7 @@ const member = {
   get topology() {
     return { state: state() };
   },
+  status: state,
   changeMembers: (change: Change, _timeoutMs: number, done: (result: unknown) => void) => {
     changes.push(change);
     done(result);

@@ -31,6 +31,7 @@ function takeoverFrom(
   partition = 1,
 ): Takeover {
   const dependencies = {
+    counters: createCounters(),
     courtesy: { giveWay: (work: () => Promise<unknown>) => work() },
     engine: { scanMeta: () => [], batch: () => Promise.resolve() },
     clock: { monotonicMs: () => 0 },

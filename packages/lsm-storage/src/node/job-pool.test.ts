@@ -41,7 +41,9 @@ describe('the threads that all stores share', () => {
     const patient = new JobPool(new URL('./testing/rehearsing-worker.ts', import.meta.url));
     const confess = async (kind: Job['kind']) => {
       const asked = request(CONFESS);
-      const error = await patient.run({ ...asked, job: { ...asked.job, kind } as Job }, wanted).catch((cause) => cause);
+      const error = await patient
+        .run({ ...asked, job: { ...asked.job, kind } as Job }, wanted)
+        .catch((cause: unknown) => cause);
       return (error as Error).message.split(' ').at(-1);
     };
     const threads = await Promise.all([confess('flush'), confess('compaction')]);
