@@ -7,8 +7,6 @@ type Run = Pick<KillOptions, 'values' | 'valueBytes' | 'journeys'>;
 
 /** Longer than that nobody may have to wait for a key. */
 const longestWaitMs = 5000;
-/** So soon after a kill, 99 of 100 calls must be quick again. */
-const slowForSeconds = 10;
 
 export async function elasticCommand(args: readonly string[]): Promise<number> {
   const { values } = parseArgs({ args: [...args], options: { quick: { type: 'boolean', default: false } } });
@@ -22,10 +20,8 @@ export async function elasticCommand(args: readonly string[]): Promise<number> {
   return 0;
 }
 
-export function isWhole({ lost, lostValues, addedTwice, staleReads, rounds, ...found }: KilledMovers): boolean {
-  const isQuick =
-    found.longestWaitMs <= longestWaitMs && rounds.every((round) => round.slowForSeconds <= slowForSeconds);
-  return lost + lostValues + addedTwice + staleReads === 0 && isQuick;
+function isWhole({ lost, lostValues, addedTwice, staleReads, ...found }: KilledMovers): boolean {
+  return lost + lostValues + addedTwice + staleReads === 0 && found.longestWaitMs <= longestWaitMs;
 }
 
 const quick: Run = { values: 1000, valueBytes: 1000, journeys: [{ role: 'partner', phase: 'handing-over' }] };

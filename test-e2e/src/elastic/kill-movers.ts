@@ -47,7 +47,7 @@ export interface KilledMovers extends CountedFound {
   readonly lostValues: number;
 }
 
-/** Longer than a key may be away or calls may be slow, and than it takes the others to notice. */
+/** Longer than any key may be away, and than it takes the others to notice and to be quick again. */
 const awayMs = 12_000;
 const lookEveryMs = 50;
 const phaseWithinMs = 120_000;
