@@ -130,7 +130,7 @@ export class ClusterNode {
 
   /**
    * @param dialed the address of the other side, if this member made the connection
-   * @throws ClusterNodeError or WireError when whoever said this hello has no business here
+   * @throws ClusterNodeError or WireError when the sender of this hello may not connect
    */
   checkHello(theirs: Hello, dialed?: string): void {
     this.#parts.handshake.check(theirs, this.topology);

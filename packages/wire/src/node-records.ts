@@ -46,7 +46,7 @@ export interface KnownAddress {
 }
 
 export interface StoredAddress extends KnownAddress {
-  /** What the topology file of the storing node said of the member; empty if it said nothing. */
+  /** The member's address in the topology file of the storing node; empty if the file has none. */
   readonly configured: string;
 }
 

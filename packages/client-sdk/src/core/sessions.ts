@@ -4,7 +4,7 @@ import type { ClientPorts } from './ports.ts';
 import { Session, type SessionHandlers } from './session.ts';
 
 export interface SessionsHandlers extends Pick<SessionHandlers, 'heard'> {
-  /** Throws when the node at this address is none of the cluster. */
+  /** Throws when the node at this address is not a member of the cluster. */
   checkHello(theirs: Hello, address: string): void;
   /** Makes the hello that opens a session with the node at this address. */
   hello(address: string): Hello;

@@ -1,7 +1,7 @@
 /**
- * Where the members listen. The first of these counts: what a member said itself, what the topology file says, what the topology says.
- * What a member said is stored if it differs from the other two, so that a restart does not forget a move. A stored address
- * counts only until an operator changes the address of this member in the topology file.
+ * The addresses of the members. The address that a member has told comes first, then that in the topology file, then that in the topology.
+ * A told address is stored if it differs from the other two, so that a restart does not forget a move. A stored address counts only until
+ * an operator changes the address of this member in the topology file.
  */
 import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
 import {
@@ -39,7 +39,7 @@ export async function forgetGenerations(engine: StorageEngine): Promise<void> {
 export class AddressBook {
   readonly given: GivenAddresses;
   readonly #parts: Uses<'engine' | 'failures' | 'identity' | 'self' | 'topology'>;
-  /** What each member said last. This member is included. */
+  /** The last address that each member has told. This member is included. */
   readonly #told: Map<string, KnownAddress>;
   /** The members that have moved at some time. Their addresses are stored. */
   readonly #moved: Set<string>;

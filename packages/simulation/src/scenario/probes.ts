@@ -111,7 +111,7 @@ export class Probes implements Referee {
   }
 }
 
-/** What the node itself knows of its roles in the steps that are under way. */
+/** The roles of the node in the steps that are under way, by its own topology. */
 function rolesOf(node: ClusterNode): string[] {
   const { id, topology } = node;
   const { voters, elastic } = topology.state;
