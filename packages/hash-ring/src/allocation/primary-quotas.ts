@@ -1,5 +1,5 @@
 /**
- * How many partitions each server owns: the floor or the ceiling of its exact share, whoever owned what before.
+ * How many partitions each server owns: the floor or the ceiling of its exact share. Earlier owners do not change these bounds.
  */
 import type { Server } from '../server.ts';
 
