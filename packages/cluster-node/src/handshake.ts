@@ -21,12 +21,15 @@ const known = Object.values(features).reduce((bits, feature) => bits | feature, 
 
 export class Handshake {
   readonly identity: Identity;
+  /** Undefined if this member was not told the founding id. */
+  readonly founding: string | undefined;
   readonly #codec: Codec;
   /** The features that each member named last. This member is included. */
   readonly #features = new Map<string, number>();
 
-  constructor(identity: Identity, codec: Codec) {
+  constructor(identity: Identity, codec: Codec, founding?: string) {
     this.identity = identity;
+    this.founding = founding;
     this.#codec = codec;
     this.#features.set(identity.nodeId, known);
   }

@@ -27,6 +27,8 @@ export interface ClusterNodeConfig {
   readonly topology: TopologyConfig | TopologyState;
   /** Which of the topology's members this is. */
   readonly nodeId: string;
+  /** The cluster's founding id, a UUID: it tells clusters apart that were made from the same topology. Default: not known. */
+  readonly founding?: string | undefined;
   /** Where the others reach this member. It may differ at each start. Default: its address in `topology`. */
   readonly address?: string | undefined;
   /** Addresses at which this member also looks for members that it cannot reach. Default: none. */
@@ -45,6 +47,7 @@ export interface NodeParts {
   readonly topology: TopologyState;
   readonly addresses: GivenAddresses;
   readonly identity: Identity;
+  readonly founding: string | undefined;
   readonly engine: StorageEngine;
   readonly storageClock: FollowingClock;
   readonly options: ClusterNodeOptions;
@@ -62,7 +65,7 @@ export async function openParts<Member>(
   config: ClusterNodeConfig,
   make: (opened: NodeParts) => Member,
 ): Promise<Member> {
-  const { topology: origin, nodeId, create = false, restored = false, options: given } = config;
+  const { topology: origin, nodeId, founding, create = false, restored = false, options: given } = config;
   if (!('epoch' in origin)) checkTopologyConfig(origin);
   const { clusterId } = origin;
   const self = origin.members.find(({ id }) => id === nodeId);
@@ -89,7 +92,7 @@ export async function openParts<Member>(
     checkSame('cluster', clusterId, topology.clusterId);
     if (!topology.members.some(({ id }) => id === nodeId)) throw hasLeft(nodeId);
     const dotActor = await readDotActor(engine, nodeId, ports.clock.wallMs());
-    return make({ topology, addresses, identity, engine, storageClock: clock, options, dotActor });
+    return make({ topology, addresses, identity, founding, engine, storageClock: clock, options, dotActor });
   } catch (error) {
     await engine.close();
     throw error;

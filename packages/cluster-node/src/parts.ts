@@ -104,7 +104,7 @@ export class Parts extends Basis {
   readonly counters: Counters = createCounters();
   readonly durations: Durations = createDurations();
   readonly faults: RecurringFaults = new RecurringFaults(this);
-  readonly handshake: Handshake = new Handshake(this.identity, this.codec);
+  readonly handshake: Handshake = new Handshake(this.identity, this.codec, this.given.opened.founding);
   readonly alarm: Alarm = new Alarm(this);
   /** Of all members, as reads find them. */
   readonly latencies: LatencyTracker = new LatencyTracker();

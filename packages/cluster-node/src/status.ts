@@ -1,7 +1,7 @@
 /** What a member tells of itself and of what it believes of the others. */
 import type { StorageStats } from '@kv/lsm-storage/core';
 import { majority } from '@kv/quorum';
-import type { TopologyKeyspace, TopologyMember } from '@kv/wire';
+import { defaultFounding, type TopologyKeyspace, type TopologyMember } from '@kv/wire';
 import type { ClockOffset } from './clock/clock-offsets.ts';
 import type { Counters } from './counters.ts';
 import { type HintStatus, hintStatus } from './hints/hinted-handoff.ts';
@@ -14,6 +14,8 @@ import type { PlacedTopology } from './topology/places.ts';
 
 export interface NodeStatus {
   readonly clusterId: string;
+  /** A UUID that changes when the cluster is founded anew on empty folders; all zero if the founders drew none. */
+  readonly founding: string;
   readonly id: string;
   readonly name: string;
   readonly address: string;
@@ -86,6 +88,7 @@ export function statusOf(parts: Parts, requestBytes: number): NodeStatus {
   const self = topology.member(identity.nodeId);
   return {
     clusterId,
+    founding: parts.handshake.founding ?? defaultFounding,
     id: identity.nodeId,
     name: self?.name ?? '',
     address: parts.addresses.given.own,

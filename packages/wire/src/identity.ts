@@ -12,6 +12,9 @@ export interface Identity {
   readonly generation: number;
 }
 
+/** The founding id of every cluster that drew none: it was made with `--create`, or by release 0.2.0 or earlier. */
+export const defaultFounding = '00000000-0000-0000-0000-000000000000';
+
 const format = 'kv-identity';
 const version = 1;
 

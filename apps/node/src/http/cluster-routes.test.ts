@@ -29,6 +29,7 @@ describe('what a node tells of itself', () => {
   it('its status has the documented form and names every member', async () => {
     const status = statusSchema.strict().parse(await json('/v1/cluster/status'));
     expect(status).toMatchObject({ name: 'node-1', ready: true, generation: 1, epoch: 1, partitions: 64 });
+    expect(status.founding).toBe('00000000-0000-0000-0000-000000000000');
     expect(status.members.map(({ name, state }) => ({ name, state }))).toEqual([
       { name: 'node-1', state: 'alive' },
       { name: 'node-2', state: 'alive' },

@@ -89,6 +89,10 @@ export const keyspaceSchema = z.object({
 
 export const statusSchema = z.object({
   clusterId: z.string(),
+  founding: z.string().meta({
+    description:
+      'A UUID that changes when the cluster is founded anew on empty folders. All zero if the founders drew none.',
+  }),
   id: z.string(),
   name: z.string(),
   address: z.string(),
