@@ -30,7 +30,7 @@ export function askNode(
 ): Promise<NodeAnswer> {
   const { host, port } = splitAddress(address);
   const options = {
-    ...{ host, port, method, path, agent: false, ...tls },
+    ...{ host, port, method, path, agent: false, ...tls, rejectUnauthorized: true },
     ...{ headers: { 'content-type': 'application/json', ...headers }, signal: AbortSignal.timeout(withinMs) },
   };
   return new Promise((resolve, reject) => {

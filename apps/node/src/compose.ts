@@ -4,24 +4,23 @@ import {
   type ClusterNodeOptions,
   defaultOptions,
   type Log,
-  type MemberConfig,
   RecurringFaults,
   RequestError,
-  type TopologyConfig,
 } from '@kv/cluster-node';
 import { NodeFileSystem, openManifestFile, WorkerJobs, ZstdCodec } from '@kv/lsm-storage';
-import type { TopologyState } from '@kv/wire';
 import { scalingPorts } from './autoscaling.ts';
-import { type Config, ConfigError } from './config.ts';
+import type { Config } from './config.ts';
 import { ConnectionRoom } from './connections/connection-room.ts';
 import { FrameServer } from './connections/frame-server.ts';
 import { helloFrame } from './connections/hello-frame.ts';
 import { PeerLinks } from './connections/peer-links.ts';
+import type { Founder } from './founding/founder.ts';
+import { openFounder } from './founding/open-founder.ts';
 import { createHttpApp } from './http/app.ts';
 import { HttpServer } from './http/http-server.ts';
-import { joinCluster } from './join.ts';
 import { KeptLog } from './kept-log.ts';
 import { isLoopback, type ListenAddress } from './listen-address.ts';
+import { type Origin, originOf } from './origin.ts';
 import { whenReady } from './readiness.ts';
 import type { Credentials } from './security/credentials.ts';
 import { Gate } from './security/gate.ts';
@@ -36,7 +35,6 @@ import { mostConnections, openFileLimit } from './system/open-files.ts';
 import { systemRandom } from './system/random.ts';
 import { systemTimers } from './system/timers.ts';
 import { openTracer } from './system/tracer.ts';
-import { readTopologyFile } from './topology-file.ts';
 import { tellWeight } from './weight.ts';
 
 const mebibyte = 1024 * 1024;
@@ -68,7 +66,7 @@ const flushWithinMs = 250;
 
 /** @throws ConfigError, StartError, ClusterNodeError, StorageError: nothing is left running */
 export async function startNode(config: Config, events: NodeEvents): Promise<RunningNode> {
-  const origin = config.join === undefined ? originIn(config) : await joinedOrigin(config.join, config);
+  const origin = await originOf(config);
   const { self, clusterId } = origin;
   const { address, credentials } = await checkSafety(config, { ...self, clusterId });
   // First, because createLog makes missing folders readable for other users, and the log can be in the data folder.
@@ -89,35 +87,6 @@ export async function startNode(config: Config, events: NodeEvents): Promise<Run
   }
 }
 
-/** What a node starts from: the file that makes a cluster, or what was agreed on when it joined one. */
-interface Origin {
-  readonly clusterId: string;
-  readonly self: Pick<MemberConfig, 'id' | 'name' | 'address'>;
-  readonly members: readonly Pick<MemberConfig, 'id' | 'name' | 'address'>[];
-  readonly topology: TopologyConfig | TopologyState;
-  /** Whether the node may have no identity yet. */
-  readonly create: boolean;
-  readonly started: () => Promise<void>;
-}
-
-/** @throws ConfigError, StartError */
-function originIn({ topology: path = '', node = '', address, create }: Config): Origin {
-  const file = readTopologyFile(path);
-  if (file.type === 'faulty') throw new ConfigError(file.faults);
-  const { topology } = file;
-  const listed = memberNamed(node, topology, path);
-  const self = { ...listed, address: address ?? listed.address };
-  const { clusterId, members } = topology;
-  return { clusterId, self, members, topology, create, started: () => Promise.resolve() };
-}
-
-/** @throws StartError */
-async function joinedOrigin(at: string, config: Config): Promise<Origin> {
-  const { topology, self, create, started } = await joinCluster(at, config);
-  const { clusterId, members } = topology;
-  return { clusterId, self, members, topology, create, started };
-}
-
 class Node implements RunningNode {
   readonly log: Log;
   readonly #origin: Origin;
@@ -127,6 +96,7 @@ class Node implements RunningNode {
   readonly #ticking: NodeJS.Timeout;
   /** Undefined if the node has no certificate: then everyone who can reach it may do everything. */
   readonly #gate: Gate | undefined;
+  readonly #founder: Founder;
   readonly #copy: StorageCopy;
   readonly #keptLog: KeptLog;
   readonly #tracer = openTracer();
@@ -145,6 +115,8 @@ class Node implements RunningNode {
     const nameOf = (id: string): string => this.#member?.topology.member(id)?.name ?? names.get(id) ?? id;
     this.log = log;
     this.#origin = origin;
+    const { clusterId, create } = origin;
+    const founder = (this.#founder = openFounder({ data, clusterId, create, tls: () => this.#gate?.context, log }));
     const faults = new RecurringFaults({ clock: systemClock, log });
     this.#ticking = setInterval(() => {
       faults.tick();
@@ -153,7 +125,6 @@ class Node implements RunningNode {
     }, faultTickMs).unref();
     const members = () => this.#member?.status().members ?? origin.members;
     const access = () => this.#member?.access;
-    const { clusterId } = origin;
     const gate = credentials && new Gate(credentials, { clusterId, members, access, faults, log, clock: systemClock });
     this.#gate = gate;
     this.#links = new PeerLinks({
@@ -194,6 +165,8 @@ class Node implements RunningNode {
         ...(gate !== undefined && { certificateExpires: gate.expiresAt.toISOString() }),
       }),
       isDraining: () => this.#draining,
+      waiting: () => founder.waiting,
+      founding: () => ({ clusterId, ...founder.record }),
       connections: () => this.#frames.connections,
       closings: room.closings,
       gate,
@@ -226,6 +199,9 @@ class Node implements RunningNode {
   }
 
   async open(config: Config, events: NodeEvents): Promise<void> {
+    const { self, members, topology, create, founding } = this.#origin;
+    await this.#founder.found(self, members);
+    const { record } = this.#founder;
     const fileSystem = new NodeFileSystem(config.data);
     const ports = {
       clock: systemClock,
@@ -243,19 +219,20 @@ class Node implements RunningNode {
       fatal: (error: Error) => events.fatal(error),
     };
     const options = optionsOf(config);
-    const { self, topology, create } = this.#origin;
     const { restored } = config;
     const addresses = { address: self.address, seeds: config.join?.split(',') };
     const member = await ClusterNode.open(ports, {
       topology,
       nodeId: self.id,
       ...addresses,
-      create,
+      create: create || record.ticket !== undefined,
+      founding: record.founding ?? founding,
       restored,
       options,
     });
     this.#member = member;
     if (this.#gate === undefined && config.insecure !== true) needCertificateForTokens(member);
+    await this.#founder.started();
     await this.#copy.remove();
     member.start();
     this.#frames.open();
@@ -308,7 +285,7 @@ class Node implements RunningNode {
 
   #serving(): ClusterNode {
     if (this.#member === undefined || this.#closing !== undefined) {
-      throw new RequestError('NOT_READY', 'this node is starting or stopping');
+      throw new RequestError('NOT_READY', this.#founder.waiting ?? 'this node is starting or stopping');
     }
     return this.#member;
   }
@@ -331,13 +308,6 @@ function optionsOf({ memoryBudget, requestBudget, refuseWhenCutOff }: Config): P
     ...(refuseWhenCutOff !== undefined && { refuseCutOffAfterMs: refuseWhenCutOff }),
     storage: { memoryBudget: memoryBudget * mebibyte },
   };
-}
-
-function memberNamed(name: string, { members }: TopologyConfig, file: string): MemberConfig {
-  const member = members.find((candidate) => candidate.name === name);
-  if (member !== undefined) return member;
-  const names = members.map((candidate) => candidate.name).join(', ');
-  throw new StartError('UNKNOWN_MEMBER', `${file} names no member ${name}: choose one of ${names}`);
 }
 
 function listenError(error: NodeJS.ErrnoException, { host, port }: ListenAddress): Error {

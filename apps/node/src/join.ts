@@ -12,6 +12,7 @@ import { decodeTopologyRecord, type TopologyMember, type TopologyState } from '@
 import { z } from 'zod';
 import { askNode } from './ask-node.ts';
 import type { Config } from './config.ts';
+import { writeFounding } from './founding/founding-file.ts';
 import { splitAddress } from './listen-address.ts';
 import { holderOf } from './security/certificate-holder.ts';
 import type { CredentialFiles } from './security/credentials.ts';
@@ -41,7 +42,8 @@ export interface Joined {
   readonly started: () => Promise<void>;
 }
 
-const answerSchema = z.object({ topology: z.string() });
+const answerSchema = z.object({ topology: z.string(), founding: z.guid().optional() });
+type Answer = z.output<typeof answerSchema>;
 const problemSchema = z.object({ detail: z.string() });
 /** How long a cluster may take to agree, or to have a majority again. */
 const patienceMs = 30_000;
@@ -78,7 +80,9 @@ export async function joinCluster(at: string, config: Config): Promise<Joined> {
     const weight = weightIn(config);
     const size = weight !== undefined && { weight };
     const asked = { address, ...(node !== undefined && { name: node }), ...place, ...size, ...instead };
-    kept = { ...kept, topology: await askToJoin(members, { id, files, asked }) };
+    const { topology, founding } = await askToJoin(members, { id, files, asked });
+    if (founding !== undefined) await writeFounding(data, { founding });
+    kept = { ...kept, topology };
     await keep(kept);
   } else if (told !== undefined && !isEveryInterface(told)) {
     kept = { ...kept, address: told };
@@ -125,7 +129,7 @@ interface Entrance {
 }
 
 /** The same request again and again, to one member after the other: under one id the node becomes a member once. */
-async function askToJoin(members: readonly string[], { id, files, asked }: Entrance): Promise<string> {
+async function askToJoin(members: readonly string[], { id, files, asked }: Entrance): Promise<Answer> {
   const deadline = performance.now() + patienceMs;
   const silence = `${members.join(', ')} do not answer: is a member of the cluster running there?`;
   let why = silence;
@@ -139,7 +143,7 @@ async function askToJoin(members: readonly string[], { id, files, asked }: Entra
       };
       const request = { method: 'PUT', path: `/v1/cluster/members/${id}`, body: asked, tls };
       const { status, body } = await askNode(at, request);
-      if (status === 200) return answerSchema.parse(body).topology;
+      if (status === 200) return answerSchema.parse(body);
       why = problemSchema.safeParse(body).data?.detail ?? `${at} answers ${status}`;
       if (status < 500) throw new StartError('CANNOT_JOIN', why);
     } catch (error) {

@@ -16,6 +16,7 @@
  * - `CERTIFICATE_UNFIT`: its usages do not let it be shown to clients and to members.
  * - `CERTIFICATE_OF_ANOTHER`: it is not that of this member.
  * - `CANNOT_JOIN`: the cluster did not take it in.
+ * - `ALREADY_FOUNDED`: it is a founder with an empty folder, and the cluster is not new.
  */
 export type StartErrorCode =
   | 'ADDRESS_REFUSED'
@@ -33,7 +34,8 @@ export type StartErrorCode =
   | 'CERTIFICATE_UNTRUSTED'
   | 'CERTIFICATE_UNFIT'
   | 'CERTIFICATE_OF_ANOTHER'
-  | 'CANNOT_JOIN';
+  | 'CANNOT_JOIN'
+  | 'ALREADY_FOUNDED';
 
 export class StartError extends Error {
   override readonly name = 'StartError';

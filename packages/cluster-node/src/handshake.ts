@@ -9,6 +9,8 @@ import {
   negotiate,
   type TopologyMember,
   type TopologyState,
+  uuidFromBytes,
+  uuidToBytes,
   WireError,
 } from '@kv/wire';
 import { ClusterNodeError, RequestError } from './errors.ts';
@@ -43,13 +45,13 @@ export class Handshake {
       codecs: this.#codec.id === 0 ? [] : [this.#codec.id],
       ...this.identity,
       role,
-      authentication: new Uint8Array(0),
+      authentication: role === 'node' && this.founding !== undefined ? uuidToBytes(this.founding) : new Uint8Array(0),
     };
   }
 
   /**
    * @throws WireError UNSUPPORTED_VERSION when there is no protocol that both speak, or it cannot read the topology
-   * @throws ClusterNodeError IDENTITY_MISMATCH when it is of another cluster, NOT_A_MEMBER when it claims to be a member
+   * @throws ClusterNodeError IDENTITY_MISMATCH when it is of another cluster or founding, NOT_A_MEMBER when it claims to be a member
    */
   check(theirs: Hello, topology: Topology): void {
     const { clusterId } = this.identity;
@@ -61,6 +63,7 @@ export class Handshake {
       throw new ClusterNodeError('IDENTITY_MISMATCH', `this is cluster ${clusterId}, ${found}`);
     }
     if (role !== 'node') return;
+    this.#checkFounding(theirs);
     const { epoch, state } = topology;
     const member = topology.member(nodeId);
     if (member === undefined) {
@@ -97,6 +100,15 @@ export class Handshake {
     if (names.length === 0) return;
     const why = `${names.join(', ')} cannot read the topology that comes of this, or did not say yet that they can`;
     throw new RequestError('MEMBERS_TOO_OLD', `${why}: upgrade and start them first`);
+  }
+
+  /** A folder from before the cluster was founded anew has the id of a member, but the data and epochs of another cluster. */
+  #checkFounding({ features: known, authentication }: Hello): void {
+    if (this.founding === undefined || (known & features.founding) === 0 || authentication.length !== 16) return;
+    const theirs = uuidFromBytes(authentication);
+    if (theirs === this.founding) return;
+    const found = `the cluster was founded twice: this node belongs to founding ${this.founding}, the other to ${theirs}`;
+    throw new ClusterNodeError('IDENTITY_MISMATCH', found);
   }
 }
 

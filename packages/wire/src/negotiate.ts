@@ -18,6 +18,7 @@ export const highestProtocol = 1;
  * `traces`: a node takes requests that belong to a trace.
  * `centres`: a node knows levels and copies by data centre, and hands a write on to other members.
  * `allSparseScans`: a node takes `deadBy` also in strong keyspaces and in those with siblings.
+ * `founding`: a node names the founding id of its cluster in the `authentication` of its hello, if it knows it.
  */
 export const features = {
   deadlines: 1,
@@ -30,6 +31,7 @@ export const features = {
   traces: 1024,
   centres: 2048,
   allSparseScans: 4096,
+  founding: 1_048_576,
 } as const;
 
 /** What of a hello is negotiated. */

@@ -9,6 +9,7 @@ import { addBackupRoutes, type BackupRoutesDependencies } from './backup-routes.
 import { addBatchRoutes } from './batch-routes.ts';
 import { addClusterRoutes, type ClusterRoutesDependencies } from './cluster-routes.ts';
 import { letPagesAsk, refuseForeignPages } from './foreign-pages.ts';
+import { addFoundingRoute, type FoundingView } from './founding-route.ts';
 import { addKeyRoutes, type KeyRoutesDependencies } from './key-routes.ts';
 import { addKeyspaceRoutes, type KeyspaceRoutesDependencies } from './keyspace-routes.ts';
 import { addLogRoutes } from './log-routes.ts';
@@ -40,6 +41,7 @@ export interface HttpAppDependencies extends ClusterRoutesDependencies, MetricsD
   /** Default: no backup can be made of this node. */
   readonly copy?: BackupRoutesDependencies['copy'];
   readonly keptLog?: KeptLog;
+  readonly founding?: () => FoundingView;
   /** Default: everybody may do everything. */
   readonly access?: HttpAccess | undefined;
   /** Origins whose pages may ask from a browser, or `*`. Default: none. */
@@ -74,6 +76,7 @@ export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
   addBatchRoutes(app, { ...guarded, problemOf });
   if (access !== undefined) addAccessRoutes(app, { ...dependencies, access });
   addClusterRoutes(app, dependencies);
+  if (dependencies.founding !== undefined) addFoundingRoute(app, dependencies.founding);
   addMemberRoutes(app, dependencies);
   addPlanRoutes(app, dependencies);
   if (copy !== undefined) addBackupRoutes(app, { member, copy });

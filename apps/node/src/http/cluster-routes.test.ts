@@ -131,9 +131,8 @@ describe('the description of the API', () => {
       Object.keys(operations).map((method) => `${method.toUpperCase()} ${path}`),
     );
     // A check that runs before all requests has no method of its own.
-    const routes = createHttpApp({ ...nothing, copy: {} as StorageCopy, keptLog: {} as KeptLog }).routes.filter(
-      ({ method }) => method !== 'ALL',
-    );
+    const all = { ...nothing, copy: {} as StorageCopy, keptLog: {} as KeptLog, founding: () => ({ clusterId: '' }) };
+    const routes = createHttpApp(all).routes.filter(({ method }) => method !== 'ALL');
     const registered = routes.map(({ method, path }) => `${method} ${path.replaceAll(/:(\w+)(\{[^}]*\})?/g, '{$1}')}`);
     expect(described.sort()).toEqual([...new Set(registered)].sort());
     expect(described).toContain('PUT /v1/keyspaces/{keyspace}/keys/{key}');

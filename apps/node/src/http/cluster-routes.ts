@@ -14,11 +14,13 @@ export interface ClusterRoutesDependencies {
   readonly protection?: () => Protection;
   /** It serves, but will stop: nothing more should be sent to it. Default: no. */
   readonly isDraining?: () => boolean;
+  /** A sentence that says what the node waits for before it opens its member. */
+  readonly waiting?: () => string | undefined;
 }
 
 export function addClusterRoutes(
   app: Hono<{ Bindings: HttpBindings }>,
-  { status, protection = () => ({}), isDraining = () => false }: ClusterRoutesDependencies,
+  { status, protection = () => ({}), isDraining = () => false, waiting = () => undefined }: ClusterRoutesDependencies,
 ): void {
   const plain = (description: string) =>
     ({ description, content: { 'text/plain': { schema: { type: 'string' } } } }) as const;
@@ -26,7 +28,10 @@ export function addClusterRoutes(
   app.get(
     '/',
     describeRoute({ summary: 'This node on one screen', tags: ['cluster'], responses: { 200: plain('Text.') } }),
-    (context) => context.text(front(status(), protection())),
+    (context) => {
+      const current = status();
+      return context.text(current ? front(current, protection()) : `${waiting() ?? 'this node is starting'}\n`);
+    },
   );
 
   app.get(
@@ -54,7 +59,9 @@ export function addClusterRoutes(
     }),
     (context) => {
       const current = status();
-      if (current?.ready !== true || isDraining()) throw new Problem('NOT_READY', 'this node is starting or stopping');
+      if (current?.ready !== true || isDraining()) {
+        throw new Problem('NOT_READY', waiting() ?? 'this node is starting or stopping');
+      }
       if (context.req.query('caught-up') !== undefined && !current.caughtUp) {
         throw new Problem('NOT_READY', 'this node serves, and is still comparing its data with the others');
       }
@@ -72,14 +79,13 @@ export function addClusterRoutes(
     }),
     (context) => {
       const current = status();
-      if (current === undefined) throw new Problem('NOT_READY', 'this node is starting');
+      if (current === undefined) throw new Problem('NOT_READY', waiting() ?? 'this node is starting');
       return context.json(viewStatus(current, protection()));
     },
   );
 }
 
-function front(status: NodeStatus | undefined, { insecure, certificateExpires }: Protection): string {
-  if (status === undefined) return 'this node is starting\n';
+function front(status: NodeStatus, { insecure, certificateExpires }: Protection): string {
   const { name, id, clusterId, address, epoch, members, keyspaces, ready } = status;
   const width = Math.max(...members.map((member) => member.name.length));
   const rows = members.map((member) => {

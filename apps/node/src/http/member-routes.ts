@@ -48,6 +48,7 @@ const joinSchema = z.strictObject({
 const joinedSchema = z.object({
   name: z.string(),
   topology: z.string().meta({ description: 'What the member starts with, in Base64.' }),
+  founding: z.string().meta({ description: 'The founding id of the cluster.' }),
 });
 
 export const dryParameter = {
@@ -143,6 +144,7 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
     return context.json({
       name: topology.members.find((each) => each.id === id)?.name,
       topology: Buffer.from(encodeTopologyRecord(topology)).toString('base64'),
+      founding: here.status().founding,
     });
   });
 

@@ -18,7 +18,7 @@ export async function run(args: readonly string[], kv: string): Promise<string |
     arguments: [1, 1],
   });
   const invitation = forThisMachine(readInvitation(await readLine(positionals[0] ?? '')));
-  const { path, configuration, host, listen, isRenewed, isFirstStart } = writeJoinedFolder(values.data, invitation);
+  const { path, configuration, host, listen, isRenewed } = writeJoinedFolder(values.data, invitation);
   if (isRenewed && (await isTaken(listen))) {
     return `${invitation.node} has a new certificate, and uses it within ten seconds if it is what runs at ${listen}`;
   }
@@ -27,11 +27,10 @@ export async function run(args: readonly string[], kv: string): Promise<string |
   if (isIP(host) !== 0 && hostOf(listen) !== host) {
     notes.push(`this machine has no address ${host}: it is forwarded here, or this is another server's command`);
   }
-  const create = isFirstStart ? ['--create'] : [];
-  if (values['only-write']) return [...notes, `start it with: ${[start, ...create].join(' ')}`].join('\n');
+  if (values['only-write']) return [...notes, `start it with: ${start}`].join('\n');
   // Standard output is the log's.
   process.stderr.write(`${[...notes, `start it again with: ${start}`].join('\n')}\n`);
-  process.argv = [process.execPath, kv, '--config', configuration, ...create];
+  process.argv = [process.execPath, kv, '--config', configuration];
   await import('../main.ts');
   return undefined;
 }

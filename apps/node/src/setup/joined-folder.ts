@@ -7,11 +7,12 @@
  *       security/       ca.pem, certificate.pem, certificate.key
  *       store/          the node's own files
  */
-import { X509Certificate } from 'node:crypto';
-import { existsSync, renameSync, writeFileSync } from 'node:fs';
+import { randomUUID, X509Certificate } from 'node:crypto';
+import { existsSync, renameSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { MemberConfig, TopologyConfig } from '@kv/cluster-node';
 import { stringify } from 'yaml';
+import { encodeFounding, foundingFile } from '../founding/founding-file.ts';
 import { readPem } from '../saved-text.ts';
 import { holderOf, uriOf } from '../security/certificate-holder.ts';
 import { makeFolder } from '../system/make-folder.ts';
@@ -30,8 +31,6 @@ export interface JoinedFolder {
   readonly listen: string;
   /** It was that of this member before, and has another certificate now: the node may be running. */
   readonly isRenewed: boolean;
-  /** A founding member that has never started here: its node may begin anew. */
-  readonly isFirstStart: boolean;
 }
 
 /**
@@ -66,29 +65,31 @@ export function writeJoinedFolder(name: string, invitation: Invitation): JoinedF
     tlsKey: beside('security/certificate.key'),
   };
   if (!isKnown || !existsSync(file('node.yaml'))) writeWhole(file('node.yaml'), stringify(configuration));
-  const isFirstStart = joining === undefined && hasNeverStarted(file('store'), isKnown);
+  if (joining === undefined) issueTicket(file('store'), isKnown);
   if (isRenewed || !isKnown) {
     addAuthority(file('security/ca.pem'), ca);
     writeWhole(file('security/certificate.key'), key, 0o600);
     // The certificate is written last: a folder that has one counts as complete.
     writeWhole(file('security/certificate.pem'), certificate);
   }
-  return { path, configuration: file('node.yaml'), host: hostOf(address), listen, isRenewed, isFirstStart };
+  return { path, configuration: file('node.yaml'), host: hostOf(address), listen, isRenewed };
 }
 
 /**
- * Returns whether a node may begin anew here. A folder has no identity if the first start ended early. An exchanged disk has none either,
- * but there the node must refuse to start. So `kv join` makes the folder, with a mark in it from the first moment on. It never makes the
- * folder of a known member again: if that folder is gone, the data is lost.
+ * Gives a new folder the ticket that lets its node take part in founding the cluster. The folder has it from its first moment on. The
+ * folder of a known member is never made again: if it is gone or its disk was exchanged, the data is lost, and the node refuses to start.
  */
-function hasNeverStarted(store: string, isKnown: boolean): boolean {
-  const mark = 'made-by-kv-join';
+function issueTicket(store: string, isKnown: boolean): void {
+  const ticket = encodeFounding({ ticket: randomUUID() });
+  const has = (name: string): boolean => existsSync(join(store, name));
   if (!isKnown && !existsSync(store)) {
     makeFolder(`${store}.new`);
-    writeFileSync(join(`${store}.new`, mark), '');
+    writeWhole(join(`${store}.new`, foundingFile), ticket);
     renameSync(`${store}.new`, store);
+  } else if (has('made-by-kv-join') && !has('identity.json') && !has(foundingFile)) {
+    // Release 0.2.0 marked its new folders in this way.
+    writeWhole(join(store, foundingFile), ticket);
   }
-  return existsSync(join(store, mark)) && !existsSync(join(store, 'identity.json'));
 }
 
 function joinOptions({ members }: TopologyConfig, { address, rack, dataCentre }: MemberConfig): Record<string, string> {

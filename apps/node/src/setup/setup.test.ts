@@ -19,6 +19,7 @@ import { join } from 'node:path';
 import type { TopologyConfig } from '@kv/cluster-node';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { readConfig } from '../config.ts';
+import { readFounding } from '../founding/founding-file.ts';
 import { holderOf, isOfMember } from '../security/certificate-holder.ts';
 import { checkSafety } from '../security/safe-start.ts';
 import { idOfToken, isTokenOf } from '../security/tokens.ts';
@@ -164,7 +165,7 @@ describe('kv join', () => {
   it('writes a configuration that a node starts from', async () => {
     const [line = ''] = linesIn(await kv('init', '127.0.0.1:7411', '--out', out()));
     const printed = await kv('join', line, '--only-write', '--data', out('data'));
-    expect(printed).toContain(`kv node --config ${out('data/node.yaml')} --create`);
+    expect(printed).toContain(`kv node --config ${out('data/node.yaml')}\n`);
     const config = readConfig(['--config', out('data/node.yaml')], {});
     if (config === 'help') throw new Error('it asks for help');
     expect(config).toMatchObject({ node: 'node-1', topology: out('data/topology.json'), data: out('data/store') });
@@ -208,23 +209,29 @@ describe('kv join', () => {
     });
   });
 
-  it('lets a node begin anew until it has an identity, and never where its data was removed', async () => {
+  it('gives a new folder one ticket to found the cluster, and none where the data was removed', async () => {
     const [line = ''] = linesIn(await kv('init', '127.0.0.1:7411', '--out', out()));
-    const join = () => kv('join', line, '--only-write', '--data', out('data'));
-    expect(await join()).toContain('--create');
+    const join = async (): Promise<string | undefined> => {
+      await kv('join', line, '--only-write', '--data', out('data'));
+      return readFounding(out('data/store')).ticket;
+    };
+    const ticket = await join();
+    expect(ticket).toBeDefined();
     // A first start that ends early leaves these files.
     rmSync(out('data/security/certificate.pem'));
     writeFileSync(out('data/node.yaml'), '');
-    writeFileSync(out('data/store/manifest.db'), '');
-    expect(await join()).toContain('--create');
+    expect(await join()).toBe(ticket);
     expect(readConfig(['--config', out('data/node.yaml')], {})).toMatchObject({ node: 'node-1' });
-    writeFileSync(out('data/store/identity.json'), '{}');
-    expect(await join()).not.toContain('--create');
     rmSync(out('data/store'), { recursive: true });
-    expect(await join()).not.toContain('--create');
+    expect(await join()).toBeUndefined();
     // A disk that was exchanged.
     mkdirSync(out('data/store'));
-    expect(await join()).not.toContain('--create');
+    expect(await join()).toBeUndefined();
+    // Folders of release 0.2.0, after and before their first start.
+    for (const file of ['made-by-kv-join', 'identity.json']) writeFileSync(out(`data/store/${file}`), '');
+    expect(await join()).toBeUndefined();
+    rmSync(out('data/store/identity.json'));
+    expect(await join()).toBeDefined();
   });
 
   it('writes nothing when a service joins again, because its disk may be full', async () => {
@@ -330,7 +337,8 @@ describe('kv invite --new', () => {
     const [again = ''] = linesIn(await kv('invite', 'node-3', '--ca', out()));
     expect(readInvitation(again).joining).toEqual(joining);
 
-    expect(await kv('join', line, '--only-write', '--data', out('data'))).not.toContain('--create');
+    await kv('join', line, '--only-write', '--data', out('data'));
+    expect(readFounding(out('data/store'))).toEqual({});
     expect(readConfig(['--config', out('data/node.yaml')], {})).toMatchObject({
       ...{ node: 'node-3', join: '127.0.0.1:7411,b.example:7400', address: '127.0.0.1:7413' },
       ...{ dataCentre: 'paris', rack: 'b' },

@@ -23,7 +23,7 @@ export interface Hello {
   readonly role: 'node' | 'client';
   /** Raised at every start of a node; of a client any integer in [0, 2^53). */
   readonly generation: number;
-  /** What the cluster's authentication asks for, at most 4096 bytes; empty where it asks for nothing. */
+  /** At most 4096 bytes: a client's token, the 16 bytes of a node's founding id, or nothing. */
   readonly authentication: Uint8Array;
 }
 

@@ -1,0 +1,95 @@
+/** Keeps a founder with an empty folder from serving until all founders agree that the cluster is new (see founding-round.ts). */
+import type { Log, MemberConfig } from '@kv/cluster-node';
+import { StartError } from '../start-error.ts';
+import type { FoundingRecord } from './founding-file.ts';
+import { type Heard, judgeRound } from './founding-round.ts';
+
+export type FoundingMember = Pick<MemberConfig, 'id' | 'name' | 'address'>;
+
+export interface FounderPorts {
+  /** Resolves when the record is durable. */
+  readonly store: (record: FoundingRecord) => Promise<void>;
+  /** Rejects if the member does not answer. */
+  readonly ask: (member: FoundingMember) => Promise<FoundingRecord>;
+  readonly drawId: () => string;
+  /** The pause between two rounds. */
+  readonly pause: () => Promise<void>;
+  readonly log: Pick<Log, 'info' | 'warn'>;
+}
+
+export class Founder {
+  readonly #ports: FounderPorts;
+  #record: FoundingRecord;
+  #waiting: string | undefined;
+
+  constructor(record: FoundingRecord, ports: FounderPorts) {
+    this.#record = record;
+    this.#ports = ports;
+  }
+
+  /** The other founders get this as the answer. It is always durable. */
+  get record(): FoundingRecord {
+    return this.#record;
+  }
+
+  /** A sentence that names the missing founders; undefined unless this founder waits. */
+  get waiting(): string | undefined {
+    return this.#waiting;
+  }
+
+  /**
+   * Resolves when the founding id is durable: at once if the folder has one, or has no ticket.
+   * @param founders in the order of the topology
+   * @throws StartError ALREADY_FOUNDED
+   */
+  async found(self: FoundingMember, founders: readonly FoundingMember[]): Promise<void> {
+    const { drawId, pause, log } = this.#ports;
+    const { ticket, founding } = this.#record;
+    if (ticket === undefined || founding !== undefined) return;
+    const others = founders.filter(({ id }) => id !== self.id);
+    const isFirst = founders[0]?.id === self.id;
+    for (;;) {
+      const verdict = judgeRound({ ticket, isFirst }, await Promise.all(others.map((other) => this.#hear(other))));
+      if (verdict.type === 'refuse') throw alreadyFounded(self.name, verdict.member);
+      if (verdict.type !== 'wait') {
+        const agreed = verdict.type === 'adopt' ? verdict.founding : drawId();
+        await this.#store({ ticket, founding: agreed, tickets: verdict.tickets });
+        this.#waiting = undefined;
+        log.info('founded', { founding: agreed });
+        return;
+      }
+      const missing = verdict.missing.map(({ name, reason }) => `${name} (${reason})`).join(', ');
+      const waiting = `this node has an empty folder, and founds the cluster only with all founders: it waits for ${missing}`;
+      if (waiting !== this.#waiting) log.warn('waiting-for-founders', { missing });
+      this.#waiting = waiting;
+      await pause();
+    }
+  }
+
+  /** Gives up the ticket. Call it once the member has its identity on disk: from then on a folder without one is a loss. */
+  async started(): Promise<void> {
+    const { ticket, ...rest } = this.#record;
+    if (ticket !== undefined) await this.#store(rest);
+  }
+
+  async #store(record: FoundingRecord): Promise<void> {
+    await this.#ports.store(record);
+    this.#record = record;
+  }
+
+  async #hear(member: FoundingMember): Promise<Heard> {
+    try {
+      return { name: member.name, record: await this.#ports.ask(member) };
+    } catch (error) {
+      return { name: member.name, silence: (error as Error).message };
+    }
+  }
+}
+
+function alreadyFounded(self: string, member: string): StartError {
+  return new StartError(
+    'ALREADY_FOUNDED',
+    `the data folder is empty, but ${member} belongs to a cluster that is founded already. Put the original folder back. If it is ` +
+      `lost, run kv invite --replace ${self}, and join with that invitation in a new folder`,
+  );
+}
