@@ -43,6 +43,12 @@ it('tells how far copies are that move, and whom they wait for', async () => {
   expect(await said({}, paused)).toEqual(['the move of copies is paused: 1 of 1 left']);
 });
 
+it('tells why a move makes no progress', async () => {
+  const stalled = { seconds: 45, because: 'node-4 is still handing over hints' };
+  const lines = await said({}, { ...still, state: 'moving', stalled });
+  expect(lines[1]).toBe('no progress for 45 s: node-4 is still handing over hints');
+});
+
 it('says nothing where the node says nothing of it', async () => {
   expect(await said({}, undefined)).toEqual([]);
 });

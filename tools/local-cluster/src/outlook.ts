@@ -12,6 +12,7 @@ interface Plan {
   readonly bytesLeft?: number;
   readonly secondsLeft?: number;
   readonly waitingFor: readonly string[];
+  readonly stalled?: { readonly seconds: number; readonly because: string };
 }
 
 /** A line each. Nothing of a node that does not say it. */
@@ -32,7 +33,7 @@ function describeLosable({ data, availability }: Losable): string {
   return `any ${availability === 1 ? 'node' : `${availability} nodes`} can fail, and requests still succeed`;
 }
 
-function describePlan({ state, copies, bytesLeft, secondsLeft, waitingFor }: Plan): string[] {
+function describePlan({ state, copies, bytesLeft, secondsLeft, waitingFor, stalled }: Plan): string[] {
   if (state === 'still') return [];
   const about = [
     ...(bytesLeft === undefined ? [] : [describeBytes(bytesLeft)]),
@@ -41,7 +42,8 @@ function describePlan({ state, copies, bytesLeft, secondsLeft, waitingFor }: Pla
   const size = about.length === 0 ? '' : `, about ${about.join(' and ')}`;
   const waiting = waitingFor.length === 0 ? '' : `; waiting for ${waitingFor.join(', ')}`;
   const what = state === 'paused' ? 'the move of copies is paused' : 'copies move';
-  return [`${what}: ${copies.left} of ${copies.left + copies.moved} left${size}${waiting}`];
+  const stall = stalled === undefined ? [] : [`no progress for ${describeSeconds(stalled.seconds)}: ${stalled.because}`];
+  return [`${what}: ${copies.left} of ${copies.left + copies.moved} left${size}${waiting}`, ...stall];
 }
 
 function describeSeconds(seconds: number): string {

@@ -6,6 +6,7 @@ import { played } from '../testing/moving-model/played.ts';
 import type { Rule } from '../testing/moving-model/rules.ts';
 
 const still = { deaths: false, resizes: false } as const;
+const troubled = { deaths: true, resizes: true } as const;
 const three = { ...still, copies: 3, keys: 1 } as const;
 
 /** For each rule an order of events in which everything depends on it: the number of a run, and what of it is not left to chance. */
@@ -25,11 +26,16 @@ const decisive: readonly (readonly [Rule, number, Partial<ModelOptions>])[] = [
   ['a request is checked when it is decided', 15, three],
   ['a report counts for its own step', 168, three],
   ['a handed over place is never given back', 358, three],
+  ['owners that have no majority take a dropped copy without a round', 10, { ...three, ...troubled, mode: 'strong' }],
 ];
 
 describe('a copy that moves', () => {
   it('is never lost and never stale, whatever the order of events', () => {
     for (let seed = 0; seed < 150; seed += 1) expect(played(seed), `run ${seed}`).toEqual([]);
+  });
+
+  it('arrives although members die while the number of copies changes', () => {
+    for (let seed = 0; seed < 100; seed += 1) expect(played(seed, { ...troubled, members: 6 }), `run ${seed}`).toEqual([]);
   });
 
   it.each(decisive)('is so only because %s', (without, seed, asked) => {

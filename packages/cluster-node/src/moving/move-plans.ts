@@ -9,6 +9,7 @@ import { RingTopology } from '../topology/ring-topology.ts';
 import type { TopologyChanger } from '../topology/topology-changer.ts';
 import { changeMembers, changeMembersInSteps, type MemberChange } from './member-change.ts';
 import { growRing, still, withRing } from './next-ring.ts';
+import { explainStall, stalledAfterMs } from './stall.ts';
 
 export interface MovePlan {
   readonly epoch: number;
@@ -22,11 +23,13 @@ export interface MovePlan {
   readonly copies: { readonly left: number; readonly moved: number; readonly ideal: number };
   /** About, by the size of the copies that the answering member has; absent where it has none. */
   readonly bytesLeft?: number;
-  /** About, by the time that the copies before took. Absent until this member has seen one move, and while they are paused. */
+  /** About, by the time that the copies before took. Absent until this member has seen one move, and while they are paused or stalled. */
   readonly secondsLeft?: number;
   readonly members: readonly MemberPlan[];
   /** Names of members that have a part in a move and do not answer: the move waits for them. */
   readonly waitingFor: readonly string[];
+  /** Present once no step has begun or ended for 30 s, unless the moves are paused. `because` is a sentence for people. */
+  readonly stalled?: { readonly seconds: number; readonly because: string };
 }
 
 export interface MemberPlan {
@@ -40,7 +43,7 @@ export interface MemberPlan {
 export type PlanChange = 'pause' | 'resume' | 'call-off';
 
 type MovePlansParts = Uses<'agree' | 'changer' | 'clock' | 'engine' | 'handshake' | 'ready' | 'self' | 'slices'> &
-  Uses<'addresses' | 'stateOf' | 'topology'>;
+  Uses<'addresses' | 'moving' | 'stateOf' | 'topology'>;
 type Done = Parameters<TopologyChanger['agree']>[2];
 
 export class MovePlans {
@@ -51,13 +54,18 @@ export class MovePlans {
   #first: PlacedTopology | undefined;
   /** The first epoch of these moves since the last pause, and when it came. `undefined`: no copy moves, or the moves are paused. */
   #begun: { readonly ms: number; readonly topology: PlacedTopology } | undefined;
+  /** The moves as this member saw them last, and when they last changed, in monotonic milliseconds. */
+  #progress: { readonly ms: number; readonly topology: PlacedTopology };
 
   constructor(parts: MovePlansParts) {
     this.#parts = parts;
+    this.#progress = { ms: parts.clock.monotonicMs(), topology: parts.topology() };
   }
 
   follow(topology: PlacedTopology): void {
     const { elastic = still, owners } = topology.state;
+    const isSame = movesIn(topology) === movesIn(this.#progress.topology);
+    this.#progress = { ms: isSame ? this.#progress.ms : this.#parts.clock.monotonicMs(), topology };
     const isSameRing = this.#first?.state.owners.every((owner, partition) => owner === owners[partition]) === true;
     if (elastic.moving.length === 0) this.#first = undefined;
     else if (!isSameRing) this.#first = topology;
@@ -73,6 +81,8 @@ export class MovePlans {
     // The rings before and after are the same if lost copies are made anew, or a keyspace gets another number of copies.
     const seen = this.#first === undefined ? 0 : movedSince(this.#first);
     const plan = { ...described, copies: { left, moved: Math.max(moved, seen), ideal } };
+    const stalled = this.#stallOf(plan);
+    if (stalled !== undefined) return { ...plan, stalled };
     if (this.#begun === undefined) return plan;
     const lately = movedSince(this.#begun.topology);
     const tookMs = this.#parts.clock.monotonicMs() - this.#begun.ms;
@@ -119,6 +129,15 @@ export class MovePlans {
     this.#parts.agree((current) => changePlan(current, change), timeoutMs, done);
   }
 
+  #stallOf({ state, waitingFor }: MovePlan): MovePlan['stalled'] {
+    const { clock, moving, stateOf, topology } = this.#parts;
+    const ms = clock.monotonicMs() - this.#progress.ms;
+    if (state !== 'moving' || ms < stalledAfterMs) return undefined;
+    const isUp = (member: string): boolean => stateOf(member) === 'alive';
+    const because = explainStall(topology(), { isUp, waitingFor, failureOf: (range) => moving.failureOf(range) });
+    return { seconds: Math.round(ms / 1000), because };
+  }
+
   #describe(planned: PlacedTopology): MovePlan {
     const { self, topology, stateOf, engine } = this.#parts;
     const { elastic = still, members, keyspaces, epoch } = planned.state;
@@ -149,6 +168,13 @@ export class MovePlans {
       waitingFor: members.filter(({ id }) => movers.has(id) && !isUp(id)).map(({ name }) => name),
     };
   }
+}
+
+/** A text that changes whenever a step begins, goes on or ends, a member begins to leave, or the moves are paused or resumed. */
+function movesIn({ state: { elastic = still } }: PlacedTopology): string {
+  const { moving, leaving, paused } = elastic;
+  const steps = moving.flatMap(({ step }) => (step === undefined ? [] : `${step.since} ${step.phase}`));
+  return [moving.length, leaving.length, paused, ...steps].join();
 }
 
 /** @throws RequestError NOTHING_MOVES, MEMBER_DOWN; NOT_SUPPORTED where only the number of copies changes */

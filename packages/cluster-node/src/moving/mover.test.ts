@@ -50,6 +50,30 @@ it('a member that drives again does not go by what it was told when it drove bef
   expect(agreed.map(({ members }) => members.length)).toEqual([3]);
 });
 
+it('a member that could not leave gives up its part once fewer copies are wanted', async () => {
+  let [now, state]: [number, TopologyState] = [0, { ...clusterOf([1, 2, 3]), elastic: { ...still, leaving: [2] } }];
+  const mover = new Mover({
+    self: idOf(1),
+    clock: { monotonicMs: () => (now += 1000) },
+    topology: () => new RingTopology(state),
+    stateOf: () => 'alive',
+    leader: () => idOf(1),
+    ready: () => false,
+    slices: { run: async (steps: Steps<unknown>) => atOnce(steps) },
+    agree: (next: (current: TopologyState) => TopologyState, _: number, done: (result: object) => void) => {
+      state = next(state);
+      done({ outcome: 'changed' });
+    },
+  } as unknown as MoverParts);
+  mover.tick();
+  await setImmediate();
+  expect(state.owners).toContain(2);
+  state = { ...state, keyspaces: state.keyspaces.map((keyspace) => ({ ...keyspace, replicas: 2 })) };
+  mover.tick();
+  await setImmediate();
+  expect(state.owners).not.toContain(2);
+});
+
 it('a member that leaves does not go because it kept no hints earlier', () => {
   const first = { ...clusterOf([1, 2, 3, 4]), elastic: still };
   let [now, state]: [number, TopologyState] = [0, first];

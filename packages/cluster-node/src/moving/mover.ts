@@ -5,6 +5,7 @@
 import type { MoveReport, MovesTold, TopologyState } from '@kv/wire';
 import type { Uses } from '../parts.ts';
 import { numberOfRange } from '../repair/range-records.ts';
+import { copiesOf } from '../topology/data-centres.ts';
 import { isLeaving, type PlacedTopology } from '../topology/places.ts';
 import { RingTopology } from '../topology/ring-topology.ts';
 import { withVotersFor } from '../topology/voters.ts';
@@ -39,7 +40,7 @@ export class Mover {
   #isBusy = false;
   #nextAt = 0;
   #lookAt = 0;
-  /** The members for which the ring was computed last. */
+  /** The members and the numbers of copies for which the ring was computed last. */
   #computedFor = '';
 
   constructor(parts: MoverParts) {
@@ -122,8 +123,10 @@ export class Mover {
       .filter(({ id }, index) => isMisplaced(id, index))
       .map(({ id }) => id)
       .join();
-    if (names === this.#computedFor) return false;
-    this.#computedFor = names;
+    // A member that is to leave keeps its part while too few others could hold the copies.
+    const input = names && JSON.stringify([names, state.keyspaces.map((each) => copiesOf(state, each))]);
+    if (input === this.#computedFor) return false;
+    this.#computedFor = input;
     if (names === '') return false;
     this.#isBusy = true;
     void this.#parts.slices.run(growRing(state, isUp)).then((grown) =>

@@ -10,6 +10,7 @@ import type { Reply } from '../serving/member-server.ts';
 import { isLeaving, isVacant, type PlacedTopology } from '../topology/places.ts';
 import { give } from './giver.ts';
 import { Mover } from './mover.ts';
+import { stalledAfterMs } from './stall.ts';
 import type { Takeover } from './takeover.ts';
 
 const tellEveryMs = 250;
@@ -103,7 +104,13 @@ export class Moving {
     this.#goOn();
     const isDue = clock.monotonicMs() >= this.#tellAt;
     if (isDue && (this.#underWay.size > 0 || isLeaving(self, store.current.state))) this.#tell();
+    this.#logStalls();
     this.#mover.tick();
+  }
+
+  /** Why this member's last attempt to take the range over failed, if it did. */
+  failureOf(range: Range): string | undefined {
+    return this.#underWay.get(numberOfRange(range))?.failure?.reason;
   }
 
   stop(): void {
@@ -119,6 +126,14 @@ export class Moving {
       if (takings.isNoting(range)) continue;
       const phase = store.current.moveOf(range)?.step?.phase;
       if (phase !== undefined && store.hasStored(epoch)) takeover.tick(phase, this.#tellSoon);
+    }
+  }
+
+  #logStalls(): void {
+    const { clock, faults } = this.#parts;
+    for (const { failure, job } of this.#underWay.values()) {
+      if (failure === undefined || clock.monotonicMs() - failure.since < stalledAfterMs) continue;
+      faults.met('move-stalled', { reason: failure.reason }, { ...job.range, ...(job.from && { from: job.from }) });
     }
   }
 

@@ -27,7 +27,7 @@ import { smallPageBytes } from './courtesy.ts';
 
 export type RangeCopyDependencies = Uses<'ceiling' | 'clock' | 'counters' | 'courtesy' | 'deletions' | 'engine'> &
   Uses<
-    'failures' | 'options' | 'peers' | 'records' | 'repairer' | 'replica' | 'self' | 'slices' | 'takings' | 'timers'
+    'failures' | 'options' | 'peers' | 'records' | 'repairer' | 'replica' | 'slices' | 'takings' | 'timers'
   > &
   Uses<'trees' | 'watermarks'>;
 
@@ -53,7 +53,7 @@ const mostKeys = 1024;
 const pauseMs = 50;
 const noBytes = new Uint8Array(0);
 
-/** The copy cannot continue now. The next attempt continues from what is on the disk. */
+/** The copy cannot continue now. The next attempt continues from what is on the disk. The message is for operators. */
 export class Interrupted extends Error {}
 
 export class RangeCopy {
@@ -213,12 +213,13 @@ export class RangeCopy {
 
   /** This member serves the range already. So its acceptor decides, and refuses what its promises forbid. */
   async #accept({ key, meta, value }: CopiedEntry): Promise<void> {
-    const { self, records } = this.#dependencies;
+    const { records } = this.#dependencies;
     const { accepted } = decodeRegisterMeta(meta);
     if (accepted === undefined || value === undefined) return;
     this.#check();
     const place = { ...this.#step.range, key };
-    if (!(await records.accept(self, place, accepted, decodeRegisterValue(value)))) throw new Interrupted();
+    const isTaken = await records.takeFromDropped(place, accepted, decodeRegisterValue(value));
+    if (!isTaken) throw new Interrupted('the owners that stay could not agree on the value of a strong key');
   }
 
   /** Stores entries and updates the hash tree. */
@@ -275,7 +276,7 @@ export class RangeCopy {
     return new Promise((answered, rejected) => {
       if (this.#isStopped) throw new Interrupted();
       const deadline = clock.monotonicMs() + options.requestTimeoutMs;
-      const failed = (): void => rejected(new Interrupted());
+      const failed = (_: unknown, reason: string): void => rejected(new Interrupted(`${message.type} failed: ${reason}`));
       peers.ask<Asking>({ to, keyspaceId, message, deadline, answered, failed });
     });
   }

@@ -86,9 +86,7 @@ export function* withoutDead(
       : state.owners.map((owner) => (dead.includes(owner) ? to : owner));
   const next = withRing(state, { owners: ring });
   const ranges = next.elastic.moving.map((range) => ({ range, left: leftOf(range, dead) }));
-  const lost = ranges.flatMap(({ range, left }) =>
-    isEnough(range, left) && isEnough(withDropped(range), withDropped(left)) ? [] : [range],
-  );
+  const lost = ranges.flatMap(({ range, left }) => (losesNothing(range, left) ? [] : [range]));
   if (lost.length > 0 && !acceptDataLoss) throw dataLoss(dead, lost, state);
   const moving = ranges.map(({ range, left }) => {
     const places = lost.includes(range) ? leftOf(givenBack(range, dead), dead) : left;
@@ -125,6 +123,11 @@ function* ringWithout(
 
 function leftOf({ owners, step }: Places, dead: readonly number[]): Places {
   return dead.reduce(withoutMember, { owners, ...(step !== undefined && { step }) });
+}
+
+/** True if the copies that are `left` of a range after a removal still hold all that a majority acknowledged. */
+export function losesNothing(before: Places, left: Places): boolean {
+  return isEnough(before, left) && isEnough(withDropped(before), withDropped(left));
 }
 
 /** Whether those who are left know between them all that a majority acknowledged; it does not matter where none of them goes. */

@@ -12,7 +12,7 @@ import { ownersIn } from '../repair/range-records.ts';
 import { isVacant } from '../topology/places.ts';
 import { type CopiedStep, Interrupted, RangeCopy, type RangeCopyDependencies } from './range-copy.ts';
 
-export type TakeoverDependencies = RangeCopyDependencies & Uses<'losses' | 'stateOf' | 'topology'>;
+export type TakeoverDependencies = RangeCopyDependencies & Uses<'losses' | 'self' | 'stateOf' | 'topology'>;
 
 export interface TakeoverJob extends CopiedStep {
   /** The member that gives its place or its copy. Undefined: nobody does, and the records come from the other owners. */
@@ -30,6 +30,8 @@ export class Takeover {
   readonly #dependencies: TakeoverDependencies;
   readonly job: TakeoverJob;
   readonly copy: RangeCopy;
+  /** Why the last attempt failed, and since when attempts fail, in monotonic milliseconds. */
+  failure: { readonly reason: string; readonly since: number } | undefined;
   #isRunning = false;
   /** All pages are here. If a later part fails, the next attempt does not wait for its turn to request pages. */
   #hasPages = false;
@@ -54,8 +56,13 @@ export class Takeover {
     this.#tries += 1;
     const goOn = state === 'copying' ? this.#begin() : this.#take();
     goOn
-      .then(cameOn)
+      .then(() => {
+        this.failure = undefined;
+        cameOn();
+      })
       .catch((error: unknown) => {
+        const reason = (error instanceof Error && error.message) || 'the copies could not be compared or stored';
+        this.failure = { reason, since: this.failure?.since ?? this.#dependencies.clock.monotonicMs() };
         if (!(error instanceof Interrupted) && !this.copy.isStopped) this.#dependencies.failures.ofWrite(error);
       })
       .finally(() => (this.#isRunning = false));
@@ -126,7 +133,7 @@ export class Takeover {
       const isWhole = async (): Promise<boolean> => {
         const lost = await this.copy.handOver(other);
         // The first owner must have a whole copy. The next attempt begins with another owner.
-        if (lost.length > 0 && other === first && others.length > 1) throw new Interrupted();
+        if (lost.length > 0 && other === first && others.length > 1) throw new Interrupted('an owner has lost records');
         return lost.length === 0;
       };
       const wasWhole = await isWhole();
@@ -135,7 +142,7 @@ export class Takeover {
       if (wasWhole && (await isWhole())) whole += 1;
     }
     // An owner that is down may have records that damaged copies lack, so this waits for it, unless all owners answered.
-    if (whole < least && others.length < this.#present().length) throw new Interrupted();
+    if (whole < least && others.length < this.#present().length) throw new Interrupted('too few owners have a whole copy');
   }
 
   /** Takes what only the dropped copy has. If its member is gone, any other owner may be the only one that has a record: all are asked. */
@@ -156,7 +163,7 @@ export class Takeover {
     const others = this.#present();
     const alive = others.filter((owner) => stateOf(owner) === 'alive');
     const needed = Math.min(least, others.length);
-    if (alive.length < needed) throw new Interrupted();
+    if (alive.length < needed) throw new Interrupted('too few owners answer');
     const first = this.#tries % Math.max(1, alive.length);
     return [...alive.slice(first), ...alive.slice(0, first)];
   }

@@ -7,9 +7,11 @@ import type { Uses } from '../parts.ts';
 import type { AnswerTo, Question } from '../peer-answers.ts';
 import { isDropped, isExpired } from '../record.ts';
 import type { PlannedPlace, RecordPlace } from '../replica/replica.ts';
-import { kindIn } from './range-records.ts';
+import { isVacant } from '../topology/places.ts';
+import { kindIn, ownersIn } from './range-records.ts';
 
-type RecordCopyParts = Uses<'clock' | 'deadlineClock' | 'options' | 'peers' | 'strong' | 'topology'>;
+type RecordCopyParts = Uses<'acceptors' | 'clock' | 'deadlineClock' | 'options' | 'peers' | 'self' | 'strong'> &
+  Uses<'topology'>;
 
 export class RecordCopy {
   readonly #parts: RecordCopyParts;
@@ -42,7 +44,12 @@ export class RecordCopy {
     const held = await this.#ask(from, place, { type: 'register-query', partition, key, want: 'value' });
     if (held.type === 'error') return false;
     if (held.accepted?.value === undefined) return held.accepted === undefined;
-    return this.accept(to, place, held.accepted.ballot, held.accepted.value);
+    const { ballot, value } = held.accepted;
+    const taken = await this.#ask(to, place, { type: 'accept', partition, key, ballot, value });
+    if (taken.type === 'error' || taken.outcome === 'accepted') return taken.type !== 'error';
+    await this.#confirm(place);
+    const after = await this.#ask(to, place, { type: 'register-query', partition, key, want: 'ballot' });
+    return after.type !== 'error' && after.accepted !== undefined && compareBallots(after.accepted.ballot, ballot) >= 0;
   }
 
   /** Whether the owner's record of the key has exactly this version, as hash trees count it; false also if the owner does not answer. */
@@ -54,20 +61,28 @@ export class RecordCopy {
   }
 
   /**
-   * Has an owner take what another one accepted, as the accept that its proposer sent, or would have: what has been promised since may
-   * refuse it. Whether it has that now, or something newer.
+   * Takes a register from a copy that is being dropped. True once the owners that stay can do without that copy's value.
+   *
+   * The value is offered as the accept that its proposer sent, or would have sent. If a promise forbids that, the owners agree on the key
+   * anew, and their majority knows whether the value was ever chosen. If too many places are vacant for a majority, no round can succeed
+   * before they are filled, so no promise can matter. This member then takes the newer value, as a member does that fills a place.
    */
-  async accept(to: string, at: RecordPlace, ballot: Ballot, value: RegisterValue): Promise<boolean> {
-    const { partition, key } = at;
-    const place = { epoch: this.#parts.topology().epoch, ...at };
-    const taken = await this.#ask(to, place, { type: 'accept', partition, key, ballot, value });
-    return taken.type !== 'error' && (taken.outcome === 'accepted' || this.#overtake(to, place, ballot));
+  async takeFromDropped(at: RecordPlace, ballot: Ballot, value: RegisterValue): Promise<boolean> {
+    const { acceptors, self, topology } = this.#parts;
+    const place = { epoch: topology().epoch, ...at };
+    const request = { type: 'accept', partition: at.partition, key: at.key, ballot, value } as const;
+    const owners = ownersIn(topology(), at);
+    if (owners.filter((owner) => !isVacant(owner)).length < majority(owners.length)) {
+      return new Promise((done) => acceptors.takeIfNewer(place, request, done));
+    }
+    const taken = await this.#ask(self, place, request);
+    return taken.type !== 'error' && (taken.outcome === 'accepted' || this.#confirm(place));
   }
 
-  /** A promise is in the way that may never be made use of: an operation of this member's own brings all to one value. */
-  async #overtake(to: string, place: PlannedPlace, ballot: Ballot): Promise<boolean> {
+  /** Runs a round that changes nothing, to get past a promise that its proposer may never use. True if a majority agreed. */
+  async #confirm(place: PlannedPlace): Promise<boolean> {
     const { topology, strong, clock, deadlineClock, options } = this.#parts;
-    const { partition, keyspaceId, key } = place;
+    const { partition, keyspaceId } = place;
     if (topology().keyspaceById(keyspaceId) === undefined) return false;
     const planAgain = (): RequestPlan => {
       const keyspace = knownKeyspace(topology(), keyspaceId);
@@ -77,10 +92,7 @@ export class RecordCopy {
     const startedAt = clock.monotonicMs();
     const times = { startedAt, deadline: startedAt + options.requestTimeoutMs, nowMs: deadlineClock() };
     const request = { keyspaceId, plan: planAgain(), planAgain, ...times };
-    await new Promise((confirmed) => strong.confirm(request, confirmed));
-    const query = { type: 'register-query', partition, key, want: 'ballot' } as const;
-    const held = await this.#ask(to, place, query);
-    return held.type !== 'error' && held.accepted !== undefined && compareBallots(held.accepted.ballot, ballot) >= 0;
+    return new Promise((done) => strong.confirm(request, (failure) => done(failure === undefined)));
   }
 
   #ask<Asking extends Question>(to: string, at: PlannedPlace, message: Asking): Promise<AnswerTo<Asking> | Refusal> {

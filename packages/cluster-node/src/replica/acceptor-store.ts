@@ -1,10 +1,10 @@
 /**
  * This member's acceptors: one for each key of a strong keyspace that it owns, its state an entry of the storage engine.
- * States change through `prepare` and `accept` alone, atomically inside the engine, and nothing is answered before it is
+ * States change atomically inside the engine, and nothing is answered before it is
  * durable: a promise that a crash makes forgotten is a lie.
  */
 import type { Decide, StorageEngine } from '@kv/lsm-storage/core';
-import { accept, type AcceptorReply, type AcceptorState, prepare, type Stamp, type Version } from '@kv/quorum';
+import { accept, type AcceptorReply, type AcceptorState, higherBallot, prepare, type Stamp, type Version } from '@kv/quorum';
 import {
   type Accept,
   type AcceptedRegister,
@@ -36,6 +36,17 @@ interface AcceptorRules {
   readonly prepare: typeof prepare;
   readonly accept: typeof accept;
 }
+
+/** Accepts any value that is newer than the accepted one, whatever was promised. The promise never falls. */
+const ignoringPromises: AcceptorRules = {
+  prepare,
+  accept: (state, ballot, value) => {
+    const asked = { promised: state.accepted?.ballot, accepted: state.accepted };
+    const { accepted } = accept(asked, ballot, value).state;
+    const next = accepted === state.accepted ? state : { promised: higherBallot(state.promised, ballot), accepted };
+    return { state: next, reply: { type: 'accepted' } };
+  },
+};
 
 interface AcceptorStoreDependencies
   extends Uses<'ceiling' | 'counters' | 'deletions' | 'failures' | 'hlc' | 'standing'>,
@@ -88,6 +99,25 @@ export class AcceptorStore {
     done: (reply: Reply) => void,
     failed: (failure: AcceptorFailure) => void,
   ): void {
+    this.#serve(this.#rules, place, request, done, failed);
+  }
+
+  /**
+   * Stores a value that another owner accepted, unless this acceptor has a newer one. This breaks promises, so it is safe only while the
+   * owners of the key cannot form a majority.
+   */
+  takeIfNewer(place: AskedPlace, request: Accept, done: (isDurable: boolean) => void): void {
+    const failed = (): void => done(false);
+    this.#serve(ignoringPromises, place, request, () => done(true), failed);
+  }
+
+  #serve(
+    rules: AcceptorRules,
+    place: AskedPlace,
+    request: Prepare | Accept,
+    done: (reply: Reply) => void,
+    failed: (failure: AcceptorFailure) => void,
+  ): void {
     const { ceiling, counters, failures, hlc, watermarks } = this.#dependencies;
     const { ballot } = request;
     const offered = request.type === 'accept' ? storedAs(request.value) : undefined;
@@ -99,7 +129,7 @@ export class AcceptorStore {
       const { watermark, sealed } = watermarks.of(place);
       const state = stateOf(current && decodeRegisterMeta(current), sealed, currentValue);
       const step =
-        offered === undefined ? this.#rules.prepare(state, ballot) : this.#rules.accept(state, ballot, offered);
+        offered === undefined ? rules.prepare(state, ballot) : rules.accept(state, ballot, offered);
       reply = replyTo(request, step.reply, watermark);
       // The stamp of the frame must not be below a version inside it.
       if (reply.outcome === 'promised' && reply.accepted) hlc.merge(versionOfMeta(reply.accepted.value.meta));

@@ -2,9 +2,9 @@
  * Members around one range, a topology that changes, and a network that delays, doubles and loses frames: what may happen next
  * lies on an agenda, from which a seeded generator draws.
  */
-import { majority } from '@kv/quorum';
 import { vacant } from '@kv/wire';
 import { isInPlace, nextPlaces, type Situation, withoutMember } from '../../moving/next-places.ts';
+import { losesNothing } from '../../moving/removal.ts';
 import { type Epoch, ModelMember, type Refusal } from './model-member.ts';
 import type { Rule } from './rules.ts';
 
@@ -230,7 +230,7 @@ export class ModelCluster {
     const alive = members.map(({ id }) => id).filter((id) => !current.gone.includes(id));
     const change = options.resizes ? this.pick([-1, -1, 0, 1, 1]) : 0;
     const size = options.resizes
-      ? Math.min(alive.length, 5, Math.max(Math.min(3, options.copies), current.goal.length + change))
+      ? Math.min(alive.length, 5, Math.max(Math.min(2, options.copies), current.goal.length + change))
       : current.goal.length;
     const goal: number[] = [];
     while (goal.length < size) goal.push(...alive.splice(Math.floor(options.random.next() * alive.length), 1));
@@ -238,18 +238,14 @@ export class ModelCluster {
     this.later(() => this.drive());
   }
 
-  /** Declares a member dead, if enough copies are left to fill its place from, and somebody is there to fill it. */
+  /** Declares a member dead, in any step, if a cluster would allow that without data loss and a member is left to fill its place. */
   bury(): void {
     const { current, members } = this;
     const { owners, step, gone, goal } = current;
     const dead = this.pick(step?.from === undefined ? owners : [...owners, step.from]);
     const heir = members.find(({ id }) => !gone.includes(id) && !goal.includes(id) && !owners.includes(id));
-    const isTaking = (owner: number): boolean => step?.phase === 'handing-over' && step.to === owner;
-    const isWhole = (owner: number): boolean =>
-      owner !== dead && owner !== vacant && !(isTaking(owner) && (step?.from ?? dead) === dead);
-    if (dead === vacant || heir === undefined || owners.filter(isWhole).length < majority(owners.length)) return;
-    if (step?.kind === 'drop') return;
     const left = { ...withoutMember(current, dead), gone: [...gone, dead] };
+    if (dead === vacant || heir === undefined || !losesNothing(current, left)) return;
     this.#propose({ ...left, goal: goal.map((id) => (id === dead ? heir.id : id)) }, true);
     this.later(() => this.drive());
   }

@@ -205,6 +205,16 @@ export class ModelMember {
     });
   }
 
+  /** Takes newer values of registers whatever it has promised, and keeps its promises. */
+  takeNewer({ registers }: Contents): void {
+    for (const [key, { accepted }] of Object.entries(registers)) {
+      const own = this.disk.registers[key];
+      if (compareAccepted(registers[key], own) <= 0) continue;
+      const promised = higherBallot(own?.promised, accepted?.ballot);
+      this.write({ registers: { ...this.disk.registers, [key]: { promised, accepted } } });
+    }
+  }
+
   /** Behaves from now on as if it had promised and refused what the other did. */
   take({ watermark, sealed, offered }: Marks): void {
     const { marks } = this.disk;

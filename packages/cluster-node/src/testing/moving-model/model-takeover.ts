@@ -165,6 +165,7 @@ export class ModelTakeover {
         work.heard.delete(source);
         return;
       }
+      if (this.#lacksMajority(member)) member.takeNewer(contents);
       const outbid = Object.entries(contents.registers).filter(([key, register]) => !accepts(member, key, register));
       if (!member.merge(contents, watermark) || outbid.length > 0) work.heard.delete(source);
       if (outbid.length > 0) work.settling.add(source);
@@ -179,6 +180,12 @@ export class ModelTakeover {
         });
       }
     });
+  }
+
+  #lacksMajority({ disk }: ModelMember): boolean {
+    const { owners } = disk.epoch;
+    if (this.#cluster.lacks('owners that have no majority take a dropped copy without a round')) return false;
+    return owners.filter((owner) => owner !== vacant).length < majority(owners.length);
   }
 
   #note(member: ModelMember, since: number, state: 'copied' | 'taken'): void {

@@ -1,4 +1,4 @@
-/** What keeps copies whole while they move. Without any one of these rules the model must find something lost or stale. */
+/** What keeps copies whole while they move. Without any one of these rules the model must find something lost, stale or unfinished. */
 export const rules = [
   'a giver stops',
   'a giver goes by the epoch that it answers for',
@@ -21,6 +21,7 @@ export const rules = [
   'a report counts for its own step',
   'a handed over place is never given back',
   'those who stay take what only a dropped copy has',
+  'owners that have no majority take a dropped copy without a round',
 ] as const;
 
 export type Rule = (typeof rules)[number];
