@@ -1,7 +1,7 @@
 /** What a member tells of itself and of what it believes of the others. */
 import type { StorageStats } from '@kv/lsm-storage/core';
-import { majority } from '@kv/quorum';
 import { defaultFounding, type TopologyKeyspace, type TopologyMember } from '@kv/wire';
+import { type CanLose, canLose } from './can-lose.ts';
 import type { ClockOffset } from './clock/clock-offsets.ts';
 import type { Counters } from './counters.ts';
 import { type HintStatus, hintStatus } from './hints/hinted-handoff.ts';
@@ -10,7 +10,6 @@ import type { PurgeDebt } from './purge/purger.ts';
 import type { RepairDebt } from './repair/repairer.ts';
 import type { ScalingStatus } from './scaling/scaling.ts';
 import { type KeyspaceView, viewKeyspace } from './topology/data-centres.ts';
-import type { PlacedTopology } from './topology/places.ts';
 
 export interface NodeStatus {
   readonly clusterId: string;
@@ -52,14 +51,6 @@ export interface NodeStatus {
   readonly requestBytes: number;
   readonly scaling: ScalingStatus;
   readonly counters: Counters;
-}
-
-/** How many more members can be lost, whichever they are, as the answering member sees it. */
-export interface CanLose {
-  /** So many that every key still has a copy. -1: a key has none now. */
-  readonly data: number;
-  /** So many that a majority of the copies of every key still answers. -1: for some key fewer answer now. */
-  readonly availability: number;
 }
 
 export interface MemberStatus extends TopologyMember {
@@ -132,25 +123,4 @@ function memberStatus(
     voter: topology().state.voters.includes(id),
     ...(generation !== undefined && { generation }),
   };
-}
-
-function canLose(topology: PlacedTopology, isUp: (member: string) => boolean): CanLose {
-  const { keyspaces, partitions, elastic, members } = topology.state;
-  const up = new Set(members.filter(({ id }) => isUp(id)).map(({ id }) => id));
-  let [data, availability] = [members.length, members.length];
-  const look = (keyspace: TopologyKeyspace, partition: number): void => {
-    const owners = topology.owners(keyspace, partition);
-    const present = owners.filter((owner) => up.has(owner)).length;
-    data = Math.min(data, present - 1);
-    availability = Math.min(availability, Math.max(-1, present - majority(owners.length)));
-  };
-  // Keyspaces with the same number of replicas share the lists of their owners, except for ranges that move.
-  const unlike = new Map(keyspaces.map((keyspace) => [topology.goal(keyspace, 0), keyspace]));
-  for (const keyspace of unlike.values())
-    for (let partition = 0; partition < partitions; partition += 1) look(keyspace, partition);
-  for (const { keyspaceId, partition } of elastic?.moving ?? []) {
-    const keyspace = topology.keyspaceById(keyspaceId);
-    if (keyspace !== undefined) look(keyspace, partition);
-  }
-  return { data, availability };
 }

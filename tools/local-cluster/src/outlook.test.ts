@@ -27,6 +27,15 @@ it.each([
   expect(await said({ canLose }, still)).toEqual([text]);
 });
 
+it('tells whether a rack or a data centre can be lost', async () => {
+  const rack = { data: true, availability: true, voters: true };
+  const dataCentre = { data: true, availability: false, voters: false };
+  expect((await said({ canLose: { data: 2, availability: 1, rack, dataCentre } }, still)).slice(1)).toEqual([
+    'any rack can fail, and requests still succeed',
+    'if a data centre fails, requests that need a majority of all copies may fail, and most voters may be gone',
+  ]);
+});
+
 it('tells how far copies are that move, and whom they wait for', async () => {
   const moving = {
     state: 'moving',

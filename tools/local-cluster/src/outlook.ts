@@ -4,7 +4,11 @@ import { askNode, type Credentials } from './ask-node.ts';
 interface Losable {
   readonly data: number;
   readonly availability: number;
+  readonly rack?: LosableDomain;
+  readonly dataCentre?: LosableDomain;
 }
+
+type LosableDomain = Readonly<Record<'data' | 'availability' | 'voters', boolean>>;
 
 interface Plan {
   readonly state: string;
@@ -22,6 +26,8 @@ export async function fetchOutlook(address: string, credentials?: Credentials): 
   const { canLose } = (status ?? {}) as { readonly canLose?: Losable };
   return [
     ...(canLose === undefined ? [] : [describeLosable(canLose)]),
+    ...(canLose?.rack === undefined ? [] : [describeDomain('rack', canLose.rack)]),
+    ...(canLose?.dataCentre === undefined ? [] : [describeDomain('data centre', canLose.dataCentre)]),
     ...((plan as Plan | undefined)?.copies === undefined ? [] : describePlan(plan as Plan)),
   ];
 }
@@ -33,6 +39,16 @@ function describeLosable({ data, availability }: Losable): string {
   return `any ${availability === 1 ? 'node' : `${availability} nodes`} can fail, and requests still succeed`;
 }
 
+function describeDomain(domain: string, { data, availability, voters }: LosableDomain): string {
+  if (data && availability && voters) return `any ${domain} can fail, and requests still succeed`;
+  const harms = [
+    ...(data ? [] : ['some keys may have no copy']),
+    ...(data && !availability ? ['requests that need a majority of all copies may fail'] : []),
+    ...(voters ? [] : ['most voters may be gone']),
+  ];
+  return `if a ${domain} fails, ${harms.join(', and ')}`;
+}
+
 function describePlan({ state, copies, bytesLeft, secondsLeft, waitingFor, stalled }: Plan): string[] {
   if (state === 'still') return [];
   const about = [
@@ -42,7 +58,8 @@ function describePlan({ state, copies, bytesLeft, secondsLeft, waitingFor, stall
   const size = about.length === 0 ? '' : `, about ${about.join(' and ')}`;
   const waiting = waitingFor.length === 0 ? '' : `; waiting for ${waitingFor.join(', ')}`;
   const what = state === 'paused' ? 'the move of copies is paused' : 'copies move';
-  const stall = stalled === undefined ? [] : [`no progress for ${describeSeconds(stalled.seconds)}: ${stalled.because}`];
+  const stall =
+    stalled === undefined ? [] : [`no progress for ${describeSeconds(stalled.seconds)}: ${stalled.because}`];
   return [`${what}: ${copies.left} of ${copies.left + copies.moved} left${size}${waiting}`, ...stall];
 }
 

@@ -33,10 +33,9 @@ export const planSchema = z
     waitingFor: z.array(z.string()).meta({
       description: 'Names of members that have a part in a move and do not answer.',
     }),
-    stalled: z
-      .object({ seconds: count, because: z.string() })
-      .optional()
-      .meta({ description: 'For how long no step has begun or ended, and why. Absent for the first 30 s, and while paused.' }),
+    stalled: z.object({ seconds: count, because: z.string() }).optional().meta({
+      description: 'For how long no step has begun or ended, and why. Absent for the first 30 s, and while paused.',
+    }),
   })
   .meta({ description: 'Which copies move, or would move.' });
 

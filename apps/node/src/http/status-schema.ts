@@ -6,6 +6,12 @@ import { scalingSchema } from './scaling-route.ts';
 
 const count = z.number().int().nonnegative();
 
+const lostDomainSchema = z.object({
+  data: z.boolean().meta({ description: 'Every key still has a copy.' }),
+  availability: z.boolean().meta({ description: "A majority of every key's copies still answers." }),
+  voters: z.boolean().meta({ description: 'A majority of the voters still answers.' }),
+});
+
 const memberSchema = z.object({
   id: z.string(),
   name: z.string(),
@@ -129,6 +135,8 @@ export const statusSchema = z.object({
       availability: z.number().int().min(-1).meta({
         description: "Until fewer than a majority of some key's copies answer. -1: fewer do now.",
       }),
+      rack: lostDomainSchema.optional().meta({ description: 'After the loss of any one rack. Absent: no racks.' }),
+      dataCentre: lostDomainSchema.optional().meta({ description: 'The same for any one data centre.' }),
     })
     .meta({ description: 'How many more members may be lost, whichever they are.' }),
   keyspaces: z.array(keyspaceSchema),

@@ -51,33 +51,34 @@ async function expectFinished(): Promise<void> {
   await cluster.elapse(500);
 }
 
-const changes: readonly (readonly [name: string, members: number, replicas: number, begin: () => Promise<unknown>])[] = [
-  ['3 copies become 2', 3, 3, () => setReplicas(2)],
-  ['3 copies become 1', 3, 3, () => setReplicas(1)],
-  ['5 copies become 2', 5, 5, () => setReplicas(2)],
-  ['3 copies become 4', 4, 3, () => setReplicas(4)],
-  ['a server joins', 3, 3, () => cluster.addMember()],
-  ['another member leaves', 4, 3, () => cluster.changeMembers(first, { kind: 'leave', name: 'node-2' })],
-  ['it leaves', 4, 3, () => cluster.changeMembers(first, { kind: 'leave', name: 'node-3' })],
-  ['it gets more weight', 4, 3, () => cluster.changeMembers(first, { kind: 'weigh', name: 'node-3', weight: 3 })],
-];
+const changes: readonly (readonly [name: string, members: number, replicas: number, begin: () => Promise<unknown>])[] =
+  [
+    ['3 copies become 2', 3, 3, () => setReplicas(2)],
+    ['3 copies become 1', 3, 3, () => setReplicas(1)],
+    ['5 copies become 2', 5, 5, () => setReplicas(2)],
+    ['3 copies become 4', 4, 3, () => setReplicas(4)],
+    ['a server joins', 3, 3, () => cluster.addMember()],
+    ['another member leaves', 4, 3, () => cluster.changeMembers(first, { kind: 'leave', name: 'node-2' })],
+    ['it leaves', 4, 3, () => cluster.changeMembers(first, { kind: 'leave', name: 'node-3' })],
+    ['it gets more weight', 4, 3, () => cluster.changeMembers(first, { kind: 'weigh', name: 'node-3', weight: 3 })],
+  ];
 
 it.each(changes)('a member dies during a handover, and is replaced, while %s', async (_, members, replicas, begin) => {
-    await start(members, replicas);
-    await writeUnevenly();
-    const dead = cluster.members[2]!;
-    await begin();
-    for (const member of cluster.members) ignore(member, 'hand-over');
-    const steps = () => first.node!.topology.state.elastic?.moving ?? [];
-    await cluster.elapseUntil(() => steps().some(({ step }) => step?.phase === 'handing-over'));
-    await cluster.kill(dead);
-    await cluster.elapseUntil(() => first.node!.status().members[2]?.state === 'down');
-    await cluster.addMember({ instead: 'node-3' });
-    for (const member of cluster.members) member.intercept = undefined;
-    await expectFinished();
-    for (const key of keys) {
-      expect(await cluster.get(first, key, { keyspace: 'strong' }), key).toMatchObject({ value: bytesOf('new') });
-    }
+  await start(members, replicas);
+  await writeUnevenly();
+  const dead = cluster.members[2]!;
+  await begin();
+  for (const member of cluster.members) ignore(member, 'hand-over');
+  const steps = () => first.node!.topology.state.elastic?.moving ?? [];
+  await cluster.elapseUntil(() => steps().some(({ step }) => step?.phase === 'handing-over'));
+  await cluster.kill(dead);
+  await cluster.elapseUntil(() => first.node!.status().members[2]?.state === 'down');
+  await cluster.addMember({ instead: 'node-3' });
+  for (const member of cluster.members) member.intercept = undefined;
+  await expectFinished();
+  for (const key of keys) {
+    expect(await cluster.get(first, key, { keyspace: 'strong' }), key).toMatchObject({ value: bytesOf('new') });
+  }
 });
 
 it('a copy is dropped although it alone has accepted the first value of a key', async () => {
@@ -100,7 +101,9 @@ it('a step that keeps failing is named in the plan of every member, and its caus
   await cluster.elapseUntil(() => taker.warned.includes('move-stalled'));
   const step = /^partition \d of keyspace \w+ is still being copied from node-\d to node-4: /.source;
   expect(taker.node!.plans.current().stalled?.because).toMatch(new RegExp(`${step}hand-over failed: \\w`));
-  expect(first.node!.plans.current().stalled?.because).toMatch(new RegExp(`${step}.* move-stalled in the log of node-4`));
+  expect(first.node!.plans.current().stalled?.because).toMatch(
+    new RegExp(`${step}.* move-stalled in the log of node-4`),
+  );
   await cluster.kill(cluster.members[1]!);
   await cluster.kill(cluster.members[2]!);
   await cluster.elapseUntil(() => first.node!.plans.current().waitingFor.length === 2);

@@ -35,7 +35,8 @@ describe('a copy that moves', () => {
   });
 
   it('arrives although members die while the number of copies changes', () => {
-    for (let seed = 0; seed < 100; seed += 1) expect(played(seed, { ...troubled, members: 6 }), `run ${seed}`).toEqual([]);
+    for (let seed = 0; seed < 100; seed += 1)
+      expect(played(seed, { ...troubled, members: 6 }), `run ${seed}`).toEqual([]);
   });
 
   it.each(decisive)('is so only because %s', (without, seed, asked) => {

@@ -2,22 +2,23 @@
  * Drives the moves of the whole cluster, at the member that leads. It does no harm if two do, or if it stops at any moment: what is due
  * follows from the topology and from what members report.
  */
-import type { MoveReport, MovesTold, TopologyState } from '@kv/wire';
+import { features, type MoveReport, type MovesTold, type TopologyState } from '@kv/wire';
 import type { Uses } from '../parts.ts';
 import { numberOfRange } from '../repair/range-records.ts';
-import { copiesOf } from '../topology/data-centres.ts';
+import { mostRanges } from '../topology/change-keyspace.ts';
+import { copiesOf, countCopies } from '../topology/data-centres.ts';
 import { isLeaving, type PlacedTopology } from '../topology/places.ts';
 import { RingTopology } from '../topology/ring-topology.ts';
 import { withVotersFor } from '../topology/voters.ts';
 import { advance, type MoveFacts } from './advance.ts';
 import { withoutIdle } from './member-change.ts';
 import { isOver } from './next-places.ts';
-import { growRing, still, withRing } from './next-ring.ts';
+import { growRing, ownersInSteps, still, withRing } from './next-ring.ts';
 
 type Next = (current: TopologyState) => TopologyState;
 
 export type MoverParts = Uses<'agree' | 'clock' | 'leader' | 'lives' | 'ready' | 'self' | 'slices' | 'stateOf'> &
-  Uses<'topology'>;
+  Uses<'handshake' | 'topology'>;
 
 /** An epoch costs every member something, however few steps it is for. So it waits for others, but no longer than this. */
 const longestWaitMs = 1000;
@@ -71,10 +72,36 @@ export class Mover {
     for (const id of this.#drained) if (!isLeaving(id, state)) this.#drained.delete(id);
     if (this.#isBusy || now < this.#lookAt || (now < this.#nextAt && !this.#isHalfOver(state))) return;
     this.#listen(state, now);
-    if (state.elastic === undefined || this.#changeRing(state)) return;
+    if (state.elastic === undefined) return this.#correctFirstLayout(current, now);
+    if (this.#changeRing(state)) return;
     const next = this.#steps(current, now).find((step) => step(state) !== state);
     if (next === undefined) this.#lookAt = now + lookAgainMs;
     else this.#agree(next);
+  }
+
+  /**
+   * Members of all releases must compute the same first ring and the same first voters. That ring may leave out a very light member, so
+   * that keys lack a copy, and those voters may share a rack. Both are corrected once all members run and can read such a change.
+   */
+  #correctFirstLayout(topology: PlacedTopology, now: number): void {
+    const { handshake, slices, stateOf } = this.#parts;
+    const { state } = topology;
+    const { members, keyspaces, partitions } = state;
+    const isUp = (member: string): boolean => stateOf(member) === 'alive';
+    this.#lookAt = now + lookAgainMs;
+    if (!members.every(({ id }) => isUp(id) && handshake.knowsFeature(id, features.elastic, false))) return;
+    const lacksCopies = keyspaces.some((each) => topology.goal(each, 0).length < countCopies(copiesOf(state, each)));
+    if (lacksCopies && partitions * keyspaces.length <= mostRanges) {
+      this.#isBusy = true;
+      void slices
+        .run(ownersInSteps(state))
+        .then((owners) =>
+          this.#agree((current) => (current.epoch === state.epoch ? withRing(current, { owners }) : current)),
+        );
+    } else if (new Set(state.owners).size > 3 && withVotersFor(state, isUp) !== state) {
+      // Up to three members have no choice of voters, and two founders keep their two.
+      this.#agree((current) => withVotersFor(current, isUp));
+    }
   }
 
   /** Whether half of the steps under way, or more, are over but for the next epoch. */

@@ -26,9 +26,7 @@ import { maxDeadlineMs } from '../time-to-live.ts';
 import { smallPageBytes } from './courtesy.ts';
 
 export type RangeCopyDependencies = Uses<'ceiling' | 'clock' | 'counters' | 'courtesy' | 'deletions' | 'engine'> &
-  Uses<
-    'failures' | 'options' | 'peers' | 'records' | 'repairer' | 'replica' | 'slices' | 'takings' | 'timers'
-  > &
+  Uses<'failures' | 'options' | 'peers' | 'records' | 'repairer' | 'replica' | 'slices' | 'takings' | 'timers'> &
   Uses<'trees' | 'watermarks'>;
 
 export interface CopiedStep {
@@ -276,7 +274,8 @@ export class RangeCopy {
     return new Promise((answered, rejected) => {
       if (this.#isStopped) throw new Interrupted();
       const deadline = clock.monotonicMs() + options.requestTimeoutMs;
-      const failed = (_: unknown, reason: string): void => rejected(new Interrupted(`${message.type} failed: ${reason}`));
+      const failed = (_: unknown, reason: string): void =>
+        rejected(new Interrupted(`${message.type} failed: ${reason}`));
       peers.ask<Asking>({ to, keyspaceId, message, deadline, answered, failed });
     });
   }

@@ -142,7 +142,8 @@ export class Takeover {
       if (wasWhole && (await isWhole())) whole += 1;
     }
     // An owner that is down may have records that damaged copies lack, so this waits for it, unless all owners answered.
-    if (whole < least && others.length < this.#present().length) throw new Interrupted('too few owners have a whole copy');
+    if (whole < least && others.length < this.#present().length)
+      throw new Interrupted('too few owners have a whole copy');
   }
 
   /** Takes what only the dropped copy has. If its member is gone, any other owner may be the only one that has a record: all are asked. */

@@ -43,3 +43,25 @@ it('a cluster that began with two members has two voters, as in release 0.1.0, a
   await cluster.changeMembers(first, { kind: 'weigh', name: 'node-2', weight: 2 });
   await until(() => voters()?.length === 1);
 });
+
+it('a cluster whose first voters share a rack spreads them, and can then replace the members of a lost rack', async () => {
+  const racks = ['a', 'a', 'a', 'b', 'b', 'c', 'c'];
+  cluster = await TestCluster.start({ turn: () => setImmediate(), members: racks.length, partitions: 16, racks });
+  const last = cluster.members[6]!;
+  const canLose = () => last.node?.status().canLose;
+  expect(last.node?.topology.state.voters).toEqual(cluster.members.slice(0, 5).map(({ id }) => id));
+  await until(() => canLose()?.rack?.voters === true);
+  expect(canLose()).toEqual({ data: 2, availability: 1, rack: { data: true, availability: true, voters: true } });
+  for (const member of cluster.members.slice(0, 3)) await cluster.kill(member);
+  await until(() => last.node?.status().members.filter(({ state }) => state === 'down').length === 3);
+  expect(canLose()?.rack).toEqual({ data: true, availability: false, voters: false });
+  expect(await cluster.changeMembers(last, { kind: 'remove', name: 'node-1' })).toMatchObject({ outcome: 'changed' });
+});
+
+it('the status tells that one of two data centres cannot be lost', async () => {
+  const layout = { members: 4, dataCentres: ['x', 'x', 'y', 'y'], defaultKeyspace: { replicas: { x: 2, y: 2 } } };
+  cluster = await TestCluster.start({ turn: () => setImmediate(), partitions: 8, ...layout });
+  await cluster.elapse(1000);
+  const dataCentre = { data: true, availability: false, voters: false };
+  expect(cluster.members[0]?.node?.status().canLose).toEqual({ data: 3, availability: 1, dataCentre });
+});

@@ -82,3 +82,17 @@ it('a member that the first ring left without a partition gets its copies after 
   expect(await copiesAt(first)).toEqual([3, 3]);
   for (const key of keys) expect(await cluster.get(third, key, { r: 3 }), key).toMatchObject(found);
 });
+
+it('founders with the weights 1000, 1 and 1 give each key the copies that its keyspace asks for', async () => {
+  const settings = { partitions: 16, weights: [1000, 1, 1], keyspaces: [{ name: 'single', replicas: 1 }] };
+  cluster = await TestCluster.start({ turn: () => setImmediate(), ...settings });
+  const first = cluster.members[0]!;
+  await cluster.elapse(100);
+  await cluster.put(first, 'key', 'value');
+  await cluster.elapseUntil(() => first.node!.topology.state.elastic?.moving.length === 0);
+  expect(first.node!.topology.state.keyspaces.map(({ replicas }) => replicas)).toEqual([3, 1]);
+  expect(first.node!.status().canLose).toEqual({ data: 0, availability: 0 });
+  for (const member of cluster.members) {
+    expect(await cluster.get(member, 'key', { r: 3 })).toMatchObject({ outcome: 'found', receipt: { got: 3 } });
+  }
+});

@@ -4,7 +4,15 @@
  * durable: a promise that a crash makes forgotten is a lie.
  */
 import type { Decide, StorageEngine } from '@kv/lsm-storage/core';
-import { accept, type AcceptorReply, type AcceptorState, higherBallot, prepare, type Stamp, type Version } from '@kv/quorum';
+import {
+  accept,
+  type AcceptorReply,
+  type AcceptorState,
+  higherBallot,
+  prepare,
+  type Stamp,
+  type Version,
+} from '@kv/quorum';
 import {
   type Accept,
   type AcceptedRegister,
@@ -128,8 +136,7 @@ export class AcceptorStore {
       else counters.acceptorAccepts += 1;
       const { watermark, sealed } = watermarks.of(place);
       const state = stateOf(current && decodeRegisterMeta(current), sealed, currentValue);
-      const step =
-        offered === undefined ? rules.prepare(state, ballot) : rules.accept(state, ballot, offered);
+      const step = offered === undefined ? rules.prepare(state, ballot) : rules.accept(state, ballot, offered);
       reply = replyTo(request, step.reply, watermark);
       // The stamp of the frame must not be below a version inside it.
       if (reply.outcome === 'promised' && reply.accepted) hlc.merge(versionOfMeta(reply.accepted.value.meta));

@@ -5,9 +5,7 @@ import { ownerTable, still } from '../moving/next-ring.ts';
 import { mostOf, withCentres } from './data-centres.ts';
 import { keyspaceOf } from './keyspace-settings.ts';
 import type { MemberConfig, TopologyConfig } from './topology-config.ts';
-
-/** More of them would make no decision safer, and every decision slower. */
-const mostVoters = 5;
+import { mostVoters } from './voters.ts';
 
 /** To allocate takes a while, and members that run in one process, as in the simulator, are made of one configuration. */
 const made = new WeakMap<TopologyConfig, TopologyState>();
@@ -38,8 +36,8 @@ export function firstTopology(config: TopologyConfig): TopologyState {
 }
 
 /**
- * An odd number, so that each of them makes a difference: as many of the first members as may be, by id. Two members are both voters,
- * because members of release 0.1.0 compute that from the same file.
+ * An odd number, so that each of them makes a difference: as many of the first members as may be, by id. Members of all releases
+ * compute this from the same file, so it cannot change: two members are both voters, and racks count only from the next epoch on.
  */
 function votersAmong(members: readonly TopologyMember[]): string[] {
   const most = Math.min(mostVoters, members.length);

@@ -175,6 +175,33 @@ describe('the voters that there should be', () => {
     expect(votersFor({ ...state, owners: [0, 1, 2, 3, 4] }, all)).toEqual(ids.slice(0, 5));
   });
 
+  /** Each word is the place of one member: a rack, or a data centre and a rack. The first members are the voters. */
+  const placed = (places: string, voters: number): TopologyState => {
+    const placedMembers = places.split(' ').map((place, index) => {
+      const [rack = '', dataCentre] = place.split('/').reverse();
+      return { id: `${index}`, name: place, address: '', weight: 1, rack, ...(dataCentre && { dataCentre }) };
+    });
+    const owners = [...placedMembers.keys()];
+    return { ...first, members: placedMembers, owners, voters: owners.slice(0, voters).map(String) };
+  };
+
+  it.each([
+    ['a a a b b b c c c', 5, 'a a b b c'],
+    ['a a b c', 3, 'a b c'],
+    ['a a a b c', 5, 'a b c'],
+    ['a b c a b', 3, 'a a b b c'],
+    ['a a a a a b', 5, 'a a a a b'],
+    ['x/a x/b x/c y/a y/b z/a z/b', 5, 'x/a x/b y/a y/b z/a'],
+    ['x/a x/a x/a y/a y/b y/c', 5, 'x/a x/a y/a y/b y/c'],
+  ])('are spread over %s, once and for all', (places, count, expected) => {
+    const before = placed(places, count);
+    const voters = votersFor(before, all);
+    expect(voters.map((id) => before.members[Number(id)]?.name).sort()).toEqual(expected.split(' '));
+    expect(voters[0]).toBe(before.voters[0]);
+    expect(votersFor({ ...before, voters }, all)).toBe(voters);
+    for (const down of voters) expect(votersFor({ ...before, voters }, (id) => id !== down)).toBe(voters);
+  });
+
   it('wait for a living one to be there', () => {
     const { voters } = state;
     expect(votersFor(leaving(0), (member) => member !== ids[3])).toEqual(voters);
