@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { AntiEntropyError } from './errors.ts';
-import { Exchange } from './exchange.ts';
+import { type Difference, Exchange } from './exchange.ts';
 import { exchangeLimits, type ExchangeRequest, type ExchangeResponse } from './messages.ts';
-import { respond } from './respond.ts';
+import { queryOf, respond } from './respond.ts';
 import { bytesOf, repair, runExchange, TestReplica, textOf } from './testing/replica.ts';
 
 const entry = fc.record({ key: fc.nat(60).map((i) => `key ${i}`), version: fc.constantFrom('1', '2', '3') });
@@ -42,6 +42,25 @@ describe('an exchange', () => {
           expect(their && textOf(their)).toBe(other[textOf(key)]);
         }
         expect(outcome).toBe(expected.length === 0 ? 'equal' : 'compared');
+      }),
+    );
+  });
+
+  it('finds the same differences if the caller reads its own pages', () => {
+    fc.assert(
+      fc.property(entries, entries, depth, options, limits, (ours, theirs, levels, sizes, looks) => {
+        const [left, right] = [filled(levels, ours, looks), filled(levels, theirs)];
+        const exchange = new Exchange(left.tree, undefined, sizes);
+        const found: Difference[] = [];
+        for (let last = exchange.start().at(-1); last?.type === 'request'; ) {
+          const { request } = last;
+          const sent =
+            request.type === 'list' ? exchange.withOwnPage(request, left.list(queryOf(request, left.tree))) : request;
+          const effects = exchange.receive(respond(sent, right.tree, right.list));
+          for (const effect of effects) if (effect.type === 'different') found.push(...effect.differences);
+          last = effects.at(-1);
+        }
+        expect(found).toEqual(runExchange(left, right, sizes).differences);
       }),
     );
   });

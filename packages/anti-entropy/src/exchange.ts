@@ -16,6 +16,7 @@ import {
   exchangeLimits,
   type ExchangeRequest,
   type ExchangeResponse,
+  type ListRequest,
   type ListResponse,
 } from './messages.ts';
 
@@ -49,7 +50,7 @@ const childrenOfRoot = childrenOf([0]);
 
 export class Exchange {
   readonly #tree: HashTree;
-  readonly #list: ListEntries;
+  readonly #list: ListEntries | undefined;
   readonly #nodesPerRequest: number;
   readonly #entriesPerPage: number;
   #level = 1;
@@ -60,11 +61,14 @@ export class Exchange {
   /** The response that is waited for is to this. */
   #asked: ExchangeRequest | undefined;
   /** Our own entries of the page that was asked for. */
-  #page: Listing = { entries: [], through: undefined };
+  #page: Listing | undefined;
   #done = false;
 
-  /** @throws AntiEntropyError INVALID_OPTION */
-  constructor(tree: HashTree, list: ListEntries, options: ExchangeOptions = {}) {
+  /**
+   * @param list lists this side's entries. A store that reads asynchronously passes none, and calls {@link withOwnPage}.
+   * @throws AntiEntropyError INVALID_OPTION
+   */
+  constructor(tree: HashTree, list?: ListEntries, options: ExchangeOptions = {}) {
     this.#tree = tree;
     this.#list = list;
     this.#nodesPerRequest = checked('nodesPerRequest', options.nodesPerRequest ?? 512, fanOut, exchangeLimits.nodes);
@@ -77,6 +81,18 @@ export class Exchange {
 
   start(): ExchangeEffect[] {
     return this.#asked === undefined && !this.#done ? [this.#compare()] : [];
+  }
+
+  /**
+   * An exchange without `list` needs this call before each `list` request is sent.
+   * @param page this side's listing for `queryOf(request, tree)`
+   * @returns the request to send, which ends where the page ends
+   */
+  withOwnPage(request: ListRequest, page: Listing): ListRequest {
+    const bounded = { ...request, through: page.through };
+    this.#page = page;
+    this.#asked = bounded;
+    return bounded;
   }
 
   /** The peer's response to the last request. One that nobody asked for ends the exchange. */
@@ -128,12 +144,13 @@ export class Exchange {
   /** Asks for the next page of the leaves that are left, as far as our own page of them goes. */
   #listPage(after: Uint8Array | undefined): ExchangeEffect {
     const [level, nodes, limit] = [this.#level, this.#left, this.#entriesPerPage];
-    this.#page = this.#list({ includes: keysBelow(level, nodes), after, through: undefined, limit });
-    return this.#ask({ type: 'list', level, nodes, after, through: this.#page.through, limit });
+    this.#page = this.#list?.({ includes: keysBelow(level, nodes), after, through: undefined, limit });
+    return this.#ask({ type: 'list', level, nodes, after, through: this.#page?.through, limit });
   }
 
   /** Compares the two pages as far as both of them go. */
   #listed(theirs: ListResponse): ExchangeEffect[] {
+    if (this.#page === undefined) throw new TypeError('an exchange without a list needs withOwnPage for each page');
     const through = theirs.through ?? this.#page.through;
     const ours = this.#page.entries.filter(({ key }) => through === undefined || compareKeys(key, through) <= 0);
     const differences = differencesOf(ours, theirs.entries);

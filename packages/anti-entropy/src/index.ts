@@ -45,4 +45,4 @@ export {
   RepairSchedule,
   type RepairScheduleOptions,
 } from './repair-schedule.ts';
-export { respond } from './respond.ts';
+export { compareWith, queryOf, respond } from './respond.ts';

@@ -1,28 +1,45 @@
 /** The answering side of an exchange: a function of the request, the tree and the entries as they are now. */
-import type { ListEntries } from './entry-source.ts';
+import type { ListEntries, Query } from './entry-source.ts';
 import { AntiEntropyError } from './errors.ts';
 import { hashBytes, type HashTree, keysBelow, nodesOf } from './hash-tree.ts';
-import { type ExchangeRequest, type ExchangeResponse, exchangeLimits } from './messages.ts';
+import {
+  type CompareRequest,
+  type CompareResponse,
+  type ExchangeRequest,
+  type ExchangeResponse,
+  exchangeLimits,
+  type ListRequest,
+} from './messages.ts';
 
 /**
  * A level that the tree does not have is answered with `levels` and no differences, which ends the exchange as `refused`.
  * @throws AntiEntropyError INVALID_REQUEST for what no well-behaved peer asks
  */
 export function respond(request: ExchangeRequest, tree: HashTree, list: ListEntries): ExchangeResponse {
+  return request.type === 'compare' ? compareWith(request, tree) : { type: 'listed', ...list(queryOf(request, tree)) };
+}
+
+/** As {@link respond}, for a request that needs no entries. */
+export function compareWith(request: CompareRequest, tree: HashTree): CompareResponse {
   checkNodes(request, tree.levels);
-  if (request.type === 'compare') {
-    const { level, nodes, hashes } = request;
-    const expected = nodes.length * hashBytes;
-    if (hashes.length !== expected) throw invalid(`${expected} bytes of hashes were needed, got ${hashes.length}`);
-    const differing = level > tree.levels ? [] : tree.differing(level, nodes, hashes);
-    return { type: 'compared', levels: tree.levels, differing };
-  }
+  const { level, nodes, hashes } = request;
+  const expected = nodes.length * hashBytes;
+  if (hashes.length !== expected) throw invalid(`${expected} bytes of hashes were needed, got ${hashes.length}`);
+  const differing = level > tree.levels ? [] : tree.differing(level, nodes, hashes);
+  return { type: 'compared', levels: tree.levels, differing };
+}
+
+/**
+ * The entries that a request asks for. A store that reads asynchronously answers a `list` request with its listing for this query.
+ * @throws AntiEntropyError INVALID_REQUEST
+ */
+export function queryOf(request: ListRequest, tree: HashTree): Query {
+  checkNodes(request, tree.levels);
   const { level, nodes, after, through, limit } = request;
   if (!(Number.isInteger(limit) && limit >= 1 && limit <= exchangeLimits.entries)) {
     throw invalid(`a limit of 1 to ${exchangeLimits.entries} entries was needed, got ${limit}`);
   }
-  const listing = list({ includes: keysBelow(level, nodes), after, through, limit });
-  return { type: 'listed', ...listing };
+  return { includes: keysBelow(level, nodes), after, through, limit };
 }
 
 function checkNodes({ level, nodes, type }: ExchangeRequest, levels: number): void {

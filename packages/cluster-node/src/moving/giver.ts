@@ -21,6 +21,8 @@ export type GiverParts = Uses<
 
 /** Entries that are read at once. */
 const pieceEntries = 256;
+/** Named keys that are read side by side. */
+const readsAtOnce = 8;
 /** A page with so many bytes is full, even if the request allows more. */
 const mostBytes = 1024 * 1024;
 /** The last entry may make the page larger, up to so many bytes: they fit into a frame. */
@@ -84,47 +86,91 @@ function marksOf({ watermarks, ceiling, losses }: GiverParts, range: Range, isSt
   return { type: 'handed-over', watermark, sealed: isHigher ? ceiling.offered : sealed, hintsSealed, lost };
 }
 
-/** Fills a page. It has at least one entry, however large: a set of siblings may fill a frame alone. */
-async function copied(
-  { courtesy, engine, hlc }: GiverParts,
+/** A page of a copy. It takes at least one entry, however large: a set of siblings may fill a frame alone. */
+class Page {
+  readonly entries: CopiedEntry[] = [];
+  readonly #limit: number;
+  #bytes = 0;
+  #isFull = false;
+
+  constructor(maxBytes: number) {
+    this.#limit = Math.min(maxBytes, mostBytes);
+  }
+
+  get isFull(): boolean {
+    return this.#isFull;
+  }
+
+  get bytesLeft(): number {
+    return this.#limit - this.#bytes;
+  }
+
+  /** Once the page is full it ignores all entries: the next page begins behind the last one that it took. */
+  add(key: Uint8Array, { meta, value }: Pick<KeyedEntry, 'meta' | 'value'>): void {
+    const size = key.length + meta.length + (value?.length ?? 0);
+    this.#isFull ||= this.#bytes + size > mostWithLast && this.entries.length > 0;
+    if (this.#isFull) return;
+    this.#bytes += size;
+    this.#isFull = this.#bytes >= this.#limit;
+    this.entries.push(value === undefined ? { key, meta } : { key, meta, value });
+  }
+}
+
+/** Reads a page as the range is stored at the call: the range may be erased before the reads end. */
+async function copied(parts: GiverParts, range: Range, records: RangeRecords, asked: CopyRange): Promise<CopiedRange> {
+  const { courtesy, hlc } = parts;
+  const page = new Page(asked.maxBytes);
+  const read = asked.keys.length > 0 ? readNamed : readNext;
+  const isLast = await read(parts, range, records, asked, page);
+  const { entries } = page;
+  // The stamp of the frame must not be before one inside it.
+  for (const { meta } of entries) if (meta.length > 0) hlc.merge(versionOfMeta(meta));
+  return { type: 'copied-range', entries, isLast, busyForMs: courtesy.busyForMs() };
+}
+
+/** Resolves to true if the page has all keys. */
+async function readNamed(
+  { engine }: GiverParts,
   range: Range,
   records: RangeRecords,
-  { after, keys, maxBytes }: CopyRange,
-): Promise<CopiedRange> {
-  const limit = Math.min(maxBytes, mostBytes);
-  const entries: CopiedEntry[] = [];
-  let bytes = 0;
-  let isFull = false;
-  const add = (key: Uint8Array, { meta, value }: Pick<KeyedEntry, 'meta' | 'value'>): void => {
-    const size = key.length + meta.length + (value?.length ?? 0);
-    isFull ||= bytes + size > mostWithLast && entries.length > 0;
-    if (isFull) return;
-    // The stamp of the frame must not be before one inside it.
-    if (meta.length > 0) hlc.merge(versionOfMeta(meta));
-    bytes += size;
-    isFull = bytes >= limit;
-    entries.push(value === undefined ? { key, meta } : { key, meta, value });
-  };
-  for (const key of keys) {
-    const stored = engine.getEntrySync(records.storageKey(range, key), anyDeadline);
-    add(key, stored ?? { meta: noBytes, value: undefined });
-    if (isFull) break;
+  { keys }: CopyRange,
+  page: Page,
+): Promise<boolean> {
+  const snapshot = engine.snapshot();
+  const read = async (key: Uint8Array) => ({
+    key,
+    stored: await snapshot.getEntry(records.storageKey(range, key), anyDeadline),
+  });
+  try {
+    for (let at = 0; at < keys.length && !page.isFull; at += readsAtOnce) {
+      const found = await Promise.all(keys.slice(at, at + readsAtOnce).map(read));
+      for (const { key, stored } of found) page.add(key, stored ?? { meta: noBytes, value: undefined });
+    }
+  } finally {
+    snapshot.release();
   }
-  const busyForMs = courtesy.busyForMs();
-  if (keys.length > 0) return { type: 'copied-range', entries, isLast: entries.length === keys.length, busyForMs };
+  return page.entries.length === keys.length;
+}
+
+/** Resolves to true if the page reaches the end of the range. */
+async function readNext(
+  { engine }: GiverParts,
+  range: Range,
+  records: RangeRecords,
+  { after }: CopyRange,
+  page: Page,
+): Promise<boolean> {
   const { gte, lt } = records.rangeOf(range);
   const begin = after === undefined ? { gte } : { gt: records.storageKey(range, after) };
   const iterator = engine.iterator({ ...begin, lt, tombstones: true, now: anyDeadline });
-  let isLast = false;
   try {
-    while (!isLast && !isFull) {
-      const piece = await iterator.takeMany(pieceEntries, limit - bytes);
-      isLast = piece.length === 0;
-      // The next page begins behind the last entry that was added.
-      for (const each of piece) add(records.keyIn(each.key), each);
+    while (!page.isFull) {
+      const piece = await iterator.takeMany(pieceEntries, page.bytesLeft);
+      if (piece.length === 0) return true;
+      for (const each of piece) page.add(records.keyIn(each.key), each);
     }
+    return false;
   } finally {
     iterator.close();
   }
-  return { type: 'copied-range', entries, isLast, busyForMs };
 }

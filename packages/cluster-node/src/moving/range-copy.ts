@@ -3,7 +3,7 @@
  * range, nothing else writes to it here.
  */
 import type { Difference } from '@kv/anti-entropy';
-import type { BatchOperation } from '@kv/lsm-storage/core';
+import type { BatchOperation, Decide } from '@kv/lsm-storage/core';
 import { compareStamps, type Stamp, zeroStamp } from '@kv/quorum';
 import {
   type CopiedEntry,
@@ -22,11 +22,12 @@ import type { Uses } from '../parts.ts';
 import type { AnswerTo, Question } from '../peer-answers.ts';
 import { compareRange } from '../repair/exchange-driver.ts';
 import { type Range, type RangeRecords, sealedBallot } from '../repair/range-records.ts';
+import { nothing, writeRecord } from '../replica/write-record.ts';
 import { maxDeadlineMs } from '../time-to-live.ts';
 import { smallPageBytes } from './courtesy.ts';
 
 export type RangeCopyDependencies = Uses<'ceiling' | 'clock' | 'counters' | 'courtesy' | 'deletions' | 'engine'> &
-  Uses<'failures' | 'options' | 'peers' | 'records' | 'repairer' | 'replica' | 'slices' | 'takings' | 'timers'> &
+  Uses<'failures' | 'options' | 'peers' | 'records' | 'repairer' | 'replica' | 'takings' | 'timers'> &
   Uses<'trees' | 'watermarks'>;
 
 export interface CopiedStep {
@@ -78,7 +79,7 @@ export class RangeCopy {
     const { counters, courtesy, failures } = this.#dependencies;
     // The last attempt failed, and this one may fail too: it must not take the turns of other ranges.
     let comesLast = !isFirstAttempt;
-    let after = this.#lastKey();
+    let after = await this.#lastKey();
     /** Settles when the previous page is stored. That happens while the next page is on its way. */
     let written: Promise<void> = Promise.resolve();
     try {
@@ -107,11 +108,11 @@ export class RangeCopy {
 
   /** Waits until the hash tree has counted the range. */
   async count(): Promise<void> {
-    const { repairer, slices, trees } = this.#dependencies;
+    const { repairer, trees } = this.#dependencies;
     const { range } = this.#step;
     while (!repairer.isCounted(range)) {
-      const goesOn = await slices.do(() => trees.scanIn(range) || repairer.isCounted(range));
-      if (!goesOn) await this.#pause();
+      const goesOn = await trees.scanIn(range);
+      if (!goesOn && !repairer.isCounted(range)) await this.#pause();
     }
   }
 
@@ -160,12 +161,12 @@ export class RangeCopy {
     return different;
   }
 
-  #lastKey(): Uint8Array | undefined {
+  async #lastKey(): Promise<Uint8Array | undefined> {
     const { engine } = this.#dependencies;
     const { range, records } = this.#step;
-    const options = { ...records.rangeOf(range), reverse: true, limit: 1, tombstones: true };
-    const [last] = [...engine.scanMeta(options)];
-    return last === undefined ? undefined : records.keyIn(last.key);
+    const options = { ...records.rangeOf(range), reverse: true, limit: 1, tombstones: true, values: false };
+    for await (const { key } of engine.iterator(options)) return records.keyIn(key);
+    return undefined;
   }
 
   async #fetch(
@@ -186,20 +187,14 @@ export class RangeCopy {
 
   /** Adds records to those that are here. A newer record here stays, and sets of siblings are merged. */
   async #add(entries: readonly CopiedEntry[], readUnder: Stamp): Promise<void> {
-    const { engine, replica } = this.#dependencies;
+    const { replica } = this.#dependencies;
     const { range, records, stays } = this.#step;
     const there = entries.filter(({ meta }) => meta.length > 0);
     if (records.areRegisters && stays === true) {
       await Promise.all(there.map((entry) => this.#accept(entry)));
       return;
     }
-    if (records.areRegisters) {
-      const isNewer = ({ key, meta }: CopiedEntry): boolean => {
-        const ours = engine.getMeta(records.storageKey(range, key), 0)?.meta;
-        return ours === undefined || records.compare(meta, ours) > 0;
-      };
-      return this.#write(there.filter(isNewer));
-    }
+    if (records.areRegisters) return this.#write(there, (ours, theirs) => records.compare(theirs, ours) > 0);
     this.#check();
     const add = ({ key, meta, value = noBytes }: CopiedEntry): Promise<unknown> =>
       new Promise((done, rejected) => {
@@ -220,28 +215,25 @@ export class RangeCopy {
     if (!isTaken) throw new Interrupted('the owners that stay could not agree on the value of a strong key');
   }
 
-  /** Stores entries and updates the hash tree. */
-  async #write(entries: readonly CopiedEntry[]): Promise<void> {
-    const { engine, trees, deletions } = this.#dependencies;
+  /**
+   * Stores entries and updates the hash tree.
+   * @param replaces says whether an entry replaces the record that is stored here
+   */
+  async #write(
+    entries: readonly CopiedEntry[],
+    replaces: (ours: Uint8Array, theirs: Uint8Array) => boolean = () => true,
+  ): Promise<void> {
     const { range, records } = this.#step;
-    const tree = trees.of(range);
-    const versionIn = (meta: Uint8Array | undefined): Uint8Array | undefined =>
-      meta === undefined || meta.length === 0 ? undefined : records.versionIn(meta);
-    const changes = entries.map(({ key, meta }) => ({
-      key,
-      before: versionIn(engine.getMeta(records.storageKey(range, key), 0)?.meta),
-      after: versionIn(meta),
-    }));
-    const notes = changes.map(({ key, before }) => tree?.writing(key, before) ?? false);
-    try {
-      await this.#store(entries);
-    } catch (error) {
-      changes.forEach(({ key }, at) => tree?.notWritten(key, notes[at] ?? false));
-      throw error;
-    }
-    changes.forEach(({ key, before, after }, at) => tree?.written(key, { before, after }, notes[at] ?? false));
-    const areDeletions = entries.some(({ meta }) => meta.length > 0 && records.mayBeSpentLater(meta));
-    if (areDeletions) deletions.note(range);
+    // The copy may end, and the range may be erased, while the engine reads the stored record.
+    const decide: Decide = (ours, theirs) =>
+      !this.#isOver() && (ours === undefined || replaces(ours, theirs)) ? 'replace' : 'keep';
+    const write = (entry: CopiedEntry): Promise<boolean> =>
+      new Promise((done) => {
+        const offer = { ...nothing, meta: entry.meta, value: entry.value, deadline: deadlineOf(entry, records) };
+        const outcomes = { written: () => done(true), failed: () => done(false) };
+        writeRecord(this.#dependencies, records, { ...range, key: entry.key }, { offer, decide, ...outcomes });
+      });
+    if ((await Promise.all(entries.map(write))).includes(false)) throw new Interrupted();
     this.#check();
   }
 
@@ -252,12 +244,14 @@ export class RangeCopy {
     await this.#dependencies.engine.batch(operations);
   }
 
-  /** Throws if this copy is over: an answer may come after another step of the range has begun, or after the move has ended. */
-  #check(): void {
-    const { takings } = this.#dependencies;
+  /** An answer may come after another step of the range has begun, or after the move has ended. */
+  #isOver(): boolean {
     const { range, since, stays } = this.#step;
-    const isOver = stays !== true && takings.of(range)?.since !== since;
-    if (this.#isStopped || isOver) throw new Interrupted();
+    return this.#isStopped || (stays !== true && this.#dependencies.takings.of(range)?.since !== since);
+  }
+
+  #check(): void {
+    if (this.#isOver()) throw new Interrupted();
   }
 
   async #askPage(from: string, wanted: Pick<CopyRange, 'after' | 'keys' | 'maxBytes'>): Promise<CopiedRange> {
@@ -287,14 +281,14 @@ export class RangeCopy {
 }
 
 /** The write by which the replica or acceptor of the other member stored this entry. */
-function operationOf(key: Uint8Array, { meta, value }: CopiedEntry, { areRegisters }: RangeRecords): BatchOperation {
+function operationOf(key: Uint8Array, entry: CopiedEntry, records: RangeRecords): BatchOperation {
+  const { meta, value } = entry;
   if (value === undefined) return { type: 'delete', key, meta };
-  const deadline = areRegisters || isSiblingSetMeta(meta) ? undefined : deadlineOfMeta(meta);
-  return {
-    type: 'put',
-    key,
-    value,
-    meta,
-    ...(deadline !== undefined && { deadline: Math.min(deadline, maxDeadlineMs) }),
-  };
+  return { type: 'put', key, value, meta, deadline: deadlineOf(entry, records) ?? 0 };
+}
+
+/** The time from which the storage engine may drop the value. A register or a set of siblings outlives its values. */
+function deadlineOf({ meta, value }: CopiedEntry, { areRegisters }: RangeRecords): number | undefined {
+  const deadline = value === undefined || areRegisters || isSiblingSetMeta(meta) ? undefined : deadlineOfMeta(meta);
+  return deadline === undefined ? undefined : Math.min(deadline, maxDeadlineMs);
 }

@@ -6,9 +6,9 @@ import { type CopiedRange, encodeRecordMeta, type Message, type TakingRecord } f
 import { expect, it, vi } from 'vitest';
 import { type Range, recordsIn } from '../repair/range-records.ts';
 import { RangeTree } from '../repair/range-tree.ts';
-import { RangeTrees } from '../repair/range-trees.ts';
+import { rangesIn, RangeTrees } from '../repair/range-trees.ts';
 import { MemoryManifest } from '../testing/memory-manifest.ts';
-import { VirtualTime } from '../testing/virtual-time.ts';
+import { unsliced, VirtualTime } from '../testing/virtual-time.ts';
 import { TimeSlices } from '../time-slices.ts';
 import { createCounters } from '../counters.ts';
 import { Courtesy } from './courtesy.ts';
@@ -33,7 +33,7 @@ function takeoverFrom(
   const dependencies = {
     counters: createCounters(),
     courtesy: { giveWay: (work: () => Promise<unknown>) => work() },
-    engine: { scanMeta: () => [], batch: () => Promise.resolve() },
+    engine: { iterator: () => [], batch: () => Promise.resolve() },
     clock: { monotonicMs: () => 0 },
     options: {},
     takings: { of: () => ({ since: 5, state: 'copying' }) },
@@ -52,7 +52,7 @@ it('a page that comes when the step is over is not written: the range is erased 
   let answer: ((page: CopiedRange) => void) | undefined;
   const batch = vi.fn(() => Promise.resolve());
   const takeover = takeoverFrom('a', ({ answered }) => (answer = answered), {
-    engine: { scanMeta: () => [], batch },
+    engine: { iterator: () => [], batch },
     takings: { of: () => record },
   });
   takeover.tick('copying');
@@ -95,7 +95,7 @@ it('a range is counted once, however often the other member cannot compare it ye
     failed();
   };
   const takeover = takeoverFrom('a', ask, {
-    trees: { of: () => tree, listOf: () => () => ({ entries: [], through: undefined }), recount, scanIn: () => false },
+    trees: { of: () => tree, recount, scanIn: () => false },
     repairer: { isCounted: () => true },
     watermarks: { of: () => ({ watermark: zeroStamp }) },
   });
@@ -108,16 +108,16 @@ it('a range is counted once, however often the other member cannot compare it ye
 });
 
 /** Parts of a member with a disk, and with hash trees of its records. The range has no other owner. */
-async function partsWithDisk() {
+async function partsWithDisk(partitions = 2) {
   const ports = { fileSystem: new CrashableFileSystem(), manifest: new MemoryManifest() };
   const clock = { now: () => 0, pause: () => Promise.resolve() };
   const engine = await StorageEngine.open({ ...ports, jobs: inlineJobs, codec: noCodec, clock });
   const keyspace = { id: 1, mode: 'eventual' };
-  const state = { partitions: 2, keyspaces: [keyspace] };
+  const state = { partitions, keyspaces: [keyspace] };
   const topology = { state, keyspaceById: () => keyspace, holds: () => true, owners: () => ['self'] };
   const strategies = { rangeTree: (levels: number) => new RangeTree(levels) };
   const parts = { self: 'self', engine, strategies, topology: () => topology, options: { repairTreeLevels: 2 } };
-  const trees = new RangeTrees(parts as unknown as ConstructorParameters<typeof RangeTrees>[0]);
+  const trees = new RangeTrees({ ...parts, ...unsliced } as unknown as ConstructorParameters<typeof RangeTrees>[0]);
   let record: TakingRecord = { since: 5, state: 'copying' };
   const note = (_: Range, next: TakingRecord): Promise<void> => {
     record = next;
@@ -128,7 +128,6 @@ async function partsWithDisk() {
     trees,
     takings: { of: () => record, note },
     repairer: { isCounted: (range: Range) => trees.of(range)?.complete === true },
-    slices: { do: (step: () => boolean) => Promise.resolve(step()) },
     timers: { set: () => undefined },
     watermarks: { of: () => ({ watermark: zeroStamp }) },
   };
@@ -197,28 +196,31 @@ it('records that were erased when the step began are not counted, even if there 
 });
 
 it('ranges that are counted after a restart leave time to requests, however many they are', async () => {
+  const parts = await partsWithDisk(32);
   const timers = new VirtualTime();
-  const counted = new Set<number>();
   let now = 0;
-  const scanIn = ({ partition }: Range): boolean => {
-    now += 1;
-    counted.add(partition);
-    return true;
-  };
-  const more = {
-    slices: new TimeSlices({ clock: { monotonicMs: () => now, wallMs: () => now }, ready: () => true, timers }),
-    takings: { of: () => ({ since: 5, state: 'copied' }) },
-    trees: { scanIn },
-    repairer: { isCounted: ({ partition }: Range) => counted.has(partition) },
-  };
+  const iterator = parts.engine.iterator.bind(parts.engine);
+  vi.spyOn(parts.engine, 'iterator').mockImplementation((options) => {
+    const made = iterator(options);
+    made.takeMany = () => {
+      now += 1;
+      return [];
+    };
+    return made;
+  });
+  const slices = new TimeSlices({ clock: { monotonicMs: () => now, wallMs: () => now }, ready: () => true, timers });
+  const trees = new RangeTrees({ ...parts, slices } as unknown as ConstructorParameters<typeof RangeTrees>[0]);
+  const isCounted = (range: Range): boolean => trees.of(range)?.complete === true;
+  const more = { takings: { of: () => ({ since: 5, state: 'copied' }) }, trees, repairer: { isCounted } };
   for (let partition = 0; partition < 32; partition += 1) {
     takeoverFrom('a', () => undefined, more, partition).tick('handing-over');
   }
   for (let turn = 1; turn <= 16; turn += 1) {
     await setImmediate();
-    expect(counted.size).toBe(2 * turn);
+    expect(rangesIn(parts.topology() as never).filter(isCounted)).toHaveLength(2 * turn);
     timers.advance(0);
   }
+  await parts.engine.close();
 });
 
 it('an owner that loses records while a vacant place is filled does not count as a whole copy', async () => {

@@ -178,7 +178,7 @@ export class Purger {
       let after: Uint8Array | undefined;
       do {
         await this.#turn();
-        const { spent, through } = trees.spentIn(range, after, sweptAtOnce);
+        const { spent, through } = await trees.spentIn(range, after, sweptAtOnce);
         if ((await Promise.all(spent.map(forget))).includes(false)) deletions.note(range);
         after = through;
       } while (after !== undefined);

@@ -3,7 +3,15 @@
  * that has an older one or none. So the newest version stays, in whatever order things happen. Two sets of siblings may each have writes
  * that the other lacks. Then the set of the other owner is merged here, and the result is merged there.
  */
-import { AntiEntropyError, compareKeys, type Difference, Exchange, respond } from '@kv/anti-entropy';
+import {
+  AntiEntropyError,
+  compareKeys,
+  compareWith,
+  type Difference,
+  Exchange,
+  type HashTree,
+  queryOf,
+} from '@kv/anti-entropy';
 import { type Stamp, zeroStamp } from '@kv/quorum';
 import { differInCountingDeadlines, type Message, type TreeCompare, type TreeList, versionOfBytes } from '@kv/wire';
 import type { Uses } from '../parts.ts';
@@ -37,13 +45,17 @@ export async function compareRange(
   const { partition } = range;
   const counted = trees.of(range);
   if (counted?.complete !== true) return false;
-  const exchange = new Exchange(counted.tree, trees.listOf(range));
+  const { tree } = counted;
+  const exchange = new Exchange(tree);
   let theirWatermark = zeroStamp;
   for (let effects = exchange.start(); ; ) {
     for (const effect of effects) if (effect.type === 'different') await take(effect.differences, theirWatermark);
     const next = effects.at(-1);
     if (next?.type !== 'request') return next?.type === 'done' && next.outcome !== 'refused';
-    const { request } = next;
+    let { request } = next;
+    if (request.type === 'list') {
+      request = exchange.withOwnPage(request, await trees.list(range, queryOf(request, tree)));
+    }
     const { watermark } = watermarks.of(range);
     const answer = await ask(
       request.type === 'list'
@@ -99,36 +111,39 @@ export async function repairWith(parts: ExchangeParts, range: Range, peer: strin
   return (await compareRange(parts, range, ask, repairAll)) && isRepaired;
 }
 
+type AnswerParts = Uses<'hlc' | 'losses' | 'topology' | 'trees' | 'watermarks'>;
+
 /** Answers another owner that compares its tree with this member's. @throws StorageError when the keys cannot be read */
-export function answerTree(
-  { trees, watermarks, hlc, losses, topology }: Uses<'hlc' | 'losses' | 'topology' | 'trees' | 'watermarks'>,
-  range: Range,
-  message: TreeCompare | TreeList,
-): Message {
-  const counted = trees.of(range);
+export async function answerTree(parts: AnswerParts, range: Range, message: TreeCompare | TreeList): Promise<Message> {
+  const counted = parts.trees.of(range);
   if (counted?.complete !== true) return refusal('NOT_READY', 'this member has not counted all that it stores');
-  const { watermark } = watermarks.of(range);
-  // After a comparison both owners use the higher watermark, so that neither of them brings back purged records.
-  if (message.type === 'tree-compare') watermarks.raise(range, message.watermark);
-  const request =
-    message.type === 'tree-compare'
-      ? ({ ...message, type: 'compare' } as const)
-      : ({ after: undefined, through: undefined, ...message, type: 'list' } as const);
   try {
-    const response = respond(request, counted.tree, trees.listOf(range));
-    if (response.type === 'compared') {
-      // A scan takes equal trees for equal copies, but this tree does not count lost records. So at level 1 all nodes are reported as
-      // different. Repair finds the real differences one level further down.
-      const isLacking = message.level === 1 && losses.of(range).length > 0;
-      const differing = isLacking ? message.nodes : response.differing;
-      return { type: 'tree-compare-reply', levels: response.levels, differing, watermark };
-    }
-    // The stamp of the frame must not be below a version inside it. The lists of strong keyspaces have ballots in place of versions.
-    const versions = kindIn(topology(), range) === 'strong' ? [] : response.entries;
-    for (const { version } of versions) hlc.merge(versionOfBytes(version));
-    return { ...response, type: 'tree-list-reply' };
+    if (message.type === 'tree-compare') return compared(parts, range, message, counted.tree);
+    return await listed(parts, range, message, counted.tree);
   } catch (error) {
     if (error instanceof AntiEntropyError) return refusal('MALFORMED', error.message);
     throw error;
   }
+}
+
+function compared({ losses, watermarks }: AnswerParts, range: Range, message: TreeCompare, tree: HashTree): Message {
+  const { watermark } = watermarks.of(range);
+  // After a comparison both owners use the higher watermark, so that neither of them brings back purged records.
+  watermarks.raise(range, message.watermark);
+  const { levels, differing } = compareWith({ ...message, type: 'compare' }, tree);
+  // A scan takes equal trees for equal copies, but this tree does not count lost records. So at level 1 all nodes are reported as
+  // different. Repair finds the real differences one level further down.
+  const isLacking = message.level === 1 && losses.of(range).length > 0;
+  return { type: 'tree-compare-reply', levels, differing: isLacking ? message.nodes : differing, watermark };
+}
+
+async function listed(parts: AnswerParts, range: Range, message: TreeList, tree: HashTree): Promise<Message> {
+  const { hlc, topology, trees } = parts;
+  // The lists of strong keyspaces have ballots in place of versions.
+  const hasVersions = kindIn(topology(), range) !== 'strong';
+  const query = queryOf({ after: undefined, through: undefined, ...message, type: 'list' }, tree);
+  const listing = await trees.list(range, query);
+  // The stamp of the frame must not be below a version inside it.
+  if (hasVersions) for (const { version } of listing.entries) hlc.merge(versionOfBytes(version));
+  return { ...listing, type: 'tree-list-reply' };
 }

@@ -5,6 +5,7 @@
  * come to is left to it.
  */
 import { compareKeys, HashTree } from '@kv/anti-entropy';
+import { copyBytes } from '@kv/wire';
 
 /** What one write does to a key: as trees count versions, `undefined` where there is none. */
 export interface VersionChange {
@@ -12,9 +13,12 @@ export interface VersionChange {
   readonly after: Uint8Array | undefined;
 }
 
-interface UnderWay {
-  /** The version after the last write of the key that was told: what the scan counts, whatever it finds. */
+/** A key that is written while the range is counted. */
+interface WrittenKey {
+  readonly key: Uint8Array;
+  /** The version after the last write that was told. The scan counts this one, whatever it has read. */
   counted: Uint8Array | undefined;
+  /** Writes that were decided and not told yet. */
   writes: number;
 }
 
@@ -30,10 +34,11 @@ export class RangeTree {
   scanned: Uint8Array | undefined;
   readonly #levels: number;
   /**
-   * Keys whose writes were decided but not told yet, while the scan goes on: of those the scan cannot know whether it
-   * sees them already.
+   * The scan cannot know whether it has read these keys before or after their writes: the writes are not told yet, or were told while
+   * the scan was reading.
    */
-  readonly #underWay = new Map<string, UnderWay>();
+  readonly #written = new Map<string, WrittenKey>();
+  #isReading = false;
 
   constructor(levels: number) {
     this.#levels = levels;
@@ -54,8 +59,8 @@ export class RangeTree {
   writing(key: Uint8Array, before: Uint8Array | undefined): WriteNote {
     if (this.complete) return false;
     const name = nameOf(key);
-    const known = this.#underWay.get(name);
-    if (known === undefined) this.#underWay.set(name, { counted: before, writes: 1 });
+    const known = this.#written.get(name);
+    if (known === undefined) this.#written.set(name, { key: copyBytes(key), counted: before, writes: 1 });
     else known.writes += 1;
     return true;
   }
@@ -74,29 +79,54 @@ export class RangeTree {
     if (note) this.#endNoted(key);
   }
 
-  /** The scan found what is stored under the next keys, in byte order; what has no version does not count. */
-  count(entries: readonly { readonly key: Uint8Array; readonly version: Uint8Array | undefined }[]): void {
-    for (const { key, version } of entries) {
-      const underWay = this.#underWay.size === 0 ? undefined : this.#underWay.get(nameOf(key));
-      this.tree.replace(key, undefined, underWay === undefined ? version : underWay.counted);
-      this.scanned = key;
-    }
+  /**
+   * The scan begins to read its next entries, as they are stored now. Writes may be told before it calls {@link count} with them, and
+   * then {@link endReading}.
+   */
+  beginReading(): void {
+    this.#isReading = true;
   }
 
+  endReading(): void {
+    this.#isReading = false;
+    for (const [name, { writes }] of this.#written) if (writes === 0) this.#written.delete(name);
+  }
+
+  /** The scan found what is stored under the next keys, in byte order; what has no version does not count. */
+  count(entries: readonly { readonly key: Uint8Array; readonly version: Uint8Array | undefined }[]): void {
+    const last = entries.at(-1)?.key;
+    if (last === undefined) return;
+    for (const { key, version } of entries) {
+      if (this.#written.size === 0 || !this.#written.has(nameOf(key))) this.tree.replace(key, undefined, version);
+    }
+    this.#countWritten(last);
+    this.scanned = last;
+  }
+
+  /** The scan found no more entries. */
   finish(): void {
+    this.#countWritten(undefined);
     this.complete = true;
+  }
+
+  /** Counts the written keys that the scan now passes, whether it has seen them or not. `undefined`: up to the end of the range. */
+  #countWritten(through: Uint8Array | undefined): void {
+    for (const { key, counted } of this.#written.values()) {
+      const isPassed = !this.#counts(key) && (through === undefined || compareKeys(key, through) <= 0);
+      if (isPassed) this.tree.replace(key, undefined, counted);
+    }
   }
 
   #counts(key: Uint8Array): boolean {
     return this.complete || (this.scanned !== undefined && compareKeys(key, this.scanned) <= 0);
   }
 
-  #endNoted(key: Uint8Array): UnderWay {
+  #endNoted(key: Uint8Array): WrittenKey {
     const name = nameOf(key);
-    const underWay = this.#underWay.get(name) as UnderWay;
-    underWay.writes -= 1;
-    if (underWay.writes === 0) this.#underWay.delete(name);
-    return underWay;
+    const written = this.#written.get(name) as WrittenKey;
+    written.writes -= 1;
+    if (written.writes === 0 && !this.#isReading) this.#written.delete(name);
+    return written;
   }
 }
 

@@ -1,5 +1,5 @@
 /** The hash trees of all ranges of which this member has a copy, a range being one keyspace in one partition. */
-import { type Entry, type ListEntries, listFrom } from '@kv/anti-entropy';
+import { compareKeys, type Entry, type Listing, listFrom, type Query } from '@kv/anti-entropy';
 import type { ScannedEntry, TopologyKeyspace } from '@kv/wire';
 import type { Uses } from '../parts.ts';
 import type { PlacedTopology } from '../topology/places.ts';
@@ -11,6 +11,8 @@ interface CountedRange {
   readonly range: Range;
   readonly records: RangeRecords;
   readonly tree: RangeTree;
+  /** The piece that is being counted. */
+  piece?: Promise<void> | undefined;
 }
 
 /** A piece of a look through a range. */
@@ -21,15 +23,21 @@ interface SpentPiece {
   readonly through: Uint8Array | undefined;
 }
 
-/** Entries that one step of the scan counts. */
-const scanEntries = 256;
+/** Entries that are read in one time slice. */
+const stepEntries = 256;
+/** Entries that are counted together. Each piece seeks in all sorted runs, so it is much larger than a step. */
+const pieceEntries = 4096;
+/** A listing ends after it has looked at so many entries, wanted or not. */
+const listedEntries = 10_000;
 
-type RangeTreesParts = Uses<'deletions' | 'engine' | 'failures' | 'options' | 'self'> &
-  Uses<'strategies' | 'topology' | 'watermarks'>;
+type RangeTreesParts = Uses<'deletions' | 'engine' | 'failures' | 'options' | 'ready' | 'self'> &
+  Uses<'slices' | 'strategies' | 'topology' | 'watermarks'>;
 
 export class RangeTrees {
   readonly #parts: RangeTreesParts;
   readonly #trees = new Map<number, CountedRange>();
+  /** The ranges whose trees are not complete. */
+  readonly #uncounted = new Set<CountedRange>();
   /** What of their ranges is stored could not be read. */
   readonly #unreadable = new Set<RangeTree>();
   /** To be counted from the beginning, once what was being written is. */
@@ -50,10 +58,14 @@ export class RangeTrees {
     for (const number of changed) {
       const range = rangeNumbered(number);
       const keyspace = topology.keyspaceById(range.keyspaceId);
-      if (keyspace === undefined || !topology.holds(self, keyspace, range.partition)) this.#trees.delete(number);
-      else if (!this.#trees.has(number)) {
-        const tree = strategies.rangeTree(options.repairTreeLevels);
-        this.#trees.set(number, { range, records: recordsIn(keyspace), tree });
+      const known = this.#trees.get(number);
+      if (keyspace === undefined || !topology.holds(self, keyspace, range.partition)) {
+        this.#trees.delete(number);
+        if (known !== undefined) this.#uncounted.delete(known);
+      } else if (known === undefined) {
+        const counted = { range, records: recordsIn(keyspace), tree: strategies.rangeTree(options.repairTreeLevels) };
+        this.#trees.set(number, counted);
+        this.#uncounted.add(counted);
       }
     }
   }
@@ -67,15 +79,18 @@ export class RangeTrees {
    * Counts a little more of what was stored before this member started. False: everything is counted that can be read;
    * a range in which something cannot stays uncounted, and so is not compared with anybody.
    */
-  scanOn(): boolean {
-    for (const counted of this.#trees.values()) if (this.#scan(counted)) return true;
+  async scanOn(): Promise<boolean> {
+    for (const counted of this.#uncounted) if (this.#canCount(counted)) return this.scanIn(counted.range);
     return false;
   }
 
   /** As {@link scanOn}, of one range: somebody waits for it. */
-  scanIn(range: Range): boolean {
+  async scanIn(range: Range): Promise<boolean> {
     const counted = this.#trees.get(numberOfRange(range));
-    return counted !== undefined && this.#scan(counted);
+    if (counted === undefined || !this.#canCount(counted)) return false;
+    counted.piece ??= this.#countPiece(counted).finally(() => (counted.piece = undefined));
+    await counted.piece;
+    return true;
   }
 
   /** What could not be read may be readable now: the next scans try it once more. */
@@ -85,9 +100,11 @@ export class RangeTrees {
 
   /** What is stored of the range is not what was counted any more. Resolves when the next scans can count it again. */
   async recount(range: Range): Promise<void> {
-    const tree = this.of(range);
-    if (tree === undefined) return;
+    const counted = this.#trees.get(numberOfRange(range));
+    if (counted === undefined) return;
+    const { tree } = counted;
     tree.restart();
+    this.#uncounted.add(counted);
     this.#unreadable.delete(tree);
     this.#waiting.add(tree);
     try {
@@ -98,68 +115,116 @@ export class RangeTrees {
     }
   }
 
-  /** False: there is nothing that can be counted at the moment. */
-  #scan(counted: CountedRange): boolean {
+  #canCount({ tree }: CountedRange): boolean {
+    return !tree.complete && !this.#unreadable.has(tree) && !this.#waiting.has(tree);
+  }
+
+  async #countPiece(counted: CountedRange): Promise<void> {
     const { tree, range, records } = counted;
-    const { deletions, failures } = this.#parts;
-    if (tree.complete || this.#unreadable.has(tree) || this.#waiting.has(tree)) return false;
+    const { tree: hashes } = tree;
+    tree.beginReading();
     try {
-      const found = [...this.#entries(counted, tree.scanned, scanEntries)];
+      const found = await this.#read(counted, tree.scanned, pieceEntries);
+      // A recount has begun meanwhile, so the entries may be gone.
+      if (tree.tree !== hashes) return;
       tree.count(found.map(({ key, meta }) => ({ key, version: records.versionIn(meta) })));
-      if (found.some(({ meta }) => records.mayBeSpentLater(meta))) deletions.note(range);
-      if (found.length < scanEntries) tree.finish();
+      const isKept = this.of(range) === tree;
+      if (isKept && found.some(({ meta }) => records.mayBeSpentLater(meta))) this.#parts.deletions.note(range);
+      if (found.length === pieceEntries) return;
+      tree.finish();
+      this.#uncounted.delete(counted);
     } catch (error) {
-      failures.ofRead(error);
-      this.#unreadable.add(tree);
+      this.#readFailed(error);
+      if (tree.tree === hashes) this.#unreadable.add(tree);
+    } finally {
+      tree.endReading();
     }
-    return true;
   }
 
-  /** What an exchange lists of a range: all but what is spent, which no owner is to get from another. */
-  listOf(range: Range): ListEntries {
+  /**
+   * Lists entries of a range for an exchange, as they are stored at the call. It leaves out records that are spent: no owner must get
+   * these from another.
+   * @throws StorageError when the keys cannot be read
+   */
+  async list(range: Range, query: Query): Promise<Listing> {
     const counted = this.#trees.get(numberOfRange(range));
-    return (query) => listFrom(counted === undefined ? [] : this.#listed(counted, query.after), query);
-  }
-
-  *#listed(counted: CountedRange, after: Uint8Array | undefined): Iterable<Entry> {
-    const { range, records } = counted;
+    const entries: Entry[] = [];
+    if (counted === undefined) return { entries, through: undefined };
+    const { records } = counted;
     const { watermark } = this.#parts.watermarks.of(range);
-    for (const { key, meta } of this.#entries(counted, after)) {
-      const version = records.versionIn(meta);
-      if (version !== undefined && !records.isSpent(meta, watermark)) yield { key, version };
+    let looked = 0;
+    for await (const step of this.#steps(counted, query.after)) {
+      const live = step.flatMap(({ key, meta }) => {
+        const version = records.versionIn(meta);
+        return version === undefined || records.isSpent(meta, watermark) ? [] : { key, version };
+      });
+      const { entries: found, through } = listFrom(live, { ...query, limit: query.limit - entries.length });
+      entries.push(...found);
+      if (through !== undefined) return { entries, through };
+      const { key: last } = step.at(-1) as ScannedEntry;
+      if (query.through !== undefined && compareKeys(last, query.through) >= 0) break;
+      looked += step.length;
+      if (looked >= listedEntries) return { entries, through: last };
     }
+    return { entries, through: undefined };
   }
 
   /**
    * Returns the next entries of a range that no longer count, and the key up to which it has looked. If other entries may be purged later,
    * it notes that the range holds deletions.
    */
-  spentIn(range: Range, after: Uint8Array | undefined, limit: number): SpentPiece {
+  async spentIn(range: Range, after: Uint8Array | undefined, limit: number): Promise<SpentPiece> {
     const counted = this.#trees.get(numberOfRange(range));
     if (counted === undefined) return { spent: [], through: undefined };
-    const { deletions, failures, watermarks } = this.#parts;
+    const { deletions, watermarks } = this.#parts;
     const { watermark } = watermarks.of(range);
     const { records } = counted;
     const isSpent = ({ meta }: ScannedEntry): boolean => records.isSpent(meta, watermark);
     try {
-      const found = [...this.#entries(counted, after, limit)];
+      const found = await this.#read(counted, after, limit);
+      if (this.of(range) !== counted.tree) return { spent: [], through: undefined };
       if (found.some((entry) => !isSpent(entry) && records.mayBeSpentLater(entry.meta))) deletions.note(range);
       const through = found.length < limit ? undefined : found.at(-1)?.key;
       return { spent: found.filter(isSpent).map(({ key }) => key), through };
     } catch (error) {
-      failures.ofRead(error);
+      this.#readFailed(error);
       deletions.note(range);
       return { spent: [], through: undefined };
     }
   }
 
-  /** Tombstones included: a deletion is a version like any other. */
-  *#entries({ range, records }: CountedRange, after: Uint8Array | undefined, limit = Infinity): Iterable<ScannedEntry> {
+  /** A read that the closing of the storage has ended is no damage. */
+  #readFailed(error: unknown): void {
+    if (this.#parts.ready()) this.#parts.failures.ofRead(error);
+  }
+
+  async #read(counted: CountedRange, after: Uint8Array | undefined, limit: number): Promise<ScannedEntry[]> {
+    const entries: ScannedEntry[] = [];
+    for await (const step of this.#steps(counted, after, limit)) entries.push(...step);
+    return entries;
+  }
+
+  /**
+   * Reads keys and metas without values, all as they are stored when the first step begins. No step is empty. Tombstones are included: a
+   * deletion is a version like any other.
+   */
+  async *#steps(
+    { range, records }: CountedRange,
+    after: Uint8Array | undefined,
+    limit = Infinity,
+  ): AsyncIterable<ScannedEntry[]> {
+    const { engine, slices } = this.#parts;
     const { gte, lt } = records.rangeOf(range);
     const begin = after === undefined ? { gte } : { gt: records.storageKey(range, after) };
-    const { engine } = this.#parts;
-    for (const { key, meta } of engine.scanMeta({ ...begin, lt, limit, tombstones: true })) {
-      yield { key: records.keyIn(key), meta };
+    const iterator = engine.iterator({ ...begin, lt, limit, tombstones: true, values: false });
+    try {
+      for (;;) {
+        const step = await slices.do(() => iterator.takeMany(stepEntries));
+        if (step.length === 0) return;
+        yield step.map(({ key, meta }) => ({ key: records.keyIn(key), meta }));
+      }
+    } finally {
+      iterator.close();
     }
   }
 }

@@ -205,6 +205,7 @@ describe('anti-entropy', () => {
     ] as const;
     const before = a.node!.counters.replicaRefusals;
     for (const [head, message] of bad) a.node!.receive(b.id, encodeFrame(head, message));
+    await cluster.settle();
     expect(a.node!.counters.replicaRefusals).toBe(before + bad.length);
     b.intercept = undefined;
     expect(await cluster.put(a, 'key', 'value', { w: 3 })).toMatchObject({ outcome: 'applied' });

@@ -15,7 +15,7 @@ import { rangesIn } from './range-trees.ts';
 
 type RepairerParts = ExchangeParts &
   Uses<'clock' | 'corrected' | 'engine' | 'failures' | 'membership' | 'options' | 'random'> &
-  Uses<'ready' | 'standing'>;
+  Uses<'courtesy' | 'ready' | 'standing'>;
 
 /** The range and the owner with whom it was compared the longest ago. */
 export interface RepairDebt extends Range {
@@ -36,8 +36,8 @@ const writeEveryMs = 10_000;
 /** A member that hears no other owner for so long after its start counts as caught up: the others may be down for good. */
 const aloneMs = 60_000;
 
-/** Counting what is stored takes turns with other work: it stops after so many milliseconds. */
-const scanMs = 5;
+/** While this member serves requests, it counts hash trees only for so many milliseconds in each tick. */
+const busyCountMs = 20;
 
 export class Repairer {
   readonly #parts: RepairerParts;
@@ -47,6 +47,7 @@ export class Repairer {
   /** Monotonic milliseconds; `undefined`: it has not begun. */
   #startedAt: number | undefined;
   #caughtUp = false;
+  #isCounting = false;
   /** Milliseconds since 1970: up to then everything was known to be with all other owners; `undefined`: nothing was ever compared. */
   #confirmedMs: number | undefined;
 
@@ -87,9 +88,18 @@ export class Repairer {
       this.#rereadAt = now + rereadMs;
       trees.reread();
     }
-    while (clock.monotonicMs() < now + scanMs && trees.scanOn());
+    if (!this.#isCounting) void this.#count(now + busyCountMs);
     this.#begin();
     this.#noteConfirmed();
+  }
+
+  /** An idle member counts until all trees are complete, a busy one until the monotonic time `busyUntil`. */
+  async #count(busyUntil: number): Promise<void> {
+    const { clock, courtesy, ready, trees } = this.#parts;
+    const hasTime = (): boolean => clock.monotonicMs() < busyUntil || courtesy.busyForMs() === 0;
+    this.#isCounting = true;
+    while (ready() && hasTime() && (await trees.scanOn()));
+    this.#isCounting = false;
   }
 
   /** The owner is known to miss something of the range: its comparison comes before all that are not marked. */
@@ -160,7 +170,7 @@ export class Repairer {
     if (!ready() || !isOwner || !this.isCounted(range)) return done(false);
     void repairWith(this.#parts, range, peer)
       .catch((error: unknown) => {
-        failures.ofRead(error);
+        if (ready()) failures.ofRead(error);
         return false;
       })
       .then((confirmed) => {

@@ -19,6 +19,7 @@ import { Standing } from '../moving/standing.ts';
 import { defaultOptions } from '../options.ts';
 import { recordsIn } from '../repair/range-records.ts';
 import { RangeTrees } from '../repair/range-trees.ts';
+import { unsliced } from '../testing/virtual-time.ts';
 import { defaultStrategies } from '../strategies.ts';
 import { MemoryManifest } from '../testing/memory-manifest.ts';
 import { firstTopology } from '../topology/first-topology.ts';
@@ -64,7 +65,7 @@ function failuresOf(engine: StorageEngine, counters = createCounters()): Storage
 
 function treesOf(engine: StorageEngine, watermarks: Watermarks, deletions: Deletions): RangeTrees {
   const made = { self, options: defaultOptions, strategies: defaultStrategies, topology: () => topology };
-  return new RangeTrees({ ...made, engine, failures: failuresOf(engine), watermarks, deletions });
+  return new RangeTrees({ ...made, ...unsliced, engine, failures: failuresOf(engine), watermarks, deletions });
 }
 
 async function open(
@@ -169,20 +170,20 @@ describe('an acceptor at rest', () => {
 
   it('counts in the tree of its range what it accepted, and nothing that it only promised', async () => {
     const { store, trees, engine, watermarks, deletions } = await open(new CrashableFileSystem(), new MemoryManifest());
-    while (trees.scanOn());
+    while (await trees.scanOn());
     const query = { includes: () => true, limit: 10, after: undefined, through: undefined };
     const rootOf = (): string => Buffer.from(trees.of(place)!.tree.hashesOf(0, [0])).toString('hex');
     const empty = rootOf();
     await prepare(store, 3);
-    expect([rootOf(), trees.listOf(place)(query).entries]).toEqual([empty, []]);
+    expect([rootOf(), (await trees.list(place, query)).entries]).toEqual([empty, []]);
     await accept(store, 3);
     const full = rootOf();
     expect(full).not.toBe(empty);
     await prepare(store, 9);
     expect(rootOf()).toBe(full);
-    expect(trees.listOf(place)(query).entries).toHaveLength(1);
+    expect((await trees.list(place, query)).entries).toHaveLength(1);
     const again = treesOf(engine, watermarks, deletions);
-    while (again.scanOn());
+    while (await again.scanOn());
     expect(Buffer.from(again.of(place)!.tree.hashesOf(0, [0])).toString('hex')).toBe(full);
     await engine.close();
   });
@@ -197,11 +198,11 @@ describe('an acceptor at rest', () => {
     expect(long.meta).not.toEqual(meta);
     const before = await open(new CrashableFileSystem(), new MemoryManifest());
     await before.engine.put(key, long.value, { meta: long.meta });
-    const rootOf = ({ trees }: Opened): string => {
-      while (trees.scanOn());
+    const rootOf = async ({ trees }: Opened): Promise<string> => {
+      while (await trees.scanOn());
       return Buffer.from(trees.of(place)!.tree.hashesOf(0, [0])).toString('hex');
     };
-    expect(rootOf(before)).toBe(rootOf(now));
+    expect(await rootOf(before)).toBe(await rootOf(now));
     for (const want of ['ballot', 'value'] as const) {
       expect(before.store.query(place, want)).toEqual(now.store.query(place, want));
     }
@@ -212,7 +213,7 @@ describe('an acceptor at rest', () => {
       expect(store.query(place, 'ballot').accepted?.ballot).toEqual(ballot(6));
       await engine.close();
     }
-    expect(rootOf(before)).toBe(rootOf(now));
+    expect(await rootOf(before)).toBe(await rootOf(now));
   });
 
   it('has a deletion noted again once it is there: a sweep that passes meanwhile has not seen it', async () => {

@@ -9,6 +9,7 @@ import { Deletions } from '../purge/deletions.ts';
 import { Watermarks } from '../purge/watermarks.ts';
 import { type StoredRecord, tombstoneRecord } from '../record.ts';
 import { RangeTrees } from '../repair/range-trees.ts';
+import { unsliced } from '../testing/virtual-time.ts';
 import { StorageFailures } from '../storage-failures.ts';
 import { defaultStrategies } from '../strategies.ts';
 import { MemoryManifest } from '../testing/memory-manifest.ts';
@@ -45,7 +46,14 @@ async function open(): Promise<Opened> {
   const watermarks = new Watermarks({ engine, failures, topology: () => topology });
   const deletions = new Deletions();
   const stored = { engine, watermarks, deletions, strategies: defaultStrategies };
-  const trees = new RangeTrees({ ...stored, self, failures, options: defaultOptions, topology: () => topology });
+  const trees = new RangeTrees({
+    ...stored,
+    ...unsliced,
+    self,
+    failures,
+    options: defaultOptions,
+    topology: () => topology,
+  });
   const hlc = new HybridLogicalClock();
   const replica = new Replica({ ...stored, counters, hlc, trees, failures });
   return { engine, replica, deletions };

@@ -82,7 +82,6 @@ it.each([
   const scanIn = vi.fn(() => (left -= 1) >= 0);
   const server = new MemberServer({
     ...{ clock: { monotonicMs: () => 0 }, options: { requestBytes }, ready: () => true },
-    slices: { do: (step: () => unknown) => Promise.resolve(step()) },
     standing: { givesTo: () => isReceiver, owns: () => true, refusal: () => undefined },
     topology: () => ({ epoch: 1, keyspaceById: () => ({ id: 1, since: 1 }) }),
     trees: { of: () => ({ complete: false }), scanIn },

@@ -159,10 +159,13 @@ export class MemberServer {
    * waits for the comparison, and may be unable to serve the range meanwhile. So this range is counted at once, and then compared.
    */
   #compare({ from, deadline }: Asked, range: Range, message: TreeCompare | TreeList, reply: Reply): void {
-    const { clock, slices, standing, trees } = this.#parts;
-    const answer = (): void => reply(this.#read(() => answerTree(this.#parts, range, message)));
+    const { clock, ready, standing, trees } = this.#parts;
+    const answer = (): void =>
+      void answerTree(this.#parts, range, message).then(reply, (error: unknown) => {
+        if (ready()) reply(this.#damaged(error));
+      });
     const count = async (): Promise<void> => {
-      while (clock.monotonicMs() < deadline && (await slices.do(() => trees.scanIn(range))));
+      while (clock.monotonicMs() < deadline && (await trees.scanIn(range)));
     };
     if (trees.of(range)?.complete === false && standing.givesTo(from, range)) void count().then(answer);
     else answer();

@@ -1,4 +1,6 @@
 /** A clock that moves only when a test says so, with the timers that hang on it. */
+import type { Uses } from '../parts.ts';
+import { TimeSlices } from '../time-slices.ts';
 import type { Clock, Timer, Timers } from '../ports.ts';
 
 interface PendingTimer {
@@ -41,3 +43,9 @@ export class VirtualTime implements Clock, Timers {
     return [...this.#timers].filter(({ at }) => at <= end).sort((a, b) => a.at - b.at)[0];
   }
 }
+
+/** Parts of a member that is ready and never makes long work wait. */
+export const unsliced: Uses<'ready' | 'slices'> = {
+  ready: () => true,
+  slices: new TimeSlices({ clock: new VirtualTime(), ready: () => true, timers: new VirtualTime() }),
+};
