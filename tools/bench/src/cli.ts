@@ -2,6 +2,7 @@
 import { clusterSuite } from './cluster/cluster-suite.ts';
 import { UsageError } from './command-line.ts';
 import { elasticSuite } from './elastic/elastic-suite.ts';
+import { growthSuite } from './growth/growth-suite.ts';
 import { overloadSuite } from './overload/overload-suite.ts';
 import { storageSuite } from './storage/storage-suite.ts';
 import { runSuite } from './suite.ts';
@@ -9,6 +10,7 @@ import { runSuite } from './suite.ts';
 const suites = new Map([
   ['storage', { usage: storageSuite.usage, run: (argv: readonly string[]) => runSuite(storageSuite, argv) }],
   ['cluster', { usage: clusterSuite.usage, run: (argv: readonly string[]) => runSuite(clusterSuite, argv) }],
+  ['growth', { usage: growthSuite.usage, run: (argv: readonly string[]) => runSuite(growthSuite, argv) }],
   ['elastic', { usage: elasticSuite.usage, run: (argv: readonly string[]) => runSuite(elasticSuite, argv) }],
   ['overload', { usage: overloadSuite.usage, run: (argv: readonly string[]) => runSuite(overloadSuite, argv) }],
 ]);

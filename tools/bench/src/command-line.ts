@@ -42,8 +42,21 @@ const mostValueBytes = 1024 * 1024;
 
 /** Sizes of values with commas between them, each once. */
 export function readValueSizes(text: string | undefined): number[] | undefined {
-  const sizes = split(text)?.map((size) => readInteger('--value-bytes', size, mostValueBytes, 'sizes'));
+  return readSizes('--value-bytes', text, mostValueBytes);
+}
+
+/** Numbers with commas between them, each once. */
+export function readSizes(option: string, text: string | undefined, most: number): number[] | undefined {
+  const sizes = split(text)?.map((size) => readInteger(option, size, most, 'sizes'));
   return sizes && [...new Set(sizes)];
+}
+
+/** In MiB, within the range that a node takes. */
+export function readMemoryBudget(text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  const budget = readInteger('--memory-budget', text, 1_048_576);
+  if (budget >= 16) return budget;
+  throw new UsageError(`--memory-budget must be at least 16 MiB, got "${text}"`);
 }
 
 export function readInteger(option: string, text: string, most: number, what = 'a number'): number {

@@ -11,6 +11,7 @@ export {
 export { ElasticLoad, type LoadOptions, type Phase } from './elastic/elastic-load.ts';
 export type { ElasticReport } from './elastic/elastic-report.ts';
 export { PlanWatch } from './elastic/plan-watch.ts';
+export type { GrowthReport } from './growth/growth-report.ts';
 export type { OverloadReport } from './overload/overload-report.ts';
 export type { Ratio } from './report/ratios.ts';
 export type { TargetResult } from './report/targets.ts';

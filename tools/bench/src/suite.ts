@@ -2,6 +2,7 @@
 import { Progress } from './progress.ts';
 
 export interface SuiteArguments {
+  /** The report goes to standard output as JSON, and its text to standard error. */
   readonly json: boolean;
 }
 
@@ -11,6 +12,7 @@ export interface Suite<Arguments extends SuiteArguments, Report> {
   parse(argv: readonly string[]): Arguments | undefined;
   /** Ends everything that it started and removes its data before it resolves or rejects. */
   measure(args: Arguments, progress: Progress, signal: AbortSignal): Promise<Report>;
+  /** Prints the parts of the report that `measure` has not printed through its `progress`. */
   print(report: Report, print: (line: string) => void): void;
   /** Whether everything that was asked for was measured. */
   isWhole(report: Report): boolean;
@@ -29,12 +31,13 @@ export async function runSuite<Arguments extends SuiteArguments, Report>(
   const interrupted = new AbortController();
   const stop = (): void => interrupted.abort();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, stop);
-  const progress = new Progress(process.stderr.isTTY ? (text) => process.stderr.write(text) : undefined);
+  const print = (line: string): void => (args.json ? console.error(line) : console.log(line));
+  const progress = new Progress(process.stderr.isTTY ? (text) => process.stderr.write(text) : undefined, print);
   try {
     const report = await suite.measure(args, progress, interrupted.signal);
     progress.stop();
+    suite.print(report, print);
     if (args.json) console.log(JSON.stringify(report, undefined, 1));
-    else suite.print(report, (line) => console.log(line));
     return suite.isWhole(report) ? 0 : 1;
   } catch (error) {
     if (!interrupted.signal.aborted) throw error;

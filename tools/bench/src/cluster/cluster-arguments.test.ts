@@ -24,8 +24,12 @@ describe('the command line', () => {
       'ycsb-a',
       'ycsb-b',
       'ycsb-c',
+      'http-get',
+      'http-put',
       'put-tls',
       'get-one-tls',
+      'get-cold',
+      'ycsb-b-cold',
     ]);
   });
 
@@ -33,6 +37,11 @@ describe('the command line', () => {
     expect(parseClusterArguments(['--quick'])).toMatchObject({ rounds: 1, effort: { seconds: 0.6 } });
     const longer = parseClusterArguments(['--quick', '--seconds', '4', '--rounds', '2']);
     expect(longer).toMatchObject({ rounds: 2, effort: { seconds: 4, asideSeconds: undefined } });
+  });
+
+  it('measures cold data in a quick run only if it is named', () => {
+    const coldOf = (line: string[]) => parseClusterArguments(line)?.workloads.filter(({ cold }) => cold).length;
+    expect([coldOf(['--quick']), coldOf(['--quick', '--workload', 'get-cold'])]).toEqual([0, 1]);
   });
 
   it('is explained on request', () => {

@@ -4,13 +4,16 @@ import {
   defaultDataFolder,
   parseOptions,
   readInteger,
+  readMemoryBudget,
   readNames,
   readValueSizes,
   UsageError,
   wrap,
 } from '../command-line.ts';
 import { type EngineName, engineNames } from './engines.ts';
-import { type CampaignRequest, planSteps } from './run/campaign.ts';
+import { type CampaignRequest, coldBudgets } from './run/campaign.ts';
+import { planTables } from './run/plan.ts';
+import { usualMemoryBudgetMib } from './servers/servers.ts';
 import { workloads } from './workloads/all-workloads.ts';
 
 export interface ClusterArguments extends CampaignRequest {
@@ -18,6 +21,7 @@ export interface ClusterArguments extends CampaignRequest {
   readonly quick: boolean;
   /** Named by the user, who then misses them if they cannot be measured. */
   readonly namedEngines: readonly EngineName[];
+  readonly namedWorkloads: readonly string[];
 }
 
 const names = workloads.map(({ name }) => name);
@@ -27,13 +31,15 @@ const mostRounds = 99;
 
 export const usage: string = `npm run bench -- cluster [options]
 
-  --json               print the report as JSON
-  --quick              one short round without TLS: under two minutes
+  --json               print the report as JSON, and the tables to standard error
+  --quick              one short round, without TLS and cold data unless --workload names them
   --engine NAMES       ${engineNames.join(', ')} (default all)
   --workload NAMES     ${wrap(names)} (default all)
   --value-bytes SIZES  bytes of a value (default ${valueSizes.join(',')})
   --seconds N          how long each workload is measured in each round (default 5)
   --rounds N           how often everything is measured (default 3)
+  --memory-budget MIB  of each of our nodes, and the cache of MongoDB; cold data is ${coldBudgets} times as large
+                       (default ${usualMemoryBudgetMib})
   --profile DIR        write processor profiles of our nodes and of the clients there
   --data DIR           a folder on the disk to be measured; what is put there is removed (default /var/tmp)
   --help
@@ -43,19 +49,21 @@ Several names or sizes are written with commas between them.
 
 /** `undefined` when help was asked for. @throws UsageError */
 export function parseClusterArguments(argv: readonly string[]): ClusterArguments | undefined {
-  const texts = ['engine', 'workload', 'value-bytes', 'seconds', 'rounds', 'profile', 'data'] as const;
+  const texts = ['engine', 'workload', 'value-bytes', 'seconds', 'rounds', 'memory-budget', 'profile', 'data'] as const;
   const values = parseOptions(argv, texts, ['json', 'quick', 'help']);
   if (values.help === true) return undefined;
   const quick = values.quick === true;
   const { seconds = quick ? undefined : '5', rounds = quick ? '1' : '3' } = values;
   const namedEngines = readNames('--engine', values.engine, engineNames) ?? [];
-  const usual = quick ? workloads.filter(({ tls }) => tls !== true).map(({ name }) => name) : names;
-  const chosen = readNames('--workload', values.workload, names) ?? usual;
+  const usual = workloads.filter(({ tls, cold }) => !quick || !(tls ?? cold)).map(({ name }) => name);
+  const namedWorkloads = readNames('--workload', values.workload, names) ?? [];
+  const chosen = namedWorkloads.length === 0 ? usual : namedWorkloads;
   const valueBytes = readValueSizes(values['value-bytes']) ?? valueSizes;
   const args = {
     json: values.json === true,
     quick,
     namedEngines,
+    namedWorkloads,
     engines: engineNames.filter((name) => namedEngines.length === 0 || namedEngines.includes(name)),
     workloads: workloads.filter(({ name }) => chosen.includes(name)),
     valueBytes,
@@ -67,9 +75,10 @@ export function parseClusterArguments(argv: readonly string[]): ClusterArguments
       runInSeconds: 8,
       records: quick ? 1000 : 10_000,
     },
+    memoryBudgetMib: readMemoryBudget(values['memory-budget']) ?? usualMemoryBudgetMib,
     data: values.data ?? defaultDataFolder(),
     profiles: values.profile && resolve(values.profile),
   };
-  if (planSteps(args).length > 0) return args;
+  if (planTables(args).length > 0) return args;
   throw new UsageError('none of these workloads is measured with these engines and sizes of values');
 }

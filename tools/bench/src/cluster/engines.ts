@@ -1,16 +1,19 @@
 /** The systems that are compared. `plain` is ours too, beside which ours with TLS and tokens is measured. */
 
-export const engineNames = ['ours', 'plain', 'etcd', 'redis', 'ceiling'] as const;
+export const engineNames = ['ours', 'plain', 'etcd', 'redis', 'ceiling', 'hono'] as const;
 
 export type EngineName = (typeof engineNames)[number];
 
 /** What ours is compared with. */
 export type PeerName = Exclude<EngineName, 'ours'>;
 
-export const peerNames: readonly PeerName[] = ['plain', 'etcd', 'redis', 'ceiling'];
+export const peerNames: readonly PeerName[] = engineNames.filter((name) => name !== 'ours');
 
 /** What is compared to see what TLS costs. */
 export const securedEngines: readonly EngineName[] = ['ours', 'plain'];
+
+/** Stores whose reads the slow disk can delay. etcd maps its file into memory, and Redis keeps all data there. */
+export const diskEngines: readonly EngineName[] = ['ours'];
 
 /** Those that have linearizable changes and ordered scans. */
 export const orderedEngines: readonly EngineName[] = ['ours', 'etcd'];

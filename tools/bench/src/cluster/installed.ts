@@ -2,6 +2,7 @@
 import { packageVersion } from '../measurement/package-version.ts';
 import type { EngineName } from './engines.ts';
 import { findProgram, programVersion } from './servers/programs.ts';
+import type { Workload } from './workloads/workload.ts';
 
 export interface Missing {
   readonly engine: EngineName;
@@ -9,6 +10,11 @@ export interface Missing {
   readonly install: string;
   /** It was asked for by its name. */
   readonly wanted: boolean;
+}
+
+/** A workload that needs a program which is not installed. */
+export interface Skipped extends Omit<Missing, 'engine'> {
+  readonly workload: string;
 }
 
 export interface Installed {
@@ -24,6 +30,8 @@ const peers: Readonly<
   redis: { program: 'redis-server', client: 'ioredis', install: 'apt-get install redis-server' },
 };
 
+const installs = { cc: 'apt-get install gcc (on Linux only)', wrk: 'apt-get install wrk' } as const;
+
 export function findInstalled(asked: readonly EngineName[], wanted: readonly EngineName[]): Installed {
   const engines: EngineName[] = [];
   const missing: Missing[] = [];
@@ -37,7 +45,22 @@ export function findInstalled(asked: readonly EngineName[], wanted: readonly Eng
     }
     engines.push(engine);
     if (engine === 'ours') versions[engine] = packageVersion('@kv/client-sdk');
+    if (engine === 'hono') versions[engine] = packageVersion('hono');
     if (peer && path) versions[engine] = `${programVersion(path)} with ${peer.client} ${packageVersion(peer.client)}`;
   }
   return { engines, versions, missing };
+}
+
+/** @param wanted the workloads that the user named */
+export function findSkipped(workloads: readonly Workload[], wanted: readonly string[]): Skipped[] {
+  return workloads.flatMap(({ name, program }) =>
+    program === undefined || canRun(program)
+      ? []
+      : [{ workload: name, install: installs[program], wanted: wanted.includes(name) }],
+  );
+}
+
+/** The compiler is needed for the slow disk, which works only on Linux. */
+export function canRun(program: keyof typeof installs): boolean {
+  return findProgram(program) !== undefined && (program !== 'cc' || process.platform === 'linux');
 }

@@ -1,10 +1,22 @@
 /** What a directory holds on disk, and bringing it into the page cache. */
-import { closeSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
+import { closeSync, mkdtempSync, openSync, readdirSync, readSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+
+/** Runs work in a new folder below `parent`, and removes this folder however the work ends. */
+export async function withFolder<Result>(parent: string, work: (folder: string) => Promise<Result>): Promise<Result> {
+  const folder = mkdtempSync(join(parent, 'kv-bench-'));
+  try {
+    return await work(folder);
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
 
 /** Bytes allocated to all files below: what a preallocated or sparse file really takes. */
 export function allocatedBytes(directory: string): number {
-  return listFiles(directory).reduce((total, file) => total + statSync(file).blocks * 512, 0);
+  // A running store may delete a file after it was listed.
+  const blocksOf = (file: string): number => statSync(file, { throwIfNoEntry: false })?.blocks ?? 0;
+  return listFiles(directory).reduce((total, file) => total + blocksOf(file) * 512, 0);
 }
 
 /** Reads every file once, so that later reads find it in the page cache. */

@@ -2,11 +2,11 @@
 import { readFileSync } from 'node:fs';
 
 /**
- * `write_bytes` of `/proc/self/io`: bytes of pages made dirty on behalf of a storage device, counted when they become
+ * `write_bytes` of `/proc/PID/io`: bytes of pages made dirty on behalf of a storage device, counted when they become
  * dirty, whether or not they have reached it yet. `undefined` where there is no such file (it is Linux's).
  */
-export function readWriteBytes(): number | undefined {
-  return readField('/proc/self/io', /^write_bytes: (\d+)$/m);
+export function readWriteBytes(pid: number | 'self' = 'self'): number | undefined {
+  return readField(`/proc/${pid}/io`, /^write_bytes: (\d+)$/m);
 }
 
 /** The resident set of another process now, in bytes. */

@@ -14,7 +14,16 @@ export interface Run {
 }
 
 /** Where and with what it was measured. */
-export function describeRun({ quick, seconds, platform, versions }: Run): string[] {
+export function describeRun(run: Run): string[] {
+  return [...describeSetting(run), describeDuration(run)];
+}
+
+export function describeDuration({ seconds }: Run): string {
+  return `measured in ${Math.round(seconds)} s`;
+}
+
+/** The part of {@link describeRun} that is known before the run. */
+export function describeSetting({ quick, platform, versions }: Omit<Run, 'seconds'>): string[] {
   const { ceiling } = platform;
   return [
     ...(quick ? ['QUICK: small sets, one round; these figures say that it works, not how fast it is'] : []),
@@ -25,7 +34,6 @@ export function describeRun({ quick, seconds, platform, versions }: Run): string
     `data in ${platform.folder}: ${platform.fileSystem.type}, ${formatMiB(platform.fileSystem.freeBytes)} free`,
     `ceiling of the platform: 4 KiB and fdatasync ${ceiling.fdatasyncMs.toFixed(2)} ms, ` +
       `sequential write ${formatNumber(ceiling.writeMBs)} MB/s, 16 KiB from the page cache ${ceiling.read16kUs.toFixed(1)} µs`,
-    `measured in ${Math.round(seconds)} s`,
   ];
 }
 

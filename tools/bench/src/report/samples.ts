@@ -41,7 +41,7 @@ export function groupRounds<One extends Place>(
 }
 
 /** Figures that every round has stay; of the others those that some round has. */
-type Medians<One, Name extends keyof One> = {
+export type Medians<One, Name extends keyof One> = {
   readonly [Figure in Name as undefined extends One[Figure] ? never : Figure]: number;
 } & { readonly [Figure in Name as undefined extends One[Figure] ? Figure : never]?: number };
 

@@ -6,11 +6,15 @@ export type ReadLevel = 'one' | 'quorum';
 /** A number for each caller, from 0: where a client needs a connection for each, it chooses by this. */
 export type Caller = number;
 
+export type Entry = readonly [key: string, value: Buffer];
+
 export interface Client {
   /** What was asked of the system, and what its acknowledgements mean, for the report. */
   readonly options: string;
   /** Resolves when two of the three nodes have the value. */
   put(caller: Caller, key: string, value: Buffer): Promise<unknown>;
+  /** Stores new keys on all three nodes, so that a read of any one copy finds them. Without it, the bench loads with `put`. */
+  insert?(entries: readonly Entry[]): Promise<unknown>;
   get(caller: Caller, key: string, level: ReadLevel): Promise<Uint8Array | undefined>;
   close(): Promise<void>;
 }

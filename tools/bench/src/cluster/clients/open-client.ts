@@ -2,6 +2,7 @@ import type { System } from '../run/job.ts';
 import { CeilingClient } from './ceiling.ts';
 import type { Client, OrderedClient } from './client.ts';
 import { EtcdClient } from './etcd.ts';
+import { HttpClient } from './http.ts';
 import { OurClient } from './ours.ts';
 import { RedisClient } from './redis.ts';
 
@@ -12,6 +13,7 @@ export async function openClient(target: Target): Promise<Client> {
   const { engine, addresses, access } = target;
   if (engine === 'ceiling') return new CeilingClient(addresses);
   if (engine === 'redis') return new RedisClient(addresses);
+  if (engine === 'hono') return new HttpClient(addresses);
   if (engine === 'ours' || engine === 'plain') return OurClient.open(addresses, access);
   return openOrderedClient(target);
 }

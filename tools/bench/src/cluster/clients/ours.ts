@@ -1,9 +1,11 @@
 /** The store under test, through `@kv/client-sdk`. */
 import { connect, type Keyspace, type KvClient, KvError } from '@kv/client-sdk';
 import type { Access } from '../servers/servers.ts';
-import type { Caller, OrderedClient, ReadLevel, Version } from './client.ts';
+import type { Caller, Entry, OrderedClient, ReadLevel, Version } from './client.ts';
 
 const levels = { one: 1, quorum: 2 } as const;
+/** A load of gigabytes must outlast the moments in which the storage engine holds writes back. */
+const loadOptions = { w: 3, timeoutMs: 60_000 };
 
 export class OurClient implements OrderedClient {
   readonly options: string = 'three copies, put with W=2 synced, gets with R=1 or R=2';
@@ -32,6 +34,10 @@ export class OurClient implements OrderedClient {
 
   put(_caller: Caller, key: string, value: Buffer): Promise<unknown> {
     return this.#plain.set(key, value, { w: 2 });
+  }
+
+  insert(entries: readonly Entry[]): Promise<unknown> {
+    return Promise.all(entries.map(([key, value]) => this.#plain.set(key, value, loadOptions)));
   }
 
   get(_caller: Caller, key: string, level: ReadLevel): Promise<Uint8Array | undefined> {

@@ -4,13 +4,13 @@ import type { EngineName } from '../engines.ts';
 import type { Sample } from '../run/campaign.ts';
 import { makeReport } from './cluster-report.ts';
 import { targets } from './cluster-targets.ts';
-import { printReport } from './print-report.ts';
+import { describeTable } from './print-report.ts';
 
 function sample(workload: string, engine: EngineName, opsPerSecond: number, round = 1): Sample {
-  const unknown = { writtenBytes: undefined, highWaterRssBytes: undefined, eventLoopDelayP99Ms: undefined };
   const latencies = { p50Us: 100, p99Us: 1e6 / opsPerSecond, p999Us: 3000 };
-  const reading = { ...unknown, ...latencies, peakRssBytes: 1, seconds: 1, operations: opsPerSecond, opsPerSecond };
-  const measurement = { ...reading, nodesCpuUs: undefined, clientCpuUs: 20, options: 'none' };
+  const speed = { ...latencies, seconds: 1, operations: opsPerSecond, opsPerSecond, clientCpuUs: 20 };
+  const diskReadsPerOperation = workload === 'get-cold' ? 1.25 : undefined;
+  const measurement = { ...speed, nodesCpuUs: undefined, diskReadsPerOperation, options: 'none' };
   return { workload, engine, valueBytes: 100, round, measurement };
 }
 
@@ -24,7 +24,8 @@ const platform: Platform = {
   fileSystem: { type: 'ext4', inMemory: false, freeBytes: 1 },
   ceiling: { fdatasyncMs: 1, writeMBs: 1, read16kUs: 1 },
 };
-const facts = { quick: false, startedAt: '2026-01-02T03:04', seconds: 1, platform, versions: {}, missing: [] };
+const run = { quick: false, startedAt: '2026-01-02T03:04', seconds: 1, platform, versions: {} };
+const facts = { ...run, memoryBudgetMib: 256, missing: [], skipped: [] };
 
 describe('a report', () => {
   it('has medians, ratios and what they mean for the figures to reach', () => {
@@ -46,9 +47,17 @@ describe('a report', () => {
     const report = makeReport(facts, { samples, failures: [] });
     expect(report.ratios).toMatchObject([{ ratio: 2, void: true }]);
     expect(report.targets).toEqual([]);
-    const lines: string[] = [];
-    printReport(report, (line) => lines.push(line));
-    expect(lines.join('\n')).toContain('2.00 × (void)');
+    expect(describeTable(report, { valueBytes: 100, cold: false }).join('\n')).toContain('2.00 × (void)');
+  });
+
+  it('has a table of its own for cold data, with the reads of the disk', () => {
+    const samples = [sample('put', 'ours', 200), sample('get-cold', 'ours', 100)];
+    const table = describeTable(makeReport(facts, { samples, failures: [] }), { valueBytes: 100, cold: true });
+    expect(table).toEqual([
+      '\nvalues of 100 B, 5 × 256 MiB of them, 1 ms for each read of the disk',
+      expect.stringMatching(/disk reads\/op$/),
+      expect.stringMatching(/^get-cold +ours .* 1\.25$/),
+    ]);
   });
 });
 

@@ -5,7 +5,8 @@ import { groupRounds, medians } from '../../report/samples.ts';
 import type { TargetResult } from '../../report/targets.ts';
 import { type EngineName, engineNames, type PeerName, peerNames } from '../engines.ts';
 import type { Campaign, Failure, Sample } from '../run/campaign.ts';
-import type { Missing } from '../installed.ts';
+import { measuredFigures } from '../run/job.ts';
+import type { Missing, Skipped } from '../installed.ts';
 import { findWorkload, workloads } from '../workloads/all-workloads.ts';
 import { type ClusterTarget, judgeCluster } from './cluster-targets.ts';
 
@@ -24,6 +25,8 @@ export interface ClusterRow {
   /** Processor time for an operation, of all three nodes and of the process with the clients. */
   readonly nodesCpuUs?: number;
   readonly clientCpuUs: number;
+  /** Only for cold workloads: the average over all operations, of all three nodes together. */
+  readonly diskReadsPerOperation?: number;
   readonly options: string;
 }
 
@@ -40,12 +43,16 @@ export interface ClusterReport {
   readonly seconds: number;
   readonly platform: Platform;
   readonly versions: Readonly<Partial<Record<EngineName, string>>>;
+  /** The memory budget of each of our nodes, and the cache of each member of MongoDB. */
+  readonly memoryBudgetMib: number;
   readonly rows: readonly ClusterRow[];
   readonly ratios: readonly ClusterRatio[];
   readonly targets: readonly TargetResult<ClusterTarget>[];
   readonly failures: readonly Failure[];
   /** Systems that are not installed, and so have no rows. */
   readonly missing: readonly Missing[];
+  /** Workloads that need a program which is not installed. */
+  readonly skipped: readonly Skipped[];
 }
 
 export type RunFacts = Omit<ClusterReport, 'suite' | 'rows' | 'ratios' | 'targets' | 'failures'>;
@@ -62,7 +69,7 @@ function makeRow(rounds: readonly [Sample, ...Sample[]]): ClusterRow {
   const [{ workload, valueBytes, engine, measurement }] = rounds;
   const figures = medians(
     rounds.map((round) => round.measurement),
-    ['operations', 'seconds', 'opsPerSecond', 'p50Us', 'p99Us', 'p999Us', 'nodesCpuUs', 'clientCpuUs'],
+    measuredFigures,
   );
   const { callers } = findWorkload(workload);
   return { workload, valueBytes, callers, engine, rounds: rounds.length, ...figures, options: measurement.options };

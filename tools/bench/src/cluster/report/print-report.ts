@@ -1,16 +1,24 @@
-/** The report as text: where it was measured, a table per size of values, and the figures to reach. */
-import { describeFailures, describeOptions, describeRun, describeSize } from '../../report/describe.ts';
+/** The report as text: its tables, and after them the figures to reach. */
+import { readDelayMs } from '../../measurement/slow-disk.ts';
+import { describeDuration, describeFailures, describeOptions, describeSize } from '../../report/describe.ts';
 import { formatDuration, formatNumber, formatSize } from '../../report/formatting.ts';
 import { describeTargets } from '../../report/targets.ts';
+import { coldBudgets } from '../run/campaign.ts';
+import type { Table } from '../run/plan.ts';
+import { findWorkload } from '../workloads/all-workloads.ts';
 import type { ClusterReport, ClusterRow } from './cluster-report.ts';
 import type { ClusterTarget } from './cluster-targets.ts';
 
-export function printReport(report: ClusterReport, print: (line: string) => void): void {
-  for (const line of describeRun(report)) print(line);
-  for (const valueBytes of new Set(report.rows.map((row) => row.valueBytes))) {
-    print(`\nvalues of ${formatSize(valueBytes)}`);
-    for (const line of describeSize(report.rows, valueBytes, head, (row) => describeRow(row, report))) print(line);
-  }
+export function describeTable(report: ClusterReport, { valueBytes, cold }: Table): string[] {
+  const rows = report.rows.filter(({ workload }) => (findWorkload(workload).cold === true) === cold);
+  const data = `, ${coldBudgets} × ${report.memoryBudgetMib} MiB of them, ${readDelayMs} ms for each read of the disk`;
+  return [
+    `\nvalues of ${formatSize(valueBytes)}${cold ? data : ''}`,
+    ...describeSize(rows, valueBytes, cold ? [...head, 'disk reads/op'] : head, (row) => describeRow(row, report)),
+  ];
+}
+
+export function printConclusion(report: ClusterReport, print: (line: string) => void): void {
   if (report.targets.length > 0) {
     print('\nfigures to reach');
     for (const line of describeTargets(report.targets, describeFigure)) print(line);
@@ -19,6 +27,8 @@ export function printReport(report: ClusterReport, print: (line: string) => void
   for (const line of describeOptions(report.rows)) print(line);
   for (const line of describeFailures(report.failures)) print(line);
   for (const { engine, install } of report.missing) print(`missing: ${engine}; this installs it: ${install}`);
+  for (const { workload, install } of report.skipped) print(`skipped: ${workload}; it needs: ${install}`);
+  print(describeDuration(report));
 }
 
 const head = ['', 'engine', 'ops/s', 'ours is', 'p50', 'p99', 'p99.9', 'nodes CPU/op', 'client CPU/op'];
@@ -34,6 +44,7 @@ function describeRow(row: ClusterRow, { ratios }: ClusterReport): string[] {
     formatNumber(row.opsPerSecond),
     found === undefined ? '' : `${found.ratio.toFixed(2)} ×${found.void === true ? ' (void)' : ''}`,
     ...times.map((us) => (us === undefined ? '' : formatDuration(us))),
+    ...(row.diskReadsPerOperation === undefined ? [] : [formatNumber(row.diskReadsPerOperation)]),
   ];
 }
 

@@ -1,10 +1,12 @@
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { EngineName } from '../engines.ts';
+import { canRun } from '../installed.ts';
 import { findWorkload } from '../workloads/all-workloads.ts';
-import { type CampaignRequest, planSteps, runCampaign } from './campaign.ts';
+import { type CampaignListener, type CampaignRequest, runCampaign } from './campaign.ts';
+import { planTables } from './plan.ts';
 
 let data: string;
 
@@ -17,7 +19,11 @@ afterEach(() => rmSync(data, { recursive: true }));
 function request(names: readonly string[], more: Partial<CampaignRequest> = {}): CampaignRequest {
   const effort = { seconds: 0.05, warmUpSeconds: 0, runInSeconds: 0, records: 100 };
   const workloads = names.map(findWorkload);
-  return { engines: ['ceiling'], workloads, valueBytes: [100], rounds: 1, effort, data, ...more };
+  return { engines: ['ceiling'], workloads, valueBytes: [100], rounds: 1, effort, memoryBudgetMib: 16, data, ...more };
+}
+
+function planSteps(asked: CampaignRequest) {
+  return planTables(asked).flatMap(({ steps, ...table }) => steps.map((step) => ({ ...table, ...step })));
 }
 
 describe('the plan of a run', () => {
@@ -57,6 +63,14 @@ describe('the plan of a run', () => {
     ]);
   });
 
+  it('finishes one table before the next, and loads cold data only once', () => {
+    const steps = planSteps(request(['get-cold', 'put'], { engines: ['ours'], valueBytes: [100, 10_000], rounds: 2 }));
+    expect(steps.map(({ valueBytes, workloads }) => `${valueBytes} ${workloads.join('+')}`)).toEqual([
+      ...['100 put', '100 put', '10000 put', '10000 put'],
+      '10000 get-cold',
+    ]);
+  });
+
   it('starts no system that has nothing to do', () => {
     const steps = planSteps(request(['increment-hot'], { engines: ['ours', 'ceiling'], valueBytes: [100, 10_000] }));
     expect(steps.map(({ engines, valueBytes }) => `${engines.join('+')} ${valueBytes}`)).toEqual(['ours 100']);
@@ -64,7 +78,7 @@ describe('the plan of a run', () => {
 });
 
 describe('a run, with real processes', () => {
-  const silent = (): void => undefined;
+  const silent: CampaignListener = { say: () => undefined, measured: () => undefined };
 
   it('measures speed, latency and processor time, and removes its data', async () => {
     const names = ['put', 'get-quorum-1', 'ycsb-a'];
@@ -79,12 +93,32 @@ describe('a run, with real processes', () => {
     expect(readdirSync(data)).toEqual([]);
   });
 
-  it('ends its processes and removes its data when it is interrupted', async () => {
+  it.runIf(canRun('wrk'))('measures HTTP with wrk', async () => {
+    const asked = request(['http-get', 'http-put'], { engines: ['hono'] });
+    const { samples, failures } = await runCampaign(asked, silent, new AbortController().signal);
+    expect(failures).toEqual([]);
+    expect(samples.map(({ measurement }) => measurement.operations > 0)).toEqual([true, true]);
+  });
+
+  it('reports a system that does not start, and goes on with the others', async () => {
+    vi.stubEnv('PATH', '/nowhere');
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const asked = request(['put'], { engines: ['redis', 'ceiling'] });
+    const { samples, failures } = await runCampaign(asked, silent, new AbortController().signal);
+    expect(failures).toMatchObject([{ engine: 'redis', message: expect.stringContaining('redis-server') }]);
+    expect(samples).toMatchObject([{ engine: 'ceiling' }]);
+  });
+
+  it('leaves its finished tables, but no process and no data, when it is interrupted', async () => {
     const interrupted = new AbortController();
-    const stopAtWork = (text: string): void => {
-      if (text.startsWith('put')) interrupted.abort();
+    const tables: number[] = [];
+    const listener: CampaignListener = {
+      say: (text) => text.startsWith('put, 200') && interrupted.abort(),
+      measured: ({ valueBytes }) => tables.push(valueBytes),
     };
-    await expect(runCampaign(request(['put']), stopAtWork, interrupted.signal)).rejects.toThrow('aborted');
+    const asked = request(['put'], { valueBytes: [100, 200] });
+    await expect(runCampaign(asked, listener, interrupted.signal)).rejects.toThrow('aborted');
+    expect(tables).toEqual([100]);
     expect(readdirSync(data)).toEqual([]);
   });
 });

@@ -5,26 +5,18 @@
  */
 import type { Failure as FailureOf, Sample as SampleOf } from '../../report/samples.ts';
 import { runChild } from '../../run/run-child.ts';
-import { type EngineName, securedEngines } from '../engines.ts';
-import { hasTarget } from '../report/cluster-targets.ts';
+import type { EngineName } from '../engines.ts';
 import { withServers } from '../servers/with-servers.ts';
-import type { Workload } from '../workloads/workload.ts';
 import type { Effort, Job, JobMessage, Measurement, System } from './job.ts';
+import { type PlanRequest, planTables, type Step, type Table } from './plan.ts';
 
 export type Sample = SampleOf<EngineName, Measurement>;
 export type Failure = FailureOf<EngineName>;
 
-export interface CampaignRequest {
-  readonly engines: readonly EngineName[];
-  readonly workloads: readonly Workload[];
-  readonly valueBytes: readonly number[];
-  readonly rounds: number;
+export interface CampaignRequest extends PlanRequest {
   readonly effort: Effort;
-  /**
-   * Of all sizes of values but the first, only what has a figure to reach is measured, and only ours has all of its time to run in:
-   * the others have less code to compile. Default: everything is as for ours.
-   */
-  readonly quick?: boolean;
+  /** The memory budget of each of our nodes, and the cache of each member of MongoDB. */
+  readonly memoryBudgetMib: number;
   /** Where the data goes, in a folder of its own. */
   readonly data: string;
   readonly profiles?: string | undefined;
@@ -35,55 +27,30 @@ export interface Campaign {
   readonly failures: Failure[];
 }
 
-interface Step {
-  readonly round: number;
-  readonly valueBytes: number;
-  /** Their nodes run at the same time. */
-  readonly engines: readonly EngineName[];
-  /** Of ours. */
-  readonly tls: boolean;
-  readonly workloads: readonly string[];
+export interface CampaignListener {
+  /** Hears what has begun. */
+  say(text: string): void;
+  /** Hears that all rounds of a table are measured. */
+  measured(table: Table, soFar: Campaign): void;
 }
+
+/** Cold data is so many times as large as the memory budget. */
+export const coldBudgets = 5;
 
 const clientProcess = new URL('./client-process', import.meta.url);
 
 export async function runCampaign(
   request: CampaignRequest,
-  say: (text: string) => void,
+  listener: CampaignListener,
   signal: AbortSignal,
 ): Promise<Campaign> {
   const campaign: Campaign = { samples: [], failures: [] };
-  for (const step of planSteps(request)) await runStep(step, { request, campaign, say, signal });
+  const say = (text: string): void => listener.say(text);
+  for (const { steps, ...table } of planTables(request)) {
+    for (const step of steps) await runStep({ ...table, ...step }, { request, campaign, say, signal });
+    listener.measured(table, campaign);
+  }
   return campaign;
-}
-
-/** One for each time that nodes are started. */
-export function planSteps({ engines, workloads, valueBytes, rounds, quick = false }: CampaignRequest): Step[] {
-  return Array.from({ length: rounds }, (_, index) => {
-    const first = index % engines.length;
-    const order = [...engines.slice(first), ...engines.slice(0, first)];
-    return valueBytes.flatMap((size) => {
-      const isAsked = ({ name }: Workload): boolean => !quick || size === valueBytes[0] || hasTarget(name, size);
-      const suited = workloads.filter((one) => (one.valueBytes ?? size) === size && isAsked(one));
-      const stepFor = (together: readonly EngineName[], tls: boolean): Step => {
-        const fitting = suited.filter((one) => (one.tls === true) === tls && together.some(isIn(one.engines)));
-        return {
-          round: index + 1,
-          valueBytes: size,
-          engines: together,
-          tls,
-          workloads: fitting.map(({ name }) => name),
-        };
-      };
-      return [...order.map((engine) => stepFor([engine], false)), stepFor(order.filter(isIn(securedEngines)), true)];
-    });
-  })
-    .flat()
-    .filter((step) => step.workloads.length > 0);
-}
-
-function isIn(engines: readonly EngineName[]): (engine: EngineName) => boolean {
-  return (engine) => engines.includes(engine);
 }
 
 interface Surroundings {
@@ -93,8 +60,8 @@ interface Surroundings {
   readonly signal: AbortSignal;
 }
 
-async function runStep(step: Step, { request, campaign, say, signal }: Surroundings): Promise<void> {
-  const { engines, valueBytes, round, tls } = step;
+async function runStep(step: Step & Table, { request, campaign, say, signal }: Surroundings): Promise<void> {
+  const { engines, valueBytes, round, tls, cold } = step;
   const left = new Set(step.workloads);
   const fail = (workload: string, message: string): void => {
     campaign.failures.push(...engines.map((engine) => ({ workload, engine, valueBytes, message })));
@@ -111,24 +78,33 @@ async function runStep(step: Step, { request, campaign, say, signal }: Surroundi
       campaign.samples.push({ workload, engine, valueBytes, round: round + turn * request.rounds, measurement });
     }
   };
-  const { data, profiles, quick = false } = request;
+  const { data, profiles, memoryBudgetMib, quick = false } = request;
   const isOurs = engines.includes('ours');
+  // The other systems have less code to compile.
   const runInSeconds = request.effort.runInSeconds / (quick && !isOurs ? 4 : 1);
-  const effort = { ...request.effort, runInSeconds };
+  const records = cold ? Math.ceil((coldBudgets * memoryBudgetMib * 2 ** 20) / valueBytes) : request.effort.records;
+  const effort = { ...request.effort, runInSeconds, records };
   const profiled = isOurs && profiles ? ['--cpu-prof', `--cpu-prof-dir=${profiles}/client`] : [];
   const drive = ([engine, ...others]: readonly EngineName[], systems: readonly System[]): Promise<string> => {
     if (engine === undefined) {
-      const job: Job = { systems, valueBytes, workloads: step.workloads, effort };
+      const job: Job = { systems, valueBytes, workloads: step.workloads, effort, rounds: cold ? request.rounds : 1 };
       return runChild(clientProcess, job, hear, signal, profiled);
     }
     const isSecured = tls && engine === 'ours';
     say(`${engine} starts${isSecured ? ' with TLS' : ''}`);
     const folder = profiles && engine === 'plain' ? `${profiles}/plain` : profiles;
-    const options = { data, profiles: folder, signal, tls: isSecured };
-    return withServers(engine, options, ({ addresses, access, pids }) => {
-      return drive(others, [...systems, { engine, addresses, access, pids }]);
+    const options = { data, profiles: folder, signal, tls: isSecured, memoryBudgetMib, slowDisk: cold };
+    return withServers(engine, options, ({ addresses, access, pids }, disk) => {
+      return drive(others, [...systems, { engine, addresses, access, pids, disk }]);
     });
   };
-  const ended = await drive(engines, []);
-  for (const workload of left) fail(workload, `the process with the clients ended: ${ended}`);
+  const reason = await drive(engines, []).then(
+    (ended) => `the process with the clients ended: ${ended}`,
+    (error: unknown) => {
+      // One system that does not start must not cost the figures of the others.
+      if (signal.aborted) throw error;
+      return error instanceof Error ? error.message : String(error);
+    },
+  );
+  for (const workload of left) fail(workload, reason);
 }

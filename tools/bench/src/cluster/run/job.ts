@@ -1,5 +1,5 @@
 /** What the process that holds the clients is told to do, and what it says back. */
-import type { Reading } from '../../measurement/meter.ts';
+import type { SlowDisk } from '../../measurement/slow-disk.ts';
 import type { EngineName } from '../engines.ts';
 import type { Access } from '../servers/servers.ts';
 
@@ -9,6 +9,8 @@ export interface System {
   readonly access?: Access | undefined;
   /** The nodes, whose processor time is read. */
   readonly pids: readonly number[];
+  /** The disk of the nodes, in a job with cold workloads. */
+  readonly disk?: SlowDisk | undefined;
 }
 
 export interface Job {
@@ -17,6 +19,8 @@ export interface Job {
   readonly valueBytes: number;
   readonly workloads: readonly string[];
   readonly effort: Effort;
+  /** How often each workload is measured with these nodes. */
+  readonly rounds: number;
 }
 
 export interface Effort {
@@ -32,11 +36,34 @@ export interface Effort {
   readonly records: number;
 }
 
-export interface Measurement extends Reading {
-  readonly options: string;
-  /** Processor time for an operation, of all nodes and of the process with the clients. */
-  readonly nodesCpuUs: number | undefined;
+/** The figures of the clients. */
+export interface Speed {
+  readonly operations: number;
+  readonly seconds: number;
+  readonly opsPerSecond: number;
+  readonly p50Us: number;
+  readonly p99Us: number;
+  readonly p999Us: number;
+  /** Processor time of the clients for one operation. */
   readonly clientCpuUs: number;
+}
+
+/** The cost of one operation for all nodes together. */
+export interface Cost {
+  /** Processor time of all threads, and of the kernel for them. Only Linux tells it. */
+  readonly nodesCpuUs: number | undefined;
+  /** Only a slow disk counts reads. Those of compactions and other background work count too. */
+  readonly diskReadsPerOperation: number | undefined;
+}
+
+/** The names of all figures of {@link Speed} and {@link Cost}. */
+export const measuredFigures: readonly (keyof (Speed & Cost))[] = [
+  ...(['operations', 'seconds', 'opsPerSecond', 'p50Us', 'p99Us', 'p999Us'] as const),
+  ...(['nodesCpuUs', 'clientCpuUs', 'diskReadsPerOperation'] as const),
+];
+
+export interface Measurement extends Speed, Cost {
+  readonly options: string;
 }
 
 /** What one system did in one turn; the turns are counted from 0. */

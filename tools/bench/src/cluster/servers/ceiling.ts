@@ -1,10 +1,9 @@
 /** The bare ceiling: three small processes that only do what every store of this kind must do. */
-import { type ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
 import { join } from 'node:path';
 import { findFreePorts } from '@kv/local-cluster';
 import { forkProgram } from '../../run/run-child.ts';
 import { endProcesses } from './end-processes.ts';
+import { nextMessage } from './next-message.ts';
 import type { ServerOptions, Servers } from './servers.ts';
 
 const program = new URL('../ceiling/node', import.meta.url);
@@ -16,9 +15,9 @@ export async function startCeiling({ folder, signal }: ServerOptions): Promise<S
     return forkProgram(program, [join(folder, `${port}.log`), ...[port, ...others].map(String)], {});
   });
   try {
-    await Promise.all(nodes.map((node) => heard(node, signal)));
+    await Promise.all(nodes.map((node) => nextMessage(node, signal)));
     for (const node of nodes) node.send('connect');
-    await Promise.all(nodes.map((node) => heard(node, signal)));
+    await Promise.all(nodes.map((node) => nextMessage(node, signal)));
   } catch (error) {
     await endProcesses(nodes);
     throw error;
@@ -28,9 +27,4 @@ export async function startCeiling({ folder, signal }: ServerOptions): Promise<S
     pids: nodes.flatMap(({ pid }) => pid ?? []),
     stop: () => endProcesses(nodes),
   };
-}
-
-async function heard(node: ChildProcess, signal: AbortSignal): Promise<void> {
-  const ended = once(node, 'exit', { signal }).then(() => Promise.reject(new Error('a node of the ceiling ended')));
-  await Promise.race([once(node, 'message', { signal }), ended]);
 }

@@ -20,11 +20,13 @@ export async function startForeign(
   program: string,
   nodes: readonly ForeignNode[],
   isReady: () => Promise<boolean>,
-  { folder, signal }: ServerOptions,
+  { folder, disk, signal }: ServerOptions,
 ): Promise<Servers> {
   const log = join(folder, 'output.log');
-  const processes = nodes.map(({ argv }) => startProgram(program, argv, log));
+  const processes = nodes.map(({ argv }) => startProgram(program, argv, log, disk?.environment));
   const ended = Promise.race(processes.map((one) => once(one, 'exit'))).then(() => 'ended' as const);
+  // It rejects if a process cannot be spawned, maybe before the loop waits for it.
+  ended.catch(() => undefined);
   const deadline = performance.now() + patienceMs;
   try {
     while (!(await isReady())) {

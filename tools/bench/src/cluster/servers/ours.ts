@@ -8,11 +8,14 @@ import type { ServerOptions, Servers } from './servers.ts';
 /** Node takes options for profiles on its command line only, so a shell puts them there. */
 const profiled = ['sh', '-c', 'exec "$0" --cpu-prof --cpu-prof-dir="$KV_PROFILES" "$@"'];
 
-export async function startOurs({ folder, profiles, tls = false, signal }: ServerOptions): Promise<Servers> {
+export async function startOurs(options: ServerOptions): Promise<Servers> {
+  const { folder, profiles, tls = false, memoryBudgetMib, disk, signal } = options;
   const files = tls ? makeCertificate(folder, ['127.0.0.1']) : undefined;
   const launch = ({ name }: LaunchedNode) => ({
     ...(profiles !== undefined && { through: profiled }),
     environment: {
+      KV_MEMORY_BUDGET: String(memoryBudgetMib),
+      ...disk?.environment,
       ...(profiles !== undefined && { KV_PROFILES: `${profiles}/${name}` }),
       ...(files && environmentOf(files)),
     },

@@ -28,13 +28,18 @@ export function programVersion(program: string): string {
  *
  * @param log the file for everything that it prints
  */
-export function startProgram(name: string, argv: readonly string[], log: string): ChildProcess {
+export function startProgram(
+  name: string,
+  argv: readonly string[],
+  log: string,
+  environment: NodeJS.ProcessEnv = {},
+): ChildProcess {
   const setpriv = findProgram('setpriv');
   const [command = name, ...rest] = [...(setpriv === undefined ? [] : [setpriv, '--pdeathsig', 'KILL']), name, ...argv];
   const output = openSync(log, 'a');
   try {
     // Without the variable etcd refuses to run on ARM; elsewhere it has no effect.
-    const env = { ...process.env, ETCD_UNSUPPORTED_ARCH: process.arch };
+    const env = { ...process.env, ...environment, ETCD_UNSUPPORTED_ARCH: process.arch };
     return spawn(command, rest, { stdio: ['ignore', output, output], env });
   } finally {
     closeSync(output);

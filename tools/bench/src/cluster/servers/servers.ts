@@ -1,7 +1,9 @@
 /** Three nodes of a system, on free ports of the loopback address, over a folder of their own. */
+import type { SlowDisk } from '../../measurement/slow-disk.ts';
 import type { EngineName } from '../engines.ts';
 import { startCeiling } from './ceiling.ts';
 import { startEtcd } from './etcd.ts';
+import { startHono } from './hono.ts';
 import { startOurs } from './ours.ts';
 import { startRedis } from './redis.ts';
 
@@ -22,8 +24,12 @@ export interface Servers {
 }
 
 export interface ServerOptions {
-  /** Exists and is empty. */
+  /** Exists, and holds no data. */
   readonly folder: string;
+  /** The memory budget of each of our nodes, and the cache of each member of MongoDB. */
+  readonly memoryBudgetMib: number;
+  /** The nodes read their data from this disk. */
+  readonly disk?: SlowDisk | undefined;
   /** Where nodes that run on Node write their processor profiles when they end. */
   readonly profiles?: string | undefined;
   /** With TLS and tokens, which only ours has. */
@@ -32,12 +38,16 @@ export interface ServerOptions {
   readonly signal: AbortSignal;
 }
 
+/** The benches set a budget, because the default of a node depends on the machine. */
+export const usualMemoryBudgetMib = 256;
+
 const starts: Readonly<Record<EngineName, (options: ServerOptions) => Promise<Servers>>> = {
   ours: startOurs,
   plain: startOurs,
   etcd: startEtcd,
   redis: startRedis,
   ceiling: startCeiling,
+  hono: startHono,
 };
 
 export function startServers(engine: EngineName, options: ServerOptions): Promise<Servers> {

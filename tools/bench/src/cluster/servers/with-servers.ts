@@ -1,23 +1,29 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { withFolder } from '../../measurement/directory.ts';
+import { createSlowDisk, type SlowDisk } from '../../measurement/slow-disk.ts';
 import type { EngineName } from '../engines.ts';
-import { type ServerOptions, type Servers, startServers } from './servers.ts';
+import { type ServerOptions, type Servers, startServers, usualMemoryBudgetMib } from './servers.ts';
+
+export interface ServersRequest extends Pick<ServerOptions, 'profiles' | 'tls' | 'signal'> {
+  /** The nodes get a new folder in this one. */
+  readonly data: string;
+  readonly memoryBudgetMib?: number;
+  /** The nodes read from a slow disk, which at first has no delay. */
+  readonly slowDisk?: boolean;
+}
 
 /** Runs work beside three nodes. However it ends, they and their data are gone before this resolves or rejects. */
-export async function withServers<Result>(
+export function withServers<Result>(
   engine: EngineName,
-  { data, ...options }: Omit<ServerOptions, 'folder'> & { readonly data: string },
-  work: (servers: Servers) => Promise<Result>,
+  { data, memoryBudgetMib = usualMemoryBudgetMib, slowDisk = false, ...options }: ServersRequest,
+  work: (servers: Servers, disk: SlowDisk | undefined) => Promise<Result>,
 ): Promise<Result> {
-  const folder = mkdtempSync(join(data, 'kv-bench-'));
-  try {
-    const servers = await startServers(engine, { ...options, folder });
+  return withFolder(data, async (folder) => {
+    const disk = slowDisk ? createSlowDisk(folder) : undefined;
+    const servers = await startServers(engine, { ...options, folder, memoryBudgetMib, disk });
     try {
-      return await work(servers);
+      return await work(servers, disk);
     } finally {
       await servers.stop();
     }
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+  });
 }

@@ -1,13 +1,11 @@
 /** Every workload by its name, in the order in which they run and are reported. */
 import type { Caller, ReadLevel } from '../clients/client.ts';
-import { type EngineName, engineNames, securedEngines } from '../engines.ts';
+import { diskEngines, type EngineName, securedEngines } from '../engines.ts';
+import { httpGet, httpPut } from './http.ts';
 import { incrementHot } from './increment-hot.ts';
 import { scanPage } from './scan-page.ts';
 import { compareAndSet, strongPut } from './strong.ts';
-import type { Workload, WorkloadContext } from './workload.ts';
-
-/** Figures hang on those with many callers, so the plain name is theirs. */
-const manyCallers = 64;
+import { manyCallers, type Workload, type WorkloadContext } from './workload.ts';
 
 /** The workload with many callers, and with one, which shows how long an operation takes when nobody is in its way. */
 function withOneToo(workload: Omit<Workload, 'callers'>): Workload[] {
@@ -17,7 +15,7 @@ function withOneToo(workload: Omit<Workload, 'callers'>): Workload[] {
   ];
 }
 
-const differentEngines = engineNames.filter((name) => name !== 'plain');
+const differentEngines: readonly EngineName[] = ['ours', 'etcd', 'redis', 'ceiling'];
 
 const put: Omit<Workload, 'callers'> = {
   name: 'put',
@@ -81,7 +79,20 @@ function ycsb(letter: string, writes: number): Workload {
   };
 }
 
-/** Redis reads from its primary, and compares nothing. */
+/** The same operations on data that does not fit into memory. */
+function cold(name: string, workload: Omit<Workload, 'callers'>): Workload {
+  return {
+    ...workload,
+    name,
+    callers: manyCallers,
+    engines: diskEngines,
+    cold: true,
+    program: 'cc',
+    valueBytes: 10_000,
+  };
+}
+
+/** Redis and MongoDB read one copy, and compare nothing. */
 const quorumEngines = differentEngines.filter((name) => name !== 'redis');
 
 export const workloads: readonly Workload[] = [
@@ -95,8 +106,12 @@ export const workloads: readonly Workload[] = [
   ycsb('a', 0.5),
   ycsb('b', 0.05),
   ycsb('c', 0),
+  httpGet,
+  httpPut,
   overTls(put),
   overTls(get('get-one', 'one', differentEngines)),
+  cold('get-cold', get('get-one', 'one', diskEngines)),
+  cold('ycsb-b-cold', ycsb('b', 0.05)),
 ];
 
 export function findWorkload(name: string): Workload {

@@ -5,6 +5,10 @@ import { Zipf } from './zipf.ts';
 
 const distinctValues = 500;
 
+export function keyOf(number: number): string {
+  return `key:${String(number).padStart(12, '0')}`;
+}
+
 export class Records {
   readonly count: number;
   readonly valueBytes: number;
@@ -18,7 +22,7 @@ export class Records {
     this.count = count;
     this.valueBytes = valueBytes;
     this.#random = new Random(seed);
-    this.#keys = Array.from({ length: count }, (_, number) => `key:${String(number).padStart(12, '0')}`);
+    this.#keys = Array.from({ length: count }, (_, number) => keyOf(number));
     this.#values = Array.from({ length: distinctValues }, () => {
       const value = Buffer.alloc(valueBytes);
       fillValue(value, this.#random);

@@ -1,7 +1,10 @@
 /** What a workload of the cluster is: who takes part, and what each caller does again and again. */
 import type { Client, OrderedClient } from '../clients/client.ts';
 import type { EngineName } from '../engines.ts';
+import type { Speed } from '../run/job.ts';
 import type { Records } from './records.ts';
+
+export const manyCallers = 64;
 
 export interface Workload {
   readonly name: string;
@@ -10,13 +13,24 @@ export interface Workload {
   readonly engines: readonly EngineName[];
   /** Ours then has TLS and tokens. */
   readonly tls?: true;
+  /** The data is several times larger than the memory budget, and each read of the disk is delayed. */
+  readonly cold?: true;
+  /** A program that must be installed. */
+  readonly program?: 'cc' | 'wrk';
   /** The one size of values that it is measured with; default all. */
   readonly valueBytes?: number;
   /** Brings the system to where the workload starts. */
   prepare(context: WorkloadContext): Promise<Work>;
 }
 
-export interface Work {
+export type Work = CallerWork | ProgramWork;
+
+/** Another program sends the operations, and measures them. */
+export interface ProgramWork {
+  run(seconds: number): Promise<Speed>;
+}
+
+export interface CallerWork {
   operate(caller: number): Promise<unknown>;
   /** How many operations had an effect so far, where not all of them have one. */
   applied?(): number;
@@ -25,10 +39,15 @@ export interface Work {
 }
 
 export interface WorkloadContext {
+  readonly addresses: readonly string[];
   /** One for all callers. */
   readonly client: Client;
   readonly records: Records;
+  /** How long new nodes must work until their code is compiled. */
+  readonly runInSeconds: number;
   /** Resolves when every record is stored. */
+  readonly store: () => Promise<void>;
+  /** Stores every record, and then reads and writes for `runInSeconds`. */
   readonly load: () => Promise<void>;
   /** The same by linearizable writes. */
   readonly loadOrdered: () => Promise<void>;

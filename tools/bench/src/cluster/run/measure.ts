@@ -1,0 +1,58 @@
+/** Measures one stretch of work: its speed, and what it cost the servers. */
+import { Histogram } from '../../measurement/histogram.ts';
+import { sumProcessorTimeUs } from '../../measurement/process-io.ts';
+import { countReads, type SlowDisk } from '../../measurement/slow-disk.ts';
+import { runCallers } from '../../run/effort.ts';
+import type { CallerWork, Work } from '../workloads/workload.ts';
+import type { Cost, Speed } from './job.ts';
+
+export interface MeasuredServers {
+  readonly pids: readonly number[];
+  readonly disks: readonly SlowDisk[];
+}
+
+/** @throws if no operation was done */
+export async function measure(
+  { pids, disks }: MeasuredServers,
+  work: Work,
+  callers: number,
+  seconds: number,
+): Promise<Speed & Cost> {
+  const readsSoFar = (): number => disks.reduce((sum, disk) => sum + countReads(disk).reads, 0);
+  const [cpuBefore, readsBefore] = [sumProcessorTimeUs(pids), readsSoFar()];
+  const speed = await runWork(work, callers, seconds);
+  const [cpu, reads] = [sumProcessorTimeUs(pids), readsSoFar()];
+  const { operations } = speed;
+  if (operations === 0) throw new Error(`no operation was done in ${speed.seconds.toFixed(1)} s`);
+  return {
+    ...speed,
+    nodesCpuUs: cpu === undefined || cpuBefore === undefined ? undefined : (cpu - cpuBefore) / operations,
+    diskReadsPerOperation: disks.length === 0 ? undefined : (reads - readsBefore) / operations,
+  };
+}
+
+export function runWork(work: Work, callers: number, seconds: number): Promise<Speed> {
+  return 'run' in work ? work.run(seconds) : runWithCallers(work, callers, seconds);
+}
+
+async function runWithCallers(work: CallerWork, callers: number, forSeconds: number): Promise<Speed> {
+  const appliedBefore = work.applied?.() ?? 0;
+  const cpuBefore = process.cpuUsage();
+  const latency = new Histogram();
+  const started = performance.now();
+  const effort = { operations: Number.POSITIVE_INFINITY, seconds: forSeconds };
+  const done = await runCallers(callers, effort, latency, (_, caller) => work.operate(caller));
+  const seconds = (performance.now() - started) / 1000;
+  const { user, system } = process.cpuUsage(cpuBefore);
+  const operations = work.applied === undefined ? done : work.applied() - appliedBefore;
+  const percentileUs = (share: number): number => (latency.percentileNs(share) ?? 0) / 1000;
+  return {
+    operations,
+    seconds,
+    opsPerSecond: operations / seconds,
+    p50Us: percentileUs(0.5),
+    p99Us: percentileUs(0.99),
+    p999Us: percentileUs(0.999),
+    clientCpuUs: (user + system) / operations,
+  };
+}
