@@ -7,7 +7,7 @@ import {
   RecurringFaults,
   RequestError,
 } from '@kv/cluster-node';
-import { NodeFileSystem, openManifestFile, WorkerJobs, ZstdCodec } from '@kv/lsm-storage';
+import { diskSpaceOf, NodeFileSystem, openManifestFile, WorkerJobs, ZstdCodec } from '@kv/lsm-storage';
 import { scalingPorts } from './autoscaling.ts';
 import type { Config } from './config.ts';
 import { ConnectionRoom } from './connections/connection-room.ts';
@@ -28,8 +28,7 @@ import { checkSafety } from './security/safe-start.ts';
 import { StartError } from './start-error.ts';
 import { StorageCopy } from './storage-copy.ts';
 import { systemClock } from './system/clock.ts';
-import { diskSpaceOf } from './system/disk-space.ts';
-import { createLog } from './system/log.ts';
+import { createLog, type ProcessLog } from './system/log.ts';
 import { makeFolder } from './system/make-folder.ts';
 import { mostConnections, openFileLimit } from './system/open-files.ts';
 import { systemRandom } from './system/random.ts';

@@ -1,6 +1,6 @@
 import { tmpdir } from 'node:os';
+import { diskSpaceOf } from '@kv/lsm-storage';
 import { expect, it } from 'vitest';
-import { diskSpaceOf } from './system/disk-space.ts';
 import { tellWeight, weightIn } from './weight.ts';
 
 const data = tmpdir();

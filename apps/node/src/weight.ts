@@ -1,8 +1,8 @@
 /** How much of the data a node is to get, compared with the others: as its options say, or as large as its disk is. */
 import type { ClusterNode, Log } from '@kv/cluster-node';
+import { diskSpaceOf } from '@kv/lsm-storage';
 import { z } from 'zod';
 import type { Config } from './config.ts';
-import { diskSpaceOf } from './system/disk-space.ts';
 
 const bounds = { least: 0.01, most: 1000 };
 /** A weight in an option or a request. */

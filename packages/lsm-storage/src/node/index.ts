@@ -17,3 +17,4 @@ export { SqliteManifest } from './sqlite-manifest.ts';
 export type { SqliteDatabase, SqliteManifestOptions, SqliteStatement } from './sqlite-manifest.ts';
 export { WorkerJobs, type WorkerJobsOptions } from './worker-jobs.ts';
 export { ZstdCodec } from './zstd-codec.ts';
+export { diskSpaceOf } from './disk-space.ts';

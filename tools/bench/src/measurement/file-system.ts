@@ -1,5 +1,6 @@
 /** Which file system a folder is on and how much room it has: figures mean nothing without it. */
 import { readFileSync, realpathSync, statfsSync } from 'node:fs';
+import { diskSpaceOf } from '@kv/lsm-storage';
 
 export interface FileSystemFacts {
   /** As the kernel calls it (`ext4`), or its magic number where the kernel keeps no list of mounts. */
@@ -13,10 +14,10 @@ export interface FileSystemFacts {
 const memoryMagic: ReadonlySet<number> = new Set([0x01021994, 0x858458f6]);
 
 export function describeFileSystem(folder: string): FileSystemFacts {
-  const { type, bavail, bsize } = statfsSync(folder);
+  const { type } = statfsSync(folder);
   return {
     type: mountType(realpathSync(folder), readMounts()) ?? `0x${type.toString(16)}`,
-    freeBytes: bavail * bsize,
+    freeBytes: diskSpaceOf(folder).free,
     inMemory: memoryMagic.has(type),
   };
 }
