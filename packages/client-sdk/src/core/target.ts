@@ -102,7 +102,9 @@ function readToken(token: ConnectOptions['token']): Target['token'] {
 }
 
 function checkedToken(token: unknown): string {
-  if (typeof token === 'string' && /^kv_\w{8}_[\w-]+$/.test(token)) return token;
+  // A token that comes from a file or a secret often has a line end.
+  const text = typeof token === 'string' ? token.trim() : '';
+  if (/^kv_\w{8}_[\w-]+$/.test(text)) return text;
   throw invalid('a token begins with kv_, and is whole: copy what kv token create printed');
 }
 

@@ -34,6 +34,7 @@ it('reads files in UTF-16, as PowerShell writes them', () => {
 it('reads a token, or again and again the file that has it', () => {
   const [before, after] = ['kv_abcdefgh_1', 'kv_abcdefgh_2'];
   expect(fromEnv({ KV_URL: 'kvs://a', KV_TOKEN: before }).token?.()).toBe(before);
+  expect(fromEnv({ KV_URL: 'kvs://a', KV_TOKEN: `${before}\r\n` }).token?.()).toBe(before);
   const { token } = fromEnv({ KV_URL: 'kvs://a', KV_TOKEN: '', KV_TOKEN_FILE: file('token', `${before}\n`) });
   expect(token?.()).toBe(before);
   file('token', after);

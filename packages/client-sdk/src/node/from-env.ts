@@ -21,7 +21,7 @@ export function fromEnv(
   const tls = (): TlsOptions =>
     Object.fromEntries(Object.entries(files).map(([name, variable]) => [name, readNamed(variable, environment)]));
   const { KV_TOKEN: text, KV_TOKEN_FILE: file } = environment;
-  const token = text || (file ? () => readText('KV_TOKEN_FILE', file).trim() : undefined);
+  const token = text || (file ? () => readText('KV_TOKEN_FILE', file) : undefined);
   return parseTarget(url, { tls, token });
 }
 
