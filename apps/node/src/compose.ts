@@ -41,6 +41,8 @@ const mebibyte = 1024 * 1024;
 const faultTickMs = 5000;
 
 export interface NodeEvents {
+  /** The log is open. This comes first: a start may wait long for other founders, or for its storage. */
+  logging?(log: ProcessLog): void;
   /** The port is bound and the member has its identity on disk. */
   listening(): void;
   /** It serves, and has heard from the members that it can. */
@@ -71,6 +73,7 @@ export async function startNode(config: Config, events: NodeEvents): Promise<Run
   // First, because createLog makes missing folders readable for other users, and the log can be in the data folder.
   makeFolder(config.data);
   const log = createLog({ level: config.logLevel, file: config.logFile, fields: { node: self.name } });
+  events.logging?.(log);
   if (config.insecure === true || (!address.isLoopback && credentials === undefined)) {
     log.warn('listening-without-authentication', { host: address.host, port: address.port });
   }

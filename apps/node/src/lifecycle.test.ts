@@ -1,6 +1,16 @@
 import { spawnSync } from 'node:child_process';
 import { EventEmitter } from 'node:events';
-import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -109,6 +119,29 @@ describe('a node process', () => {
     expect(JSON.parse(await ask('/v1/cluster/status'))).toMatchObject({ insecure: true });
     expect(await ask('/')).toMatch(/^INSECURE: /);
     expect(readFileSync(logFile, 'utf8')).toContain('"event":"listening-without-authentication"');
+  });
+
+  it('reopens its log on SIGHUP, and keeps the old file if it cannot', async () => {
+    const logFile = join(cluster.folder, 'rotated.log');
+    const process = start({ 'log-file': logFile, 'log-level': 'info' });
+    await process.ready();
+    renameSync(logFile, `${logFile}.1`);
+    mkdirSync(logFile);
+    process.emit('SIGHUP');
+    expect(readFileSync(`${logFile}.1`, 'utf8')).toContain('"event":"log-not-reopened"');
+    rmdirSync(logFile);
+    process.emit('SIGHUP');
+    process.emit('SIGTERM');
+    expect(await process.ended()).toBe(0);
+    expect(readFileSync(logFile, 'utf8')).toMatch(/"log-reopened"[^]*"reason":"SIGTERM"/);
+  });
+
+  it('ends cleanly on SIGHUP if it logs to a terminal', async () => {
+    const process = new FakeProcess(args());
+    Object.assign(process.stdout, { isTTY: true });
+    await process.start().ready();
+    process.emit('SIGHUP');
+    expect(await process.ended()).toBe(0);
   });
 
   it.each(['SIGTERM', 'SIGINT', 'disconnect'])(

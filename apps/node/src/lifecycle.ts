@@ -4,6 +4,7 @@
  */
 import { startNode, type RunningNode } from './compose.ts';
 import { type Config, helpText, readConfig } from './config.ts';
+import type { ProcessLog } from './system/log.ts';
 import { withoutEcho } from './system/signals.ts';
 
 /** What a starter hears over IPC. */
@@ -29,6 +30,7 @@ class Lifecycle {
   readonly #host: Host;
   #who = 'node';
   #node: RunningNode | undefined;
+  #log: ProcessLog | undefined;
   #stopping = false;
 
   constructor(host: Host) {
@@ -51,6 +53,12 @@ class Lifecycle {
         withoutEcho(() => this.#stop(signal, config.drain)),
       );
     }
+    // SIGHUP comes from a program that rotates logs, or from a terminal that closes. A node that logs to this terminal ends with it.
+    const logsToTerminal = config.logFile === undefined && this.#host.stdout.isTTY;
+    this.#host.on('SIGHUP', () => {
+      if (!logsToTerminal) this.#log?.reopen();
+      else if (!this.#stopping) this.#stop('SIGHUP');
+    });
     this.#host.on('disconnect', () => {
       if (!this.#stopping) this.#stop('disconnect');
     });
@@ -71,6 +79,7 @@ class Lifecycle {
 
   async #run(config: Config): Promise<void> {
     this.#node = await startNode(config, {
+      logging: (log) => (this.#log = log),
       listening: () => this.#tell({ type: 'listening' }),
       ready: () => this.#tell({ type: 'ready' }),
       fatal: (error) => {

@@ -3,7 +3,7 @@
  * codes; never a key or a value.
  */
 import type { Log, LogFields } from '@kv/cluster-node';
-import { openSync, writeSync } from 'node:fs';
+import { closeSync, openSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { pino, stdSerializers } from 'pino';
 import { LineFile } from './line-file.ts';
@@ -19,11 +19,15 @@ export interface LogOptions {
   readonly fields: LogFields;
 }
 
+export interface ProcessLog extends Log {
+  /** Continues in a new file if the old one was renamed or removed. If that fails, it says so and keeps the old one. */
+  reopen(): void;
+}
+
 /** @throws StartError when the folder of the file cannot be made */
-export function createLog({ level, file, fields }: LogOptions): Log {
+export function createLog({ level, file, fields }: LogOptions): ProcessLog {
   const options = { level, base: fields, serializers: { error: stdSerializers.err }, messageKey: 'event' };
-  if (file !== undefined) makeFolder(dirname(file), usualMode);
-  const descriptor = file === undefined ? standardOutput : openSync(file, 'a');
+  let descriptor = file === undefined ? standardOutput : openToAppend(file);
   const lines = new LineFile(
     (bytes, from) => writeSync(descriptor, bytes, from),
     (lost) => logger.warn({ lines: lost }, 'log-lines-lost'),
@@ -33,5 +37,21 @@ export function createLog({ level, file, fields }: LogOptions): Log {
     info: (event, more = {}) => logger.info(more, event),
     warn: (event, more = {}) => logger.warn(more, event),
     error: (event, more = {}) => logger.error(more, event),
+    reopen: () => {
+      if (file === undefined) return;
+      try {
+        const old = descriptor;
+        descriptor = openToAppend(file);
+        closeSync(old);
+        logger.info('log-reopened');
+      } catch (error) {
+        logger.warn({ error }, 'log-not-reopened');
+      }
+    },
   };
+}
+
+function openToAppend(file: string): number {
+  makeFolder(dirname(file), usualMode);
+  return openSync(file, 'a');
 }
