@@ -35,6 +35,16 @@ export async function askToLeave(address: string, name: string, credentials?: Cr
   await change(address, path, { method: 'DELETE', credentials }, `${name} cannot leave`);
 }
 
+/** Removes a member that is down for good. Throws as {@link askToLeave}. */
+export async function askToRemove(
+  address: string,
+  { name, acceptDataLoss }: { readonly name: string; readonly acceptDataLoss: boolean },
+  credentials?: Credentials,
+): Promise<void> {
+  const path = `/v1/cluster/members/${encodeURIComponent(name)}/remove?accept-data-loss=${acceptDataLoss}`;
+  await change(address, path, { method: 'POST', credentials }, `${name} cannot be removed`);
+}
+
 /** Has the other members go on without these, which are gone for good. Throws as {@link askToLeave}. */
 export async function askToRecover(
   address: string,

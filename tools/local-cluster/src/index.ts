@@ -13,8 +13,9 @@
  */
 export { type Bounds, CommandLines, type Launcher } from './command-lines.ts';
 export { askNode, type Credentials, requestNode } from './ask-node.ts';
-export { askToLeave, askToRecover, type MemberStatus, parseStatus } from './cluster-status.ts';
+export { askToLeave, askToRecover, askToRemove, type MemberStatus, parseStatus } from './cluster-status.ts';
 export { LocalClusterError, type LocalClusterErrorCode } from './errors.ts';
+export { findProblems, type HealthStatus } from './health.ts';
 export { clusterLimits } from './limits.ts';
 export { type LaunchedNode, LocalCluster, type LocalClusterOptions } from './local-cluster.ts';
 export type { LocalNode } from './local-node.ts';

@@ -9,7 +9,7 @@ import { readJson } from '../places.mjs';
 import { createProgress } from '../progress.mjs';
 import { Refusal } from '../refusal.mjs';
 import { createTerminal } from '../terminal.mjs';
-import { leave, recover, status } from './members.mjs';
+import { leave, recover, remove, status } from './members.mjs';
 
 const usage = `usage:
   kv start [--nodes 3] [--port 7400] [--data .data]   start a cluster on this machine
@@ -17,7 +17,10 @@ const usage = `usage:
   kv node NUMBER [--data .data]                       start one node of that cluster again; the next number is a new node
   kv node --topology FILE --node NAME --data DIR …    start a node by its configuration: kv node --help
   kv status [HOST:PORT]                               show the members, as one node sees them
+  kv status --check                                   also end with 1 if the cluster refuses reads or writes
+  kv status --json                                    print the whole status, with the fields healthy and problems
   kv leave NAME                                       have a member give its data to the others, and stop
+  kv remove NAME [--accept-data-loss]                 remove a member that is down for good
   kv recover NAME NAME [--accept-data-loss]           continue without these members, if most of the cluster is lost
 
   kv init HOST HOST HOST [--out kv-cluster]           make a cluster of several machines, and print a command for each
@@ -68,6 +71,7 @@ const commands = {
   node,
   status: (argv) => ask(status, argv),
   leave: (argv) => ask(leave, argv),
+  remove: (argv) => ask(remove, argv),
   recover: (argv) => ask(recover, argv),
   init: (argv) => setUp('init', argv),
   join: (argv) => setUp('join', argv),
@@ -140,7 +144,7 @@ async function setUp(name, argv) {
  */
 async function ask(command, argv) {
   const { findWay } = await import(way.href);
-  return print(await command(argv, { kv, findWay }));
+  return print(await command(argv, { kv, findWay, print }));
 }
 
 /** @param {string} text */

@@ -1,6 +1,8 @@
-/** `kv status`, `kv leave` and `kv recover`: what any member of a running cluster is asked. */
+/** `kv status`, `kv leave`, `kv remove` and `kv recover`: what any member of a running cluster is asked. */
 import { parseArgs } from 'node:util';
 import { Refusal } from '../refusal.mjs';
+
+const acceptsLoss = 'accept-data-loss';
 
 /**
  * @typedef {object} Way
@@ -12,6 +14,7 @@ import { Refusal } from '../refusal.mjs';
 /**
  * @typedef {object} Caller
  * @property {string} kv what the user types for this program
+ * @property {(text: string) => void} print for a command that prints, and then fails
  * @property {(folder: string | undefined) => Way} findWay how to reach the cluster, and as whom; the folder is that of --ca
  */
 
@@ -20,14 +23,20 @@ import { Refusal } from '../refusal.mjs';
  * @param {Caller} caller
  * @returns {Promise<string>} what to print, as the others do
  */
-export async function status(argv, { kv, findWay }) {
-  const { folder, names } = read(argv, [0, 1], `${kv} status HOST:PORT`);
+export async function status(argv, { kv, findWay, print }) {
+  const { folder, names, has } = read(argv, [0, 1], `${kv} status HOST:PORT [--check] [--json]`, ['check', 'json']);
   const way = findWay(folder);
-  const { fetchOutlook, formatMembers } = await import('@kv/local-cluster');
+  const { fetchOutlook, findProblems, formatMembers } = await import('@kv/local-cluster');
   // The client takes addresses without a port too.
   const addresses = names.map((name) => (/:\d+$/.test(name) ? name : `${name}:7400`));
   const node = await findNode(names.length === 0 ? way : { ...way, addresses }, kv);
-  return [...formatMembers(node.members), ...(await fetchOutlook(node.address, node.credentials))].join('\n');
+  const problems = has('check') || has('json') ? await findProblems(node.status, node.credentials) : [];
+  const text = has('json')
+    ? JSON.stringify({ healthy: problems.length === 0, problems, ...node.status }, undefined, 2)
+    : [...formatMembers(node.members), ...(await fetchOutlook(node.address, node.credentials))].join('\n');
+  if (!has('check') || problems.length === 0) return text;
+  print(text);
+  throw new Refusal(problems.join('; '));
 }
 
 /**
@@ -46,14 +55,25 @@ export async function leave(argv, { kv, findWay }) {
  * @param {string[]} argv
  * @param {Caller} caller
  */
+export async function remove(argv, { kv, findWay }) {
+  const form = `${kv} remove NAME, with the name of a member that is down for good`;
+  const { folder, names, has } = read(argv, [1, 1], form, [acceptsLoss]);
+  const { askToRemove } = await import('@kv/local-cluster');
+  const { address, credentials } = await findNode(findWay(folder), kv);
+  await askToRemove(address, { name: names[0], acceptDataLoss: has(acceptsLoss) }, credentials).catch(refuse);
+  return `the others restore the copies that ${names[0]} had: ${kv} status tells how far it is`;
+}
+
+/**
+ * @param {string[]} argv
+ * @param {Caller} caller
+ */
 export async function recover(argv, { kv, findWay }) {
-  const accepts = '--accept-data-loss';
   const form = `${kv} recover NAME NAME, with the names of all members that are lost for good`;
-  const rest = argv.filter((argument) => argument !== accepts);
-  const { folder, names: lost } = read(rest, [1, Infinity], form);
+  const { folder, names: lost, has } = read(argv, [1, Infinity], form, [acceptsLoss]);
   const { askToRecover } = await import('@kv/local-cluster');
   const { address, credentials } = await findNode(findWay(folder), kv);
-  await askToRecover(address, { lost, acceptDataLoss: argv.includes(accepts) }, credentials).catch(refuse);
+  await askToRecover(address, { lost, acceptDataLoss: has(acceptsLoss) }, credentials).catch(refuse);
   return `the cluster goes on without ${lost.join(', ')}: ${kv} status tells how far it is`;
 }
 
@@ -61,15 +81,17 @@ export async function recover(argv, { kv, findWay }) {
  * @param {string[]} argv
  * @param {readonly [least: number, most: number]} count how many arguments stand for themselves
  * @param {string} form what to write if this is something else
+ * @param {readonly string[]} switches the options that take no value
  */
-function read(argv, [least, most], form) {
+function read(argv, [least, most], form, switches = []) {
   try {
     const { values, positionals: names } = parseArgs({
       args: argv,
-      options: { ca: { type: 'string' } },
+      options: { ...Object.fromEntries(switches.map((name) => [name, { type: 'boolean' }])), ca: { type: 'string' } },
       allowPositionals: true,
     });
-    if (names.length >= least && names.length <= most) return { folder: values.ca, names };
+    const has = (/** @type {string} */ name) => name in values;
+    if (names.length >= least && names.length <= most) return { folder: values.ca, names, has };
   } catch {
     // There is no such option, or --ca names no folder.
   }
@@ -90,12 +112,18 @@ async function findNode({ addresses, tls, token }, kv) {
   const credentials = tls && { ...tls, token };
   /** @type {string | undefined} */
   let refusal;
+  /** @type {string | undefined} */
+  let starting;
   for (const address of addresses) {
     const answer = await requestNode(address, '/v1/cluster/status', { credentials });
     const members = parseStatus(answer?.body);
-    if (members !== undefined) return { address, credentials, members };
-    refusal ??= /** @type {{ detail?: string } | undefined} */ (answer?.body)?.detail;
+    const status = /** @type {import('@kv/local-cluster').HealthStatus} */ (answer?.body);
+    if (members !== undefined) return { address, credentials, members, status };
+    const { code, detail } = /** @type {{ code?: string, detail?: string }} */ (answer?.body ?? {});
+    refusal ??= detail;
+    if (code === 'NOT_READY') starting ??= `${address} does not serve yet: ${detail}`;
   }
+  if (starting !== undefined) throw new Refusal(starting);
   // The client knows more of what can be wrong, with certificates above all. If it can connect, the node refused only this request.
   const failure =
     (await connect({ nodes: addresses, tls, token }).then(

@@ -21,6 +21,7 @@ afterEach(() => {
 
 const caller = {
   kv: 'npx kv',
+  print: vi.fn<(text: string) => void>(),
   findWay: (asked: string | undefined) => {
     folder = asked;
     return { addresses: ['127.0.0.1:7800', '127.0.0.1:7801'] };
@@ -101,6 +102,27 @@ describe('kv status', () => {
     expect(await status([], caller)).toContain('any node can fail, and requests still succeed');
   });
 
+  it('tells a script whether requests fail, by --json and by --check', async () => {
+    const members = [{ id: 'b', name: 'node-2', address: '', state: 'down', share: 1 }];
+    const body = { name: 'node-1', ready: true, members, keyspaces: [], canLose: { data: 1, availability: 0 } };
+    nodesThat(() => ({ body }));
+    const { status } = await import('../commands/members.mjs');
+    expect(JSON.parse(await status(['--json', '--check'], caller))).toEqual({ healthy: true, problems: [], ...body });
+
+    body.canLose.availability = -1;
+    const problem = 'too few copies of some keys are available: node-2 is down';
+    const json = await status(['--json'], caller);
+    expect(JSON.parse(json)).toMatchObject({ healthy: false, problems: [problem] });
+    await expect(status(['--json', '--check'], caller)).rejects.toMatchObject({ exitCode: 1, message: problem });
+    expect(caller.print).toHaveBeenLastCalledWith(json);
+  });
+
+  it('says what a node waits for that does not serve yet', async () => {
+    nodesThat(() => ({ status: 503, body: { code: 'NOT_READY', detail: 'it waits for node-3' } }));
+    const { status } = await import('../commands/members.mjs');
+    await expect(status([], caller)).rejects.toThrow('127.0.0.1:7800 does not serve yet: it waits for node-3');
+  });
+
   it('names the command as npx runs it when no node answers', async () => {
     await expect(statusWith(undefined)).rejects.toThrow(
       'no node answers at 127.0.0.1:7800, 127.0.0.1:7801: is it running? npx kv start',
@@ -116,10 +138,10 @@ describe('kv status', () => {
   });
 });
 
-describe('kv leave and kv recover', () => {
+describe('kv leave, kv remove and kv recover', () => {
   /** Types it where one node answers; `answer` is what it says to the request. */
   async function type(
-    command: 'leave' | 'recover',
+    command: 'leave' | 'remove' | 'recover',
     argv: string[],
     answer: Answer,
   ): Promise<{ asked: string[]; printed: string }> {
@@ -139,6 +161,16 @@ describe('kv leave and kv recover', () => {
     expect(asked.at(-1)).toBe(`POST http://127.0.0.1:7800/v1/cluster/recover?${query}`);
     expect(printed).toContain('goes on without node-2, node-3');
     await expect(type('recover', [], {})).rejects.toThrow('the names of all members that are lost');
+  });
+
+  it.each([
+    [[], false],
+    [['--accept-data-loss'], true],
+  ])('remove a member that is gone %j', async (more, accepts) => {
+    const { asked } = await type('remove', ['node-4', ...more], { status: 202 });
+    expect(asked.at(-1)).toBe(
+      `POST http://127.0.0.1:7800/v1/cluster/members/node-4/remove?accept-data-loss=${accepts}`,
+    );
   });
 
   it('ask a node, and say what happens', async () => {

@@ -79,6 +79,16 @@ describe('a server that was taken in and did not start', () => {
   });
 });
 
+it('a member that is down cannot leave, also if it has begun to, and the refusal names what removes it', () => {
+  const joined = changed(first, { kind: 'join', member: memberOf(4) });
+  const four = { ...joined, ...atOnce(growRing(joined)) };
+  const leave = { kind: 'leave', name: 'm4' } as const;
+  for (const state of [joined, four, changed(four, leave, 'alive')]) {
+    expect(() => changed(state, leave, 'down')).toThrow(/^m4 is down: .* kv remove m4/);
+  }
+  expect(() => changed(four, leave, 'unheard')).toThrow('m4 is down');
+});
+
 it('a member that leaves and was not heard counts as down while it still has copies', () => {
   const joined = changed(first, { kind: 'join', member: memberOf(4) });
   const four = { ...joined, ...atOnce(growRing(joined)) };

@@ -172,6 +172,8 @@ function checkLeft(state: TopologyState, goer: TopologyMember, kept: TopologySta
 function leaving(state: TopologyState, goer: TopologyMember, stateOf: StateOf): TopologyState {
   const { members, epoch, elastic = still } = state;
   const index = members.indexOf(goer);
+  const gone = `If it is gone for good, run kv remove ${goer.name}, or kv invite --replace ${goer.name} for a new server`;
+  checkUp(state, [goer], stateOf, `it cannot give its data to the others before it is back. ${gone}`);
   if (elastic.leaving.includes(index)) return state;
   checkLeft(state, goer, stayingOwners(state), 'lower the number of replicas');
   const others = members.filter((member) => member !== goer);

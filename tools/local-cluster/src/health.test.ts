@@ -1,0 +1,27 @@
+import { expect, it } from 'vitest';
+import { type HealthStatus, problemsIn } from './health.ts';
+
+const keyspace = { name: 'shop', replicas: 3, sloppy: true, readLevel: 'quorum', writeLevel: 'quorum' };
+const all = { keyspaces: [{ ...keyspace, writeLevel: 'all' }] };
+
+/** As n1 sees three members, of which the last ones are down. */
+function statusWith(down: number, more: Partial<HealthStatus> = {}): HealthStatus {
+  const members = [1, 2, 3].map((n) => ({ name: `n${n}`, address: '', state: n > 3 - down ? 'down' : 'alive' }));
+  return { name: 'n1', ready: true, canLose: { availability: 1 - down }, members, keyspaces: [keyspace], ...more };
+}
+const full = statusWith(0, { name: 'n2', diskFullForMs: 0 });
+const tooFew = 'too few copies of some keys are available';
+
+it.each<[string, HealthStatus, HealthStatus[], string[]]>([
+  ['all are alive', statusWith(0, all), [], []],
+  ['one is down', statusWith(1), [], []],
+  ['one disk is full', statusWith(0), [full], []],
+  ['two are down', statusWith(2), [], [`${tooFew}: n2 is down, n3 is down`]],
+  ['one is down and one is full', statusWith(1), [full], [`${tooFew}: n3 is down, the disk of n2 is full`]],
+  ['one is down and one starts', statusWith(1, { ready: false }), [], [`${tooFew}: n3 is down, n1 does not serve`]],
+  ['one is down, and writes need all', statusWith(1, all), [], ['keyspace shop needs all its copies: n3 is down']],
+])('names the problems if %s', (_, status, others, problems) => {
+  expect(problemsIn(status, others)).toEqual(problems);
+  const { canLose: _unknown, ...ofOldRelease } = status;
+  expect(problemsIn(ofOldRelease, others)).toEqual(problems);
+});

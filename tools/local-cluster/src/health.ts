@@ -1,0 +1,48 @@
+/** Tells a script whether the cluster serves reads and writes: `kv status --check` and `--json`. */
+import { askNode, type Credentials } from './ask-node.ts';
+
+/** The part of `GET /v1/cluster/status` that tells the health. Release 0.1.0 lacks `canLose`. */
+export interface HealthStatus {
+  readonly name: string;
+  readonly ready: boolean;
+  readonly diskFullForMs?: number;
+  readonly canLose?: { readonly availability: number };
+  readonly members: readonly { readonly name: string; readonly address: string; readonly state: string }[];
+  readonly keyspaces: readonly {
+    readonly name: string;
+    readonly replicas: number;
+    readonly sloppy: boolean;
+    readonly readLevel: string;
+    readonly writeLevel: string;
+  }[];
+}
+
+/**
+ * Returns a sentence for each reason why requests may fail. It also asks the other members that are alive, because only a member itself
+ * knows that its disk is full.
+ */
+export async function findProblems(status: HealthStatus, credentials?: Credentials): Promise<string[]> {
+  const others = status.members.filter(({ name, state }) => name !== status.name && state === 'alive');
+  const asked = others.map(({ address }) => askNode<HealthStatus>(address, '/v1/cluster/status', { credentials }));
+  const answers = (await Promise.all(asked)).filter((answer) => answer !== undefined);
+  return problemsIn(status, answers);
+}
+
+export function problemsIn(status: HealthStatus, others: readonly HealthStatus[]): string[] {
+  const { members, keyspaces, canLose } = status;
+  const away = members.filter(({ state }) => state !== 'alive').map(({ name, state }) => `${name} is ${state}`);
+  const refusing = [status, ...others].flatMap(({ name, ready, diskFullForMs }) => {
+    if (!ready) return [`${name} does not serve`];
+    return diskFullForMs === undefined ? [] : [`the disk of ${name} is full`];
+  });
+  const causes = [...away, ...refusing];
+  const because = causes.length === 0 ? '' : `: ${causes.join(', ')}`;
+  const fewestCopies = Math.min(...keyspaces.map(({ replicas }) => replicas));
+  const spare = canLose?.availability ?? Math.floor((fewestCopies - 1) / 2) - away.length;
+  if (refusing.length > spare) return [`too few copies of some keys are available${because}`];
+  if (causes.length === 0) return [];
+  return keyspaces
+    .filter(({ readLevel, writeLevel }) => readLevel === 'all' || writeLevel === 'all')
+    .filter(({ sloppy, replicas }) => !sloppy || members.length - causes.length < replicas)
+    .map(({ name }) => `keyspace ${name} needs all its copies${because}`);
+}
