@@ -11,7 +11,7 @@
  * - `CERTIFICATE_MISSING`: the cluster has tokens, and this node would not ask for them.
  * - `KEY_EXPOSED`: every user of the machine can read the private key.
  * - `KEY_MISMATCH`: the private key is that of another certificate.
- * - `CERTIFICATE_EXPIRED`, `CERTIFICATE_NOT_YET_VALID`: by the clock of this machine.
+ * - `CERTIFICATE_EXPIRED`, `CERTIFICATE_NOT_YET_VALID`: the certificate or an authority above it, by the clock of this machine.
  * - `CERTIFICATE_UNTRUSTED`: the CA has not signed it.
  * - `CERTIFICATE_UNFIT`: its usages do not let it be shown to clients and to members.
  * - `CERTIFICATE_OF_ANOTHER`: it is not that of this member.

@@ -56,6 +56,13 @@ describe('what a node tells of itself', () => {
     expect((await get('/livez')).body.toString()).toBe('alive\n');
     expect((await get('/readyz')).body.toString()).toBe('ready\n');
   });
+
+  it('is not ready once its certificate or authority has expired', async () => {
+    const protection = () => ({ certificateExpires: '2020-01-01T00:00:00.000Z' });
+    const app = createHttpApp({ ...nothing, status: () => cluster.node(0).member.status(), protection });
+    const response = await app.fetch(new Request('http://x/readyz'), { incoming: { url: '/readyz', headers: {} } });
+    expect([response.status, await response.text()]).toEqual([503, expect.stringContaining('expired on 2020')]);
+  });
 });
 
 describe('the metrics', () => {

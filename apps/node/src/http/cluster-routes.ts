@@ -62,6 +62,10 @@ export function addClusterRoutes(
       if (current?.ready !== true || isDraining()) {
         throw new Problem('NOT_READY', waiting() ?? 'this node is starting or stopping');
       }
+      const { certificateExpires: expires } = protection();
+      if (expires !== undefined && Date.parse(expires) < Date.now()) {
+        throw new Problem('NOT_READY', `the certificate of this node, or its authority, expired on ${expires}`);
+      }
       if (context.req.query('caught-up') !== undefined && !current.caughtUp) {
         throw new Problem('NOT_READY', 'this node serves, and is still comparing its data with the others');
       }

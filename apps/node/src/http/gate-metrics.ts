@@ -11,7 +11,7 @@ export interface MeasuredGate {
 export function addGateMetrics(registry: Registry, gate: MeasuredGate): void {
   const expires: Gauge = new Gauge({
     name: 'kv_certificate_expires_seconds',
-    help: "Seconds until this node's certificate expires.",
+    help: "Seconds until this node's certificate or an authority above it expires.",
     registers: [registry],
     collect: () => expires.set((gate.expiresAt.getTime() - Date.now()) / 1000),
   });

@@ -110,10 +110,10 @@ export const statusSchema = z.object({
     .literal(true)
     .optional()
     .meta({ description: 'Whoever reaches the answering node may do everything: it was started with --insecure.' }),
-  certificateExpires: z.iso
-    .datetime()
-    .optional()
-    .meta({ description: "When the answering node's certificate expires; absent: it does not speak TLS." }),
+  certificateExpires: z.iso.datetime().optional().meta({
+    description:
+      "When the answering node's certificate or an authority above it expires; absent: it does not speak TLS.",
+  }),
   clockAheadMs: z.number().meta({ description: 'How far its stamps are ahead of its wall clock.' }),
   clockCorrectionMs: z.number().meta({
     description: 'How far its corrected clock is ahead of its wall clock.',

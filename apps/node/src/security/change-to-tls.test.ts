@@ -62,6 +62,9 @@ const hasOpenssl = spawnSync('openssl', ['version']).status === 0;
 it.skipIf(!hasOpenssl)('a node changes to TLS with certificates that OpenSSL made', async () => {
   const commands = blockBehind('With OpenSSL 3').replaceAll('10.0.0.1', '127.0.0.1');
   execFileSync('sh', ['-ec', commands], { cwd: cluster.folder, stdio: 'pipe' });
+  // Python checks in this way from version 3.13 on.
+  const strictly = ['verify', '-x509_strict', '-CAfile', 'ca.pem', 'node-1.pem', 'admin.pem'];
+  execFileSync('openssl', strictly, { cwd: cluster.folder, stdio: 'pipe' });
   const files = { '--tls-certificate': 'node-1.pem', '--tls-key': 'node-1.key', '--tls-ca': 'ca.pem' };
   const options = Object.entries(files).flatMap(([option, name]) => [option, fileOf(name)]);
   expect(await readWith(options, cluster.folder)).toBe('as it was');

@@ -41,7 +41,7 @@ export class CredentialWatch {
       if (!isSame(found, this.#current)) {
         this.#current = found;
         changed(found);
-        log.info('certificate-renewed', { expires: found.certificate.validTo });
+        log.info('certificate-renewed', { expires: found.expiresAt.toISOString() });
       }
     } catch (error) {
       // Once may be the moment between one file and the next.
@@ -52,8 +52,9 @@ export class CredentialWatch {
   }
 
   #remind(): void {
-    const expires = this.#current.certificate.validTo;
-    if (Date.parse(expires) - Date.now() < soonMs) this.#dependencies.faults.met('certificate-expires', { expires });
+    const { expiresAt, expiring } = this.#current;
+    if (expiresAt.getTime() - Date.now() >= soonMs) return;
+    this.#dependencies.faults.met('certificate-expires', { expires: expiresAt.toISOString(), expiring });
   }
 }
 

@@ -17,6 +17,10 @@ export interface CredentialFiles {
 
 export interface Credentials {
   readonly certificate: X509Certificate;
+  /** The first moment at which the certificate or an authority above it expires. */
+  readonly expiresAt: Date;
+  /** Which of the two expires then. */
+  readonly expiring: 'certificate' | 'authority';
   /** Whole, since a server takes nothing over from its context before. */
   readonly context: SecureContextOptions;
   /** As the files are now. @throws StartError */
@@ -60,10 +64,14 @@ export async function readCredentials(files: CredentialFiles, owner: Owner): Pro
     throw new StartError('CERTIFICATE_EXPIRED', `${named} expired on ${certificate.validTo}: make a new one`);
   }
   const roots = authorities.filter((authority) => isSignedBy(authority, authority));
-  if (!isSigned([...chain, ...authorities], roots)) {
+  const paths = pathsToRoots([...chain, ...authorities], roots);
+  if (paths.length === 0) {
     const reason = `${named} is not signed by an authority in ${files.ca}, or the root above this authority is missing there`;
     throw new StartError('CERTIFICATE_UNTRUSTED', reason);
   }
+  const expires = authorityExpiry(paths, files.ca, now);
+  const expiring = expires <= Date.parse(certificate.validTo) ? 'authority' : 'certificate';
+  const expiresAt = new Date(Math.min(expires, Date.parse(certificate.validTo)));
   const usages = certificate.keyUsage as readonly string[] | undefined;
   if (usages !== undefined && ![serverUsage, clientUsage].every((usage) => usages.includes(usage))) {
     const reason = `${named} must be for servers and for clients (serverAuth and clientAuth): members are both`;
@@ -83,7 +91,7 @@ export async function readCredentials(files: CredentialFiles, owner: Owner): Pro
     // A session that is resumed says that its client was authorized, even if it never showed a certificate.
     secureOptions: constants.SSL_OP_NO_TICKET,
   };
-  return { certificate, context, again: () => readCredentials(files, owner) };
+  return { certificate, expiresAt, expiring, context, again: () => readCredentials(files, owner) };
 }
 
 async function read(path: string): Promise<string> {
@@ -124,14 +132,39 @@ function unreadable(path: string, reason: string, cause?: unknown): StartError {
 }
 
 /**
- * Whether a root has signed the first certificate, directly or through others of the list. Node's TLS server refuses everybody whose
- * chain of certificates ends below a root.
+ * Returns each list of authorities that leads from the first certificate, through others of the list, to a root. Node's TLS server refuses
+ * everybody whose chain of certificates ends below a root.
  */
-function isSigned([certificate, ...between]: readonly X509Certificate[], roots: readonly X509Certificate[]): boolean {
-  if (certificate === undefined) return false;
-  if (roots.some((root) => isSignedBy(certificate, root))) return true;
-  const issuer = between.find((other) => isSignedBy(certificate, other));
-  return issuer !== undefined && isSigned([issuer, ...between.filter((other) => other !== issuer)], roots);
+function pathsToRoots(
+  [certificate, ...others]: readonly X509Certificate[],
+  roots: readonly X509Certificate[],
+): X509Certificate[][] {
+  if (certificate === undefined) return [];
+  const between = others.filter((other) => !roots.includes(other));
+  const direct = roots.filter((root) => isSignedBy(certificate, root)).map((root) => [root]);
+  const indirect = between
+    .filter((issuer) => isSignedBy(certificate, issuer))
+    .flatMap((issuer) => {
+      const above = pathsToRoots([issuer, ...between.filter((other) => other !== issuer)], roots);
+      return above.map((path) => [issuer, ...path]);
+    });
+  return [...direct, ...indirect];
+}
+
+/**
+ * Returns until when one of the paths is valid, in milliseconds since 1970. An authority that was renewed with its old key gives two paths.
+ * @throws StartError if none is valid now
+ */
+function authorityExpiry(paths: readonly (readonly X509Certificate[])[], file: string, now: number): number {
+  const begun = paths.filter((path) => path.every(({ validFrom }) => Date.parse(validFrom) <= now));
+  if (begun.length === 0) {
+    const reason = `the authority in ${file} is not valid yet: look at the clock of this machine`;
+    throw new StartError('CERTIFICATE_NOT_YET_VALID', reason);
+  }
+  const expires = Math.max(...begun.map((path) => Math.min(...path.map(({ validTo }) => Date.parse(validTo)))));
+  if (expires >= now) return expires;
+  const reason = `an authority above the certificate expired on ${new Date(expires).toISOString()}: renew it in ${file}`;
+  throw new StartError('CERTIFICATE_EXPIRED', reason);
 }
 
 function isSignedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {

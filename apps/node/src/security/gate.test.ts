@@ -12,6 +12,7 @@ import { type Dialed, dialUpgrade } from '../connections/upgrade.ts';
 import type { HttpApp } from '../http/app.ts';
 import { HttpServer } from '../http/http-server.ts';
 import type { Problem } from '../http/problem-details.ts';
+import { certify, createAuthority, validFor } from '../setup/certificates.ts';
 import { send } from '../testing/raw-http.ts';
 import { type ClientTls, clusterId, TestCertificates } from '../testing/test-certificates.ts';
 import { eventually, memberId } from '../testing/test-cluster.ts';
@@ -118,6 +119,14 @@ it('takes up new certificates and a new authority without a failed request', asy
   await Promise.all(asking);
   agent.destroy();
   expect([...outcomes.keys()]).toEqual(['admitted']);
+});
+
+it('goes by an authority that expires before its certificate, and says so', async () => {
+  const authority = await createAuthority(clusterId, validFor(5));
+  const credential = await certify(authority, { type: 'member', clusterId, id });
+  certificates.write(folder, credential, authority.certificate);
+  await eventually(() => faults.includes('certificate-expires'));
+  expect(Math.round((gate.expiresAt.getTime() - Date.now()) / 86_400_000)).toBe(5);
 });
 
 it('keeps what it has while the files are of no use, and says so', async () => {

@@ -67,8 +67,9 @@ export class Gate implements ServerTls {
     return this.#credentials.context;
   }
 
+  /** When the certificate or an authority above it expires. */
   get expiresAt(): Date {
-    return new Date(this.#credentials.certificate.validTo);
+    return this.#credentials.expiresAt;
   }
 
   /** Connections and requests that were refused, by reason. */

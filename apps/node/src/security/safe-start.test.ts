@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { BasicConstraintsExtension, X509Certificate, X509CertificateGenerator } from '@peculiar/x509';
 import { afterAll, describe, expect, it } from 'vitest';
-import { certify, validFor } from '../setup/certificates.ts';
+import { certify, validFor, type Validity } from '../setup/certificates.ts';
 import { clusterId, TestCertificates } from '../testing/test-certificates.ts';
 import { memberId } from '../testing/test-cluster.ts';
 import { checkSafety, type SafetyOptions } from './safe-start.ts';
@@ -37,11 +37,14 @@ function fileWith(text: string): string {
 }
 
 /** Our authority as it is if another one has signed it, and that other one. Both as PEM. */
-async function withRoot(): Promise<readonly [authority: string, root: string]> {
+async function withRoot(
+  validity: Validity = validFor(1),
+  ofRoot = validity,
+): Promise<readonly [authority: string, root: string]> {
   const signingAlgorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
   const keys: webcrypto.CryptoKeyPair = await webcrypto.subtle.generateKey(signingAlgorithm, true, ['sign', 'verify']);
-  const terms = { ...validFor(1), signingAlgorithm, extensions: [new BasicConstraintsExtension(true)] };
-  const root = await X509CertificateGenerator.createSelfSigned({ ...terms, name: 'CN=root', keys });
+  const terms = { ...validity, signingAlgorithm, extensions: [new BasicConstraintsExtension(true)] };
+  const root = await X509CertificateGenerator.createSelfSigned({ ...terms, ...ofRoot, name: 'CN=root', keys });
   const { subjectName, publicKey } = new X509Certificate(ours.authority.certificate);
   const subject = { subject: subjectName, publicKey };
   const issuer = { issuer: root.subjectName, signingKey: keys.privateKey };
@@ -56,7 +59,12 @@ chmodSync(exposed.tlsKey, 0o604);
 const noKey = fileWith('x');
 chmodSync(noKey, 0o600);
 const twoDaysMs = 2 * 86_400_000;
+const [expired, early] = [validFor(-0.5), validFor(9, Date.now() + twoDaysMs)];
+const below = async (...validities: Validity[]) => tls(mine, (await withRoot(...validities)).join(''));
 const unfit = {
+  oldAuthority: await below(expired, validFor(1)),
+  oldRoot: await below(validFor(1), expired),
+  earlyAuthority: await below(early),
   old: tls(await ours.member(id, validFor(-0.5))),
   early: tls(await ours.member(id, validFor(9, Date.now() + twoDaysMs))),
   foreign: tls(await others.member(id)),
@@ -79,6 +87,9 @@ describe('a start is refused', () => {
     ['with the key of another certificate', { ...tls(), tlsKey: otherKey }, 'KEY_MISMATCH', /is not the private key/],
     ['with an old certificate', unfit.old, 'CERTIFICATE_EXPIRED', /make a new one/],
     ['before its certificate is valid', unfit.early, 'CERTIFICATE_NOT_YET_VALID', /look at the clock/],
+    ['with an expired authority', unfit.oldAuthority, 'CERTIFICATE_EXPIRED', /authority above .* expired on/],
+    ['with an expired root', unfit.oldRoot, 'CERTIFICATE_EXPIRED', /authority above .* expired on/],
+    ['before its authority is valid', unfit.earlyAuthority, 'CERTIFICATE_NOT_YET_VALID', /authority in/],
     ["with another authority's", unfit.foreign, 'CERTIFICATE_UNTRUSTED', /not signed by/],
     ['without the root above its authority', tls(mine, authorityBelow), 'CERTIFICATE_UNTRUSTED', /root above/],
     ["with a client's", unfit.client, 'CERTIFICATE_UNFIT', /serverAuth and clientAuth/],
@@ -86,6 +97,24 @@ describe('a start is refused', () => {
     ["with another cluster's", unfit.otherCluster, 'CERTIFICATE_OF_ANOTHER', /not of .* in cluster 1111/],
   ])('%s', async (_why, options, code, message) => {
     await expect(start(options)).rejects.toMatchObject({ code, message: expect.stringMatching(message) as string });
+  });
+});
+
+describe('credentials expire', () => {
+  const expiry = async (options: Partial<SafetyOptions>) => {
+    const { expiresAt, expiring } = (await start(options)).credentials!;
+    return [expiring, Math.round((expiresAt.getTime() - Date.now()) / 86_400_000)];
+  };
+
+  it('with the first certificate of their chain that does', async () => {
+    expect(await expiry(tls())).toEqual(['certificate', 730]);
+    expect(await expiry(await below(validFor(5), validFor(9)))).toEqual(['authority', 5]);
+    expect(await expiry(await below(validFor(9), validFor(5)))).toEqual(['authority', 5]);
+  });
+
+  it('with the later one of two certificates for the same authority', async () => {
+    const old = (await withRoot(expired)).join('');
+    expect(await expiry(tls(mine, old + ours.authority.certificate))).toEqual(['certificate', 730]);
   });
 });
 

@@ -34,7 +34,7 @@ export interface Validity {
 const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 const dayMs = 86_400_000;
 const authorityDays = 3650;
-const certificateDays = 730;
+export const certificateDays = 730;
 
 /** From a day ago, because clocks differ. */
 export function validFor(days: number, now = Date.now()): Validity {
@@ -60,7 +60,7 @@ export async function createAuthority(clusterId: string, validity = validFor(aut
 }
 
 /**
- * A certificate for a member or a client, with a key of its own.
+ * A certificate for a member or a client, with a key of its own. It never outlives the authority.
  *
  * @param holder undefined: whichever members have these hosts
  * @param hosts names and IP addresses under which a member is reached, beside those of loopback
@@ -78,7 +78,8 @@ export async function certify(
   const issuer = new X509Certificate(authority.certificate);
   const keys = await generateKeys();
   const certificate = await X509CertificateGenerator.create({
-    ...validity,
+    notBefore: validity.notBefore,
+    notAfter: validity.notAfter < issuer.notAfter ? validity.notAfter : issuer.notAfter,
     serialNumber: serialNumber(),
     subject: [{ CN: [holder === undefined ? 'kv' : holder.type === 'member' ? holder.id : holder.name] }],
     issuer: issuer.subjectName,

@@ -3,25 +3,28 @@
  *
  *     kv-cluster/
  *       cluster.json            the members, those invited later, and further names under which they are reached
- *       ca.pem, ca.key          what signs certificates
+ *       ca.pem, ca.key          what signs certificates; only commands that sign read the key
  *       node-1.invitation       for `kv join`, one for each member
  *       admin.pem, admin.key    the certificate of a client that may do everything
  */
+import { X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { MemberConfig, TopologyConfig } from '@kv/cluster-node';
 import { clientNamePattern } from '../security/certificate-holder.ts';
 import { makeFolder } from '../system/make-folder.ts';
-import { certify, createAuthority, type Credential } from './certificates.ts';
+import { certificateDays, certify, createAuthority, type Credential } from './certificates.ts';
 import { exportCommand } from './command-line.ts';
 import { hostOf, isShared } from './first-members.ts';
-import { writeInvitation } from './invitation.ts';
+import { type Invitation, writeInvitation } from './invitation.ts';
+import { warn } from './say.ts';
 import { SetupError } from './setup-error.ts';
 import { writeWhole } from './write-whole.ts';
 
 export const defaultFolder = 'kv-cluster';
 /** The text of a `.gitignore` that makes git ignore the whole folder. */
 const everything = '*\n';
+const dayMs = 86_400_000;
 
 export interface Cluster {
   readonly topology: TopologyConfig;
@@ -29,13 +32,20 @@ export interface Cluster {
   readonly alsoNamed: readonly string[];
   /** Servers that were invited when the cluster ran already. */
   readonly joined?: readonly MemberConfig[];
+  /** Ids of the joined servers that were invited in place of a member, each with the name of that member. */
+  readonly replacing?: Readonly<Record<string, string>>;
 }
 
 /** What `kv init` wrote of a cluster; undefined: the file is another one. */
 export function readCluster(path: string): Cluster | undefined {
   try {
-    const { topology, alsoNamed = [], joined = [] } = JSON.parse(readFileSync(path, 'utf8')) as Partial<Cluster>;
-    return topology && { topology, alsoNamed, joined };
+    const {
+      topology,
+      alsoNamed = [],
+      joined = [],
+      replacing = {},
+    } = JSON.parse(readFileSync(path, 'utf8')) as Partial<Cluster>;
+    return topology && { topology, alsoNamed, joined, replacing };
   } catch {
     return undefined;
   }
@@ -43,13 +53,12 @@ export function readCluster(path: string): Cluster | undefined {
 
 export class ClusterFolder {
   readonly path: string;
-  readonly #authority: Credential;
   #cluster: Cluster;
+  #authority: Credential | undefined;
 
-  private constructor(path: string, cluster: Cluster, authority: Credential) {
+  private constructor(path: string, cluster: Cluster) {
     this.path = path;
     this.#cluster = cluster;
-    this.#authority = authority;
   }
 
   /** The latest member of each address and each name: it has taken the place of those that were invited before it. */
@@ -73,13 +82,14 @@ export class ClusterFolder {
   }
 
   /**
-   * Writes the folder of a new cluster. It replaces the files of an interrupted `kv init`, which have no `ca.key`: that is written last.
+   * Writes the folder of a new cluster. It replaces the files of an interrupted `kv init`, which has not come as far as `ca.key`.
    * @throws SetupError where the folder is that of another cluster, or has files of another program that this would replace
    * @throws StartError where it cannot be made
    */
   static async create(name: string, cluster: Cluster): Promise<ClusterFolder> {
     const path = resolve(name);
-    if (existsSync(join(path, 'ca.key'))) {
+    // The owner of a finished folder may keep `ca.key` elsewhere.
+    if (['ca.key', 'admin.pem'].some((file) => existsSync(join(path, file)))) {
       const reason = `${path} holds the keys of a cluster already`;
       throw new SetupError(
         `${reason}: kv invite MEMBER prints the command for a server again. For another cluster, add --out DIR`,
@@ -92,7 +102,7 @@ export class ClusterFolder {
     }
     makeFolder(path);
     const authority = await createAuthority(cluster.topology.clusterId);
-    const folder = new ClusterFolder(path, cluster, authority);
+    const folder = new ClusterFolder(path, cluster);
     // `npx kv` runs in the folder of a project, which git may keep.
     folder.#write('.gitignore', everything);
     folder.#writeCluster();
@@ -103,30 +113,29 @@ export class ClusterFolder {
   /** @throws SetupError */
   static open(name: string): ClusterFolder {
     const path = resolve(name);
-    const read = (file: string): string => {
-      try {
-        return readFileSync(join(path, file), 'utf8');
-      } catch (error) {
-        const reason = `${join(path, file)} cannot be read (${(error as NodeJS.ErrnoException).code})`;
-        throw new SetupError(`${reason}: name the folder that kv init wrote with --ca DIR`);
-      }
-    };
-    const cluster = JSON.parse(read('cluster.json')) as Cluster;
-    return new ClusterFolder(path, cluster, { certificate: read('ca.pem'), key: read('ca.key') });
-  }
-
-  /** Remembers a server that is to join the running cluster. */
-  add(member: MemberConfig): void {
-    const { joined = [] } = this.#cluster;
-    this.#cluster = { ...this.#cluster, joined: [...joined, member] };
-    this.#writeCluster();
+    return new ClusterFolder(path, JSON.parse(readIn(path, 'cluster.json')) as Cluster);
   }
 
   /**
-   * Notes the new address of a member, and returns the member with it. If the folder lists another member there, that one gets the old
-   * address: it has left or moves too, and a topology file must not name an address twice.
+   * Returns the invitation of a server that is to join the running cluster, and remembers the server unless its address is shared.
+   * @param replace name of a member that is down for good, whose place the new one takes
    */
-  move(member: MemberConfig, address: string): MemberConfig {
+  async inviteNew(member: MemberConfig, replace?: string): Promise<string> {
+    const invitation = await this.#invitationOf(member, replace);
+    if (!isShared(member.address)) {
+      const { joined = [], replacing } = this.#cluster;
+      const replaced = replace !== undefined && { replacing: { ...replacing, [member.id]: replace } };
+      this.#cluster = { ...this.#cluster, joined: [...joined, member], ...replaced };
+      this.#writeCluster();
+    }
+    return this.#writeInvitation(invitation);
+  }
+
+  /**
+   * Returns the invitation of a member at a new address, and remembers the address. If the folder lists another member there, that one gets
+   * the old address: it has left or moves too, and a topology file must not name an address twice.
+   */
+  async inviteMoved(member: MemberConfig, address: string): Promise<string> {
     const moved = { ...member, address };
     const exchanged = (each: MemberConfig): MemberConfig => {
       if (each === member) return moved;
@@ -136,26 +145,40 @@ export class ClusterFolder {
     const { topology, joined = [] } = this.#cluster;
     const members = topology.members.map(exchanged);
     this.#cluster = { ...this.#cluster, topology: { ...topology, members }, joined: joined.map(exchanged) };
+    const line = await this.invite(moved);
     this.#writeCluster();
-    return moved;
+    return line;
   }
 
   /**
-   * Returns the invitation with which the member joins, with a new certificate in it, and writes it to a file as well.
-   * @param replace name of a member that is down for good, whose place the new one takes
+   * Returns the invitation of a known member, with a new certificate. This folder cannot know whether an invitation was ever used, so the
+   * new one also serves the earlier members of the same name.
    */
-  async invite(member: MemberConfig, replace?: string): Promise<string> {
+  async invite(member: MemberConfig): Promise<string> {
+    const all = this.#everyMember;
+    const before = all.slice(0, all.indexOf(member)).filter(({ name }) => name === member.name);
+    const again = (each: MemberConfig) => this.#invitationOf(each, this.#cluster.replacing?.[each.id]);
+    const earlier = before.length > 0 && { earlier: await Promise.all(before.map(again)) };
+    return this.#writeInvitation({ ...(await again(member)), ...earlier });
+  }
+
+  async #invitationOf(member: MemberConfig, replace: string | undefined): Promise<Invitation> {
     const { id, name, address } = member;
     const { topology, alsoNamed } = this.#cluster;
+    const authority = this.#signer();
     // Of servers that share an invitation, each draws an id when it joins.
     const holder = isShared(address) ? undefined : ({ type: 'member', clusterId: topology.clusterId, id } as const);
-    const credential = await certify(this.#authority, holder, [hostOf(address), ...alsoNamed]);
+    const credential = await certify(authority, holder, [hostOf(address), ...alsoNamed]);
     // The founding members may have left since.
-    const others = this.members.filter((other) => other !== member);
+    const others = this.members.filter((other) => other.name !== name && other.address !== address);
     const present = { ...topology, members: others.length > 0 ? others : topology.members };
     const joining = !topology.members.includes(member) && { topology: present, joining: member, replace };
-    const line = writeInvitation({ node: name, topology, ...joining, ca: this.#authority.certificate, ...credential });
-    this.#write(`${name}.invitation`, `${line}\n`);
+    return { node: name, topology, ...joining, ca: authority.certificate, ...credential };
+  }
+
+  #writeInvitation(invitation: Invitation): string {
+    const line = writeInvitation(invitation);
+    this.#write(`${invitation.node}.invitation`, `${line}\n`);
     return line;
   }
 
@@ -170,7 +193,7 @@ export class ClusterFolder {
       );
     }
     const { clusterId } = this.#cluster.topology;
-    this.#writeCredential(name, await certify(this.#authority, { type: 'client', clusterId, name }));
+    this.#writeCredential(name, await certify(this.#signer(), { type: 'client', clusterId, name }));
     return this.export({
       KV_CLIENT_CERTIFICATE: join(this.path, `${name}.pem`),
       KV_CLIENT_KEY: join(this.path, `${name}.key`),
@@ -185,6 +208,22 @@ export class ClusterFolder {
     return exportCommand({ KV_URL: url, KV_CA: join(this.path, 'ca.pem'), ...identity });
   }
 
+  /** @throws SetupError if the authority's key is not in the folder, or the authority has expired */
+  #signer(): Credential {
+    if (this.#authority !== undefined) return this.#authority;
+    const certificate = readIn(this.path, 'ca.pem');
+    const key = readIn(this.path, 'ca.key', 'this command signs a certificate, and needs the key of the authority');
+    const expires = new Date(new X509Certificate(certificate).validTo);
+    const renew = `make a new one with kv init --topology ${join(this.path, 'cluster.json')} --out DIR`;
+    const daysLeft = (expires.getTime() - Date.now()) / dayMs;
+    if (daysLeft <= 0) throw new SetupError(`the authority expired on ${expires.toISOString()}: ${renew}`);
+    if (daysLeft < certificateDays) {
+      warn(`the authority expires on ${expires.toISOString()}, and this certificate with it: ${renew}`);
+    }
+    this.#authority = { certificate, key };
+    return this.#authority;
+  }
+
   #writeCluster(): void {
     this.#write('cluster.json', `${JSON.stringify(this.#cluster, undefined, 2)}\n`);
   }
@@ -196,5 +235,15 @@ export class ClusterFolder {
 
   #write(file: string, text: string, mode = 0o600): void {
     writeWhole(join(this.path, file), text, mode);
+  }
+}
+
+/** @throws SetupError */
+function readIn(folder: string, file: string, remedy = 'name the folder that kv init wrote with --ca DIR'): string {
+  const path = join(folder, file);
+  try {
+    return readFileSync(path, 'utf8');
+  } catch (error) {
+    throw new SetupError(`${path} cannot be read (${(error as NodeJS.ErrnoException).code}): ${remedy}`);
   }
 }

@@ -15,6 +15,8 @@ export interface Invitation {
   readonly joining?: MemberConfig;
   /** Name of a member that is down for good, if the server takes its place. */
   readonly replace?: string | undefined;
+  /** Invitations of the earlier members of this name. One counts instead in a folder that holds its member. */
+  readonly earlier?: readonly Invitation[];
   /** PEM, as all that follows. */
   readonly ca: string;
   readonly certificate: string;

@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto';
 import type { MemberConfig } from '@kv/cluster-node';
 import { ClusterFolder, defaultFolder } from './cluster-folder.ts';
 import { readCommandLine } from './command-line.ts';
-import { isShared, layOutNewcomer, movedAddress } from './first-members.ts';
+import { layOutNewcomer, movedAddress } from './first-members.ts';
 import { joinCommand } from './invitation.ts';
 import { SetupError } from './setup-error.ts';
 
@@ -34,10 +34,8 @@ export async function run(args: readonly string[], kv: string): Promise<string> 
   const folder = ClusterFolder.open(ca);
   const { members } = folder;
   const member = folder.find(asked);
-  const inviteNew = async (newcomer: MemberConfig, gone?: string): Promise<string> => {
-    if (!isShared(newcomer.address)) folder.add(newcomer);
-    return joinCommand(await folder.invite(newcomer, gone), kv);
-  };
+  const inviteNew = async (newcomer: MemberConfig, gone?: string): Promise<string> =>
+    joinCommand(await folder.inviteNew(newcomer, gone), kv);
   if (host !== undefined) {
     // The folder does not list members that joined with a shared invitation.
     const gone = member?.name ?? asked;
@@ -58,7 +56,7 @@ export async function run(args: readonly string[], kv: string): Promise<string> 
 /** The member keeps its id, and gets a certificate for its new host. @throws SetupError */
 async function inviteMoved(folder: ClusterFolder, asked: string, to: string): Promise<string> {
   const member = folder.find(asked);
-  if (member !== undefined) return folder.invite(folder.move(member, movedAddress(to, member)));
+  if (member !== undefined) return folder.inviteMoved(member, movedAddress(to, member));
   const names = folder.members.map(({ name }) => name).join(', ');
   throw new SetupError(`the cluster has no member ${asked}: choose one of ${names}`);
 }

@@ -39,9 +39,10 @@ export interface JoinedFolder {
  * @throws SetupError where the folder is somebody else's
  */
 export function writeJoinedFolder(name: string, invitation: Invitation): JoinedFolder {
-  const { node, topology, joining, replace, ca, certificate, key } = invitation;
   const path = resolve(name);
   const file = (relative: string): string => join(path, relative);
+  const chosen = invitation.earlier?.find((each) => holds(file('security/certificate.pem'), each)) ?? invitation;
+  const { node, topology, joining, replace, ca, certificate, key } = chosen;
   const isKnown = isOfSameMember(path, file('security/certificate.pem'), certificate);
   const isRenewed = isKnown && isNewer(certificate, readPem(file('security/certificate.pem')));
   const { address = '' } = joining ?? topology.members.find((member) => member.name === node) ?? {};
@@ -95,6 +96,13 @@ function issueTicket(store: string, isKnown: boolean): void {
 function joinOptions({ members }: TopologyConfig, { address, rack, dataCentre }: MemberConfig): Record<string, string> {
   const place = { ...(rack !== undefined && { rack }), ...(dataCentre !== undefined && { dataCentre }) };
   return { join: members.map((member) => member.address).join(), address, ...place };
+}
+
+/** True if the file has a certificate of the member that the invitation is for. */
+function holds(certificateFile: string, { certificate }: Invitation): boolean {
+  if (!existsSync(certificateFile)) return false;
+  const [held, invited] = [readPem(certificateFile), certificate].map((pem) => holderOf(new X509Certificate(pem)));
+  return held !== undefined && invited !== undefined && uriOf(held) === uriOf(invited);
 }
 
 /** @throws SetupError where it is that of another one */

@@ -118,7 +118,7 @@ describe('kv init', () => {
 
   it('begins anew where it was interrupted, also beside other files', async () => {
     await kv('init', '10.0.0.1', '--out', folder);
-    rmSync(out('ca.key'));
+    for (const file of ['ca.key', 'admin.pem']) rmSync(out(file));
     writeFileSync(out('notes'), '');
     expect(await kv('init', '10.0.0.2', '--out', folder)).toContain('on 10.0.0.2:7400:');
   });
