@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import type { Version } from '@kv/quorum';
-import { decodeFrame } from '@kv/wire';
+import { decodeFrame, decodeRegisterValue, features, type Message } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { ChangeRequest, ChangeResult } from './requests.ts';
 import { TestCluster, type TestMember } from './testing/test-cluster.ts';
@@ -36,6 +36,18 @@ async function add(by: number, at: TestMember = a): Promise<ChangeResult> {
   return result;
 }
 
+function sumOf(result: ChangeResult | undefined): number | undefined {
+  return result?.outcome === 'applied' ? result.count : undefined;
+}
+
+/** The other members take this one for a member of release 0.2.0. */
+function makeOlder(older: TestMember): void {
+  const hello = older.node!.hello('node');
+  for (const { node } of cluster.members.filter((member) => member !== older)) {
+    node!.checkHello({ ...hello, features: hello.features - features.sums });
+  }
+}
+
 async function put(text: string, ttlMs?: number): Promise<void> {
   const to = { type: 'put', value: bytesOf(text), contentType: 'text/plain', ttlMs } as const;
   await together([ask(a, to)]);
@@ -47,8 +59,9 @@ async function value(): Promise<string> {
 }
 
 describe('a number in a strong keyspace', () => {
-  it('misses no addition of fifty clients and has none twice, though each is tried twice', async () => {
+  it('has each addition of fifty clients once, and tells both tries of each the sum that it made', async () => {
     let counter = 0;
+    const sums: unknown[] = [];
     const client = async (number: number): Promise<void> => {
       const at = (more: number): TestMember | undefined => cluster.members[(number + more) % 3];
       for (let made = 0; made < 4; made += 1) {
@@ -67,10 +80,13 @@ describe('a number in a strong keyspace', () => {
         const again = await ask(at(made + 1), { type: 'add', by: 1 }, operation);
         expect([first, again]).toMatchObject([{ outcome: 'applied' }, { outcome: 'applied' }]);
         expect('version' in again && again.version).toEqual('version' in first && first.version);
+        expect(sumOf(again)).toBe(sumOf(first));
+        sums.push(sumOf(again));
       }
     };
     await together(Array.from({ length: 50 }, (_, number) => client(number)));
     expect(await value()).toBe('200');
+    expect(new Set(sums)).toEqual(new Set(Array.from({ length: 200 }, (_, index) => index + 1)));
   });
 
   it('begins with 0, keeps its time to live, and may be anything finite', async () => {
@@ -97,16 +113,60 @@ describe('a number in a strong keyspace', () => {
     expect(await value()).toBe('9007199254740993');
   });
 
-  it('is not told to an addition that is tried again, where it is one that no message can hold by now', async () => {
-    const operation = { ms: cluster.time.wallMs(), counter: 1, actor: 'c'.repeat(32) };
-    await together([ask(a, { type: 'add', by: 1 }, operation)]);
-    await put('1e999');
+  it('gets the time to live of the addition that creates it, through any member', async () => {
     for (const member of cluster.members) {
-      const [again] = await together([ask(member, { type: 'add', by: 1 }, operation)]);
-      expect(again).toMatchObject({ outcome: 'applied' });
-      expect(again).not.toMatchObject({ count: expect.anything() as number });
+      const hit = async () => sumOf((await together([ask(member, { type: 'add', by: 1, ttlMs: 1000 })]))[0]);
+      expect(await hit()).toBe(1);
+      await cluster.elapse(600);
+      expect(await hit()).toBe(2);
+      await cluster.elapse(600);
+      expect(await value()).toBe('absent');
     }
   });
+});
+
+describe('an addition that is tried again', () => {
+  const retry = async (at: TestMember, operation: Version) =>
+    (await together([ask(at, { type: 'add', by: 1 }, operation)]))[0];
+  const stamp = (): Version => ({ ms: cluster.time.wallMs(), counter: 1, actor: 'c'.repeat(32) });
+
+  it('gets its own sum, whatever the key has by now', async () => {
+    const operation = stamp();
+    await retry(a, operation);
+    await add(10);
+    await put('1e999');
+    for (const member of cluster.members) expect(sumOf(await retry(member, operation))).toBe(1);
+  });
+
+  it('gets its sum only until the next change while a member is older, and never a later sum', async () => {
+    makeOlder(a);
+    makeOlder(b);
+    const operation = stamp();
+    expect([sumOf(await retry(a, operation)), sumOf(await retry(b, operation))]).toEqual([1, 1]);
+    await add(10);
+    const again = await retry(a, operation);
+    expect([again?.outcome, sumOf(again), await value()]).toEqual(['applied', undefined, '11']);
+  });
+});
+
+it('an older member gets neither remembered sums nor an addition with a time to live', async () => {
+  for (const older of cluster.members) {
+    await add(1);
+    makeOlder(older);
+    const got: Message[] = [];
+    older.intercept = (frame, from) => {
+      got.push(decodeFrame(frame.slice()).message);
+      older.node!.receive(from, frame);
+    };
+    const others = cluster.members.filter((member) => member !== older);
+    await together(others.map((member) => ask(member, { type: 'add', by: 1, ttlMs: 60_000 })));
+    await cluster.elapse(100);
+    const registers = got.flatMap((message) => (message.type === 'accept' ? [message.value as Uint8Array] : []));
+    expect(registers).not.toEqual([]);
+    expect(JSON.stringify(registers.map((bytes) => decodeRegisterValue(bytes).memory))).not.toContain('sum');
+    expect(got.filter(({ type }) => type === 'change')).toEqual([]);
+    for (const { node } of others) node!.checkHello(older.node!.hello('node'));
+  }
 });
 
 describe('changes of a key', () => {

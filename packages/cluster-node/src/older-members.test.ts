@@ -55,4 +55,25 @@ describe('members of earlier releases', () => {
       expect(told).toEqual({ ...message, entries: [longEntry(register), entries[1]] });
     }
   });
+
+  it('are told no sums, in any message that carries a register', () => {
+    const version = { ms: 1, counter: 2, actor: '0f'.repeat(16) };
+    const ballot = { counter: 1, proposer: 'p' };
+    const key = Uint8Array.of(1);
+    const messagesWith = (sum: { sum?: number }): Message[] => {
+      const recent = [{ id: version, result: { outcome: 'applied', version, ...sum } }] as const;
+      const value = { ...tombstoneRecord(version), memory: { recent, forgotten: undefined } };
+      const bytes = encodeRegisterValue(value);
+      const entries = [{ key, meta: encodeRegisterMeta({ version, accepted: ballot, deleted: true }), value: bytes }];
+      return [
+        { type: 'accept', partition: 0, key, ballot, value: bytes },
+        { type: 'prepare-reply', outcome: 'promised', accepted: { ballot, value } },
+        { type: 'register-query-reply', accepted: { ballot, version, value } },
+        { type: 'copied-range', entries, isLast: true, busyForMs: 0 },
+        { type: 'replica-scan-reply', entries, truncated: false, registers: true },
+      ];
+    };
+    const older = { knowsFeature: (_: string, feature: number) => (feature & features.sums) === 0 };
+    expect(messagesWith({ sum: 7 }).map((message) => inWordsOf('old', older, message))).toEqual(messagesWith({}));
+  });
 });

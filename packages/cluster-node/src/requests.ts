@@ -85,7 +85,7 @@ export type RequestCondition =
 export interface ChangeRequest extends RequestOptions {
   /**
    * `add` adds to the number that the key has, as JSON; a key without a value counts as 0. It is a conflict if the value is no number, or
-   * if the sum would not be exact.
+   * if the sum would not be exact. Its `ttlMs` applies only if the key has no value.
    */
   readonly to:
     | ({ readonly type: 'put'; readonly value: Uint8Array; readonly contentType: string } & Expiry)
@@ -103,7 +103,7 @@ type Replied<Outcome> = Omit<Extract<ChangeReply, { readonly outcome: Outcome }>
 
 /** What came of a change. `ChangeReply` says what each outcome means. */
 export type ChangeResult =
-  /** `deadline`: until when a value that was put lives. `count`: of an addition that was tried again, with what came after it as well. */
+  /** `deadline`: until when a value that was put lives. */
   | (Replied<'applied'> & { readonly deadline?: number })
   /** `current`: the value that stood in the way, where it is still there. */
   | (Replied<'conflict'> & { readonly current?: OpenedValue })

@@ -15,6 +15,7 @@ export const highestProtocol = 1;
  * `sparseScans`: a node takes `deadBy` in a `replica-scan`, and says that its tree differs where it has lost something of a range.
  * `elastic`: a node reads a topology with parts, and takes the messages by which copies move.
  * `shortRegisters`: a node reads registers in their short form.
+ * `sums`: a node reads registers that remember the sums of additions, and takes an addition with a time to live.
  * `traces`: a node takes requests that belong to a trace.
  * `centres`: a node knows levels and copies by data centre, and hands a write on to other members.
  * `allSparseScans`: a node takes `deadBy` also in strong keyspaces and in those with siblings.
@@ -28,6 +29,7 @@ export const features = {
   sparseScans: 16,
   elastic: 256,
   shortRegisters: 512,
+  sums: 65_536,
   traces: 1024,
   centres: 2048,
   allSparseScans: 4096,

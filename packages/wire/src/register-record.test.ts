@@ -251,6 +251,10 @@ describe('the frozen bytes', () => {
       { type: 'change', key, condition: { type: 'none' }, to: { type: 'add', by: -1.5 }, wantCurrent: false },
       '0001' + '6b' + '00' + '00' + ('03' + 'bff8000000000000') + '00',
     ],
+    [
+      { type: 'change', key, condition: { type: 'none' }, to: { type: 'add', by: 2, ttlMs: 3 }, wantCurrent: false },
+      '0001' + '6b' + '00' + '00' + ('04' + '4000000000000000' + '000000000003') + '00',
+    ],
     [{ type: 'change-reply', outcome: 'applied', version, receipt }, '01' + versionHex + receiptHex],
     [
       { type: 'change-reply', outcome: 'applied', version, receipt, count: 2 },

@@ -17,7 +17,7 @@ import { checkEnd, decode, encode, written } from './layout/layout.ts';
 import { boolean, u64, u8 } from './layout/scalars.ts';
 import type { Draft } from './layout/straight.ts';
 import { type RegisterValue, registerValue } from './messages/register.ts';
-import { metaInShort, readShortRegister, writeShortRegister } from './short-register.ts';
+import { metaInShort, readShortRegister, sumIn, writeShortRegister } from './short-register.ts';
 
 export interface RegisterMeta {
   readonly version: Version;
@@ -179,4 +179,27 @@ export function longEntry<Entry extends { readonly meta: Uint8Array; readonly va
   const long = encode(longForm, { ...decodeRegisterMeta(meta), layout: layoutVersion, kind: longKind });
   if (value === undefined || value.length === 0) return { ...entry, meta: long };
   return { ...entry, meta: long, value: encode(registerValue, decodeRegisterValue(value)) };
+}
+
+/** The register as members without the feature `sums` read it: the same object if it remembers no sum. */
+export function withoutSums(register: RegisterValue): RegisterValue {
+  const { memory } = register;
+  if (memory.recent.every(({ result }) => sumIn(result) === undefined)) return register;
+  const recent = memory.recent.map(({ id, result }) => ({
+    id,
+    result: result.outcome === 'applied' ? { outcome: result.outcome, version: result.version } : result,
+  }));
+  return { ...register, memory: { ...memory, recent } };
+}
+
+/** An entry of a storage as members without the feature `sums` read it: the same object unless it is a register with sums. */
+export function entryWithoutSums<Entry extends { readonly meta: Uint8Array; readonly value?: Uint8Array }>(
+  entry: Entry,
+): Entry {
+  const { meta, value } = entry;
+  const isRegister = meta[1] === shortKind || meta[1] === longKind;
+  if (!isRegister || value === undefined || value.length === 0) return entry;
+  const register = decodeRegisterValue(value);
+  const plain = withoutSums(register);
+  return plain === register ? entry : { ...entry, value: encodeRegisterValue(plain) };
 }

@@ -8,6 +8,7 @@ import type { ByteWriter } from './bytes/byte-writer.ts';
 import { wordAt } from './bytes/word-at.ts';
 import { malformed } from './errors.ts';
 import { actors, stamp } from './layout/fields.ts';
+import { finite } from './layout/scalars.ts';
 import { type Draft, has, isGiven } from './layout/straight.ts';
 import type { ChangeMemory, RegisterValue } from './messages/register.ts';
 
@@ -15,8 +16,8 @@ export const maxRemembered = 64;
 
 /** Frozen. The long form begins with a length of two bytes that is below 256. */
 const layout = 2;
-/** Frozen: how an operation ended. `As` and `With`: another version than its id follows. */
-const ends = { applied: 1, appliedAs: 2, conflict: 3, conflictWith: 4 } as const;
+/** Frozen: how an operation ended. `As` and `With`: another version than its id follows. `added`: a sum follows. */
+const ends = { applied: 1, appliedAs: 2, conflict: 3, conflictWith: 4, added: 5, addedAs: 6 } as const;
 const actorAt = 10;
 const actorBytes = 16;
 
@@ -33,6 +34,8 @@ export function writeShortRegister(to: ByteWriter, { meta, value, memory }: Regi
     to.u8(end);
     writeVersion(to, id, known);
     if (hasAnother(end) && result.version !== undefined) writeVersion(to, result.version, known);
+    const sum = sumIn(result);
+    if (sum !== undefined) finite.write(to, sum);
   }
   if (isGiven(to, forgotten)) stamp.codec.write(to, forgotten);
   to.bytes(value);
@@ -53,7 +56,11 @@ function readOperations(from: ByteReader, meta: Uint8Array): RegisterValue['memo
   for (let left = checkedCount(from.u8()); left > 0; left -= 1) {
     const end = checkedEnd(from.u8());
     const id = readVersion(from, known);
-    operations.push({ id, result: resultOf(end, hasAnother(end) ? readVersion(from, known) : id) });
+    const version = hasAnother(end) ? readVersion(from, known) : id;
+    operations.push({
+      id,
+      result: hasSum(end) ? { outcome: 'applied', version, sum: finite.read(from) } : resultOf(end, version),
+    });
   }
   return operations;
 }
@@ -64,7 +71,8 @@ export function checkShortRegister(from: ByteReader): void {
   from.skip(from.u8());
   let known = 1;
   for (let left = checkedCount(from.u8()); left > 0; left -= 1) {
-    for (let versions = hasAnother(checkedEnd(from.u8())) ? 2 : 1; versions > 0; versions -= 1) {
+    const end = checkedEnd(from.u8());
+    for (let versions = hasAnother(end) ? 2 : 1; versions > 0; versions -= 1) {
       const actor = from.u8();
       if (actor > known) throw unknownActor(actor);
       if (actor === known) {
@@ -73,6 +81,7 @@ export function checkShortRegister(from: ByteReader): void {
       }
       from.skip(stamp.minSize);
     }
+    if (hasSum(end)) finite.read(from);
   }
   if (has(from)) from.skip(stamp.minSize);
 }
@@ -82,10 +91,18 @@ export function metaInShort(register: Uint8Array): Uint8Array {
   return register.subarray(2, 2 + (register[1] ?? 0));
 }
 
-function endOf(id: Version, { outcome, version }: ChangeMemory): number {
+/** The sum that an operation made; undefined if it was no addition, or if the register does not remember it. */
+export function sumIn(result: ChangeMemory): number | undefined {
+  return result.outcome === 'applied' ? result.sum : undefined;
+}
+
+function endOf(id: Version, result: ChangeMemory): number {
+  const { outcome, version } = result;
   if (outcome === 'conflict') return version === undefined ? ends.conflict : ends.conflictWith;
   const { ms, counter, actor } = version;
-  return ms === id.ms && counter === id.counter && actor === id.actor ? ends.applied : ends.appliedAs;
+  const isId = ms === id.ms && counter === id.counter && actor === id.actor;
+  if (result.sum !== undefined) return isId ? ends.added : ends.addedAs;
+  return isId ? ends.applied : ends.appliedAs;
 }
 
 function resultOf(end: number, version: Version): ChangeMemory {
@@ -94,7 +111,11 @@ function resultOf(end: number, version: Version): ChangeMemory {
 }
 
 function hasAnother(end: number): boolean {
-  return end === ends.appliedAs || end === ends.conflictWith;
+  return end === ends.appliedAs || end === ends.conflictWith || end === ends.addedAs;
+}
+
+function hasSum(end: number): boolean {
+  return end >= ends.added;
 }
 
 /** An actor that came before is told by its number. */
@@ -137,8 +158,8 @@ function checkedCount(count: number): number {
 }
 
 function checkedEnd(end: number): number {
-  if (end >= ends.applied && end <= ends.conflictWith) return end;
-  throw malformed(`needed the end of an operation, 1 to 4, got ${end}`);
+  if (end >= ends.applied && end <= ends.addedAs) return end;
+  throw malformed(`needed the end of an operation, 1 to 6, got ${end}`);
 }
 
 function unknownActor(number: number): Error {

@@ -243,6 +243,11 @@ export const describeIncrement: DescribeRouteOptions = {
       description: 'What is added; it may be negative.',
     },
     {
+      ...ttlParameter,
+      description:
+        'The time to live of the counter, as for a put. It applies only if this request creates the counter: an existing one keeps its deadline.',
+    },
+    {
       name: 'Idempotency-Key',
       in: 'header',
       schema: { ...text, format: 'uuid' },
@@ -254,8 +259,8 @@ export const describeIncrement: DescribeRouteOptions = {
   responses: {
     200: {
       description:
-        'The number that the key has now. If an earlier attempt made the increment, this includes later ' +
-        'increments. It is `null` if something else was written since.',
+        'The sum that this increment made, also if an earlier attempt made it. It is `null` if the increment is made, ' +
+        'but the key does not remember its sum.',
       headers: versionHeaders,
       content: { 'application/json': { schema: { type: ['number', 'null'] } } },
     },

@@ -32,6 +32,8 @@ export function readPutRequest(incoming: IncomingMessage): PutKeyRequest {
 
 export interface IncrementRequest extends RequestOptions {
   readonly by: number;
+  /** Applies only if the increment creates the counter. */
+  readonly ttlMs: number | undefined;
 }
 
 /** The path of an increment ends with this, after the key. */
@@ -40,13 +42,13 @@ export const incrementStep = '/increment';
 /** @throws Problem */
 export function readIncrementRequest(incoming: IncomingMessage): IncrementRequest {
   const { path, parameters } = parseRequestTarget(incoming.url ?? '');
-  checkParameterNames(parameters, ['by', 'timeout', 'encoding']);
+  checkParameterNames(parameters, ['by', 'ttl', 'timeout', 'encoding']);
   const { keyspace, key } = keyAddress(path.slice(0, -incrementStep.length));
   const text = parameters.get('by') ?? '1';
   const by = /^-?\d+(\.\d+)?$/.test(text) ? Number(text) : Number.NaN;
   if (!Number.isFinite(by))
     throw new Problem('INVALID_PARAMETER', `by is a number such as 1 or -2.5, got ${quote(text)}`);
-  return { keyspace, key: keyIn(key, parameters), timeoutMs: timeoutOf(parameters), by };
+  return { keyspace, key: keyIn(key, parameters), timeoutMs: timeoutOf(parameters), by, ttlMs: ttlOf(parameters) };
 }
 
 function keyIn(segment: string, parameters: ReadonlyMap<string, string>): Uint8Array {

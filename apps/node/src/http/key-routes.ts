@@ -73,14 +73,15 @@ export function addKeyRoutes(app: Hono<{ Bindings: HttpBindings }>, dependencies
 
   app.post(incrementPath, describeRoute(describeIncrement), async (context) => {
     const { incoming } = context.env;
-    const { by, ...request } = readIncrementRequest(incoming);
+    const { by, ttlMs, ...request } = readIncrementRequest(incoming);
     const coordinator = await memberKnowing(member(context.env), request.keyspace);
     admitWrite(context.env, coordinator.admission, copiesOf(coordinator, request.keyspace));
     const [condition, operation] = [readCondition(incoming), operationIn(incoming)];
-    const change: ChangeRequest = { ...request, to: { type: 'add', by }, condition, operation };
+    const to = { type: 'add', by, ...(ttlMs !== undefined && { ttlMs }) } as const;
+    const change: ChangeRequest = { ...request, to, condition, operation };
     const result = await new Promise<ChangeResult>((resolve, reject) => coordinator.change(change, resolve, reject));
     const headers = changeHeaders(result, 'put', nameOf);
-    // Of one that was tried again the key may have something else by now.
+    // A retry of an increment whose sum is forgotten has succeeded too: an error would make its client add again.
     return context.json(result.outcome === 'applied' ? (result.count ?? null) : null, 200, headers);
   });
 }

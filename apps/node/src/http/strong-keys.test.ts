@@ -48,6 +48,24 @@ describe('a number in a strong keyspace over HTTP', () => {
     ]);
   });
 
+  it('tells a retry the sum that it made, not a later one', async () => {
+    const idempotent = { 'idempotency-key': changeIdAt(Date.now(), 'fedcba9876543210fed') };
+    const first = await add(0, '', idempotent);
+    await add(1);
+    expect((await add(2, '', idempotent)).body.toString()).toBe(first.body.toString());
+  });
+
+  it('gets its time to live from the increment that creates it', async () => {
+    const deadlineAfter = async (ttl: string): Promise<number> => {
+      await to(0, `${keys}/window/increment?ttl=${ttl}`, { method: 'POST' });
+      return Date.parse(String((await to(1, `${keys}/window`)).headers['kv-deadline']));
+    };
+    const deadline = await deadlineAfter('1h');
+    expect(Math.round((deadline - Date.now()) / 600_000)).toBe(6);
+    expect(await deadlineAfter('2d')).toBe(deadline);
+    expect(problemOf(await add(0, '?ttl=soon'))['code']).toBe('INVALID_TTL');
+  });
+
   it('is left alone where a condition of the request does not hold', async () => {
     const known = etagOf(await add(0));
     expect((await add(1, '', { 'if-match': known })).status).toBe(200);

@@ -19,7 +19,7 @@ export type ChangeAnswer =
   | {
       readonly outcome: 'applied';
       readonly version: Version;
-      /** Of an addition: what the key has with it, if that is a number. */
+      /** The sum that an addition made, if the key still knows it. */
       readonly count?: number | undefined;
       readonly receipt: Receipt;
     }
@@ -74,7 +74,7 @@ function changeMessage(change: KeyChange, operation: Version, expiry: Expiry): C
 
 function toOf(value: KeyChange['value'], operation: Version): ChangeTo {
   if (value === undefined) return { type: 'delete' };
-  if (typeof value === 'number') return { type: 'add', by: value };
+  if ('by' in value) return value;
   return { type: 'put', ...plain(value), ...lifeOf(value, operation) };
 }
 

@@ -41,6 +41,7 @@ import type { Sibling } from './siblings.ts';
  * - `OPERATION_FORGOTTEN`: so many changes of the key, or of keyspaces, came after this one that nobody knows of it any more;
  *   it was not made.
  * - `WRITE_UNKNOWN`: a write may have happened, now or later; the receipt, if any, names who holds it.
+ * - `SUM_UNKNOWN`: an increment was applied, but the key does not remember its sum. Repeating the call would add again.
  * - `SOME_FAILED`: of many keys some could not be read or written; `outcomes` says which, `cause` is the first failure.
  * - `DEFECT`: one of many operations failed with an unexpected error, which is the `cause`.
  * - `REFUSED`: nodes refused for a reason that this version does not know, or gave an answer that it cannot read.
@@ -94,12 +95,13 @@ export type KvErrorCode =
   | 'OPERATION_FORGOTTEN'
   | 'TIMEOUT'
   | 'WRITE_UNKNOWN'
+  | 'SUM_UNKNOWN'
   | 'SOME_FAILED'
   | 'DEFECT'
   | 'REFUSED';
 
 export interface KvErrorDetails {
-  readonly outcome?: 'rejected' | 'unknown' | undefined;
+  readonly outcome?: 'rejected' | 'unknown' | 'applied' | undefined;
   readonly receipt?: Receipt | undefined;
   readonly key?: Key | undefined;
   readonly raw?: Uint8Array | undefined;
@@ -115,8 +117,8 @@ export class KvError extends Error {
   readonly code: KvErrorCode;
   /** Trying the same again may succeed without anybody changing anything. */
   readonly retryable: boolean;
-  /** Of a write: `rejected` if nothing was stored, `unknown` if it may have been; absent for anything else. */
-  readonly outcome: 'rejected' | 'unknown' | undefined;
+  /** Of a write: `rejected` if nothing was stored, `unknown` if it may have been, `applied` with `SUM_UNKNOWN`. Other calls have none. */
+  readonly outcome: 'rejected' | 'unknown' | 'applied' | undefined;
   /** What each replica answered, where a coordinator got so far. */
   readonly receipt: Receipt | undefined;
   /** Whose value could not be read. */

@@ -1,5 +1,5 @@
 import type { Version } from '@kv/quorum';
-import { encodeRecordMeta } from '@kv/wire';
+import { encodeRecordMeta, features } from '@kv/wire';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { FakeCluster } from '../testing/fake-cluster.ts';
 import type { KvClient } from './client.ts';
@@ -78,6 +78,42 @@ describe('an increment', () => {
     cluster.node(index).worksForMs = 200;
     serve();
     expect(await cluster.settle(counters.increment('visits'))).toBe(41);
+  });
+
+  it('that is applied without a sum says so, and must not be repeated', async () => {
+    await connect();
+    cluster.everywhere(() => ({ type: 'change-reply', outcome: 'applied', version, receipt: receipt() }));
+    const error = await cluster.failure(counters.increment('visits'));
+    expect(error).toMatchObject({ code: 'SUM_UNKNOWN', outcome: 'applied', retryable: false });
+  });
+
+  it('passes its time to live on', async () => {
+    await connect();
+    serve();
+    await cluster.settle(counters.increment('visits', 1, { ttlMs: 500 }));
+    const sent = cluster.nodes.flatMap((node) => node.got('change').map(({ to }) => to));
+    expect(sent).toEqual([{ type: 'add', by: 1, ttlMs: 500 }]);
+    expect((await cluster.failure(counters.increment('visits', 1, { ttlMs: -1 }))).code).toBe('INVALID_TTL');
+  });
+
+  it('with a time to live is an update at nodes of release 0.2.0, which only a new counter gets it from', async () => {
+    for (const node of cluster.nodes) node.features -= features.sums;
+    await connect();
+    serve();
+    const counting = cluster.node(0).behaviour;
+    cluster.everywhere((message, node) =>
+      message.type === 'get' && message.key.length === 'new'.length
+        ? { type: 'get-reply', found: 'absent', receipt: receipt() }
+        : counting(message, node),
+    );
+    for (const [key, sum, ttlMs] of [
+      ['visits', 41, 0],
+      ['new', 1, 500],
+    ] as const) {
+      expect(await cluster.settle(counters.increment(key, 1, { ttlMs: 500 }))).toBe(sum);
+      const sent = cluster.nodes.flatMap((node) => node.got('change')).filter((each) => each.key.length === key.length);
+      expect(sent).toMatchObject([{ to: { type: 'put', ttlMs } }]);
+    }
   });
 
   it('says what it cannot do, and that nothing was changed', async () => {

@@ -1,32 +1,64 @@
 /** Adds to the number of a key where the key is, so that nobody has to read it. */
+import { formatVersion } from '@kv/quorum';
+import type { ChangeAnswer } from './change.ts';
 import { KvError } from './errors.ts';
 import type { KeyspaceCall } from './keyspace-call.ts';
 import { CannotCount } from './older-nodes.ts';
-import type { CallOptions } from './options.ts';
+import { type CallOptions, checkedTtl } from './options.ts';
 import { decodeValue, encodeValue } from './value.ts';
+import type { Addition } from './write-request.ts';
+
+export interface IncrementOptions extends Pick<CallOptions, 'timeoutMs' | 'signal'> {
+  /**
+   * The time to live of the counter if this call creates it, in milliseconds; 0: for ever. Default: the keyspace's. An existing counter
+   * keeps its deadline.
+   */
+  readonly ttlMs?: number | undefined;
+}
 
 /**
- * The number that the key has with this increment in it.
- * @throws KvError NOT_SUPPORTED in an eventual keyspace, INVALID_VALUE for what is no finite number, CONFLICT where the key has none
+ * Returns the sum that this increment made.
+ * @throws KvError NOT_SUPPORTED in an eventual keyspace, INVALID_VALUE for what is no finite number, CONFLICT where the key has none,
+ *   SUM_UNKNOWN
  */
 export async function increment(
   inside: KeyspaceCall,
   key: Uint8Array,
   by: number,
-  options: CallOptions,
+  { ttlMs, timeoutMs, signal }: IncrementOptions,
 ): Promise<number> {
   if (inside.rules.mode !== 'strong') {
     throw new KvError('NOT_SUPPORTED', 'increment needs a strong keyspace', { outcome: 'rejected' });
   }
-  if (!Number.isFinite(by)) throw new KvError('INVALID_VALUE', `a finite number can be added, got ${String(by)}`);
+  if (!Number.isFinite(by)) {
+    throw new KvError('INVALID_VALUE', `a finite number can be added, got ${typeof by === 'number' ? by : typeof by}`);
+  }
+  const addition: Addition = ttlMs === undefined ? { type: 'add', by } : { type: 'add', by, ttlMs: checkedTtl(ttlMs) };
+  const options = { timeoutMs, signal };
   try {
-    const answer = await inside.change(key, by, { condition: { type: 'none' }, wantCurrent: false }, options);
-    if (answer.outcome === 'applied') return answer.count ?? Number.NaN;
-    throw noNumber();
+    return sumIn(await inside.change(key, addition, { condition: { type: 'none' }, wantCurrent: false }, options));
   } catch (error) {
     const isOld = error instanceof KvError && error.cause instanceof CannotCount && error.outcome !== 'unknown';
     if (!isOld) throw error;
   }
+  return addByUpdate(inside, key, addition, options);
+}
+
+function sumIn(answer: ChangeAnswer): number {
+  if (answer.outcome === 'conflict') throw noNumber();
+  if (answer.count !== undefined) return answer.count;
+  const message = 'the increment was applied, but its answer was lost and the key has changed since: do not repeat it';
+  const { receipt, version } = answer;
+  throw new KvError('SUM_UNKNOWN', message, { outcome: 'applied', receipt, version: formatVersion(version) });
+}
+
+/** For nodes that cannot make the addition themselves. */
+async function addByUpdate(
+  inside: KeyspaceCall,
+  key: Uint8Array,
+  { by, ttlMs }: Addition,
+  options: CallOptions,
+): Promise<number> {
   let sum = by;
   await inside.update({
     key,
@@ -35,7 +67,9 @@ export async function increment(
       const before = current === undefined ? 0 : decodeValue(current.contentType, current.bytes);
       if (typeof before !== 'number') throw noNumber();
       sum = before + by;
-      return Promise.resolve(encodeValue(sum));
+      const isRounded = [before, by].every(Number.isInteger) && ![before, by, sum].every(Number.isSafeInteger);
+      if (isRounded) throw noNumber();
+      return Promise.resolve({ ...encodeValue(sum), ...(current === undefined && { ttlMs }) });
     },
   });
   return sum;

@@ -7,11 +7,11 @@ export { KvError, type KvErrorCode, type KvErrorDetails } from './errors.ts';
 export type { ConsistencyLevel } from '@kv/quorum';
 export type { Key } from './key.ts';
 export type { BatchOperation, BatchResult, Outcome } from './batch.ts';
+export type { IncrementOptions } from './increment.ts';
 export type { Entry } from './entry-reader.ts';
 export {
   Keyspace,
   type KeyspaceOptions,
-  type IncrementOptions,
   type UpdateOptions,
   type UpdateResult,
 } from './keyspace.ts';

@@ -5,7 +5,7 @@ import type { ClusterView } from './cluster.ts';
 import { type Entry, EntryReader } from './entry-reader.ts';
 import { asKvError, KvError, ofWrite } from './errors.ts';
 import { encodeKey, type Key, ownKey } from './key.ts';
-import { increment } from './increment.ts';
+import { increment, type IncrementOptions } from './increment.ts';
 import { KeyspaceValues, type MaybePromise, type ValueOptions } from './keyspace-values.ts';
 import { checkOptions, optionNames } from './option-names.ts';
 import type { CallOptions, DeleteOptions, ReadOptions, SetOptions } from './options.ts';
@@ -32,8 +32,6 @@ export interface UpdateOptions extends Pick<CallOptions, 'timeoutMs' | 'signal'>
   /** Stored with the value. Default: by the kind of the value, bytes, text or JSON. */
   readonly contentType?: string | undefined;
 }
-
-export type IncrementOptions = Pick<CallOptions, 'timeoutMs' | 'signal'>;
 
 export interface UpdateResult {
   /** `unchanged`: the key had no value, and was to have none. */
@@ -168,10 +166,9 @@ export class Keyspace<Value = unknown, Input = Value> {
 
   /**
    * In a strong keyspace: adds to the number that the key has, where that is, so that it is never read in vain and never added twice;
-   * no value is 0. Returns the number with it: if an answer was lost, with what others added since, and `NaN` if they put something
-   * else there.
+   * no value is 0. Returns the sum that this call made, also if the client had to retry it.
    * @throws KvError `NOT_SUPPORTED` in any other keyspace, `CONFLICT` where there is something else than a number,
-   * `WRITE_UNKNOWN` when it may have been added nevertheless
+   * `WRITE_UNKNOWN` when it may have been added nevertheless, `SUM_UNKNOWN` when it was added but the sum is lost
    */
   async increment(key: Key, by = 1, options: IncrementOptions = {}): Promise<number> {
     const take = (bytes: Uint8Array): Run<number> => {

@@ -6,8 +6,10 @@ import { features, type Message, unpackQuorum } from '@kv/wire';
  * @throws Error where it would do something else than was asked for
  */
 export function understoodWith(known: number, message: Message): Message {
-  if (message.type === 'change' && message.to.type === 'add' && (known & features.increments) === 0) {
-    throw new CannotCount('the node runs version 0.1.0, which cannot add to numbers');
+  if (message.type === 'change' && message.to.type === 'add') {
+    const needed = message.to.ttlMs === undefined ? features.increments : features.sums;
+    if ((known & needed) === 0)
+      throw new CannotCount('the node runs an earlier version, which cannot make this addition');
   }
   const asked = (known & features.centres) === 0 ? withoutCentres(message) : message;
   const understood = (known & features.mortalSiblings) === 0 ? withoutMortalSiblings(asked) : asked;

@@ -20,7 +20,7 @@ describe('an option that there is not', () => {
     ['nx', 'ifAbsent', () => values.delete('a', any({ nx: true }))],
     ['ifVersion', 'ifMatch', () => values.setMany([['a', 1]], any({ ifVersion: 'a' }))],
     ['abortSignal', 'signal', () => values.update('a', () => 1, any({ abortSignal: 1 }))],
-    ['ttlMs', undefined, () => values.increment('a', 1, any({ ttlMs: 1000 }))],
+    ['ttl', 'ttlMs', () => values.increment('a', 1, any({ ttl: 1000 }))],
     ['start', 'range', () => values.scanPage(any({ start: 'a' }))],
     ['gt', undefined, () => values.scanPage({ range: any({ gt: 'a' }) })],
     ['ttlMS', 'ttlMs', () => kv.keyspaces.create('a', {}, any({ ttlMS: 1 }))],

@@ -11,7 +11,7 @@ export const optionNames: Readonly<
 > = {
   /** Of every call for keys: programs pass one set of options to several. */
   call: ofCalls.split(' '),
-  increment: ['timeoutMs', 'signal'],
+  increment: ['timeoutMs', 'signal', 'ttlMs'],
   scan: `${ofCalls} prefix range values limit pageSize cursor onUnreadable`.split(' '),
   range: ['gte', 'lt'],
   keyspace: ['schema', 'resolve', 'bigint'],

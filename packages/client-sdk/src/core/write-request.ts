@@ -1,16 +1,19 @@
 /** A write to a key: it gets its stamp when it is sent first, and its value a deadline, which stays the same under a later stamp. */
 import type { Version } from '@kv/quorum';
-import type { Message, Put } from '@kv/wire';
+import type { ChangeTo, Message, Put } from '@kv/wire';
 import type { Request } from './request.ts';
 import type { Route } from './topology-view.ts';
 import type { EncodedValue } from './value.ts';
 import type { Judge } from './verdict.ts';
 import type { WriteClock } from './write-clock.ts';
 
+/** Adds to the number that the key has. */
+export type Addition = Extract<ChangeTo, { readonly type: 'add' }>;
+
 export interface Written {
   readonly key: Uint8Array;
-  /** `undefined` deletes the key. A number is added to the number that the key has. */
-  readonly value: EncodedValue | number | undefined;
+  /** `undefined` deletes the key. */
+  readonly value: EncodedValue | Addition | undefined;
   /** Default: the next stamp of the client. */
   readonly version?: Version | undefined;
 }
@@ -42,7 +45,7 @@ export class WriteRequest<Write extends Written, Result> implements Request<Resu
 
   get bytes(): number {
     const { key, value }: Written = this.#write;
-    return key.length + (typeof value === 'object' ? value.bytes.length : 0);
+    return key.length + (isValue(value) ? value.bytes.length : 0);
   }
 
   get onlyThere(): boolean | undefined {
@@ -55,7 +58,7 @@ export class WriteRequest<Write extends Written, Result> implements Request<Resu
 
   message(): Message {
     const { value, version = this.#clock.stamp() }: Written = this.#write;
-    this.#expiry ??= typeof value === 'object' ? this.#expiryOf(value) : forEver;
+    this.#expiry ??= isValue(value) ? this.#expiryOf(value) : forEver;
     return this.#kind.message(this.#write, version, this.#expiry, this.to);
   }
 
@@ -66,3 +69,7 @@ export class WriteRequest<Write extends Written, Result> implements Request<Resu
 }
 
 const forEver: Expiry = {};
+
+function isValue(value: Written['value']): value is EncodedValue {
+  return value !== undefined && 'bytes' in value;
+}

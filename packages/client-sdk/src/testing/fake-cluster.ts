@@ -47,7 +47,7 @@ export class FakeNode {
   worksForMs = 0;
   readonly received: Frame[] = [];
   /** 0: it is of version 0.1.0. */
-  features: number = features.deadlines | features.mortalSiblings | features.increments;
+  features: number = features.deadlines | features.mortalSiblings | features.increments | features.sums;
 
   constructor(index: number, behaviour: Behaviour) {
     this.id = `00000000-0000-4000-8000-${String(index + 1).padStart(12, '0')}`;

@@ -19,7 +19,7 @@ it('a number that is added to has each addition once', () => {
   expect(judged({ at: [0, 1], count: 1 }, { at: [2, 3], ...read, count: 0 }), 'lost').toBe(1);
   expect(judged({ at: [0, 1], count: 2 }), 'twice').toBe(1);
   expect(judged({ at: [0, 1], count: 1 }, { at: [2, 3], ...read }), 'no number').toBe(1);
-  expect(judged({ at: [0, 1], count: 1 }, { at: [2, 3], count: 1 }), 'over another').toBe(1);
+  expect(judged({ at: [0, 1], count: 1 }, { at: [2, 3], count: 1 }), 'over another').toBe(2);
   expect(
     judged({ at: [0, 9] }, { at: [0, 9] }, { at: [1, 2], ...read, count: 2 }, { at: [3, 4], ...read, count: 1 }),
   ).toBe(1);
@@ -29,4 +29,9 @@ it('one of unknown outcome may be there, and a rejected one may not', () => {
   const unknown = { at: [0, 1], outcome: 'unknown' } as const;
   for (const count of [0, 1]) expect(judged(unknown, { at: [2, 3], ...read, count })).toBe(0);
   expect(judged({ at: [0, 1], outcome: 'rejected' }, { at: [2, 3], ...read, count: 1 })).toBe(1);
+});
+
+it('additions at the same time get different sums', () => {
+  expect(judged({ at: [0, 9], count: 2 }, { at: [0, 9], count: 1 })).toBe(0);
+  expect(judged({ at: [0, 9], count: 2 }, { at: [0, 9], count: 2 })).toBe(2);
 });

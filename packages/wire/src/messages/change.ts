@@ -1,7 +1,7 @@
 /** What a client asks of a coordinator to change a key of a strong keyspace, and the answers with their receipts. */
 import type { Receipt, Version } from '@kv/quorum';
 import { longBytes } from '../layout/byte-strings.ts';
-import { type MessageLayouts, oneOf, optional, struct, trailing } from '../layout/composites.ts';
+import { mapped, type MessageLayouts, oneOf, optional, struct, trailing } from '../layout/composites.ts';
 import { type Content, content, contentType, key, meta, readVersion, version, writeVersion } from '../layout/fields.ts';
 import { boolean, choice, constant, finite, u48 } from '../layout/scalars.ts';
 import { type Draft, has, isGiven, straight } from '../layout/straight.ts';
@@ -19,11 +19,15 @@ interface ChangeToPut extends Content {
   readonly ttlMs?: number;
 }
 
-export type ChangeTo =
-  | ChangeToPut
-  | { readonly type: 'delete' }
-  /** Adds to the number that the key has, as JSON; none is 0. Only for nodes that count (`features.increments`). */
-  | { readonly type: 'add'; readonly by: number };
+/** Adds to the number that the key has, as JSON; none is 0. Only for nodes that count (`features.increments`). */
+interface ChangeToAdd {
+  readonly type: 'add';
+  readonly by: number;
+  /** As in a put, but used only if the key has no value yet. Only for nodes with the feature `sums`. */
+  readonly ttlMs?: number;
+}
+
+export type ChangeTo = ChangeToPut | { readonly type: 'delete' } | ChangeToAdd;
 
 export interface Change {
   readonly type: 'change';
@@ -52,7 +56,7 @@ export type ChangeReply =
       /** That the key has now: above the one before. */
       readonly version: Version;
       readonly receipt: Receipt;
-      /** Of an addition: the number that the key has with it; absent if something else has been written since. */
+      /** The sum that an addition made; absent if an earlier try made it, and the key does not remember the sum. */
       readonly count?: number;
     }
   | {
@@ -99,18 +103,34 @@ const condition = straight<ChangeCondition>(
   },
 );
 
-const toType = choice<ChangeTo['type']>({ put: 1, delete: 2, add: 3 });
+/** An addition with a time to live has a code of its own, so that the others keep their bytes. */
+type LaidTo =
+  | Exclude<ChangeTo, ChangeToAdd>
+  | Omit<ChangeToAdd, 'ttlMs'>
+  | { readonly type: 'add-expiring'; readonly by: number; readonly ttlMs: number };
+
+function laidTo(to: ChangeTo): LaidTo {
+  return to.type === 'add' && to.ttlMs !== undefined ? { type: 'add-expiring', by: to.by, ttlMs: to.ttlMs } : to;
+}
+
+const toType = choice<LaidTo['type']>({ put: 1, delete: 2, add: 3, 'add-expiring': 4 });
 const changeTo = straight<ChangeTo>(
-  oneOf<ChangeTo, 'type'>('type', {
-    put: [1, { ...content, ttlMs: optional(u48) }],
-    delete: [2, {}],
-    add: [3, { by: finite }],
-  }),
+  mapped<ChangeTo, LaidTo>(
+    oneOf<LaidTo, 'type'>('type', {
+      put: [1, { ...content, ttlMs: optional(u48) }],
+      delete: [2, {}],
+      add: [3, { by: finite }],
+      'add-expiring': [4, { by: finite, ttlMs: u48 }],
+    }),
+    laidTo,
+    (laid) => (laid.type === 'add-expiring' ? { ...laid, type: 'add' } : laid),
+  ),
   {
     read(from) {
       const its = toType.read(from);
       if (its === 'delete') return { type: its };
       if (its === 'add') return { type: its, by: finite.read(from) };
+      if (its === 'add-expiring') return { type: 'add', by: finite.read(from), ttlMs: from.u48() };
       const put: Draft<ChangeToPut> = {
         type: its,
         contentType: contentType.read(from),
@@ -121,9 +141,11 @@ const changeTo = straight<ChangeTo>(
       if (has(from)) put.ttlMs = from.u48();
       return put;
     },
-    write(to, value) {
+    write(to, given) {
+      const value = laidTo(given);
       toType.write(to, value.type);
-      if (value.type === 'add') finite.write(to, value.by);
+      if (value.type === 'add' || value.type === 'add-expiring') finite.write(to, value.by);
+      if (value.type === 'add-expiring') to.u48(value.ttlMs);
       if (value.type !== 'put') return;
       contentType.write(to, value.contentType);
       to.u8(value.codec);

@@ -4,10 +4,10 @@
  */
 import type { Accepted, Ballot, OperationMemory, Version } from '@kv/quorum';
 import { longBytes } from '../layout/byte-strings.ts';
-import { list, type MessageLayouts, oneOf, optional, struct, trailing } from '../layout/composites.ts';
+import { list, mapped, type MessageLayouts, oneOf, optional, struct, trailing } from '../layout/composites.ts';
 import { ballot, key, meta, readVersion, stamp, version, writeVersion } from '../layout/fields.ts';
 import type { Layout } from '../layout/layout.ts';
-import { boolean, choice, constant, u16 } from '../layout/scalars.ts';
+import { boolean, choice, constant, finite, u16 } from '../layout/scalars.ts';
 import {
   type Codec,
   type Draft,
@@ -18,11 +18,12 @@ import {
   type StraightLayout,
   writeItems,
 } from '../layout/straight.ts';
-import { checkShortRegister, maxRemembered } from '../short-register.ts';
+import { checkShortRegister, maxRemembered, sumIn } from '../short-register.ts';
 
 /** What a change came to, as a register remembers it for whoever tries it again. */
 export type ChangeMemory =
-  | { readonly outcome: 'applied'; readonly version: Version }
+  /** `sum`: the number that an addition made. Only for nodes with the feature `sums`. */
+  | { readonly outcome: 'applied'; readonly version: Version; readonly sum?: number }
   /** `version`: of the value that stood in the way, absent where there was none. */
   | { readonly outcome: 'conflict'; readonly version?: Version };
 
@@ -93,11 +94,25 @@ export type RegisterMessage = Prepare | PrepareReply | Accept | AcceptReply | Re
 
 type Remembered = RegisterValue['memory']['recent'][number];
 
-const outcome = choice<ChangeMemory['outcome']>({ applied: 1, conflict: 2 });
-const changeMemory = oneOf<ChangeMemory, 'outcome'>('outcome', {
-  applied: [1, { version }],
-  conflict: [2, { version: optional(version) }],
-});
+/** A change with a sum has a code of its own, so that the others keep their bytes. */
+type LaidMemory =
+  | { readonly outcome: 'applied'; readonly version: Version }
+  | { readonly outcome: 'conflict'; readonly version?: Version }
+  | { readonly outcome: 'added'; readonly version: Version; readonly sum: number };
+
+const outcome = choice<LaidMemory['outcome']>({ applied: 1, conflict: 2, added: 3 });
+const changeMemory = mapped<ChangeMemory, LaidMemory>(
+  oneOf<LaidMemory, 'outcome'>('outcome', {
+    applied: [1, { version }],
+    conflict: [2, { version: optional(version) }],
+    added: [3, { version, sum: finite }],
+  }),
+  (result) =>
+    result.outcome === 'applied' && result.sum !== undefined
+      ? { outcome: 'added', version: result.version, sum: result.sum }
+      : result,
+  (laid) => (laid.outcome === 'added' ? { ...laid, outcome: 'applied' } : laid),
+);
 
 export const remembered: StraightLayout<Remembered> = straight<Remembered>(
   struct<Remembered>({ id: version, result: changeMemory }),
@@ -106,13 +121,16 @@ export const remembered: StraightLayout<Remembered> = straight<Remembered>(
       const id = readVersion(from);
       const its = outcome.read(from);
       if (its === 'conflict' && !has(from)) return { id, result: { outcome: its } };
-      return { id, result: { outcome: its, version: readVersion(from) } };
+      if (its !== 'added') return { id, result: { outcome: its, version: readVersion(from) } };
+      return { id, result: { outcome: 'applied', version: readVersion(from), sum: finite.read(from) } };
     },
     write(to, { id, result }) {
       writeVersion(to, id);
-      outcome.write(to, result.outcome);
+      const sum = sumIn(result);
+      outcome.write(to, sum === undefined ? result.outcome : 'added');
       if (result.outcome === 'applied') writeVersion(to, result.version);
       else if (isGiven(to, result.version)) writeVersion(to, result.version);
+      if (sum !== undefined) finite.write(to, sum);
     },
   },
 );

@@ -241,8 +241,9 @@ const bounds = { prefix: bytes(0, 20, 4096) };
 export const scannedEntry: Arbitrary<ScannedEntry> = record({ key, meta }, { value });
 const scanned = fc.array(scannedEntry, few);
 const scanReply = { type: fc.constant('replica-scan-reply' as const), entries: scanned, truncated: fc.boolean() };
+const finite = fc.double({ noNaN: true, noDefaultInfinity: true });
 const changeMemory: Arbitrary<ChangeMemory> = fc.oneof(
-  record({ outcome: fc.constant('applied' as const), version }),
+  record({ outcome: fc.constant('applied' as const), version }, { sum: finite }),
   record({ outcome: fc.constant('conflict' as const) }, { version }),
 );
 export const remembered: Arbitrary<RegisterValue['memory']['recent'][number]> = record({
@@ -402,20 +403,14 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
           { ttlMs: u48 },
         ),
         record({ type: fc.constant('delete' as const) }),
-        record({ type: fc.constant('add' as const), by: fc.double({ noNaN: true, noDefaultInfinity: true }) }),
+        record({ type: fc.constant('add' as const), by: finite }, { ttlMs: u48 }),
       ),
       wantCurrent: fc.boolean(),
     },
     { operation: version, deadline: u48 },
   ),
   'change-reply': fc.oneof(
-    record({ ...changeReply, outcome: fc.constant('applied' as const), version }),
-    record({
-      ...changeReply,
-      outcome: fc.constant('applied' as const),
-      version,
-      count: fc.double({ noNaN: true, noDefaultInfinity: true }),
-    }),
+    record({ ...changeReply, outcome: fc.constant('applied' as const), version }, { count: finite }),
     record(
       { ...changeReply, outcome: fc.constant('conflict' as const) },
       { version, current: record({ meta, value }) },

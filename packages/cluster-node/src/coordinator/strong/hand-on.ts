@@ -40,7 +40,7 @@ export function handOn(
   const isUp = (owner: string): boolean =>
     membership.stateOf(owner) === 'alive' &&
     now - (lostAt.get(owner) ?? Number.NEGATIVE_INFINITY) >= doubtMs &&
-    handshake.knowsFeature(owner, features.increments, false);
+    handshake.knowsFeature(owner, change.needs ?? features.increments, false);
   const first = plan.replicas.find((owner) => owner === self || isUp(owner));
   if (change.message === undefined || first === undefined || first === self) return false;
   const message: Change = { operation, ...change.message() };

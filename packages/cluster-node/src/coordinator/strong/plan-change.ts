@@ -1,10 +1,10 @@
 /** A change as it was asked for, made ready for any number of attempts: its value is compressed once. */
 import { type Codec, noCodec } from '@kv/lsm-storage/core';
 import type { Version } from '@kv/quorum';
-import { type Change, deadlineOfMeta, isTombstoneMeta, type TopologyKeyspace } from '@kv/wire';
+import { type Change, deadlineOfMeta, features, isTombstoneMeta, type TopologyKeyspace } from '@kv/wire';
 import type { Uses } from '../../parts.ts';
 import { isDropped, openRecord, type StoredRecord, tombstoneRecord, valueRecords } from '../../record.ts';
-import type { ChangeRequest, ChangeResult } from '../../requests.ts';
+import type { ChangeRequest } from '../../requests.ts';
 import { deadlineOf } from '../../time-to-live.ts';
 import { checkContentType, checkValue, checkVersion } from '../request-checks.ts';
 import type { KeyChange } from './register-change.ts';
@@ -12,18 +12,18 @@ import type { KeyChange } from './register-change.ts';
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-export interface PlannedChange extends Pick<KeyChange, 'condition' | 'record'> {
+export interface PlannedChange extends Pick<KeyChange, 'condition' | 'record' | 'sumIn'> {
   /** As the client stamped it; `undefined`: the client cannot try it again, and this member stamps it. */
   readonly operation: Version | undefined;
   /** Of the value. */
   readonly bytes: number;
   /** Makes what hands it on to another member; absent where its condition cannot be told. */
   readonly message?: (() => Change) | undefined;
-  /** What is told of a change that was made, beside its version. */
-  readonly told?: ((held: StoredRecord | undefined) => Pick<Applied, 'deadline' | 'count'>) | undefined;
+  /** The `features` that a member needs to make it. Default: `increments`. */
+  readonly needs?: number | undefined;
+  /** The deadline of the value that it puts, for the answer. */
+  readonly deadline?: number | undefined;
 }
-
-type Applied = Extract<ChangeResult, { outcome: 'applied' }>;
 
 /**
  * @param nowMs milliseconds since 1970, from which a time to live is counted
@@ -36,7 +36,7 @@ export function planChange(
   nowMs: number,
 ): PlannedChange {
   if (condition.type === 'version') checkVersion(condition.version);
-  const deadline = to.type === 'delete' ? undefined : deadlineOf(to.type === 'put' ? to : {}, keyspace, nowMs);
+  const deadline = to.type === 'delete' ? undefined : deadlineOf(to, keyspace, nowMs);
   const message =
     condition.type === 'test'
       ? undefined
@@ -44,14 +44,14 @@ export function planChange(
   if (to.type === 'delete') return { operation, condition, record: tombstoneRecord, bytes: 0, message };
   if (to.type === 'add') {
     const record = sumsOf(to.by, deadline, codec);
-    return { operation, condition, record, bytes: 0, message, told: (held) => counted(numberIn(held, codec)) };
+    const needs = to.ttlMs === undefined ? undefined : features.sums;
+    return { operation, condition, record, bytes: 0, message, needs, sumIn: (held) => numberIn(held, codec) };
   }
   const { value, contentType } = to;
   checkValue(value, options.maxValueBytes);
   checkContentType(contentType);
   const record = valueRecords({ contentType, value, deadline }, keyspace.compressed ? codec : noCodec);
-  const told = deadline === undefined ? undefined : () => ({ deadline });
-  return { operation, condition, record, bytes: value.length, message, told };
+  return { operation, condition, record, bytes: value.length, message, deadline };
 }
 
 /** The deadline of a value is fixed here, or that it has none; a number that begins with an addition gets its own there. */
@@ -75,10 +75,6 @@ function sumsOf(by: number, deadline: number | undefined, codec: Codec): Planned
     const written = { contentType: 'application/json', value: encoder.encode(JSON.stringify(sum)) };
     return valueRecords({ deadline: isNew ? deadline : deadlineOfMeta(current.meta), ...written }, noCodec)(version);
   };
-}
-
-function counted(count: number | undefined): { readonly count?: number } {
-  return count === undefined ? {} : { count };
 }
 
 /** The longest that JSON makes of a number has 25 characters. */

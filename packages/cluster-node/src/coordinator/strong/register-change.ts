@@ -21,7 +21,7 @@ import type { RequestCondition } from '../../requests.ts';
 
 /**
  * Operations that a value remembers: the last one of each client, and others while there is room. More: a retry is recognised for
- * longer, behind more changes; about 10 bytes for each, and 16 for each client. The format has room for 64.
+ * longer, behind more changes; about 10 bytes for each, 8 for a sum, and 16 for each client. The format has room for 64.
  */
 export const rememberedOperations: MemoryLimits = { few: 16, many: 64, crowdedMs: 10_000 };
 
@@ -33,20 +33,29 @@ export interface KeyChange {
   readonly record: (version: Version, current: StoredRecord | undefined) => StoredRecord | undefined;
   /** Milliseconds since 1970 that it surely is, by which deadlines are judged: once for all attempts. */
   readonly nowMs: number;
+  /** Only an addition has this: it reads the number in a record. */
+  readonly sumIn?: ((record: StoredRecord) => number | undefined) | undefined;
+  /** True if the register may remember the sum for a retry. Default: it may not. */
+  readonly remembersSum?: (() => boolean) | undefined;
 }
 
 export type ChangeOutcome =
-  /** The version is above the one before, and that of the operation if that is above it: versions are in real order. */
-  | { readonly outcome: 'applied'; readonly version: Version }
+  /**
+   * The version is above the one before, and that of the operation if that is above it: versions are in real order. `sum` is the number
+   * that this addition made, never a later one; absent if the register does not know it any more.
+   */
+  | { readonly outcome: 'applied'; readonly version: Version; readonly sum?: number }
   /** Of the value that stood in the way, if there was one; with the value if that is what is there now. */
   | { readonly outcome: 'conflict'; readonly version?: Version; readonly current?: StoredRecord }
   /** Operations up to this stamp are forgotten: it may have been made. */
   | { readonly outcome: 'forgotten'; readonly forgotten: Stamp };
 
 type ChangeStep = Change<RegisterValue, ChangeOutcome>;
+type Applied = Extract<ChangeMemory, { outcome: 'applied' }>;
+type Conflict = Extract<ChangeMemory, { outcome: 'conflict' }>;
 
 export function changeOnce(change: KeyChange): (current: RegisterValue | undefined) => ChangeStep {
-  const { operation, condition, record, nowMs } = change;
+  const { operation, condition, record, nowMs, sumIn, remembersSum } = change;
   return (current) => {
     const live = withoutExpired(current, nowMs);
     /** The proposal of a change that writes nothing: a tombstone if the value has expired, else `undefined`, and the value stays. */
@@ -59,15 +68,17 @@ export function changeOnce(change: KeyChange): (current: RegisterValue | undefin
     const before = live && versionOfMeta(live.meta);
     /** `undefined`: the key has no value, or its value was deleted. */
     const found = live === undefined || isTombstoneMeta(live.meta) ? undefined : before;
-    if (known.kind === 'done') return { next: kept, result: withCurrent(known.result, live, found) };
+    if (known.kind === 'done') return { next: kept, result: recalled(known.result, live, found, sumIn) };
     const version = versionAbove(operation, before);
     const made = holds(condition, found) ? record(version, live) : undefined;
     if (made !== undefined) {
-      const result = { outcome: 'applied', version } as const;
-      const remembered = rememberLast<ChangeMemory>(memory, operation, result, rememberedOperations);
+      const applied = { outcome: 'applied', version } as const;
+      const result = withSum(applied, sumIn?.(made));
+      const noted = result !== applied && remembersSum?.() === true ? result : applied;
+      const remembered = rememberLast<ChangeMemory>(memory, operation, noted, rememberedOperations);
       return { next: { meta: made.meta, value: made.value, memory: remembered }, result };
     }
-    const conflict: ChangeMemory = { outcome: 'conflict', ...(found !== undefined && { version: found }) };
+    const conflict: Conflict = { outcome: 'conflict', ...(found !== undefined && { version: found }) };
     const result = withCurrent(conflict, live, found);
     // A conflict is final: another try of the operation may still be under way, and must not succeed after this answer. So the key
     // remembers the conflict, unless the condition can never hold again: versions only rise.
@@ -76,7 +87,10 @@ export function changeOnce(change: KeyChange): (current: RegisterValue | undefin
     // A key that never had a value may still get the version in the condition. So it gets a tombstone that remembers the conflict. This
     // tombstone is purged like any other.
     const { meta, value } = live ?? tombstoneRecord(operation);
-    return { next: { meta, value, memory: rememberLast(memory, operation, conflict, rememberedOperations) }, result };
+    return {
+      next: { meta, value, memory: rememberLast<ChangeMemory>(memory, operation, conflict, rememberedOperations) },
+      result,
+    };
   };
 }
 
@@ -101,11 +115,31 @@ function holds(condition: RequestCondition, version: Version | undefined): boole
 }
 
 /**
+ * The outcome of an operation that an earlier try has made. If the register has no sum for an addition, the value still tells it until the
+ * next change.
+ * @param found the version of the present value
+ */
+function recalled(
+  result: ChangeMemory,
+  live: RegisterValue | undefined,
+  found: Version | undefined,
+  sumIn: KeyChange['sumIn'],
+): ChangeOutcome {
+  if (result.outcome === 'conflict') return withCurrent(result, live, found);
+  const isLast = live !== undefined && sameVersion(found, result.version);
+  return result.sum === undefined && isLast ? withSum(result, sumIn?.(live)) : result;
+}
+
+function withSum(result: Applied, sum: number | undefined): Applied {
+  return sum === undefined ? result : { outcome: 'applied', version: result.version, sum };
+}
+
+/**
  * Adds the present value of the key to a conflict, if this value caused the conflict.
  * @param found the version of the present value
  */
-function withCurrent(result: ChangeMemory, live: RegisterValue | undefined, found?: Version): ChangeOutcome {
-  if (result.outcome === 'applied' || result.version === undefined) return result;
+function withCurrent(result: Conflict, live: RegisterValue | undefined, found?: Version): ChangeOutcome {
+  if (result.version === undefined) return result;
   const isThere = live !== undefined && sameVersion(found, result.version);
   return isThere ? { current: { meta: live.meta, value: live.value }, ...result } : result;
 }

@@ -4,7 +4,7 @@
  * holds the same value, and confirms one first where it does not.
  */
 import type { Receipt, Version } from '@kv/quorum';
-import { type RegisterValue, versionOfMeta } from '@kv/wire';
+import { features, type RegisterValue, versionOfMeta } from '@kv/wire';
 import { changeCounters, countRequest, countStoredRead } from '../../count-requests.ts';
 import type { Uses } from '../../parts.ts';
 import { openRecord, tombstoneRecord } from '../../record.ts';
@@ -21,7 +21,7 @@ import { StrongRead } from './strong-read.ts';
 
 export type StrongDependencies = ReadDriveDependencies &
   Uses<'ballots' | 'clocks' | 'codec' | 'durations' | 'handshake' | 'hlc'> &
-  Uses<'random' | 'stamps' | 'strategies' | 'timers'>;
+  Uses<'random' | 'stamps' | 'strategies' | 'timers' | 'topology'>;
 
 export type StrongRequest = Driven<RequestPlan>;
 
@@ -37,6 +37,14 @@ export class StrongCoordinator {
   readonly #dependencies: StrongDependencies;
   readonly #lines: KeyLines;
   readonly #links: LinkTimes = { lostAt: new Map(), answeredAt: new Map() };
+  /**
+   * No sum is stored while a member runs an older release, so that an upgrade that is under way can be taken back. A member that was not
+   * heard yet does not count: else one member that is down would cost the sums just when clients retry.
+   */
+  readonly #remembersSum = (): boolean => {
+    const { handshake, topology } = this.#dependencies;
+    return topology().state.members.every(({ id }) => handshake.knowsFeature(id, features.sums, true));
+  };
 
   constructor(dependencies: StrongDependencies) {
     this.#dependencies = dependencies;
@@ -97,9 +105,16 @@ export class StrongCoordinator {
    */
   make({ request, change, operation, done }: StampedChange, mayBeMade: boolean): void {
     const { clock, clocks, codec, hlc, strategies } = this.#dependencies;
-    const { condition, record, bytes, told } = change;
+    const { condition, record, bytes, sumIn, deadline } = change;
     const nowMs = clocks.certainMs();
-    const judge = strategies.changeOnce({ operation, condition, record, nowMs });
+    const judge = strategies.changeOnce({
+      operation,
+      condition,
+      record,
+      nowMs,
+      sumIn,
+      remembersSum: this.#remembersSum,
+    });
     let made!: ChangeOutcome;
     // Whether an acceptor may have been asked to accept the result of this change, by this try or an earlier one.
     let isProposed = mayBeMade;
@@ -115,12 +130,14 @@ export class StrongCoordinator {
       countRequest(this.#dependencies, changeCounters[result.outcome], clock.monotonicMs() - request.startedAt);
       done(result);
     };
-    const ended: LineJob['done'] = (failure, receipt, held) => {
+    const ended: LineJob['done'] = (failure, receipt) => {
       if (failure !== undefined) {
         const reason = failure === 'too-few-voters' ? 'too-few-replicas' : failure;
         answer({ outcome: isProposed ? 'unknown' : 'unavailable', reason, receipt });
       } else if (made.outcome === 'applied') {
-        answer({ outcome: made.outcome, version: made.version, receipt, ...told?.(held) });
+        const { outcome, version, sum: count } = made;
+        const told = count === undefined ? deadline !== undefined && { deadline } : { count };
+        answer({ outcome, version, receipt, ...told });
       } else if (made.outcome === 'forgotten') {
         // No later stamp of this member may be behind this one.
         hlc.merge(made.forgotten);
