@@ -186,7 +186,10 @@ export class ClientServer {
         return coordinator.put({ contentType, value, ...expiry, ...asked }, wrote, refuse);
       }
       case 'topology-request':
-        return answer({ type: 'topology', ...clientView(this.#parts.addresses.applyTo(this.#parts.topology().state)) });
+        return answer({
+          type: 'topology',
+          ...clientView(this.#parts.addresses.forClients(this.#parts.topology().state)),
+        });
       case 'change-keyspace': {
         const { id, change } = message;
         // No request has more time, and a timer of more than 2^31 - 1 ms would end at once.
@@ -262,7 +265,7 @@ function keyspaceReply(result: TopologyChangeResult, { addresses }: Parts): Mess
   if (result.outcome === 'refused') return refusal(result.error.code, result.error.message);
   if (result.outcome === 'changed') {
     const { behind } = result;
-    const topology = clientView(addresses.applyTo(result.topology));
+    const topology = clientView(addresses.forClients(result.topology));
     return behind.length === 0 ? { type: 'topology', ...topology } : { type: 'topology-behind', topology, behind };
   }
   if (result.outcome === 'unavailable') {

@@ -74,7 +74,8 @@ export async function openParts<Member>(
   }
   // The topology that a member got when it joined is older than the stored one, but an operator may have changed a file.
   const configured = new Map('epoch' in origin ? [] : origin.members.map(({ id, address }) => [id, address]));
-  const addresses = { own: config.address ?? self.address, configured, seeds: config.seeds ?? [] };
+  const atJoin = 'epoch' in origin ? origin.members.map(({ address }) => address) : [];
+  const addresses = { own: config.address ?? self.address, configured, seeds: config.seeds ?? [], atJoin };
   const set = Object.entries(given ?? {}).filter(([, value]) => value !== undefined);
   const options: ClusterNodeOptions = { ...defaultOptions, ...Object.fromEntries(set) };
   const expected = { clusterId, nodeId, create };

@@ -1,6 +1,6 @@
 /** Members that start at another address are found again. In these clusters a frame reaches a member only at its present address. */
 import { setImmediate } from 'node:timers/promises';
-import { encodeFrame, type GossipState } from '@kv/wire';
+import { decodeFrame, encodeFrame, type GossipState } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
 import { TestCluster, type TestMember } from '../testing/test-cluster.ts';
 
@@ -37,6 +37,16 @@ async function expectAllFound(afterMs = 3000): Promise<void> {
 
 function addressAt({ node }: TestMember, of: TestMember): string | undefined {
   return node?.status().members.find(({ id }) => id === of.id)?.address;
+}
+
+function addressesForClients({ node }: TestMember): string[] {
+  const header = { operationId: 1, keyspaceId: 0, deadlineMs: 1000, epoch: 0, stamp: { ms: 0, counter: 0 } };
+  let addresses: string[] = [];
+  node?.serve(encodeFrame(header, { type: 'topology-request' }), (frame) => {
+    const { message } = decodeFrame(frame);
+    if (message.type === 'topology') addresses = message.members.map(({ address }) => address);
+  });
+  return addresses;
 }
 
 /** Hands a member a message in which `from` tells the address of a member. */
@@ -163,6 +173,69 @@ describe('a copy of a cluster whose topology file has other addresses', () => {
     const ready = [a, b].map(({ node }) => node?.ready);
     await cluster.elapse(5000);
     expect({ received, ready }).toEqual({ received: [], ready: [true, true] });
+  });
+});
+
+describe('a cluster with a member that joined later', () => {
+  /** Stops four members, and returns a topology file with new addresses for the three founders. */
+  async function stopped() {
+    await start();
+    const fourth = await cluster.addMember();
+    await cluster.elapse(5000);
+    await killAll();
+    const members = cluster.topology.members.map((each, index) => ({ ...each, address: `copy:${index + 1}` }));
+    return { founders: cluster.members.slice(0, 3), fourth, topology: { ...cluster.topology, members } };
+  }
+
+  /** The member keeps its address, and stands for the original. */
+  function listenAs(original: TestMember): string[] {
+    const received: string[] = [];
+    original.intercept = (_, from) => void received.push(from);
+    return received;
+  }
+
+  it('is copied: the founders never dial the original of that member, nor name it to clients', async () => {
+    const { founders, fourth, topology } = await stopped();
+    const received = listenAs(fourth);
+    for (const member of founders) member.address = member.address.replace('memory', 'copy');
+    for (let starts = 0; starts < 2; starts += 1) {
+      for (const member of founders) await cluster.restart(member, { topology });
+      await cluster.elapse(6000);
+      expect(await cluster.put(founders[0]!, 'key', 'value')).toMatchObject({ outcome: 'applied' });
+      expect(addressesForClients(founders[0]!)).toEqual(['copy:1', 'copy:2', 'copy:3', `${fourth.id}.invalid:1`]);
+      for (const member of founders) await cluster.kill(member);
+    }
+    expect(received).toEqual([]);
+  });
+
+  it('is copied: that member never dials the original founders', async () => {
+    const { founders, fourth } = await stopped();
+    const received = founders.map(listenAs);
+    fourth.address = 'copy:4';
+    await cluster.restart(fourth, { seeds: ['copy:1'] });
+    await cluster.elapse(6000);
+    expect(received.flat()).toEqual([]);
+  });
+
+  it('is copied: all members find each other, and do not fall back to an original when its copy stops', async () => {
+    const { founders, fourth, topology } = await stopped();
+    for (const member of cluster.members) member.address = member.address.replace('memory', 'copy');
+    for (const member of founders) await cluster.restart(member, { topology });
+    await cluster.restart(fourth, { seeds: ['copy:1'] });
+    await expectAllFound(10_000);
+    await cluster.kill(fourth);
+    fourth.address = 'memory:4';
+    const received = listenAs(fourth);
+    await cluster.elapse(20_000);
+    expect(received).toEqual([]);
+  });
+
+  it('finds that member if only the founders have moved, and it is told one of their addresses', async () => {
+    const { founders, fourth, topology } = await stopped();
+    for (const member of founders) member.address = member.address.replace('memory', 'copy');
+    for (const member of founders) await cluster.restart(member, { topology });
+    await cluster.restart(fourth, { seeds: ['copy:1'] });
+    await expectAllFound(10_000);
   });
 });
 

@@ -2,6 +2,10 @@
  * The addresses of the members. The address that a member has told comes first, then that in the topology file, then that in the topology.
  * A told address is stored if it differs from the other two, so that a restart does not forget a move. A stored address counts only until
  * an operator changes the address of this member in the topology file.
+ *
+ * A member that starts at a new address, and is given only new addresses of the others, may be part of a copy of the cluster. The original
+ * members would take its frames for those of their own peer. So it withholds every address that it only remembers, until the member tells
+ * one again.
  */
 import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
 import {
@@ -10,6 +14,7 @@ import {
   type KnownAddress,
   type StoredAddress,
   systemKey,
+  type TopologyMember,
   type TopologyState,
 } from '@kv/wire';
 import type { Uses } from '../parts.ts';
@@ -23,6 +28,8 @@ export interface GivenAddresses {
   readonly configured: ReadonlyMap<string, string>;
   /** Any member may listen at one of these. */
   readonly seeds: readonly string[];
+  /** The addresses of the members when this one joined; empty for a founder. Seeds may still name those that have left since. */
+  readonly atJoin: readonly string[];
 }
 
 function recallAddresses(engine: StorageEngine): readonly StoredAddress[] {
@@ -43,6 +50,8 @@ export class AddressBook {
   readonly #told: Map<string, KnownAddress>;
   /** The members that have moved at some time. Their addresses are stored. */
   readonly #moved: Set<string>;
+  /** The members whose remembered addresses must not be dialed. They are stored with an empty address. */
+  readonly #withheld: Set<string>;
   #isStored = true;
 
   constructor(parts: Uses<'engine' | 'failures' | 'identity' | 'self' | 'topology'>, given: GivenAddresses) {
@@ -50,11 +59,16 @@ export class AddressBook {
     this.given = given;
     this.#parts = parts;
     const counts = ({ id, configured }: StoredAddress): boolean => id === self || configured === this.#configured(id);
-    const stored = recallAddresses(engine).filter(counts);
-    this.#told = new Map(stored.map((each) => [each.id, each]));
+    const recalled = recallAddresses(engine);
+    const stored = recalled.filter(counts);
+    this.#told = new Map(stored.filter(({ address }) => address !== '').map((each) => [each.id, each]));
+    this.#withheld = new Set(stored.filter(({ address }) => address === '').map(({ id }) => id));
     this.#moved = new Set(this.#told.keys());
     // The others may have another topology file, so the own one does not count here.
-    if (given.own !== (this.#told.get(self) ?? topology().member(self))?.address) this.#noteMove(self);
+    if (given.own !== (this.#told.get(self) ?? topology().member(self))?.address) {
+      this.#noteMove(self);
+      if (this.#isGivenOnlyNewAddresses(recalled)) this.#withholdUnconfigured();
+    }
     this.#told.set(self, { id: self, generation: identity.generation, address: given.own });
   }
 
@@ -66,6 +80,20 @@ export class AddressBook {
   /** Empty if the member is not known. */
   of(member: string): string {
     return this.#told.get(member)?.address ?? this.listed(member) ?? '';
+  }
+
+  /** As {@link of}, but a withheld address becomes a name that never resolves (RFC 6761): the member is unreachable as usual. */
+  toDial(member: string): string {
+    return this.#withheld.has(member) ? `${member}.invalid:1` : this.of(member);
+  }
+
+  /** As {@link applyTo}, with the addresses of {@link toDial}. */
+  forClients(state: TopologyState): TopologyState {
+    const applied = this.applyTo(state);
+    if (this.#withheld.size === 0) return applied;
+    const hide = (member: TopologyMember): TopologyMember =>
+      this.#withheld.has(member.id) ? { ...member, address: this.toDial(member.id) } : member;
+    return { ...applied, members: applied.members.map(hide) };
   }
 
   /** Returns the topology with the addresses of this book; the same object if it has them already. */
@@ -86,12 +114,13 @@ export class AddressBook {
   hear(told: KnownAddress): void {
     if (this.knowsLater(told)) return;
     const { id, generation, address } = told;
-    if (address !== this.of(id)) this.#noteMove(id);
+    if (this.#withheld.delete(id) || address !== this.of(id)) this.#noteMove(id);
     this.#told.set(id, { id, generation, address });
   }
 
   /** A new epoch may have lost members, or name an older address than the epoch before. */
   follow(): void {
+    for (const id of this.#withheld) if (this.listed(id) === undefined) this.#withheld.delete(id);
     for (const { id, address } of this.#told.values()) {
       const listed = this.listed(id);
       if (listed === undefined) this.#told.delete(id);
@@ -113,7 +142,8 @@ export class AddressBook {
   /** Returns the write that stores the addresses. The healer repeats it before it removes damaged data. */
   restated(): BatchOperation[] {
     const moved = [...this.#told.values()].filter(({ id }) => this.#moved.has(id));
-    const members = moved.map((each) => ({ ...each, configured: this.#configured(each.id) }));
+    const withheld = [...this.#withheld].map((id) => ({ id, generation: 0, address: '' }));
+    const members = [...moved, ...withheld].map((each) => ({ ...each, configured: this.#configured(each.id) }));
     return members.length === 0 ? [] : [{ type: 'put', key: addressesKey, value: encodeAddresses({ members }) }];
   }
 
@@ -121,6 +151,24 @@ export class AddressBook {
   listed(member: string): string | undefined {
     const inTopology = this.#parts.topology().member(member)?.address;
     return inTopology && (this.given.configured.get(member) ?? inTopology);
+  }
+
+  #isGivenOnlyNewAddresses(recalled: readonly StoredAddress[]): boolean {
+    const { self, topology } = this.#parts;
+    const { configured, seeds, atJoin } = this.given;
+    const { members } = topology().state;
+    const known = new Set([...[...members, ...recalled].map(({ address }) => address), ...atJoin]);
+    const given = [...seeds, ...members.flatMap(({ id }) => (id === self ? [] : (configured.get(id) ?? [])))];
+    return given.length > 0 && !given.some((address) => known.has(address));
+  }
+
+  #withholdUnconfigured(): void {
+    const { self, topology } = this.#parts;
+    for (const { id } of topology().state.members) {
+      if (id === self || this.given.configured.has(id)) continue;
+      this.#told.delete(id);
+      this.#withheld.add(id);
+    }
   }
 
   #configured(member: string): string {

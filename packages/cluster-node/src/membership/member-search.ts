@@ -80,11 +80,12 @@ export class MemberSearch {
   /** The addresses at which the member may listen. The first one is that of the book. */
   candidates(member: string): string[] {
     const { addresses, membership } = this.#parts;
-    const known = addresses.of(member);
+    const known = addresses.toDial(member);
     const view = membership.viewOf(member);
     // Other members hear it, so they know best.
     if (view?.liveness === 'alive') return [...new Set([known, view.address])];
-    const listed = [view?.address, addresses.listed(member), ...addresses.given.seeds];
+    // Not the address in the topology: a member that returns there says so, and in a copy of a cluster the original listens there.
+    const listed = [view?.address, addresses.given.configured.get(member), ...addresses.given.seeds];
     const others = listed.filter((each): each is string => each !== undefined && each !== known);
     return [known, ...new Set(others.filter((address) => this.holderOf(address) === undefined))];
   }

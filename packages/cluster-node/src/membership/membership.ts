@@ -163,7 +163,7 @@ export class Membership {
 
   /** Where frames for a member go. Empty if it is not known. */
   addressOf(member: string): string {
-    return this.#search.guessFor(member) ?? (this.#parts.addresses.of(member) || (this.#former.get(member) ?? ''));
+    return this.#search.guessFor(member) ?? (this.#parts.addresses.toDial(member) || (this.#former.get(member) ?? ''));
   }
 
   /** Whether a member may have the address that it tells. If not, the log says why. */
@@ -267,7 +267,9 @@ export class Membership {
       const wallMs = Math.max(0, Math.trunc(clocks.offsets.toldMs()));
       return peers.tell(to, { ...message, wallMs }, { operationId });
     }
-    if (!this.#answering.delete(to) && addresses.hasMoved) this.#tellAddress(to);
+    // A member that is sought at another address may withhold the address of this one.
+    const mayLackAddress = addresses.hasMoved || this.#search.guessFor(to) !== undefined;
+    if (!this.#answering.delete(to) && mayLackAddress) this.#tellAddress(to);
     const sentAt = clock.monotonicMs();
     const answered = ({ wallMs }: GossipAck): void =>
       clocks.offsets.heard({ member: to, sentAt, receivedAt: clock.monotonicMs(), wallMs });
