@@ -7,6 +7,9 @@ spec:
   selector: { matchLabels: { app: kv } }
   # Nodes need each other to serve.
   podManagementPolicy: Parallel
+  # With Parallel, a rolling update stops one pod while another is not ready. ../roll.sh evicts them instead, within the disruption budget.
+  # The null removes the default from an existing StatefulSet, which would otherwise refuse the change.
+  updateStrategy: { type: OnDelete, rollingUpdate: null }
   template:
     metadata:
       # The pods are in no service mesh: nodes encrypt their connections, and the network policy blocks the proxies of a mesh.
@@ -28,10 +31,13 @@ spec:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
+          # A machine that takes no pods, such as one of the control plane, must not count as the emptiest.
+          nodeTaintsPolicy: Honor
           labelSelector: { matchLabels: { app: kv } }
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
+          nodeTaintsPolicy: Honor
           labelSelector: { matchLabels: { app: kv } }
       containers:
         - name: kv
@@ -54,7 +60,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # The next pod is replaced only when this one has the writes that it missed.
+          # The next pod is evicted only when this one has the writes that it missed.
           readinessProbe:
             httpGet: { path: '/readyz?caught-up', port: kv, scheme: HTTPS }
             periodSeconds: 5

@@ -14,12 +14,20 @@ import { inContainer, readImage } from './container.ts';
 
 const run = promisify(execFile);
 const programs = ['kustomize', 'kube-apiserver', 'etcd', 'curl'];
-const missing = programs.filter((program) => spawnSync(program, ['--version']).error !== undefined);
+const isMissing = (program: string): boolean => spawnSync(program, ['--version']).error !== undefined;
+const missing = programs.filter(isMissing);
 const howToInstall =
-  'micromamba create -p DIR -c conda-forge kustomize kubernetes-server etcd curl, then PATH=$PATH:DIR/bin';
+  'micromamba create -p DIR -c conda-forge kustomize kubernetes-server kubernetes-client etcd curl, then PATH=$PATH:DIR/bin';
 const whyNot = missing.length > 0 ? `needs ${missing.join(', ')}: ${howToInstall}` : whyNoNetworkHosts;
 const address = '10.0.0.1';
 const api = `https://${address}:6443`;
+
+interface Pod {
+  readonly metadata: { readonly name: string };
+  readonly spec: object;
+}
+
+const isChanged = ({ spec }: Pod): boolean => JSON.stringify(spec).includes('"11s"');
 
 describe.skipIf(whyNot !== undefined)(`deploy/kubernetes ${whyNot ?? ''}`.trim(), () => {
   let folder: TemporaryFolder;
@@ -130,5 +138,71 @@ describe.skipIf(whyNot !== undefined)(`deploy/kubernetes ${whyNot ?? ''}`.trim()
     expect(await ask(`${volumes}/data-kv-3`)).toMatchObject(removed);
     const asAutoscaler = ['--header', 'Impersonate-User: system:serviceaccount:default:kv-autoscaler'];
     expect(await ask(`${volumes}/data-kv-0`, '--request', 'DELETE', ...asAutoscaler)).toMatchObject({ code: 403 });
+  });
+
+  const lacking = ['kubectl', 'kube-controller-manager'].filter(isMissing);
+  const title = `a change of the pods waits for one that is not ready${lacking.map((name) => `: needs ${name}`).join('')}`;
+  it.skipIf(lacking.length > 0)(title, { timeout: 180_000 }, async () => {
+    const configuration = join(folder.path, 'kubeconfig');
+    const cluster = { server: api, 'certificate-authority': join(folder.path, 'certificates/apiserver.crt') };
+    const context = { cluster: 'test', user: 'test', namespace: 'rolled' };
+    const named = (part: object) => [{ name: 'test', ...part }];
+    const parts = {
+      clusters: named({ cluster }),
+      users: named({ user: { token: 'test' } }),
+      contexts: named({ context }),
+    };
+    await writeFile(
+      configuration,
+      JSON.stringify({ apiVersion: 'v1', kind: 'Config', 'current-context': 'test', ...parts }),
+    );
+    const env = { PATH: process.env['PATH'], HOME: folder.path, KUBECONFIG: configuration };
+    const type = (...command: readonly string[]) => {
+      const [program = '', ...args] = [...host.on(address), ...command];
+      return run(program, args, { cwd: workspace, env });
+    };
+    const controllers = '--controllers=statefulset,disruption,serviceaccount';
+    start(
+      'kube-controller-manager',
+      '--kubeconfig',
+      configuration,
+      controllers,
+      '--leader-elect=false',
+      '--secure-port=0',
+    );
+
+    const path = '/api/v1/namespaces/rolled/pods';
+    const pods = async () => ((await ask(path)) as { items: Pod[] }).items;
+    const changed = async () => (await pods()).filter(isChanged).map(({ metadata }) => metadata.name);
+    const patiently = { timeout: 60_000, interval: 250 };
+    // No kubelet runs, so the test reports in its place.
+    const report = (pod: string, status: 'True' | 'False') => {
+      const patch = JSON.stringify({ status: { phase: 'Running', conditions: [{ type: 'Ready', status }] } });
+      return ask(`${path}/${pod}/status`, '-XPATCH', '-HContent-Type: application/merge-patch+json', '--data', patch);
+    };
+
+    // As an upgrade: the manifests of release 0.2.0 had the default strategy.
+    const manifests = (await run('kustomize', ['build', 'deploy/kubernetes'], { cwd: workspace })).stdout;
+    const [before, after] = [join(folder.path, 'before.yaml'), join(folder.path, 'after.yaml')];
+    await writeFile(before, manifests.replace(/^ {2}updateStrategy:\n( {4}.*\n)+/m, ''));
+    await writeFile(after, manifests.replace('value: 10s', 'value: 11s'));
+    await type('kubectl', 'create', 'namespace', 'rolled');
+    await type('kubectl', 'apply', '--filename', before);
+    await vi.waitFor(async () => expect(await pods()).toHaveLength(3), patiently);
+    await Promise.all([report('kv-0', 'True'), report('kv-1', 'False'), report('kv-2', 'True')]);
+    await type('kubectl', 'apply', '--filename', after);
+
+    const rolling = type('sh', 'deploy/kubernetes/roll.sh');
+    servers.push(rolling.child);
+    let said = '';
+    rolling.child.stdout?.on('data', (part) => (said += String(part)));
+    // The script says this after a round in which it has asked for the eviction of both.
+    await vi.waitFor(() => expect(said).toContain('kv-0 (old) kv-1 (not ready) kv-2 (old)'), patiently);
+    await vi.waitFor(async () => expect(await changed()).toEqual(['kv-1']), patiently);
+    for (const count of [1, 2, 3]) {
+      await vi.waitFor(async () => expect(await changed()).toHaveLength(count), patiently);
+      for (const pod of await changed()) await report(pod, 'True');
+    }
+    expect((await rolling).stdout).toContain('all pods are up to date and ready');
   });
 });
