@@ -178,7 +178,7 @@ describe('a member that starts', () => {
     cluster.time.wallOffsetMs -= 3_600_000;
     const node = await cluster.open(a);
     node.start();
-    await cluster.elapse(100);
+    await cluster.elapse(200);
     expect(node.status()).toMatchObject({ generation: 2, ready: true });
     const second = await cluster.put(a, 'other', 'value');
     expect(second.version.ms).toBeGreaterThanOrEqual(first.version.ms);
@@ -195,7 +195,7 @@ describe('a member that starts', () => {
     for (const other of others) other.member.node = other.node;
     expect(node.ready).toBe(false);
     await expect(cluster.get(a, 'key')).rejects.toMatchObject({ code: 'NOT_READY' });
-    await cluster.elapse(2500);
+    await cluster.elapse(3000);
     expect(node.ready).toBe(true);
     await expect(cluster.get(a, 'key')).resolves.toMatchObject({ outcome: 'absent' });
   });
@@ -326,7 +326,7 @@ describe('frames', () => {
     a.node?.receive(c.id, encodeFrame({ ...header, stamp: ahead }, { type: 'topology-request' }));
     const { version } = await cluster.put(a, 'key', 'value', { w: 3 });
     await b.node?.close();
-    const node = await cluster.open(b);
+    const node = await cluster.open(b, { options: { confirmationMs: 0 } });
     cluster.cut(a, b);
     cluster.cut(b, c);
     node.start();

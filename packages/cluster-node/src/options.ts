@@ -25,10 +25,12 @@ export class ClusterNodeOptions {
   /** How often membership is looked after. Gossip rounds themselves have their own interval. */
   readonly tickMs: number = 250;
   /**
-   * A member serves once every other member was heard or found unreachable, so that a disk that was wiped or rolled
-   * back is noticed before it answers; but it waits no longer than this.
+   * A member that starts waits so long for every other member to be heard or found unreachable: any of them may know that its disk was
+   * wiped or rolled back. After that a majority is enough.
    */
   readonly greetingMs: number = 3000;
+  /** A member that starts again waits so long for a majority to confirm that its folder is the latest one. Then it serves without. */
+  readonly confirmationMs: number = 15_000;
   /** The largest value, in bytes, before compression. */
   readonly maxValueBytes: number = 1024 * 1024;
   /**

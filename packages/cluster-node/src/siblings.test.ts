@@ -247,7 +247,7 @@ describe('an owner that gives dots', () => {
     await cluster.elapse(150);
     const context = contextOf(await get(b, 3));
     await cluster.kill(a);
-    (await cluster.open(a)).start();
+    (await cluster.open(a, { options: { confirmationMs: 0 } })).start();
     await cluster.elapse(50);
     expect(cluster.time.wallMs()).toBeLessThan(id.ms);
     expect(await put(a, 'after', { context, w: 1 })).toMatchObject({ outcome: 'applied', siblings: 1 });

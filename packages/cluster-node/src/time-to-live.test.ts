@@ -220,7 +220,7 @@ describe('with a clock that is ahead', () => {
     expect(owners.map(({ node }) => node!.status().storage.flushes)).not.toContain(0);
     behind.clockAheadMs = -5 * minute;
     cluster.join(owners[0]!, behind);
-    (await cluster.open(behind)).start();
+    (await cluster.open(behind, { options: { confirmationMs: 0 } })).start();
     await cluster.elapse(4000);
     expect(await valueAt(behind, { r: 1, sloppy: false })).toBe(read);
   });

@@ -287,7 +287,8 @@ describe('hints are bounded', () => {
     expect(others[0]!.node!.status().hints).toMatchObject([{ owner: c.id, count: 0, dropped: 1 }]);
     for (const gone of [b, ...others]) await cluster.kill(gone);
     await cluster.restart(c);
-    await cluster.elapse(10_000);
+    await cluster.elapseUntil(() => c.node!.ready);
+    await cluster.elapse(7000);
     expect(await ownVersion(c, 'key')).toEqual(put.version);
     expect(a.node!.counters.exchangeRepairsSent).toBe(1);
   });

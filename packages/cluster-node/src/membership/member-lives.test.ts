@@ -18,6 +18,7 @@ it('a member remembers the others, and not all servers that have ever been membe
       put: async (_: Uint8Array, value: Uint8Array) => void stored.push(value),
       stats: () => ({ diskFull: false }),
     },
+    handshake: { knowsFeature: () => false },
     failures: { room: { wasThere: () => undefined } },
     topology: () => ({ epoch: 1, member: (id: string) => (id === idOf(newest) ? { id } : undefined) }),
   } as unknown as Parts);

@@ -5,7 +5,8 @@
  * lower has lost writes.
  *
  * A member tells its mark only after the mark is durable, so a crash never leaves it behind what others know. And it tells the
- * mark only to members that have already told it what they stored: otherwise it could overwrite the proof.
+ * mark only to members that have already told it what they stored: otherwise it could overwrite the proof. It tells another member's
+ * generation only once that is durable too, so this message confirms a start (see `start-check.ts`).
  */
 import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
 import {
@@ -23,7 +24,7 @@ const livesKey = systemKey('lives');
 const writeEveryMs = 2000;
 
 type MemberLivesParts = Uses<
-  'clock' | 'counters' | 'engine' | 'failures' | 'handshake' | 'identity' | 'strategies' | 'topology'
+  'clock' | 'counters' | 'engine' | 'failures' | 'handshake' | 'identity' | 'peers' | 'strategies' | 'topology'
 >;
 
 /** What earlier lives of this member left. */
@@ -48,6 +49,12 @@ export class MemberLives {
   readonly #others: Map<string, Life>;
   /** Those that said in this life what they remember of this member. */
   readonly #judges = new Set<string>();
+  /** The generations of the others that are durable here. */
+  #storedGenerations: ReadonlyMap<string, number>;
+  /** Members that have stored the generation of this life. */
+  readonly #confirmers = new Set<string>();
+  /** This member says nothing of itself until its durable mark is so high. */
+  #firstMarkToTell = Number.POSITIVE_INFINITY;
   #acknowledged = 0;
   #heardNews = false;
   #writing = false;
@@ -61,6 +68,7 @@ export class MemberLives {
     this.#writeMark = writeMark;
     this.#written = writeMark;
     this.#others = new Map(others.map(({ id, ...life }) => [id, life]));
+    this.#storedGenerations = this.#generations();
     this.#acknowledged = this.#countAcknowledged();
   }
 
@@ -71,22 +79,45 @@ export class MemberLives {
 
   /** Whether the member has said what it remembers of this one, or never will. */
   isJudgedBy(member: string): boolean {
-    return this.#judges.has(member) || !this.#takesMessage(member);
+    return this.#judges.has(member) || this.#isTooOld(member);
   }
 
-  /** What to tell a member; `undefined` for one that would not understand. */
-  messageTo(member: string): Lives | undefined {
-    if (!this.#takesMessage(member)) return undefined;
-    const sender = { generation: this.#parts.identity.generation, writeMark: this.#writeMark };
-    const receiver = this.#others.get(member);
-    return { type: 'lives', ...(this.#judges.has(member) && { sender }), ...(receiver && { receiver }) };
+  /** True if the member has stored the generation of this life, or never will. */
+  isConfirmedBy(member: string): boolean {
+    return this.#confirmers.has(member) || this.#isTooOld(member);
+  }
+
+  /**
+   * Begins to tell the others the generation and the mark of this life.
+   * @param raisesMark true once a majority has found nothing wrong. An older copy reaches any generation if it is started often enough,
+   *   but it does not reach this mark.
+   */
+  announce(raisesMark: boolean): void {
+    if (raisesMark) this.#written += 1;
+    this.#firstMarkToTell = this.#written;
+    if (raisesMark) this.#writeNow();
+    else for (const judge of this.#judges) this.tell(judge);
+  }
+
+  /** Tells a member what this one remembers of it, and how far this one has come, unless it would not understand. */
+  tell(member: string): void {
+    const { handshake, identity, peers } = this.#parts;
+    if (!handshake.knowsFeature(member, features.lives, false)) return;
+    const sender = { generation: identity.generation, writeMark: this.#writeMark };
+    const mayTell = this.#judges.has(member) && this.#writeMark >= this.#firstMarkToTell;
+    const known = this.#others.get(member);
+    const receiver = known && { ...known, generation: this.#storedGenerations.get(member) ?? 0 };
+    peers.tell(member, { type: 'lives', ...(mayTell && { sender }), ...(receiver && { receiver }) });
   }
 
   /** Takes in what a member tells. False: it has heard from this member what is not in this folder. */
   hear(from: string, { sender, receiver }: Lives): boolean {
-    if (!this.#judges.has(from) && receiver !== undefined && this.#isAhead(receiver)) return false;
+    const isFirst = !this.#judges.has(from);
+    if (isFirst && receiver !== undefined && this.#isAhead(receiver)) return false;
     this.#judges.add(from);
+    if (receiver?.generation === this.#parts.identity.generation) this.#confirmers.add(from);
     if (sender !== undefined) this.#remember(from, sender);
+    if (isFirst) this.tell(from);
     return true;
   }
 
@@ -104,8 +135,19 @@ export class MemberLives {
     return [{ type: 'put', key: livesKey, value: this.#encoded() }];
   }
 
-  #takesMessage(member: string): boolean {
-    return this.#parts.handshake.knowsFeature(member, features.lives, false);
+  #isTooOld(member: string): boolean {
+    return !this.#parts.handshake.knowsFeature(member, features.lives, false);
+  }
+
+  #generations(): Map<string, number> {
+    return new Map(Array.from(this.#others, ([id, { generation }]) => [id, generation]));
+  }
+
+  /** A start waits for this write. */
+  #writeNow(): void {
+    this.#heardNews = true;
+    this.#nextWriteAt = 0;
+    this.tick();
   }
 
   /** Of what a member remembers that was told nothing in this life yet: if it knows this generation, there was another life of it. */
@@ -123,6 +165,7 @@ export class MemberLives {
       writeMark: Math.max(writeMark, known.writeMark),
     });
     this.#heardNews = true;
+    if (generation > known.generation) this.#writeNow();
   }
 
   /** The record has room for all members that there can be at a time, but servers may come and go for years. */
@@ -135,19 +178,31 @@ export class MemberLives {
     const { engine, failures } = this.#parts;
     if (acknowledged !== this.#acknowledged) this.#written += 1;
     const writeMark = this.#written;
+    const generations = this.#generations();
     this.#acknowledged = acknowledged;
     this.#heardNews = false;
     this.#writing = true;
     try {
       // Deletions are acknowledged on a full disk too, and an older folder that lacks them must be noticed.
       await engine.put(livesKey, this.#encoded(), { makesRoom: engine.stats().diskFull });
-      this.#writeMark = writeMark;
+      this.#stored(writeMark, generations);
       failures.room.wasThere();
     } catch (error) {
       this.#heardNews = true;
       failures.ofWrite(error);
     }
     this.#writing = false;
+    // A start that came meanwhile must not wait for the next tick.
+    if (this.#nextWriteAt === 0) this.tick();
+  }
+
+  /** Tells the members that wait for what is durable now. */
+  #stored(writeMark: number, generations: ReadonlyMap<string, number>): void {
+    const isAnnounced = this.#writeMark < this.#firstMarkToTell && writeMark >= this.#firstMarkToTell;
+    const started = [...generations.keys()].filter((id) => generations.get(id) !== this.#storedGenerations.get(id));
+    this.#writeMark = writeMark;
+    this.#storedGenerations = generations;
+    for (const member of new Set([...started, ...(isAnnounced ? this.#judges : [])])) this.tell(member);
   }
 
   #encoded(): Uint8Array {

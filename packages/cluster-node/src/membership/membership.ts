@@ -2,8 +2,7 @@
  * What this member believes of the others: drives the gossip protocol, carries its messages, and says who is up. With each
  * exchange it asks what time it is there.
  *
- * It also says when this member may serve: once every other member was heard or found unreachable, so that a disk that
- * was wiped or rolled back is noticed (somebody has seen a higher generation, or later writes) before it answers anything.
+ * It also drives the check that this member's folder is no older copy, which must end before the member serves (`start-check.ts`).
  *
  * Answers go to the address that the other member knows. So a member that has moved tells its address without being asked.
  */
@@ -14,15 +13,19 @@ import type { Uses } from '../parts.ts';
 import { isVacant } from '../topology/places.ts';
 import type { Topology } from '../topology/topology.ts';
 import { MemberSearch } from './member-search.ts';
+import { StartCheck } from './start-check.ts';
 
 type MembershipParts = Uses<'clock' | 'counters' | 'fatal' | 'faults' | 'identity' | 'log' | 'options' | 'random'> &
   Uses<'addresses' | 'clocks' | 'lives' | 'membership' | 'peers' | 'self' | 'topology'>;
 
-/** What is known of one member of the topology; `unheard` since this member started. */
+/** What is known of one member of the topology; `unheard` since this member started, and not yet given up as `down`. */
 export type MemberState = Liveness | 'unheard';
 
 /** A later answer says little of what time it is. */
 const longestRoundTripMs = 5000;
+
+/** Gossip judges only members that it has heard. One that ran before, and stays unheard for so long after this one's start, is down. */
+const unheardForMs = 10_000;
 
 export class Membership {
   /** Rises whenever {@link stateOf} may return another state for a member. */
@@ -32,11 +35,12 @@ export class Membership {
   readonly #search: MemberSearch;
   /** Members that answered the last time that this member began an exchange with them. They know its address. */
   readonly #answering = new Set<string>();
-  /** Members that were neither heard nor found unreachable yet. */
-  readonly #ungreeted: Set<string>;
+  readonly #check: StartCheck;
+  /** Members that count as down until gossip hears of them. */
+  readonly #silent = new Set<string>();
   /** Where members listened that are none any more: they are still answered. */
   readonly #former = new Map<string, string>();
-  #greetingEnds = Number.POSITIVE_INFINITY;
+  #silenceEnds = Number.POSITIVE_INFINITY;
 
   constructor(parts: MembershipParts) {
     const { addresses, identity, random, self, topology } = parts;
@@ -46,7 +50,10 @@ export class Membership {
     const address = addresses.given.own;
     this.#parts = parts;
     this.#search = new MemberSearch(parts);
-    this.#ungreeted = new Set(others.map(({ id }) => id));
+    this.#check = new StartCheck(
+      parts,
+      others.map(({ id }) => id),
+    );
     this.#gossiper = new Gossiper(
       { random, admits: (id) => topology().member(id) !== undefined },
       { clusterId, id: self, generation: identity.generation, address, status: 'normal', seeds },
@@ -62,7 +69,7 @@ export class Membership {
     const former = this.#gossiper.members().filter(({ id }) => id !== self && topology.member(id) === undefined);
     for (const { id, address } of former) {
       this.#former.set(id, address);
-      this.#ungreeted.delete(id);
+      this.#check.giveUpOn(id);
       this.#answering.delete(id);
       this.#carryOut(this.#gossiper.forget(id));
     }
@@ -70,16 +77,20 @@ export class Membership {
 
   /** Greets every other member at once: a first round of gossip reaches only some. */
   start(): void {
-    const { clock, options } = this.#parts;
-    this.#greetingEnds = clock.monotonicMs() + options.greetingMs;
-    for (const member of this.#ungreeted) this.#greet(member);
+    const { clock, self, topology } = this.#parts;
+    this.#silenceEnds = clock.monotonicMs() + unheardForMs;
+    this.#check.start();
+    for (const { id } of topology().state.members) if (id !== self) this.#greet(id);
     this.tick();
   }
 
   tick(): void {
     this.#parts.lives.tick();
     this.#parts.addresses.tick();
-    for (const member of this.#search.guess()) this.#greet(member);
+    this.#check.advance();
+    // A frame may be lost, and a member of release 0.2.0 confirms a start only in its next answer.
+    for (const member of [...this.#search.guess(), ...this.#check.awaited]) this.#greet(member);
+    if (this.#parts.clock.monotonicMs() >= this.#silenceEnds) this.#giveUpOnUnheard();
     this.#carryOut(this.#gossiper.tick(this.#parts.clock.monotonicMs()));
   }
 
@@ -97,7 +108,7 @@ export class Membership {
     const effects = this.#gossiper.receive(from, message, clock.monotonicMs());
     if (told !== undefined && !effects.some(({ type }) => type === 'refused')) this.#hearAddress(told);
     this.#carryOut(effects, operationId);
-    if (message.type !== 'gossip-syn' && lives.isJudgedBy(from)) this.#ungreeted.delete(from);
+    if (message.type !== 'gossip-syn' && lives.isJudgedBy(from)) this.#check.heard(from);
   }
 
   /**
@@ -105,19 +116,19 @@ export class Membership {
    * @param dialed the address at which the member answered, if this one made the connection
    */
   greeted(member: string, dialed: string | undefined): void {
-    const { addresses, fatal, self } = this.#parts;
+    const { addresses, fatal, lives, self } = this.#parts;
     // This member has taken the former address of another one, and looked for that one there.
     if (member === self) return;
     if (dialed === addresses.given.own) {
       const found = `${this.#nameOf(member)} listens at ${dialed} already`;
       return fatal(new ClusterNodeError('ADDRESS_TAKEN', `${found}: start this member with another address`));
     }
-    if (Number.isFinite(this.#greetingEnds)) this.#tellLives(member);
+    if (this.#check.hasStarted) lives.tell(member);
   }
 
   hear(from: string, message: Lives): void {
     const { lives, fatal, self } = this.#parts;
-    if (lives.hear(from, message)) return;
+    if (lives.hear(from, message)) return this.#check.advance();
     fatal(behind(`others have heard of later writes of member ${self} than its data folder holds`));
   }
 
@@ -125,7 +136,7 @@ export class Membership {
   unreachable(member: string): void {
     this.#search.lost(member);
     // It may be up at another address, and know that this member's folder is behind.
-    if (this.#ungreeted.has(member) && this.#search.candidates(member).length === 1) this.#ungreeted.delete(member);
+    if (!this.#check.isOver && this.#search.candidates(member).length === 1) this.#check.giveUpOn(member);
   }
 
   /**
@@ -138,13 +149,13 @@ export class Membership {
   }
 
   get mayServe(): boolean {
-    return this.#ungreeted.size === 0 || this.#parts.clock.monotonicMs() >= this.#greetingEnds;
+    return this.#check.isOver;
   }
 
   stateOf(member: string): MemberState {
     if (member === this.#parts.self) return 'alive';
     if (isVacant(member)) return 'down';
-    return this.viewOf(member)?.liveness ?? 'unheard';
+    return this.viewOf(member)?.liveness ?? (this.#silent.has(member) ? 'down' : 'unheard');
   }
 
   viewOf(member: string): MemberView | undefined {
@@ -166,6 +177,17 @@ export class Membership {
     return this.#search.guessFor(member) ?? (this.#parts.addresses.toDial(member) || (this.#former.get(member) ?? ''));
   }
 
+  #giveUpOnUnheard(): void {
+    const { lives, log, topology } = this.#parts;
+    this.#silenceEnds = Number.POSITIVE_INFINITY;
+    for (const { id: member } of topology().state.members) {
+      if (this.stateOf(member) !== 'unheard' || !lives.knows(member)) continue;
+      this.#silent.add(member);
+      this.changes += 1;
+      log.warn('member-down', { member });
+    }
+  }
+
   /** Whether a member may have the address that it tells. If not, the log says why. */
   #allows(told: GossipState): boolean {
     const { id, address } = told;
@@ -176,7 +198,7 @@ export class Membership {
     faults.met('address-refused', { member: id, address }, { reason });
     if (addresses.knowsLater(told)) {
       this.#search.foundOlder(id, address);
-      this.#tellLives(id);
+      this.#parts.lives.tell(id);
     }
     return false;
   }
@@ -262,7 +284,7 @@ export class Membership {
     const { addresses, clock, clocks, peers } = this.#parts;
     if (message.type === 'gossip-ack2') return peers.tell(to, message);
     // Before the answer: with that, whoever starts may serve.
-    this.#tellLives(to);
+    this.#parts.lives.tell(to);
     if (message.type === 'gossip-ack') {
       const wallMs = Math.max(0, Math.trunc(clocks.offsets.toldMs()));
       return peers.tell(to, { ...message, wallMs }, { operationId });
@@ -283,12 +305,6 @@ export class Membership {
     const own = this.viewOf(self);
     if (own === undefined) return;
     peers.tell(to, { type: 'gossip-ack2', clusterId: identity.clusterId, states: [own], suspects: [] });
-  }
-
-  #tellLives(to: string): void {
-    const { lives, peers } = this.#parts;
-    const message = lives.messageTo(to);
-    if (message !== undefined) peers.tell(to, message);
   }
 }
 

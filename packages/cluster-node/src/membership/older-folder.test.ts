@@ -92,8 +92,10 @@ describe('a member whose folder is older than what it acknowledged', () => {
     Object.assign(c, folder);
     for (const other of [a, b]) cluster.cut(c, other);
     await startAll();
-    await cluster.elapse(5000);
+    expect(await servesWithin(c, 14_000)).toBe(false);
+    await cluster.elapse(2000);
     expect(c.node?.ready).toBe(true);
+    expect(c.warned).toContain('start-not-confirmed');
     for (let round = 0; round < 5; round += 1) {
       await cluster.put(c, 'key', 'newer', { w: 1 });
       await cluster.elapse(2500);
@@ -116,6 +118,73 @@ describe('a member whose folder is older than what it acknowledged', () => {
     await cluster.elapse(1000);
     expect(cluster.members.map(({ node }) => node?.ready)).toEqual([true, true, true]);
     expect(await cluster.get(a, 'key')).toMatchObject({ value: bytesOf('old') });
+  });
+});
+
+describe('a copy from before the last start', () => {
+  let older: Folder;
+  beforeEach(async () => {
+    await cluster.put(a, 'key', 'old', { w: 3 });
+    await cluster.elapse(5000);
+    await cluster.kill(c);
+    older = copyOf(c);
+    // The others have just written what they remember, so they would not do that again soon.
+    await cluster.put(a, 'other', 'value');
+    await cluster.elapse(300);
+    await cluster.restart(c);
+    await cluster.elapseUntil(() => c.node!.ready);
+    cluster.cut(b, c);
+    cluster.cut(a, b);
+    expect(await cluster.put(c, 'key', 'new', { sloppy: false })).toMatchObject({ outcome: 'applied' });
+    await allDown();
+    cluster.heal();
+    Object.assign(c, older);
+  });
+
+  it('does not serve, however short that life was and however often the copy is started', async () => {
+    for (let start = 0; start < 3; start += 1) {
+      await startAll();
+      expect(await servesWithin(c, 4000)).toBe(false);
+      expect(c.fatal).toMatchObject({ code: 'GENERATION_BEHIND' });
+      await allDown();
+    }
+  });
+
+  it('does not serve while the others are slow to answer', async () => {
+    c.intercept = (frame, from) => void cluster.time.set(8000, () => c.node?.receive(from, frame));
+    await startAll();
+    expect(await servesWithin(c, 10_000)).toBe(false);
+    expect(c.fatal).toMatchObject({ code: 'GENERATION_BEHIND' });
+  });
+
+  it('shares no quorum with a member that has not said what it remembers', async () => {
+    c.intercept = (frame, from) => {
+      if (!/^(lives|gossip)/.test(decodeFrame(frame).message.type)) c.node?.receive(from, frame);
+    };
+    await startAll();
+    await cluster.elapseUntil(() => c.node!.ready);
+    cluster.cut(a, b);
+    cluster.cut(a, c);
+    // Only the first member has the new value.
+    for (const reader of [b, c]) {
+      expect((await cluster.get(reader, 'key', { r: 2, sloppy: false })).outcome).not.toBe('found');
+    }
+  });
+});
+
+describe('a member that starts again', () => {
+  it('serves only when a majority has stored that', async () => {
+    await cluster.kill(c);
+    for (const other of [a, b]) {
+      other.intercept = (frame, from) => {
+        if (decodeFrame(frame).message.type !== 'lives') other.node?.receive(from, frame);
+      };
+    }
+    await cluster.restart(c);
+    expect(await servesWithin(c, 5000)).toBe(false);
+    a.intercept = undefined;
+    expect(await servesWithin(c, 500)).toBe(true);
+    expect(c.warned).toEqual([]);
   });
 });
 

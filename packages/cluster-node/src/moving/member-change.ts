@@ -61,7 +61,7 @@ export function checkMoves(state: TopologyState, stateOf: StateOf): void {
   checkUp(state, state.members, stateOf, 'its data gets no other number of copies before it is back');
 }
 
-/** A dead member stays unheard if all others have restarted since. So an unheard member counts as down if it has copies. */
+/** A dead member is unheard for a while after this one has started. So an unheard member counts as down if it has copies. */
 function checkUp(state: TopologyState, needed: readonly TopologyMember[], stateOf: StateOf, consequence: string): void {
   const { members, owners, elastic = still } = state;
   const holders = new Set([...owners, ...elastic.moving.flatMap((range) => [...range.owners, range.step?.from])]);

@@ -58,13 +58,23 @@ function route(parts: Parts, from: string, frame: TracedFrame): void {
     case 'topology':
       if (!peers.answer(from, header.operationId, message)) store.adopt(message);
       return;
-    case 'relayed-write':
-      return relay(parts, frame, message);
     default:
-      if (isReply(message)) peers.answer(from, header.operationId, message);
+      if (!parts.lives.isJudgedBy(from)) holdOff(parts, from, frame);
+      else if (message.type === 'relayed-write') relay(parts, frame, message);
+      else if (isReply(message)) peers.answer(from, header.operationId, message);
       else serve(parts, from, frame);
   }
 }
+
+/** The sender may know that this member's folder is an older copy. Until it has said so or not, the two share no quorum. */
+function holdOff(parts: Parts, from: string, frame: TracedFrame): void {
+  const { header, message } = frame;
+  if (isReply(message)) parts.peers.answer(from, header.operationId, message.type === 'error' ? message : tooEarly);
+  else decline(parts, from, frame, 'this member has not heard yet what the sender remembers of it');
+}
+
+/** Ends a request whose answer does not count. The member may have done what it was asked for. */
+const tooEarly = refusal('NOT_GREETED', 'it has not said yet what it remembers of this member');
 
 /**
  * Tells a former member the topology: it may not have heard that it has left, and stops once it has. Its requests are refused, and its

@@ -211,6 +211,11 @@ export class TestCluster {
     for (const other of this.members) this.join(member, other);
     (await this.open(member, more)).start();
     await this.settle();
+    // The others confirm the start after two writes to disks. No time passes meanwhile.
+    for (let write = 0; write < 2; write += 1) {
+      this.time.advance(0);
+      await this.settle();
+    }
   }
 
   /** The owners of a key of the default keyspace, and who owns nothing of it, each in the order of its preference list. */

@@ -357,7 +357,8 @@ describe('keyspaces of a running cluster', () => {
     await cluster.kill(proposer);
     witness.intercept = undefined;
     await cluster.restart(away);
-    await cluster.elapse(5000);
+    await cluster.elapseUntil(() => away.node!.ready);
+    await cluster.elapse(2500);
     for (const { node } of [witness, away])
       expect(node!.topology.keyspace('orders')).toMatchObject({ id: 2, since: 2 });
   });

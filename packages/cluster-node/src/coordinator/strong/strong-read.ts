@@ -31,7 +31,8 @@ export class StrongRead extends ReadDrive<Effect, RegisterAnswer, StrongDependen
     this.machine = this.dependencies.strategies.registerRead(new Voters(this.plan.replicas));
     this.#ledger = new RequestLedger(this.plan, now);
     this.#told.clear();
-    this.lateAt = now + this.dependencies.options.standInAfterMs;
+    // If the owners that answer disagree, a round must follow. So a silent owner gets at most half of the time that is left.
+    this.lateAt = now + Math.min(this.dependencies.options.standInAfterMs, (this.driven.deadline - now) / 2);
     return this.machine.start();
   }
 
