@@ -59,8 +59,11 @@ function declaredBytes({ headers }: IncomingMessage): number {
 
 function clientOf(incoming: IncomingMessage, admission: Admission): ClientBudget {
   const { socket } = incoming;
-  const owner = budgetOwnerOf(callerIn(incoming), socket.remoteAddress);
+  const caller = callerIn(incoming);
   const known = clients.get(socket);
+  // Without a caller the owner follows from the address, which stays the same and is costly to classify.
+  if (known !== undefined && caller === undefined) return known.client;
+  const owner = budgetOwnerOf(caller, socket.remoteAddress);
   if (known !== undefined && known.owner === owner) return known.client;
   const client = admission.client(owner);
   clients.set(socket, { owner, client });

@@ -10,7 +10,8 @@ import { addBatchRoutes } from './batch-routes.ts';
 import { addClusterRoutes, type ClusterRoutesDependencies } from './cluster-routes.ts';
 import { letPagesAsk, refuseForeignPages } from './foreign-pages.ts';
 import { addFoundingRoute, type FoundingView } from './founding-route.ts';
-import { addKeyRoutes, type KeyRoutesDependencies } from './key-routes.ts';
+import { addKeyRoutes, keyHandlers, type KeyRoutesDependencies } from './key-routes.ts';
+import { keyShortcut, type Shortcut } from './key-shortcut.ts';
 import { addKeyspaceRoutes, type KeyspaceRoutesDependencies } from './keyspace-routes.ts';
 import { addLogRoutes } from './log-routes.ts';
 import { addMemberRoutes, type MemberRoutesDependencies } from './member-routes.ts';
@@ -24,7 +25,10 @@ import { addScalingRoute } from './scaling-route.ts';
 import { addScanRoutes, type ScanRoutesDependencies } from './scan-routes.ts';
 import { followTraces, tracedMember } from './traces.ts';
 
-export type HttpApp = Hono<{ Bindings: HttpBindings }>;
+export type HttpApp = Hono<{ Bindings: HttpBindings }> & {
+  /** The server offers it each request before it calls `fetch`. */
+  shortcut?: Shortcut;
+};
 
 export interface HttpAppDependencies extends ClusterRoutesDependencies, MetricsDependencies {
   /** @throws RequestError NOT_READY while there is no member */
@@ -71,6 +75,8 @@ export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
       tracedMember(env, access === undefined ? member() : memberFor(env, member(), access)),
   };
   addKeyRoutes(app, guarded);
+  // With `--cors` a middleware adds headers to every answer.
+  if (origins.length === 0) app.shortcut = keyShortcut({ handlers: keyHandlers(guarded), access, problemOf });
   addKeyspaceRoutes(app, guarded);
   addScanRoutes(app, guarded);
   addBatchRoutes(app, { ...guarded, problemOf });

@@ -14,6 +14,8 @@ export interface HttpAccess {
   readonly control: () => AccessControl;
 }
 
+type Power = ReturnType<typeof neededFor>;
+
 /** Load balancers and supervisors ask these, and have neither certificate nor token. */
 const openPaths: ReadonlySet<string> = new Set(['/livez', '/readyz']);
 
@@ -21,16 +23,14 @@ const callers = new WeakMap<IncomingMessage, Caller>();
 
 /** @param log gets a line for each request that may have changed the cluster */
 export function onlyAdmitted(
-  { callerOf, control }: HttpAccess,
+  access: HttpAccess,
   log: Pick<Log, 'info'>,
 ): MiddlewareHandler<{ Bindings: HttpBindings }> {
   return async (context, next) => {
     const { incoming } = context.env;
     const { path, method } = context.req;
     if (openPaths.has(path)) return next();
-    const caller = callerOf(incoming);
-    callers.set(incoming, caller);
-    if ('token' in caller) control().check(caller, { power: neededFor(method, path) });
+    const caller = authenticate(incoming, access, neededFor(method, path));
     await next();
     if (!administers(method, path)) return;
     const { remoteAddress: address } = incoming.socket;
@@ -38,6 +38,14 @@ export function onlyAdmitted(
     const action = `${method} ${path}`.replace(/(\/access\/+(?:kv_)?[^/]{8})[^/]*/, '$1');
     log.info('audit', { ...caller, action, status: context.res.status, address });
   };
+}
+
+/** Finds the sender of a request, and remembers it for {@link callerIn}. @throws Problem, RequestError if it may not ask */
+export function authenticate(incoming: IncomingMessage, { callerOf, control }: HttpAccess, power: Power): Caller {
+  const caller = callerOf(incoming);
+  callers.set(incoming, caller);
+  if ('token' in caller) control().check(caller, { power });
+  return caller;
 }
 
 /** Undefined: everybody may do everything. */

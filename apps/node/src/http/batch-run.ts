@@ -88,7 +88,7 @@ export class BatchRun {
     const context = operation.context === undefined ? undefined : readContext(operation.context);
     const request = { ...placed, replicas: operation.w, context };
     const condition = isStrong(coordinator, request) ? ({ type: 'none' } as const) : undefined;
-    const write = { ...request, condition, to: contentIn(operation) };
+    const write = { request, condition, to: contentIn(operation) };
     return { status: 204, headers: await writeKey(coordinator, write, nameOf) };
   }
 

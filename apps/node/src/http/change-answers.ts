@@ -5,7 +5,7 @@ import { diskIsFullEverywhere } from './full-disks.ts';
 import { etag, type NameOf } from './key-answers.ts';
 import { Problem, type ProblemCode } from './problem-details.ts';
 import { deadlineText } from './time-to-live.ts';
-import { receiptHeader, type ReceiptView, viewReceipt } from './receipt-header.ts';
+import { receiptHeader, receiptMembers } from './receipt-header.ts';
 
 type Failure = Extract<ChangeResult, { readonly outcome: 'unavailable' | 'unknown' }>;
 type Conflict = Extract<ChangeResult, { readonly outcome: 'conflict' }>;
@@ -16,8 +16,7 @@ type Conflict = Extract<ChangeResult, { readonly outcome: 'conflict' }>;
  * @throws Problem CONDITION_FAILED naming the current version, and others for a change of which nobody knows
  */
 export function changeHeaders(result: ChangeResult, to: 'put' | 'delete', nameOf: NameOf): Record<string, string> {
-  const view = viewReceipt(result.receipt, nameOf);
-  const headers = { 'kv-outcome': result.outcome, 'kv-receipt': receiptHeader(view) };
+  const headers = { 'kv-outcome': result.outcome, 'kv-receipt': receiptHeader(result.receipt, nameOf) };
   switch (result.outcome) {
     case 'applied': {
       const expiry = result.deadline === undefined ? {} : { 'kv-deadline': deadlineText(result.deadline) };
@@ -25,14 +24,14 @@ export function changeHeaders(result: ChangeResult, to: 'put' | 'delete', nameOf
       return to === 'put' ? { ...version, etag: etag(result.version) } : version;
     }
     case 'conflict':
-      throw conditionFailed(result, view, headers);
+      throw conditionFailed(result, nameOf, headers);
     case 'unavailable':
     case 'unknown':
-      throw failed(result, view, headers);
+      throw failed(result, nameOf, headers);
   }
 }
 
-function conditionFailed({ version }: Conflict, view: ReceiptView, headers: Record<string, string>): Problem {
+function conditionFailed({ version, receipt }: Conflict, nameOf: NameOf, headers: Record<string, string>): Problem {
   const current = version && formatVersion(version);
   const detail = current === undefined ? 'the key has no value' : `the key has the version ${current}`;
   return new Problem('CONDITION_FAILED', `${detail}; nothing was changed`, {
@@ -40,19 +39,17 @@ function conditionFailed({ version }: Conflict, view: ReceiptView, headers: Reco
     members: {
       outcome: 'conflict',
       ...(current !== undefined && { current }),
-      needed: view.needed,
-      got: view.got,
-      receipt: view,
+      ...receiptMembers(receipt, nameOf),
     },
   });
 }
 
-function failed({ outcome, reason }: Failure, view: ReceiptView, headers: Record<string, string>): Problem {
-  const { needed, got } = view;
+function failed({ outcome, reason, receipt }: Failure, nameOf: NameOf, headers: Record<string, string>): Problem {
+  const { needed, got } = receipt;
   const meant = outcome === 'unknown' ? 'the change may have been made' : 'nothing was changed';
   const detail = `needed ${needed} of the key's owners to agree, got ${got}: ${failureDetails[reason]}; ${meant}`;
-  const members = { outcome, needed, got, receipt: view };
-  const isFull = outcome === 'unavailable' && diskIsFullEverywhere(view.replicas);
+  const members = { outcome, ...receiptMembers(receipt, nameOf) };
+  const isFull = outcome === 'unavailable' && diskIsFullEverywhere(receipt.replicas);
   // After BUSY nothing was done.
   const code = outcome === 'unknown' && reason === 'busy' ? 'CHANGE_UNKNOWN' : problemOf[reason];
   return new Problem(isFull ? 'DISK_FULL' : code, detail, { headers, members });

@@ -27,7 +27,8 @@ export function isKnownToClient({ headers }: IncomingMessage, current: string | 
   if (matches !== undefined && !matches(current)) {
     throw new Problem('CONDITION_FAILED', `the key has the version ${current}`, { headers: { etag: current } });
   }
-  const known = readTags(headers['if-none-match'] ?? '');
+  const text = headers['if-none-match'];
+  const known = text === undefined ? undefined : readTags(text);
   return known !== undefined && namesWeakly(known, current);
 }
 

@@ -2,6 +2,7 @@
  * Node's HTTP server around the application, and its limits. One port serves HTTP and, by upgrade, frames.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { getRequestListener, type HttpBindings } from '@hono/node-server';
 import type { Log } from '@kv/cluster-node';
@@ -10,10 +11,11 @@ import { OfferingMessage } from '../connections/upgrade.ts';
 import { asProblem, type HttpApp } from './app.ts';
 import { discardRest } from './bounded-body.ts';
 import { holdBack } from './expectations.ts';
+import type { Shortcut } from './key-shortcut.ts';
 import { Problem } from './problem-details.ts';
 import { mostHeaders, refusalOf, refuseTunnel, refuseUnreadable } from './refusals.ts';
 import { onceEnded, whileHandled } from './request-end.ts';
-import { endIfStalled } from './stalled-answers.ts';
+import { stallWatch } from './stalled-answers.ts';
 import { createTlsServer, type ServerTls } from './tls-server.ts';
 
 export interface HttpServerDependencies {
@@ -63,19 +65,24 @@ const defaultLimits: HttpLimits = {
 export class HttpServer {
   readonly server: Server;
   readonly #answer: (incoming: IncomingMessage, outgoing: ServerResponse) => Promise<void>;
+  readonly #shortcut: Shortcut | undefined;
   readonly #room: Pick<ConnectionRoom, 'begin' | 'end'>;
-  readonly #lookMs: number;
+  readonly #endIfStalled: (socket: Socket) => void;
   #requests = 0;
 
   constructor({ app, log, upgrade, limits, room = endlessRoom, tls }: HttpServerDependencies) {
     this.#room = room;
-    const fetch = (request: Request, env: HttpBindings) =>
-      whileHandled(env, () => refusalOf(env.incoming)?.toResponse() ?? app.fetch(request, env));
-    this.#answer = getRequestListener((request, env) => fetch(request, env as HttpBindings), {
-      hostname: 'localhost',
-      autoCleanupIncoming: false,
-      errorHandler: (error) => asProblem(unreadable(error), log).toResponse(),
-    });
+    this.#shortcut = app.shortcut;
+    const fetch = async (request: Request, env: HttpBindings) =>
+      refusalOf(env.incoming)?.toResponse() ?? app.fetch(request, env);
+    this.#answer = getRequestListener(
+      (request, env) => whileHandled(env as HttpBindings, fetch(request, env as HttpBindings)),
+      {
+        hostname: 'localhost',
+        autoCleanupIncoming: false,
+        errorHandler: (error) => asProblem(unreadable(error), log).toResponse(),
+      },
+    );
     const { stallTimeout, ...others } = { ...defaultLimits, ...limits };
     const options = { ...others, noDelay: true, requireHostHeader: false, IncomingMessage: OfferingMessage };
     if (tls === undefined) {
@@ -84,8 +91,9 @@ export class HttpServer {
     } else {
       this.server = createTlsServer(options, tls, room);
     }
-    this.#lookMs = stallTimeout / 2;
-    this.server.setTimeout(this.#lookMs);
+    const lookMs = stallTimeout / 2;
+    this.#endIfStalled = stallWatch(lookMs);
+    this.server.setTimeout(lookMs);
     // One more than there may be: Node drops what is beyond without a word.
     this.server.maxHeadersCount = mostHeaders + 1;
     this.server.on('request', (incoming, outgoing) => this.#serve(incoming, outgoing));
@@ -114,14 +122,16 @@ export class HttpServer {
     const { socket } = incoming;
     this.#requests += 1;
     this.#room.begin(socket);
-    onceEnded({ incoming, outgoing }, () => {
+    const env = { incoming, outgoing };
+    onceEnded(env, () => {
       this.#requests -= 1;
       this.#room.end(socket);
     });
-    endIfStalled(outgoing, this.#lookMs);
-    outgoing.once('finish', () => discardRest(incoming));
+    outgoing.on('timeout', this.#endIfStalled).on('finish', () => discardRest(incoming));
+    const handled = refusalOf(incoming) === undefined ? this.#shortcut?.(env) : undefined;
+    if (handled !== undefined) void whileHandled(env, handled);
     // Of the server as a whole: there is nothing to say of it but that it answers.
-    if (incoming.method === 'OPTIONS' && incoming.url === '*') outgoing.writeHead(204).end();
+    else if (incoming.method === 'OPTIONS' && incoming.url === '*') outgoing.writeHead(204).end();
     else void this.#answer(incoming, outgoing);
   }
 }

@@ -4,7 +4,7 @@ import { formatVersion, type Receipt, type Version } from '@kv/quorum';
 import { diskIsFullEverywhere } from './full-disks.ts';
 import { Problem, type ProblemCode } from './problem-details.ts';
 import { deadlineText } from './time-to-live.ts';
-import { receiptHeader, type ReceiptView, viewReceipt } from './receipt-header.ts';
+import { receiptHeader, receiptMembers } from './receipt-header.ts';
 
 export type NameOf = (id: string) => string;
 
@@ -18,15 +18,9 @@ export interface FoundAnswer {
 
 /** @throws Problem when there is no value to answer with */
 export function readAnswer(result: GetResult, nameOf: NameOf): FoundAnswer {
-  const view = viewReceipt(result.receipt, nameOf);
-  const headers = outcomeHeaders(result.outcome, view);
+  if (result.outcome === 'found') return { status: 200, headers: valueHeaders(result, nameOf), value: result.value };
+  const headers = outcomeHeaders(result.outcome, result.receipt, nameOf);
   switch (result.outcome) {
-    case 'found':
-      return {
-        status: 200,
-        headers: { ...headers, ...valueHeaders(result), ...contextHeader(result.context) },
-        value: result.value,
-      };
     case 'siblings':
       return {
         status: 300,
@@ -48,10 +42,9 @@ export function readAnswer(result: GetResult, nameOf: NameOf): FoundAnswer {
 
 /** A read that could not be answered within its promise. */
 export function readFailure(outcome: keyof typeof readProblems, receipt: Receipt, nameOf: NameOf): Problem {
-  const view = viewReceipt(receipt, nameOf);
-  return new Problem(readProblems[outcome], readDetail(outcome, view), {
-    headers: outcomeHeaders(outcome, view),
-    members: { outcome, needed: view.needed, got: view.got, receipt: view },
+  return new Problem(readProblems[outcome], readDetail(outcome, receipt), {
+    headers: outcomeHeaders(outcome, receipt, nameOf),
+    members: { outcome, ...receiptMembers(receipt, nameOf) },
   });
 }
 
@@ -61,23 +54,21 @@ export function readFailure(outcome: keyof typeof readProblems, receipt: Receipt
  * @throws Problem for a write that is not, or of which nobody knows
  */
 export function writeHeaders(result: PutResult, to: 'put' | 'delete', nameOf: NameOf): Record<string, string> {
-  const { outcome, version, winner } = result;
-  const view = viewReceipt(result.receipt, nameOf);
-  const headers: Record<string, string> = {
-    ...outcomeHeaders(outcome, view),
-    'kv-version': formatVersion(version),
-    ...(result.deadline !== undefined && { 'kv-deadline': deadlineText(result.deadline) }),
-  };
+  const { outcome, version, winner, receipt, deadline } = result;
+  const headers = outcomeHeaders(outcome, receipt, nameOf);
+  headers['kv-version'] = formatVersion(version);
+  if (deadline !== undefined) headers['kv-deadline'] = deadlineText(deadline);
   if (outcome === 'applied' || outcome === 'superseded') {
     const { siblings } = result;
     if (siblings !== undefined) headers['kv-siblings'] = String(siblings);
     if (winner !== undefined) headers['kv-winner'] = formatVersion(winner);
     const isAlone = siblings === undefined || (siblings === 1 && to === 'put');
-    return outcome === 'applied' && isAlone ? { ...headers, etag: etag(version) } : headers;
+    if (outcome === 'applied' && isAlone) headers['etag'] = etag(version);
+    return headers;
   }
-  throw new Problem(writeProblem(result.reason, result.receipt), writeDetail(result, view), {
+  throw new Problem(writeProblem(result.reason, receipt), writeDetail(result), {
     headers,
-    members: { outcome, version: formatVersion(version), needed: view.needed, got: view.got, receipt: view },
+    members: { outcome, version: formatVersion(version), ...receiptMembers(receipt, nameOf) },
   });
 }
 
@@ -91,16 +82,21 @@ const readProblems = {
   'timed-out': 'DEADLINE_PASSED',
 } as const satisfies Record<string, ProblemCode>;
 
-/** A browser that is pointed at a stored page must not run it as if this node had written it. */
-function valueHeaders({ contentType, version, deadline }: FoundResult): Record<string, string> {
-  return {
+function valueHeaders(result: FoundResult, nameOf: NameOf): Record<string, string> {
+  const { contentType, version, deadline, context, receipt } = result;
+  const headers: Record<string, string> = {
+    'kv-outcome': 'found',
+    'kv-receipt': receiptHeader(receipt, nameOf),
     'content-type': contentType,
     etag: etag(version),
-    ...(deadline !== undefined && { 'kv-deadline': deadlineText(deadline) }),
     'cache-control': 'no-cache',
+    // A browser that is pointed at a stored page must not run it as if this node had written it.
     'x-content-type-options': 'nosniff',
     'content-security-policy': 'sandbox',
   };
+  if (deadline !== undefined) headers['kv-deadline'] = deadlineText(deadline);
+  if (context !== undefined) headers['kv-context'] = contextText(context);
+  return headers;
 }
 
 const siblingHeaders = {
@@ -128,11 +124,11 @@ export function contextText(context: Uint8Array): string {
   return Buffer.from(context).toString('base64url');
 }
 
-function outcomeHeaders(outcome: string, view: ReceiptView): Record<string, string> {
-  return { 'kv-outcome': outcome, 'kv-receipt': receiptHeader(view) };
+function outcomeHeaders(outcome: string, receipt: Receipt, nameOf: NameOf): Record<string, string> {
+  return { 'kv-outcome': outcome, 'kv-receipt': receiptHeader(receipt, nameOf) };
 }
 
-function readDetail(outcome: keyof typeof readProblems, { needed, got }: ReceiptView): string {
+function readDetail(outcome: keyof typeof readProblems, { needed, got }: Receipt): string {
   const counted = `needed ${needed} of the key's replicas to answer, got ${got}`;
   switch (outcome) {
     case 'unavailable':
@@ -170,7 +166,7 @@ const siblingDetails: Partial<Record<NonNullable<PutResult['reason']>, string>> 
   'invalid-context': 'the context names writes that nobody can have made yet',
 };
 
-function writeDetail({ outcome, reason }: PutResult, { needed, got }: ReceiptView): string {
+function writeDetail({ outcome, reason, receipt: { needed, got } }: PutResult): string {
   const ofSiblings = reason === undefined ? undefined : siblingDetails[reason];
   if (ofSiblings !== undefined) return ofSiblings;
   const counted = `needed ${needed} of the key's replicas to store the write, got ${got}`;

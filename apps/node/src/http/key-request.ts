@@ -15,19 +15,25 @@ export interface KeyRequest extends RequestOptions {
   readonly context: Uint8Array | undefined;
 }
 
-export interface PutKeyRequest extends KeyRequest {
+export interface PutKeyRequest {
+  readonly request: KeyRequest;
   readonly ttlMs: number | undefined;
 }
 
+const commonParameterNames = ['level', 'sloppy', 'timeout', 'encoding'];
+const readParameterNames = ['r', ...commonParameterNames];
+const writeParameterNames = ['w', ...commonParameterNames];
+const putParameterNames = [...writeParameterNames, 'ttl'];
+
 /** @throws Problem */
 export function readKeyRequest(incoming: IncomingMessage, quorum: 'r' | 'w'): KeyRequest {
-  return readTarget(incoming, quorum, []).request;
+  return readTarget(incoming, quorum, quorum === 'r' ? readParameterNames : writeParameterNames).request;
 }
 
 /** @throws Problem */
 export function readPutRequest(incoming: IncomingMessage): PutKeyRequest {
-  const { request, parameters } = readTarget(incoming, 'w', ['ttl']);
-  return { ...request, ttlMs: ttlOf(parameters) };
+  const { request, parameters } = readTarget(incoming, 'w', putParameterNames);
+  return { request, ttlMs: ttlOf(parameters) };
 }
 
 export interface IncrementRequest extends RequestOptions {
@@ -60,11 +66,11 @@ function keyIn(segment: string, parameters: ReadonlyMap<string, string>): Uint8A
 function readTarget(
   incoming: IncomingMessage,
   quorum: 'r' | 'w',
-  more: readonly string[],
+  parameterNames: readonly string[],
 ): { request: KeyRequest; parameters: ReadonlyMap<string, string> } {
   const { path, parameters } = parseRequestTarget(incoming.url ?? '');
   const { keyspace, key: segment } = keyAddress(path);
-  checkParameterNames(parameters, [quorum, 'level', 'sloppy', 'timeout', 'encoding', ...more]);
+  checkParameterNames(parameters, parameterNames);
   if (quorum === 'w') checkWriteHeaders(incoming);
   const key = keyIn(segment, parameters);
   const [replicas, level] = [replicasOf(parameters, quorum), levelOf(parameters)];

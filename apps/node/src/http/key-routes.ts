@@ -4,6 +4,7 @@ import type { ChangeRequest, ChangeResult, ClusterNode, GetResult } from '@kv/cl
 import type { Hono } from 'hono';
 import { describeRoute } from 'hono-openapi';
 import { admitRead, admitWrite, readAdmittedBody } from './admitted.ts';
+import { type Answer, toResponse } from './answer.ts';
 import { changeHeaders } from './change-answers.ts';
 import { isKnownToClient, readCondition } from './conditions.ts';
 import { type NameOf, readAnswer } from './key-answers.ts';
@@ -30,46 +31,61 @@ export const keyPath = '/v1/keyspaces/:keyspace/keys/:key{.*}';
 
 const incrementPath = '/v1/keyspaces/:keyspace/keys/:key{.*}/increment';
 
+/** Rejects with what the application turns into a problem. */
+export type KeyHandler = (env: HttpBindings) => Promise<Answer>;
+
+export type KeyHandlers = Readonly<Record<'GET' | 'PUT' | 'DELETE', KeyHandler>>;
+
+/** These run for nearly every request, so they name each field: in Node 20 a spread followed by more fields takes a microsecond. */
+export function keyHandlers({ member, nameOf, maxValueBytes }: KeyRoutesDependencies): KeyHandlers {
+  return {
+    async GET(env) {
+      const { keyspace, key, level, sloppy, timeoutMs, replicas: r } = readKeyRequest(env.incoming, 'r');
+      const coordinator = await memberKnowing(member(env), keyspace);
+      const share = admitRead(env, coordinator.admission);
+      const result = await new Promise<GetResult>((resolve, reject) =>
+        coordinator.get({ keyspace, key, level, sloppy, timeoutMs, r }, resolve, reject),
+      );
+      const { status, headers, value } = readAnswer(result, nameOf);
+      const busy = coordinator.admission.brought(share, value.length);
+      if (busy !== undefined) throw busy;
+      if (isKnownToClient(env.incoming, headers['etag'])) return { status: 304, headers };
+      headers['content-length'] = String(value.length);
+      return { status, headers, body: value };
+    },
+
+    async PUT(env) {
+      const { incoming } = env;
+      const { request, ttlMs } = readPutRequest(incoming);
+      const coordinator = await memberKnowing(member(env), request.keyspace);
+      const condition = conditionOf(incoming, coordinator, request);
+      const copies = copiesOf(coordinator, request.keyspace);
+      const { bytes: value } = await readAdmittedBody(env, coordinator.admission, copies, maxValueBytes);
+      const contentType = storedContentType(incoming.headers['content-type']);
+      const to = { type: 'put', value, contentType, ttlMs } as const;
+      return { status: 204, headers: await writeKey(coordinator, { request, condition, to }, nameOf) };
+    },
+
+    async DELETE(env) {
+      const request = readKeyRequest(env.incoming, 'w');
+      const coordinator = await memberKnowing(member(env), request.keyspace);
+      const condition = conditionOf(env.incoming, coordinator, request);
+      admitWrite(env, coordinator.admission, copiesOf(coordinator, request.keyspace));
+      return {
+        status: 204,
+        headers: await writeKey(coordinator, { request, condition, to: { type: 'delete' } }, nameOf),
+      };
+    },
+  };
+}
+
 export function addKeyRoutes(app: Hono<{ Bindings: HttpBindings }>, dependencies: KeyRoutesDependencies): void {
-  const { member, nameOf, maxValueBytes } = dependencies;
+  const { member, nameOf } = dependencies;
+  const handlers = keyHandlers(dependencies);
 
-  app.get(keyPath, describeRoute(describeGet), async (context) => {
-    const { replicas: r, context: _, ...request } = readKeyRequest(context.env.incoming, 'r');
-    const coordinator = await memberKnowing(member(context.env), request.keyspace);
-    const share = admitRead(context.env, coordinator.admission);
-    const result = await new Promise<GetResult>((resolve, reject) =>
-      coordinator.get({ ...request, r }, resolve, reject),
-    );
-    const { status, headers, value } = readAnswer(result, nameOf);
-    const busy = coordinator.admission.brought(share, value.length);
-    if (busy !== undefined) throw busy;
-    if (isKnownToClient(context.env.incoming, headers['etag'])) {
-      return new Response(null, { status: 304, headers });
-    }
-    return new Response(bodyOf(value), { status, headers: { ...headers, 'content-length': String(value.length) } });
-  });
-
-  app.put(keyPath, describeRoute(describePut), async (context) => {
-    const { incoming } = context.env;
-    const { ttlMs, ...request } = readPutRequest(incoming);
-    const coordinator = await memberKnowing(member(context.env), request.keyspace);
-    const condition = conditionOf(incoming, coordinator, request);
-    const copies = copiesOf(coordinator, request.keyspace);
-    const { bytes: value } = await readAdmittedBody(context.env, coordinator.admission, copies, maxValueBytes);
-    const contentType = storedContentType(incoming.headers['content-type']);
-    const write = { ...request, condition, to: { type: 'put', value, contentType, ttlMs } } as const;
-    return new Response(null, { status: 204, headers: await writeKey(coordinator, write, nameOf) });
-  });
-
-  app.delete(keyPath, describeRoute(describeDelete), async (context) => {
-    const { incoming } = context.env;
-    const request = readKeyRequest(incoming, 'w');
-    const coordinator = await memberKnowing(member(context.env), request.keyspace);
-    const condition = conditionOf(incoming, coordinator, request);
-    admitWrite(context.env, coordinator.admission, copiesOf(coordinator, request.keyspace));
-    const write = { ...request, condition, to: { type: 'delete' } } as const;
-    return new Response(null, { status: 204, headers: await writeKey(coordinator, write, nameOf) });
-  });
+  app.get(keyPath, describeRoute(describeGet), ({ env }) => handlers.GET(env).then(toResponse));
+  app.put(keyPath, describeRoute(describePut), ({ env }) => handlers.PUT(env).then(toResponse));
+  app.delete(keyPath, describeRoute(describeDelete), ({ env }) => handlers.DELETE(env).then(toResponse));
 
   app.post(incrementPath, describeRoute(describeIncrement), async (context) => {
     const { incoming } = context.env;
@@ -95,9 +111,4 @@ export function copiesOf({ topology }: Pick<ClusterNode, 'topology'>, keyspace: 
 export function storedContentType(given: string | undefined): string {
   const type = given?.trim() ?? '';
   return type === '' || /^application\/x-www-form-urlencoded\s*(?:;|$)/i.test(type) ? 'application/octet-stream' : type;
-}
-
-/** The value may be a view of a larger buffer, and that of any kind; a response takes it as it is. */
-function bodyOf(value: Uint8Array): Uint8Array<ArrayBuffer> {
-  return value.buffer instanceof ArrayBuffer ? (value as Uint8Array<ArrayBuffer>) : new Uint8Array(value);
 }

@@ -1,4 +1,5 @@
 /** Everything that can be wrong with a request, as the problem details of RFC 9457: one stable code, one status each. */
+import { type Answer, toResponse } from './answer.ts';
 
 /** Frozen: programs compare these codes. Add, never rename. */
 export const problemTypes = {
@@ -108,11 +109,16 @@ export class Problem extends Error {
     return `${JSON.stringify({ type, title, status, code: this.code, detail: this.message, ...this.members })}\n`;
   }
 
-  toResponse(): Response {
+  toAnswer(): Answer {
+    const body = Buffer.from(this.toBody());
     // Without `no-cache` a cache may keep the answer that a key has no value (RFC 9110 §15.1).
     const usual = { 'content-type': problemMediaType, 'cache-control': 'no-cache' };
-    const headers = { ...usual, ...hints[this.status], ...this.headers };
-    return new Response(this.toBody(), { status: this.status, headers });
+    const headers = { ...usual, ...hints[this.status], ...this.headers, 'content-length': String(body.length) };
+    return { status: this.status, headers, body };
+  }
+
+  toResponse(): Response {
+    return toResponse(this.toAnswer());
   }
 }
 

@@ -1,53 +1,43 @@
 /** The receipt of a request as the `KV-Receipt` header: JSON on one line, replicas by name and id. */
-import { formatVersion, type Receipt, type Repairs, type ReplicaAnswer } from '@kv/quorum';
+import { formatVersion, type Receipt, type ReplicaAnswer } from '@kv/quorum';
 
-export interface ReceiptView {
-  readonly mode: Receipt['mode'];
-  readonly epoch: number;
-  readonly needed: number;
-  readonly got: number;
-  readonly replicas: readonly ReplicaView[];
-  readonly repairs: Repairs;
+type NameOf = (id: string) => string;
+
+/** Joins the text directly: objects for `JSON.stringify` cost more than the read of a key in memory. */
+export function receiptHeader({ mode, epoch, needed, got, replicas, repairs }: Receipt, nameOf: NameOf): string {
+  let answers = '';
+  for (const answer of replicas) answers += `${answers === '' ? '' : ','}${replicaText(answer, nameOf)}`;
+  return (
+    `{"mode":"${mode}","epoch":${epoch},"needed":${needed},"got":${got},"replicas":[${answers}],"repairs":` +
+    `{"sent":${repairs.sent},"acknowledged":${repairs.acknowledged},"needed":${repairs.needed},"held":${repairs.held}}}`
+  );
 }
 
-export interface ReplicaView {
-  readonly name: string;
-  readonly id: string;
-  readonly role: ReplicaAnswer['role'];
-  /** Name of the owner for whom a fallback keeps the write. */
-  readonly hintFor?: string;
-  readonly answer: ReplicaAnswer['answer'];
-  readonly version?: string;
-  readonly latencyMs?: number;
-  readonly reason?: string;
+/** The members with which a problem tells its receipt. `receipt` has the same content as the header. */
+export function receiptMembers(receipt: Receipt, nameOf: NameOf): Record<string, unknown> {
+  return { needed: receipt.needed, got: receipt.got, receipt: JSON.parse(receiptHeader(receipt, nameOf)) };
 }
 
-export function viewReceipt(receipt: Receipt, nameOf: (id: string) => string): ReceiptView {
-  const { mode, epoch, needed, got, repairs } = receipt;
-  return { mode, epoch, needed, got, replicas: receipt.replicas.map((answer) => viewReplica(answer, nameOf)), repairs };
-}
-
-/** Header fields are ASCII on one line; anything else, which only a foreign reason could hold, is escaped. */
-export function receiptHeader(view: ReceiptView): string {
-  return headerJson(view);
-}
-
-/** JSON that fits into a header, whatever is in its strings. */
-export function headerJson(value: object): string {
+/** JSON that fits into a header, whatever is in its strings: header fields are ASCII on one line. */
+export function headerJson(value: object | string): string {
   return JSON.stringify(value).replaceAll(/[^ -~]/g, (character) => {
     return `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
   });
 }
 
-function viewReplica(answer: ReplicaAnswer, nameOf: (id: string) => string): ReplicaView {
-  return {
-    name: nameOf(answer.replica),
-    id: answer.replica,
-    role: answer.role,
-    ...(answer.hintFor !== undefined && { hintFor: nameOf(answer.hintFor) }),
-    answer: answer.answer,
-    ...(answer.version !== undefined && { version: formatVersion(answer.version) }),
-    ...(answer.latencyMs !== undefined && { latencyMs: Math.round(answer.latencyMs * 1000) / 1000 }),
-    ...(answer.reason !== undefined && { reason: answer.reason }),
-  };
+function replicaText(
+  { replica, role, hintFor, answer, version, latencyMs, reason }: ReplicaAnswer,
+  nameOf: NameOf,
+): string {
+  let text = `{"name":${quote(nameOf(replica))},"id":${quote(replica)},"role":"${role}"`;
+  if (hintFor !== undefined) text += `,"hintFor":${quote(nameOf(hintFor))}`;
+  text += `,"answer":"${answer}"`;
+  if (version !== undefined) text += `,"version":"${formatVersion(version)}"`;
+  if (latencyMs !== undefined) text += `,"latencyMs":${Math.round(latencyMs * 1000) / 1000}`;
+  if (reason !== undefined) text += `,"reason":${quote(reason)}`;
+  return `${text}}`;
+}
+
+function quote(text: string): string {
+  return /[^\w.-]/.test(text) ? headerJson(text) : `"${text}"`;
 }

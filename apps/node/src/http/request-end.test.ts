@@ -17,7 +17,7 @@ async function serve() {
   server = createServer((incoming, outgoing) => {
     const env: HttpBindings = { incoming, outgoing };
     onceEnded(env, () => ended.push(incoming.url ?? ''));
-    void whileHandled(env, () => new Promise<void>((resolve) => work.push(resolve))).then(() => outgoing.end());
+    void whileHandled(env, new Promise<void>((resolve) => work.push(resolve))).then(() => outgoing.end());
   }).listen(0, '127.0.0.1');
   server.on('connection', (connection) => connections.push(connection));
   await once(server, 'listening');

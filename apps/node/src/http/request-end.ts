@@ -1,40 +1,61 @@
 /** When a request over HTTP is over: nobody works on it any more, and its response has left or its connection broke. */
 import type { HttpBindings } from '@hono/node-server';
 
-interface RequestEnd {
-  readonly left: Promise<void>;
-  work?: Promise<unknown>;
-}
-
-const ends = new WeakMap<HttpBindings['outgoing'], RequestEnd>();
-
-/** Calls `ended` once. */
+/** Calls `ended` once, and never within this call. */
 export function onceEnded(env: HttpBindings, ended: () => void): void {
-  const end = endOf(env);
-  void end.left.then(() => end.work).then(ended, ended);
+  endOf(env).listen(ended);
 }
 
 /** The request is not over before `work` is. */
-export function whileHandled<Result>(env: HttpBindings, work: () => Result | Promise<Result>): Promise<Result> {
-  const handled = (async (): Promise<Result> => work())();
-  endOf(env).work = handled;
-  return handled;
+export function whileHandled<Result>(env: HttpBindings, work: Promise<Result>): Promise<Result> {
+  const release = endOf(env).hold();
+  work.then(release, release);
+  return work;
 }
 
-function endOf({ incoming: { socket }, outgoing }: HttpBindings): RequestEnd {
-  const known = ends.get(outgoing);
-  if (known !== undefined) return known;
-  const left = new Promise<void>((resolve) => {
-    if (outgoing.closed || socket.destroyed) return resolve();
-    const leave = (): void => {
-      socket.off('close', leave);
-      resolve();
+/** A property of the response. A `WeakMap` with an entry for each request would slow every garbage collection down. */
+const requestEnd = Symbol('request end');
+
+function endOf(env: HttpBindings): RequestEnd {
+  const outgoing: HttpBindings['outgoing'] & { [requestEnd]?: RequestEnd } = env.outgoing;
+  return (outgoing[requestEnd] ??= new RequestEnd(env));
+}
+
+class RequestEnd {
+  readonly #listeners: (() => void)[] = [];
+  #holds = 0;
+
+  constructor({ incoming: { socket }, outgoing }: HttpBindings) {
+    const release = this.hold();
+    if (outgoing.closed || socket.destroyed) {
+      queueMicrotask(release);
+    } else if (outgoing.socket !== null) {
+      outgoing.on('close', release);
+    } else {
+      // This response waits behind another one, and Node tells only the first that the connection is gone.
+      const leave = (): void => {
+        socket.off('close', leave);
+        release();
+      };
+      outgoing.on('close', leave);
+      socket.setMaxListeners(0).on('close', leave);
+    }
+  }
+
+  listen(ended: () => void): void {
+    if (this.#holds === 0) queueMicrotask(ended);
+    else this.#listeners.push(ended);
+  }
+
+  /** Keeps the request open until the returned function is called. Further calls of that function do nothing. */
+  hold(): () => void {
+    let isHeld = true;
+    this.#holds += 1;
+    return () => {
+      if (!isHeld) return;
+      isHeld = false;
+      this.#holds -= 1;
+      if (this.#holds === 0) for (const ended of this.#listeners.splice(0)) ended();
     };
-    outgoing.once('close', leave);
-    // Of requests that came in a row without waiting, Node has only the first response hear that the connection is gone.
-    socket.setMaxListeners(0).once('close', leave);
-  });
-  const end = { left };
-  ends.set(outgoing, end);
-  return end;
+  }
 }

@@ -31,8 +31,8 @@ export function routingPath(target: string): string {
 
 /** The keyspace's name in a path that begins with `/v1/keyspaces/`. @throws Problem INVALID_ENCODING */
 export function keyspaceOf(path: string): string {
-  const [, , , keyspace = ''] = path.split('/');
-  return decodeUtf8(percentDecode(keyspace), 'keyspace');
+  const [, keyspace = ''] = keyPathForm.exec(path) ?? [];
+  return decodeKeyspace(keyspace);
 }
 
 /**
@@ -50,8 +50,17 @@ export function keyParameter(query: string, name: string, encoding: string | und
 
 /** The keyspace's name and the key as it stands in the path: all after `/keys/`, still encoded. */
 export function keyAddress(path: string): { keyspace: string; key: string } {
-  const [, , , , , ...rest] = path.split('/');
-  return { keyspace: keyspaceOf(path), key: rest.join('/') };
+  const parts = keyPathForm.exec(path);
+  return { keyspace: decodeKeyspace(parts?.[1] ?? ''), key: parts?.[2] ?? '' };
+}
+
+const keyPathForm = /^\/v1\/keyspaces\/([^/]*)(?:\/keys\/(.*))?/s;
+
+/** Text without this stands for itself: it is ASCII, and has no escapes. */
+const needsDecoding = /[^ -$&-~]/;
+
+function decodeKeyspace(segment: string): string {
+  return needsDecoding.test(segment) ? decodeUtf8(percentDecode(segment), 'keyspace') : segment;
 }
 
 /**
@@ -66,6 +75,7 @@ export function decodeKey(segment: string, encoding: string | undefined): Uint8A
     throw new Problem('INVALID_ENCODING', detail);
   }
   if (encoding === 'base64url') return decodeBase64url(segment);
+  if (!needsDecoding.test(segment)) return latin1Bytes(segment);
   const bytes = percentDecode(segment);
   decodeUtf8(bytes, 'key');
   return bytes;
@@ -99,7 +109,13 @@ function percentDecode(text: string): Uint8Array {
   const latin1 = text.replaceAll(/%([0-9A-Fa-f]{2})/g, (_, hex: string) =>
     String.fromCharCode(Number.parseInt(hex, 16)),
   );
-  return new Uint8Array(Buffer.from(latin1, 'latin1'));
+  return latin1Bytes(latin1);
+}
+
+function latin1Bytes(text: string): Uint8Array {
+  const bytes = new Uint8Array(text.length);
+  for (let at = 0; at < text.length; at++) bytes[at] = text.charCodeAt(at);
+  return bytes;
 }
 
 function decodeUtf8(bytes: Uint8Array, what: string): string {

@@ -1,22 +1,23 @@
 /** Ends requests on whose connection nothing happens, such as those whose clients do not read the answers. */
-import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 
 /**
- * Closes the connection if nothing has happened on it from one look to the next. A client that reads slowly may take its time.
+ * Returns a listener for the `timeout` of responses. It closes a connection if nothing has happened on it from one look to the next.
+ * A client that reads slowly may take its time.
  *
  * @param lookMs the timeout of the socket: Node.js tells when it sees nothing happen for so long
  */
-export function endIfStalled(outgoing: ServerResponse, lookMs: number): void {
-  let last = { waiting: -1, at: 0 };
-  outgoing.on('timeout', (socket: Socket) => {
+export function stallWatch(lookMs: number): (socket: Socket) => void {
+  const looks = new WeakMap<Socket, { readonly waiting: number; readonly at: number }>();
+  return (socket) => {
+    const last = looks.get(socket);
     const now = { waiting: waitingBytes(socket), at: performance.now() };
     // After a longer time something has happened in between.
-    const isStalled = now.waiting === last.waiting && now.at - last.at < 1.5 * lookMs;
+    const isStalled = now.waiting === last?.waiting && now.at - last.at < 1.5 * lookMs;
     if (isStalled) socket.destroy();
     else socket.setTimeout(lookMs);
-    last = now;
-  });
+    looks.set(socket, now);
+  };
 }
 
 /** Internal fields of Node.js. They are not documented, but nothing else tells how much of a long write has left. */

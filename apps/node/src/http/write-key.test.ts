@@ -16,6 +16,6 @@ it.each([
   ['delete', undefined, 'strong'],
 ] as const)('a %s stays one, though its keyspace is replaced while its body comes', async (kind, condition, mode) => {
   const request = { keyspace: 'a', key: new Uint8Array(1), replicas: undefined, context: undefined };
-  const write = { ...request, condition, to: { type: 'delete' } } as const;
+  const write = { request, condition, to: { type: 'delete' } } as const;
   await expect(writeKey(refusing(mode), write, (id) => id)).rejects.toThrow(kind);
 });

@@ -7,7 +7,8 @@ import { type NameOf, writeHeaders } from './key-answers.ts';
 import type { KeyRequest } from './key-request.ts';
 import { Problem } from './problem-details.ts';
 
-export interface KeyWrite extends KeyRequest {
+export interface KeyWrite {
+  readonly request: KeyRequest;
   /** Undefined: the keyspace is not strong. It is decided once, for a write must not lose its condition if that changes. */
   readonly condition: ChangeCondition | undefined;
   readonly to: Exclude<ChangeRequest['to'], { readonly type: 'add' }>;
@@ -16,18 +17,24 @@ export interface KeyWrite extends KeyRequest {
 /** The headers of the answer. @throws Problem, also where the write may have been made */
 export async function writeKey(
   coordinator: Pick<ClusterNode, 'put' | 'delete' | 'change'>,
-  write: KeyWrite,
+  { request, condition, to }: KeyWrite,
   nameOf: NameOf,
 ): Promise<Record<string, string>> {
-  const { replicas: w, context, condition, to, ...request } = write;
+  const { keyspace, key, level, sloppy, timeoutMs, replicas: w, context } = request;
   if (condition !== undefined) {
-    const change = { ...request, condition, to };
+    const change = { keyspace, key, level, sloppy, timeoutMs, condition, to };
     const result = await new Promise<ChangeResult>((resolve, reject) => coordinator.change(change, resolve, reject));
     return changeHeaders(result, to.type, nameOf);
   }
   const result = await new Promise<PutResult>((resolve, reject) => {
-    if (to.type === 'put') coordinator.put({ ...request, ...to, w, context }, resolve, reject);
-    else coordinator.delete({ ...request, w, context }, resolve, reject);
+    if (to.type === 'delete')
+      return coordinator.delete({ keyspace, key, level, sloppy, timeoutMs, w, context }, resolve, reject);
+    const { value, contentType, ttlMs } = to;
+    coordinator.put(
+      { keyspace, key, level, sloppy, timeoutMs, w, context, value, contentType, ttlMs },
+      resolve,
+      reject,
+    );
   });
   return writeHeaders(result, to.type, nameOf);
 }
