@@ -4,6 +4,9 @@ import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { explainLoadFailure } from './load-failure.ts';
+import { keepTicksFast } from './system/keep-ticks-fast.ts';
+
+await keepTicksFast();
 
 // `import` opens hundreds of modules at once: more files than a process may have on some systems. `require` reads one after
 // the other, and what it has loaded `import` finds.

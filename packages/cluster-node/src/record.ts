@@ -96,7 +96,7 @@ export function openRecord(record: StoredRecord, codec: Codec, nowMs: number): O
   if (meta.kind === 'tombstone') return undefined;
   if (meta.kind !== 'value') throw new TypeError(`a ${meta.kind} is no value`);
   if (isPast(meta.deadline, nowMs) || isDropped(record)) return undefined;
-  const value = unpackValue({ ...meta, bytes: record.value }, codec);
+  const value = unpackValue({ codec: meta.codec, rawLength: meta.rawLength, bytes: record.value }, codec);
   return { meta: { ...meta, codec: valueCodecs.plain }, value };
 }
 

@@ -14,7 +14,7 @@ export interface HttpAccess {
   readonly control: () => AccessControl;
 }
 
-type Power = ReturnType<typeof neededFor>;
+type Power = 'any' | 'metrics' | 'admin';
 
 /** Load balancers and supervisors ask these, and have neither certificate nor token. */
 const openPaths: ReadonlySet<string> = new Set(['/livez', '/readyz']);
@@ -73,7 +73,7 @@ function isReading(method: string): boolean {
   return ['GET', 'HEAD', 'OPTIONS'].includes(method);
 }
 
-function neededFor(method: string, path: string): 'any' | 'metrics' | 'admin' {
+function neededFor(method: string, path: string): Power {
   if (path === '/' || path === '/metrics') return 'metrics';
   if (/^\/v1\/cluster\b/.test(path)) return isReading(method) ? 'metrics' : 'admin';
   return /^\/v1\/(access|backups)\b/.test(path) ? 'admin' : 'any';

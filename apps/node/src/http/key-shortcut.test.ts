@@ -15,7 +15,11 @@ afterAll(() => cluster.close());
 
 /** Leaves out what differs from request to request. */
 async function answerTo(request: Omit<RawRequest, 'port'>, host: string): Promise<string> {
-  const { status, headers, body } = await send({ ...request, port: cluster.ports[0]!, headers: { ...request.headers, host } });
+  const { status, headers, body } = await send({
+    ...request,
+    port: cluster.ports[0]!,
+    headers: { ...request.headers, host },
+  });
   const text = JSON.stringify([status, { ...headers, date: undefined }, body.toString()]);
   return text.replaceAll(/latencyMs\\":[\d.]+|[0-9a-f]{16}-[0-9a-f]{32}/g, '');
 }

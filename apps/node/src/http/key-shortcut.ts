@@ -23,7 +23,9 @@ const ordinaryTarget = /^\/v1\/keyspaces\/[\w.-]+\/keys\/[^\\]*$/;
 const ordinaryHost = /^[a-z0-9._-]+(?::[1-5]?\d{4})?$/;
 
 export function keyShortcut({ handlers, access, problemOf }: KeyShortcutDependencies): Shortcut {
+  const othersRead = sharedImmediate();
   const serve = async (handler: KeyHandler, env: HttpBindings): Promise<void> => {
+    await othersRead();
     try {
       if (access !== undefined) authenticate(env.incoming, access, 'any');
       send(env, await handler(env));
@@ -36,6 +38,21 @@ export function keyShortcut({ handlers, access, problemOf }: KeyShortcutDependen
     const isServed = (method === 'GET' || method === 'PUT' || method === 'DELETE') && isOrdinary(env.incoming);
     return isServed ? serve(handlers[method], env) : undefined;
   };
+}
+
+/**
+ * Returns a function that waits until the event loop has read all sockets. Then the requests of this turn take each step together: all are
+ * parsed, all are looked up, all are sent. So each piece of code runs many times while it is in the caches of the processor.
+ */
+function sharedImmediate(): () => Promise<void> {
+  let next: Promise<void> | undefined;
+  return () =>
+    (next ??= new Promise((resolve) => {
+      setImmediate(() => {
+        next = undefined;
+        resolve();
+      });
+    }));
 }
 
 function isOrdinary({ url = '', headers }: IncomingMessage): boolean {
