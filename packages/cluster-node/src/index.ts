@@ -7,7 +7,9 @@ export { AccessControl, type Asked, type Caller, type DataMember, guardedMember 
 export type { AccessChange } from './access/change-access.ts';
 export { Admission } from './admission/admission.ts';
 export { BudgetShare, ByteBudget, type ByteBudgetLimits, ClientBudget } from './admission/byte-budget.ts';
+export { isRestoring, restoringName } from './backup/restoring-name.ts';
 export { type CopyUnderWay, StorageCopies } from './backup/storage-copies.ts';
+export { storedDataCentres } from './backup/stored-data-centres.ts';
 export { replayLog, storedValues, type StoredKeyspace, type StoredValue } from './backup/stored-values.ts';
 export type { Reply } from './client-server.ts';
 export { type ClockOffset, ClockOffsets, clockSampleKeptMs } from './clock/clock-offsets.ts';
@@ -39,7 +41,7 @@ export type { ScannedValue, ScanEntry, ScanRequest, ScanResult } from './scan/sc
 export type { CanLose, CanLoseDomain } from './can-lose.ts';
 export type { MemberStatus, NodeStatus } from './status.ts';
 export { defaultStrategies, type SiblingStrategies, type Strategies } from './strategies.ts';
-export { rememberedId } from './topology/change-keyspace.ts';
+export { mostKeyspaces, rememberedId } from './topology/change-keyspace.ts';
 export { type CopiesByCentre, type KeyspaceView, viewKeyspace } from './topology/data-centres.ts';
 export type { NamedKeyspace } from './topology/keyspace-settings.ts';
 export type { PlacedTopology } from './topology/places.ts';

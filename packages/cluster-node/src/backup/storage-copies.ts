@@ -9,7 +9,10 @@ import { RequestError } from '../errors.ts';
 import type { Uses } from '../parts.ts';
 import type { Timer } from '../ports.ts';
 
-type StorageCopiesParts = Uses<'clocks' | 'engine' | 'hlc' | 'timers'>;
+type StorageCopiesParts = Uses<'clocks' | 'engine' | 'failures' | 'hlc' | 'timers'>;
+
+/** A backup waits for the verification, so it reads faster than the engine does by default. */
+const verifiedBytesPerSecond = 256 * 1024 * 1024;
 
 export interface CopyUnderWay {
   /**
@@ -26,6 +29,7 @@ export class StorageCopies {
   /** Writes that begin when they may. `undefined`: none is held back. */
   #waiting: (() => void)[] | undefined;
   #limit: Timer | undefined;
+  #verifying: Promise<string[]> | undefined;
 
   constructor(parts: StorageCopiesParts) {
     this.#parts = parts;
@@ -51,7 +55,7 @@ export class StorageCopies {
   make(name: string): CopyUnderWay {
     let decide = (): void => undefined;
     const isDecided = new Promise<void>((resolve) => (decide = resolve));
-    // Whoever restores them reads all of them, and can do without one that is damaged.
+    // Damage must not fail the copy: the other members may have the damaged keys. See `verify`.
     const options = { verify: false, decided: decide };
     const complete = this.#parts.engine.checkpoint(name, options).then(({ sequence }) => sequence);
     const decided = Promise.race([isDecided, complete]).then(() => {
@@ -60,6 +64,22 @@ export class StorageCopies {
       return ms;
     });
     return { decided, complete };
+  }
+
+  /**
+   * Checks every block of the storage, whose files a copy shares, and hands damaged files to the healer. Calls that overlap share one pass.
+   * @returns a sentence for each damaged file
+   */
+  verify(): Promise<string[]> {
+    const { engine, failures } = this.#parts;
+    this.#verifying ??= engine
+      .verify({ bytesPerSecond: verifiedBytesPerSecond })
+      .then(({ damage }) => {
+        for (const error of damage) failures.ofRead(error);
+        return damage.map(({ message }) => message);
+      })
+      .finally(() => (this.#verifying = undefined));
+    return this.#verifying;
   }
 
   /**

@@ -1,6 +1,7 @@
 import { changeIdAt, type TopologyState } from '@kv/wire';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { restoringName } from '../backup/restoring-name.ts';
 import { RequestError } from '../errors.ts';
 import { still } from '../moving/next-ring.ts';
 import { changeKeyspace } from './change-keyspace.ts';
@@ -48,6 +49,27 @@ describe('a keyspace that is created while servers join or leave', () => {
     const leaving = { ...joining, owners: [0, 1, 2, 1], elastic: { ...still, leaving: [2] } };
     expect(create(leaving)).toBe(2);
     expect(create({ ...leaving, elastic: still }, 3)).toBe(3);
+  });
+});
+
+describe('a cluster with 64 keyspaces', () => {
+  const keyspaces = Array.from({ length: 64 }, (_, n) => keyspaceOf({ name: `k${n}`, replicas: 1 }, n + 1, 1));
+  const full: TopologyState = { ...first, keyspaces, nextKeyspaceId: 65 };
+  const create = (state: TopologyState, name: string): TopologyState =>
+    changeKeyspace(state, idOf(state.epoch), { kind: 'create', name, settings: {} });
+  const temporary = (n: number): string => restoringName(n, '0123abcd');
+
+  it('has room for the temporary keyspaces of eight restores, and for nothing else', () => {
+    expect(() => create(full, 'more')).toThrow('at most 64 keyspaces');
+    const crowded = [1, 2, 3, 4, 5, 6, 7, 8].map(temporary).reduce(create, full);
+    expect(() => create(crowded, temporary(9))).toThrow(`too many temporary keyspaces, such as ${temporary(1)}`);
+  });
+
+  it('lets a temporary keyspace replace another one, but not become the 65th', () => {
+    const rename = (to: string): TopologyState =>
+      changeKeyspace(create(full, temporary(1)), idOf(9), { kind: 'rename', name: temporary(1), to, replaces: true });
+    expect(rename('k0').keyspaces).toHaveLength(64);
+    expect(() => rename('more')).toThrow('at most 64 keyspaces');
   });
 });
 

@@ -1,6 +1,7 @@
 /** What a change of a keyspace makes of the topology: the next epoch, or why there is none. */
 import { type Copies, murmur3 } from '@kv/hash-ring';
 import { changeIdAt, changeIdMs, type KeyspaceChange, type TopologyKeyspace, type TopologyState } from '@kv/wire';
+import { isRestoring } from '../backup/restoring-name.ts';
 import { RequestError } from '../errors.ts';
 import { resized, still } from '../moving/next-ring.ts';
 import { centresOf, copiesOf, nameOfCopies, withCentres } from './data-centres.ts';
@@ -8,7 +9,9 @@ import { keyspaceFaults, keyspaceOf, type NamedKeyspace, ownersOnly } from './ke
 import { stayingOwners } from './places.ts';
 
 /** Every keyspace costs each member a hash tree in each of its partitions. */
-const mostKeyspaces = 64;
+export const mostKeyspaces = 64;
+/** Temporary keyspaces of restores come on top, so that a full cluster can be restored too. */
+const mostRestoring = 8;
 /** Changes that are recognised when they are tried again. */
 const rememberedChanges = 16;
 const defaultReplicas = 3;
@@ -74,9 +77,7 @@ function created(next: TopologyState, change: KeyspaceChange & { kind: 'create' 
   if (keyspaces.some((keyspace) => keyspace.name === name)) {
     throw new RequestError('KEYSPACE_EXISTS', `there is a keyspace ${name} already`);
   }
-  if (keyspaces.length >= mostKeyspaces) {
-    throw new RequestError('TOO_MANY_KEYSPACES', `a cluster has at most ${mostKeyspaces} keyspaces: drop one first`);
-  }
+  checkRoom(keyspaces, name);
   // Somebody may be about to join or leave, which was allowed for the keyspaces that there were.
   if (elastic !== undefined && partitions * (keyspaces.length + 1) > mostRanges) {
     const found = `a cluster of ${partitions} partitions whose members come and go`;
@@ -91,6 +92,18 @@ function created(next: TopologyState, change: KeyspaceChange & { kind: 'create' 
     nextKeyspaceId: nextKeyspaceId + 1,
     ...(typeof copies === 'object' && { elastic: withCentres(elastic ?? still, nextKeyspaceId, copies) }),
   };
+}
+
+/** @throws RequestError TOO_MANY_KEYSPACES if a keyspace of this name does not fit beside the others */
+function checkRoom(others: readonly TopologyKeyspace[], name: string): void {
+  const restoring = others.filter(isRestoring).map((each) => each.name);
+  if (!isRestoring({ name }) && others.length - restoring.length >= mostKeyspaces) {
+    throw new RequestError('TOO_MANY_KEYSPACES', `a cluster has at most ${mostKeyspaces} keyspaces: drop one first`);
+  }
+  if (others.length >= mostKeyspaces + mostRestoring) {
+    const found = `restores have left too many temporary keyspaces, such as ${restoring[0]}`;
+    throw new RequestError('TOO_MANY_KEYSPACES', `${found}: drop those that no running restore uses`);
+  }
 }
 
 function faultsOf(asked: NamedKeyspace, state: TopologyState): string[] {
@@ -137,6 +150,10 @@ function renamed(next: TopologyState, change: KeyspaceChange & { kind: 'rename' 
   const before = next.keyspaces.find((other) => other.name === to && other !== known);
   if (before && !replaces) throw new RequestError('KEYSPACE_EXISTS', `there is a keyspace ${to} already`);
   const left = replaced(next, keyspace).filter((each) => each !== before);
+  checkRoom(
+    left.filter((each) => each !== keyspace),
+    to,
+  );
   return withKeyspaces(next, left);
 }
 
