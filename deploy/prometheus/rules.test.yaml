@@ -105,3 +105,20 @@ tests:
       - { series: 'kv_siblings_refused_total{job="kv", instance="b"}', values: '0+600x60' }
     promql_expr_test:
       - { expr: 'count_over_time(ALERTS{alertstate="firing"}[1h])', eval_time: 59m, exp_samples: [] }
+
+  - name: backups of one cluster have stopped, another was never backed up, and a third was backed up without one member
+    interval: 1m
+    input_series:
+      - { series: 'kv_ready{job="stopped", instance="a"}', values: '1+0x1700' }
+      - { series: 'kv_backup_age_seconds{job="stopped", instance="a"}', values: '0+60x1700' }
+      - { series: 'kv_ready{job="never", instance="a"}', values: '1+0x1700' }
+      - { series: 'kv_ready{job="kv", instance="a"}', values: '1+0x1700' }
+      - { series: 'kv_backup_age_seconds{job="kv", instance="a"}', values: '0+60x1700' }
+      - { series: 'kv_backup_age_seconds{job="kv", instance="b"}', values: '10+0x1700' }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 25h, exp_samples: [] }
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 27h
+        exp_samples:
+          - { labels: '{alertname="KvBackupOld", job="stopped"}', value: 1 }
+          - { labels: '{alertname="KvNoBackup", job="never"}', value: 1 }

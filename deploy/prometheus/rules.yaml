@@ -145,6 +145,21 @@ groups:
         annotations:
           summary: 'the clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}'
           runbook: docs/failure-modes.md#a-wall-clock-is-wrong
+      # For daily backups. With `kv backup --follow` the age stays below a minute, so you can lower the limit.
+      - alert: KvBackupOld
+        expr: min by (job) (kv_backup_age_seconds) > 26 * 3600
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: 'the last good backup is {{ $value | humanizeDuration }} old'
+          runbook: docs/operations.md#verify-backups
+      - alert: KvNoBackup
+        expr: count by (job) (kv_ready) unless count by (job) (kv_backup_age_seconds)
+        for: 26h
+        labels: { severity: warning }
+        annotations:
+          summary: 'no backup of this cluster has succeeded yet'
+          runbook: docs/operations.md#verify-backups
       - alert: KvCertificateExpires
         expr: kv_certificate_expires_seconds < 30 * 86400
         labels: { severity: warning }

@@ -19,6 +19,7 @@ import { openFounder } from './founding/open-founder.ts';
 import { createHttpApp } from './http/app.ts';
 import { HttpServer } from './http/http-server.ts';
 import { KeptLog } from './kept-log.ts';
+import { LastBackup } from './last-backup.ts';
 import { isLoopback, type ListenAddress } from './listen-address.ts';
 import { type Origin, originOf } from './origin.ts';
 import { whenReady } from './readiness.ts';
@@ -174,6 +175,7 @@ class Node implements RunningNode {
       gate,
       access: gate && { callerOf: (incoming) => gate.callerOf(incoming), control: () => this.#serving().access },
       ...{ nameOf, copy, keptLog },
+      lastBackup: new LastBackup(data),
       maxValueBytes,
       cors,
       log,

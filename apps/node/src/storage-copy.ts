@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { readdir, rm, rmdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import type { CopyUnderWay, StorageCopies } from '@kv/cluster-node';
 import { Problem } from './http/problem-details.ts';
 
@@ -34,12 +35,15 @@ interface Copy {
   made: CopyUnderWay | undefined;
   /** Undefined until it is complete. */
   files: readonly CopiedFile[] | undefined;
+  verified?: Promise<string[]>;
 }
 
 /** Writes wait at most this long. If copying all members takes longer, the backup begins again. */
 const heldForMs = 2000;
 /** `kv backup` asks every few seconds, but for while the copy is made, which may take two minutes. */
 const keptForMs = 180_000;
+/** A verification can take hours, so a request waits only this long for it. */
+const answerWithinMs = 5000;
 /** Before the id, in the name of its folder: the others there are copies that somebody else made. */
 const prefix = 'kv-backup-';
 
@@ -89,6 +93,18 @@ export class StorageCopy {
     if (copy.made === undefined) throw new Problem('NOT_FOUND', `nobody has asked for the copy of backup ${id} yet`);
     const sequence = await copy.made.complete;
     return { sequence, files: (copy.files ??= await this.#filesOf(id)) };
+  }
+
+  /**
+   * Starts to verify the files of the copy, unless that is under way.
+   * @returns a sentence for each damaged file; undefined if the verification goes on
+   * @throws Problem UNKNOWN_BACKUP, NOT_FOUND
+   */
+  async verify(id: string): Promise<string[] | undefined> {
+    await this.list(id);
+    const copy = this.#copyOf(id);
+    copy.verified ??= this.#copies().verify();
+    return Promise.race([copy.verified, pause(answerWithinMs, undefined, { ref: false })]);
   }
 
   /** Whether writes have waited until now. @throws Problem UNKNOWN_BACKUP */

@@ -1,4 +1,4 @@
-# The volume has room for seven backups of all nodes. They share files that did not change.
+# The volume has room for the backups of eight days. They share files that did not change.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: { name: kv-backup }

@@ -37,7 +37,8 @@ const usage = `usage:
   kv scale statefulset/NAME                           in Kubernetes: run as many nodes as the cluster wants
 
   kv backup --to DIR [--name NAME] [--keep 7]         copy the running cluster, also to s3://BUCKET/FOLDER
-  kv backup --to DIR --follow                         also copy what is written from then on, until you stop it
+  kv backup --to DIR --follow [--keep DAYS]           also copy what is written from then on, until you stop it
+  kv backup --to DIR --verify [--name NAME]           read the backups, and say which of them are good
   kv restore --from DIR [--name NAME]                 write the newest backup, or this one, to a new cluster
   kv restore --from DIR --keyspace NAME               replace a keyspace by what the backup has of it
   kv restore --from DIR --at 2026-12-31T23:59:00Z     restore what there was at this time; needs kv backup --follow

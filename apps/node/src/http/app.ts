@@ -46,6 +46,7 @@ export interface HttpAppDependencies extends ClusterRoutesDependencies, MetricsD
   readonly copy?: BackupRoutesDependencies['copy'];
   readonly keptLog?: KeptLog;
   readonly founding?: () => FoundingView;
+  readonly lastBackup?: BackupRoutesDependencies['lastBackup'];
   /** Default: everybody may do everything. */
   readonly access?: HttpAccess | undefined;
   /** Origins whose pages may ask from a browser, or `*`. Default: none. */
@@ -59,7 +60,7 @@ export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
     // Hono's own decoding would fold an encoded slash into the path before the router sees it.
     getPath: (_request, options) => routingPath((options?.env as HttpBindings).incoming.url ?? '/'),
   });
-  const { cors: origins = [], access, member, copy, keptLog, log } = dependencies;
+  const { cors: origins = [], access, member, copy, keptLog, lastBackup, log } = dependencies;
   const problemOf = (error: unknown): Problem => {
     if (error instanceof RequestError) dependencies.refused?.();
     return asProblem(error, log);
@@ -85,7 +86,7 @@ export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
   if (dependencies.founding !== undefined) addFoundingRoute(app, dependencies.founding);
   addMemberRoutes(app, dependencies);
   addPlanRoutes(app, dependencies);
-  if (copy !== undefined) addBackupRoutes(app, { member, copy });
+  if (copy !== undefined && lastBackup !== undefined) addBackupRoutes(app, { member, copy, lastBackup });
   if (keptLog !== undefined) addLogRoutes(app, keptLog);
   addRemovalRoute(app, dependencies);
   addScalingRoute(app, dependencies);

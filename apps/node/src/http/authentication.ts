@@ -62,10 +62,10 @@ export function memberFor({ incoming }: HttpBindings, member: DataMember, { cont
 
 /**
  * Whether the request may have changed keyspaces, members or tokens, or begun a backup. The path holds their names, and no key. Deletions
- * of copied log segments do not count: `kv backup --follow` sends them every few seconds.
+ * of copied log segments and reports of progress do not count: `kv backup --follow` sends them every few seconds.
  */
 function administers(method: string, path: string): boolean {
-  if (/^\/v1\/backups\/[^/]+\/log\//.test(path)) return false;
+  if (/^\/v1\/backups\/[^/]+\/(log\/|stored$)/.test(path)) return false;
   return !isReading(method) && /^\/v1\/(keyspaces\/[^/]+$|(cluster|access|backups)\b)/.test(path);
 }
 

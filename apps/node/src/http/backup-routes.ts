@@ -1,12 +1,14 @@
 /** `/v1/backups/{id}`: what `kv backup` asks of each node, in this order. */
 import { Readable } from 'node:stream';
 import type { HttpBindings } from '@hono/node-server';
-import type { ClusterNode } from '@kv/cluster-node';
+import { type ClusterNode, viewKeyspace } from '@kv/cluster-node';
 import type { Hono } from 'hono';
 import { type DescribeRouteOptions, describeRoute } from 'hono-openapi';
 import { z } from 'zod';
+import type { LastBackup } from '../last-backup.ts';
 import type { FileRead, StorageCopy } from '../storage-copy.ts';
 import { jsonAnswer, problemResponses } from './key-openapi.ts';
+import { readParameters } from './key-request.ts';
 import { Problem } from './problem-details.ts';
 import { keyspaceSchema } from './status-schema.ts';
 
@@ -14,6 +16,7 @@ export interface BackupRoutesDependencies {
   /** @throws RequestError NOT_READY while there is no member */
   readonly member: () => Pick<ClusterNode, 'topology'>;
   readonly copy: StorageCopy;
+  readonly lastBackup: LastBackup;
 }
 
 export function isBackupId(text: string): boolean {
@@ -43,6 +46,19 @@ const copySchema = z.object({
     }),
   ),
 });
+
+const verificationSchema = z.object({
+  done: z.boolean().meta({ description: 'False: ask again.' }),
+  damage: z.array(z.string()).meta({ description: 'A sentence for each damaged file.' }),
+});
+
+const momentParameter = {
+  name: 'momentMs',
+  in: 'query',
+  required: true,
+  schema: { type: 'integer', minimum: 0, maximum: Number.MAX_SAFE_INTEGER },
+  description: 'The latest moment that the backup can restore, in milliseconds since 1970.',
+} as const;
 
 type Answer = NonNullable<DescribeRouteOptions['responses']>[string];
 
@@ -81,7 +97,7 @@ export function answerFile({ bytes, pieces }: FileRead): Response {
 
 export function addBackupRoutes(
   app: Hono<{ Bindings: HttpBindings }>,
-  { member, copy }: BackupRoutesDependencies,
+  { member, copy, lastBackup }: BackupRoutesDependencies,
 ): void {
   const path = '/v1/backups/:id';
   const describeHold = describeBackup('holdWrites', 'Makes writes wait for up to two seconds', {
@@ -97,8 +113,9 @@ export function addBackupRoutes(
   });
   app.post(`${path}/files`, describeRoute(describeMake), async (context) => {
     const nowMs = await copy.make(idOf(context.req.param('id')));
-    const { epoch, partitions, keyspaces } = member().topology.state;
-    return context.json({ epoch, partitions, keyspaces, nowMs });
+    const { state } = member().topology;
+    const keyspaces = state.keyspaces.map((keyspace) => viewKeyspace(state, keyspace));
+    return context.json({ epoch: state.epoch, partitions: state.partitions, keyspaces, nowMs });
   });
 
   const describeRelease = describeBackup('releaseWrites', 'Lets writes continue', {
@@ -123,6 +140,27 @@ export function addBackupRoutes(
     answerFile(copy.read(idOf(context.req.param('id')), context.req.param('file'))),
   );
 
+  const describeVerify = describeBackup('verifyCopy', 'Checks every block of the copy against its checksum', {
+    200: jsonAnswer('The node answers after five seconds at the latest.', verificationSchema),
+  });
+  app.post(`${path}/verify`, describeRoute(describeVerify), async (context) => {
+    const damage = await copy.verify(idOf(context.req.param('id')));
+    return context.json({ done: damage !== undefined, damage: damage ?? [] });
+  });
+
+  const describeStored = describeBackup(
+    'reportBackup',
+    'Reports that the backup is stored and verified',
+    { 204: { description: 'The metric kv_backup_age_seconds counts from this moment.' } },
+    [momentParameter],
+  );
+  app.post(`${path}/stored`, describeRoute(describeStored), async (context) => {
+    idOf(context.req.param('id'));
+    const { parameters } = readParameters(context.env.incoming, ['momentMs']);
+    await lastBackup.record(momentOf(parameters.get('momentMs') ?? ''));
+    return context.body(null, 204);
+  });
+
   const describeRemove = describeBackup('removeCopy', 'Removes the copy from this node', {
     204: { description: 'It is gone.' },
   });
@@ -131,6 +169,15 @@ export function addBackupRoutes(
     await copy.remove();
     return context.body(null, 204);
   });
+}
+
+/** @throws Problem INVALID_PARAMETER */
+function momentOf(text: string): number {
+  if (/^\d+$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
+  throw new Problem(
+    'INVALID_PARAMETER',
+    `momentMs is a number of milliseconds since 1970, got ${JSON.stringify(text)}`,
+  );
 }
 
 /** @throws Problem INVALID_PARAMETER */

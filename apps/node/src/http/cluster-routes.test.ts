@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { problemOf, type RawResponse, send } from '../testing/raw-http.ts';
 import { eventually, TestCluster } from '../testing/test-cluster.ts';
 import type { KeptLog } from '../kept-log.ts';
+import type { LastBackup } from '../last-backup.ts';
 import type { StorageCopy } from '../storage-copy.ts';
 import { createHttpApp } from './app.ts';
 import { NodeMetrics } from './metrics.ts';
@@ -138,7 +139,8 @@ describe('the description of the API', () => {
       Object.keys(operations).map((method) => `${method.toUpperCase()} ${path}`),
     );
     // A check that runs before all requests has no method of its own.
-    const all = { ...nothing, copy: {} as StorageCopy, keptLog: {} as KeptLog, founding: () => ({ clusterId: '' }) };
+    const backups = { copy: {} as StorageCopy, keptLog: {} as KeptLog, lastBackup: {} as LastBackup };
+    const all = { ...nothing, ...backups, founding: () => ({ clusterId: '' }) };
     const routes = createHttpApp(all).routes.filter(({ method }) => method !== 'ALL');
     const registered = routes.map(({ method, path }) => `${method} ${path.replaceAll(/:(\w+)(\{[^}]*\})?/g, '{$1}')}`);
     expect(described.sort()).toEqual([...new Set(registered)].sort());

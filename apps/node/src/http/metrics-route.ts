@@ -3,6 +3,7 @@ import type { HttpBindings } from '@hono/node-server';
 import type { Durations, NodeStatus } from '@kv/cluster-node';
 import type { Hono } from 'hono';
 import { describeRoute } from 'hono-openapi';
+import type { MeasuredBackup } from './backup-metric.ts';
 import type { MeasuredGate } from './gate-metrics.ts';
 import { NodeMetrics } from './metrics.ts';
 
@@ -16,13 +17,14 @@ export interface MetricsDependencies {
   readonly closings?: ReadonlyMap<string, number>;
   /** Absent on a node without a certificate. */
   readonly gate?: MeasuredGate | undefined;
+  readonly lastBackup?: MeasuredBackup;
 }
 
 export function addMetricsRoute(
   app: Hono<{ Bindings: HttpBindings }>,
-  { status, durations, connections, closings, gate }: MetricsDependencies,
+  { status, durations, connections, closings, gate, lastBackup }: MetricsDependencies,
 ): void {
-  const metrics = new NodeMetrics(gate, closings);
+  const metrics = new NodeMetrics(gate, closings, lastBackup);
   app.get(
     '/metrics',
     describeRoute({

@@ -1,6 +1,7 @@
 /** What a node counts, under the names and labels of Prometheus. The numbers are the member's; they are read when asked. */
 import { countedBy, type Durations, type NodeStatus } from '@kv/cluster-node';
 import { collectDefaultMetrics, Counter, Gauge, Registry } from 'prom-client';
+import { addBackupMetric, type MeasuredBackup } from './backup-metric.ts';
 import { describeDurations } from './duration-metrics.ts';
 import { addGateMetrics, type MeasuredGate } from './gate-metrics.ts';
 import { addReasonMetric } from './reason-metric.ts';
@@ -80,11 +81,12 @@ export class NodeMetrics {
    * @param gate absent on a node without a certificate
    * @param closings connections that were closed because of a limit, by reason
    */
-  constructor(gate?: MeasuredGate, closings: ReadonlyMap<string, number> = new Map()) {
+  constructor(gate?: MeasuredGate, closings: ReadonlyMap<string, number> = new Map(), lastBackup?: MeasuredBackup) {
     const registers = [this.#registry];
     const closed = { name: 'kv_connections_closed_total', help: 'Connections closed because of a limit, by reason.' };
     addReasonMetric(this.#registry, closed, () => closings);
     if (gate !== undefined) addGateMetrics(this.#registry, gate);
+    if (lastBackup !== undefined) addBackupMetric(this.#registry, lastBackup);
     this.contentType = this.#registry.contentType;
     collectDefaultMetrics({ register: this.#registry });
     this.#connections = new Gauge({

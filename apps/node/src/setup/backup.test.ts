@@ -144,11 +144,12 @@ describe('one keyspace', () => {
     compressed: true,
     since: 1,
   } as const;
+  const copies = { replicas: 3, count: 3 };
   const nothing = { stores: [], partitions: 1 };
   const names = async (): Promise<string[]> => (await kv.keyspaces.list()).map(({ name }) => name);
 
   it('can be restored by two commands at once', async () => {
-    await Promise.all([restoreKeyspace(kv, nothing, keyspace), restoreKeyspace(kv, nothing, keyspace)]);
+    await Promise.all([restoreKeyspace(kv, nothing, keyspace, copies), restoreKeyspace(kv, nothing, keyspace, copies)]);
     expect(await names()).toEqual(['default']);
   }, 60_000);
 
@@ -167,27 +168,16 @@ describe('one keyspace', () => {
     const store = await openStorage(join(folder, 'copy'));
     await store.put(encodeDataKey(0, keyspace.id, Buffer.from('ada')), value, { meta });
     const from = { stores: [store], partitions: 1 };
-    const { written, crowded } = await restoreKeyspace(kv, from, { ...keyspace, conflict: 'siblings' });
+    const { written, crowded } = await restoreKeyspace(kv, from, { ...keyspace, conflict: 'siblings' }, copies);
     await store.close();
     expect(crowded[0]).toBe('ada');
     expect(written + crowded.length).toBe(40);
     expect((await kv.keyspace('default').getSiblings('ada')).siblings).toHaveLength(written);
   }, 60_000);
 
-  it('gets as many copies as there can be, if it had more in several data centres', async () => {
-    const made: unknown[] = [];
-    const keyspaces = {
-      create: async (_: string, settings: object) => void made.push(settings),
-      rename: async () => ({ behind: [] }),
-    };
-    const wide = { cluster: { members: Array.from({ length: 9 }) }, keyspaces, keyspace: () => undefined };
-    await restoreKeyspace(wide as unknown as KvClient, nothing, { ...keyspace, replicas: 9 });
-    expect(made).toMatchObject([{ replicas: 7 }]);
-  }, 60_000);
-
   it('is as it was if the command is stopped', async () => {
     const stopped = AbortSignal.abort(new Error('stopped'));
-    const restored = restoreKeyspace(kv, { ...nothing, stopped }, keyspace);
+    const restored = restoreKeyspace(kv, { ...nothing, stopped }, keyspace, copies);
     await expect(restored).rejects.toThrow('keyspace default is not restored: stopped');
     expect(await names()).toEqual(['default']);
   }, 60_000);
@@ -199,9 +189,11 @@ describe('one keyspace', () => {
       await rename.apply(this as typeof keyspaces, asked);
       throw new Error('lost');
     });
-    expect(await restoreKeyspace(kv, nothing, keyspace)).toMatchObject({ written: 0 });
+    expect(await restoreKeyspace(kv, nothing, keyspace, copies)).toMatchObject({ written: 0 });
     spy.mockRejectedValueOnce(new Error('lost'));
-    await expect(restoreKeyspace(kv, nothing, keyspace)).rejects.toThrow('keyspace default is not restored: lost');
+    await expect(restoreKeyspace(kv, nothing, keyspace, copies)).rejects.toThrow(
+      'keyspace default is not restored: lost',
+    );
     expect(await names()).toEqual(['default']);
   }, 60_000);
 });

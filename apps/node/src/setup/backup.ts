@@ -1,12 +1,14 @@
 /** `kv backup`: copies a running cluster as it is in one moment, and goes on to copy what is written if it is to. */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
-import { checkBackupName, checkNameIsFree } from './backup/backup-document.ts';
-import { endLog, fetchLog, type FollowedBackup, removeLogs } from './backup/backup-log.ts';
-import { type CopiedCluster, copyCluster, type CopyOptions } from './backup/copy-cluster.ts';
+import { checkBackupName, checkNameIsFree, filesOf } from './backup/backup-document.ts';
+import { removeLog } from './backup/backup-log.ts';
+import { type CopiedCluster, copyCluster } from './backup/copy-cluster.ts';
 import { type FollowSteps, follow } from './backup/follow.ts';
+import { LogFollower } from './backup/log-follower.ts';
 import { removeOld } from './backup/remove-old.ts';
 import { openTarget, type Target } from './backup/target.ts';
+import { verifyBackups } from './backup/verify-backups.ts';
 import { readCommandLine } from './command-line.ts';
 import { say, warn } from './say.ts';
 import { SetupError } from './setup-error.ts';
@@ -20,39 +22,48 @@ export async function run(args: readonly string[], kv: string): Promise<string> 
     options: {
       ...{ to: { type: 'string' }, name: { type: 'string' }, keep: { type: 'string' }, ca: { type: 'string' } },
       follow: { type: 'boolean', default: false },
+      verify: { type: 'boolean', default: false },
     },
     arguments: [0, 0],
   });
-  const { to, name = nameOf(new Date()), keep, ca, follow: follows } = values;
+  const { to, name = nameOf(new Date()), ca, follow: follows, verify } = values;
   if (!to) throw new SetupError(`say where the backup is to be kept: write ${usage}`);
-  if (keep !== undefined && !/^[1-9]\d{0,5}$/.test(keep)) {
-    throw new SetupError(`--keep takes how many backups are to be kept, got ${keep}`);
+  if (values.keep !== undefined && !/^[1-9]\d{0,5}$/.test(values.keep)) {
+    throw new SetupError(`--keep takes how many ${follows ? 'days' : 'backups'} are to be kept, got ${values.keep}`);
   }
   checkBackupName(name);
   if (follows && values.name !== undefined) {
     throw new SetupError('--follow may make several backups, and names them itself: leave out --name');
   }
+  if (verify && (follows || values.keep !== undefined)) {
+    throw new SetupError('--verify only reads the backups that there are: leave out --follow and --keep');
+  }
   const target = await openTarget(to);
-  const kept = Number(keep ?? Infinity);
+  const keep = Number(values.keep ?? Infinity);
   try {
     return await untilStopped(async (stopped) => {
-      if (follows) return followUntilStopped(() => findWay(ca), target, { kept, stopped });
-      const copied = await backUp(findWay(ca), target, { name, follows, stopped });
-      const made = describe(target, name, copied);
-      const removed = await removeOld(target, kept, { ...copied, follows }).catch(({ message }: Error) => {
+      if (verify) return verifyBackups(target, values.name, stopped);
+      if (follows) return followUntilStopped(() => findWay(ca), target, { keep, stopped });
+      await checkNameIsFree(target, name);
+      const copied = await copyCluster(findWay(ca), target, { name, stopped, waiting });
+      const made = describe(target, copied);
+      const removal = await removeOld(target, copied, keep, stopped).catch(({ message }: Error) => {
         throw new SetupError(`${made}\nold backups are not removed: ${message}`);
       });
-      return [made, ...removed.map(describeRemoved)].join('\n');
+      return [made, ...removal].join('\n');
     });
   } finally {
     await target.close();
   }
 }
 
-type Following = Pick<Wanted, 'stopped' | 'everyMs'> & {
-  /** Older backups are removed if there are more. */
-  readonly kept: number;
-};
+interface Following {
+  /** Days of history. */
+  readonly keep: number;
+  readonly stopped: AbortSignal;
+  /** How often logs are fetched while files are copied. */
+  readonly everyMs?: number;
+}
 
 async function followUntilStopped(way: () => Way, target: Target, options: Following): Promise<string> {
   const steps = stepsToFollow(way, target, options);
@@ -61,15 +72,15 @@ async function followUntilStopped(way: () => Way, target: Target, options: Follo
   } finally {
     await steps.close();
   }
-  return 'stopped';
+  return 'stopped: everything that was written until now is copied';
 }
 
 /** @param way looked up each time: tokens and certificates are replaced now and then */
 export function stepsToFollow(
   way: () => Way,
   target: Target,
-  { kept, ...options }: Following,
-): FollowSteps<FollowedBackup> & { close(): Promise<void> } {
+  { keep, ...options }: Following,
+): FollowSteps<LogFollower> & { close(): Promise<void> } {
   const { stopped } = options;
   let endRemoval = async (): Promise<void> => undefined;
   return {
@@ -77,14 +88,14 @@ export function stepsToFollow(
     async begin(last) {
       // The removal of old backups could delete files that the new backup needs.
       await endRemoval();
-      const name = nameOf(new Date());
-      const copied = await backUp(way(), target, { name, follows: true, last, ...options });
-      say(`${describe(target, name, copied)}\nwhat is written from now on is copied too, until you stop this command`);
-      endRemoval = removeBeside(target, kept, copied.clusterId);
-      return { name, path: copied.path, members: copied.present };
+      const { copied, log } = await beginFollowed(way(), target, last, options);
+      if (last !== undefined) await endFollowed(way(), last, log);
+      say(`${describe(target, copied)}\nwhat is written from now on is copied too, until you stop this command`);
+      endRemoval = removeBeside(target, copied, keep);
+      return log;
     },
-    fetch: async (backup) => fetchLog(way(), target, backup),
-    end: async (backup) => endLog(way(), backup),
+    fetch: async (log) => log.fetch(way()),
+    end: async (log) => log.end(way()),
     warn,
     wait: (ms) => pause(ms, undefined, { signal: stopped }).catch(() => undefined),
     close: () => endRemoval(),
@@ -92,10 +103,10 @@ export function stepsToFollow(
 }
 
 /** Removes old backups while the new one is followed: that may take long, and must go on if this fails. @returns what ends it */
-function removeBeside(target: Target, kept: number, clusterId: string): () => Promise<void> {
+function removeBeside(target: Target, copied: CopiedCluster, days: number): () => Promise<void> {
   const end = new AbortController();
-  const removed = removeOld(target, kept, { clusterId, follows: true, stopped: end.signal }).then(
-    (names) => names.map(describeRemoved).forEach(say),
+  const removed = removeOld(target, copied, days, end.signal).then(
+    (lines) => lines.forEach(say),
     ({ message }: Error) => {
       if (!end.signal.aborted) warn(`old backups are not removed: ${message}`);
     },
@@ -106,61 +117,61 @@ function removeBeside(target: Target, kept: number, clusterId: string): () => Pr
   };
 }
 
-interface Wanted extends Pick<CopyOptions, 'everyMs'> {
-  readonly name: string;
-  readonly follows: boolean;
-  readonly stopped: AbortSignal;
-  /** The backup that was followed until now. Its log is copied up to the beginning of the new one. */
-  readonly last?: FollowedBackup | undefined;
-}
-
-async function backUp(way: Way, target: Target, { last, ...wanted }: Wanted): Promise<CopiedCluster> {
-  const { name } = wanted;
-  await checkNameIsFree(target, name);
-  const copied = await copyFollowed(way, target, { last, ...wanted });
-  if (last === undefined) return copied;
-  try {
-    await fetchLog(way, target, last);
-  } catch (error) {
-    // Members that have only the log of the new backup say that another one took the place of the last.
-    if (!['UNKNOWN_BACKUP', 'BACKUP_REPLACED'].includes((error as SetupError).code ?? '')) {
-      await endLog(way, { name, path: copied.path, members: copied.present });
-      throw error;
-    }
-    warn(`the log of backup ${last.name} could not be copied to its end: the last moments before ${name} are missing`);
-  }
-  await endLog(way, last);
-  return copied;
-}
-
-/** Members keep only a part of what is written: it is fetched also while the files are copied, for the backup before too. */
-async function copyFollowed(way: Way, target: Target, { last, ...wanted }: Wanted): Promise<CopiedCluster> {
-  const { name, follows } = wanted;
-  const beside = last?.path.split('/').at(-1);
-  if (!follows) return copyCluster(way, target, wanted);
-  let members: FollowedBackup['members'] = [];
-  const meanwhile = ({ path, present }: Pick<CopiedCluster, 'path' | 'present'>): Promise<unknown> => {
-    members = present;
-    const unfinished = { name, path, members, isUnfinished: true };
-    return Promise.allSettled([unfinished, ...(last ? [last] : [])].map((each) => fetchLog(way, target, each)));
+/**
+ * Members keep only a limited log. So it is fetched also while the files are copied.
+ * @param last the backup that was followed until now
+ */
+async function beginFollowed(
+  way: Way,
+  target: Target,
+  last: LogFollower | undefined,
+  options: Omit<Following, 'keep'>,
+): Promise<{ readonly copied: CopiedCluster; readonly log: LogFollower }> {
+  const name = nameOf(new Date());
+  let log: LogFollower | undefined;
+  const meanwhile = (copies: Pick<CopiedCluster, 'path' | 'present'>): Promise<unknown> => {
+    log ??= new LogFollower(target, name, copies);
+    return Promise.allSettled([log.fetchEarly(way), last?.fetch(way)]);
   };
   try {
-    return await copyCluster(way, target, { ...wanted, beside, meanwhile });
+    const beside = last?.path.split('/').at(-1);
+    const copied = await copyCluster(way, target, { ...options, name, follows: true, beside, meanwhile, waiting });
+    return { copied, log: log ?? new LogFollower(target, name, copied) };
   } catch (error) {
-    await removeLogs(target, [name, { members }]).catch(() => undefined);
+    if (log !== undefined) await removeLog(target, name, log.members).catch(() => undefined);
     throw error;
   }
 }
 
-function describe(target: Target, name: string, { present, absent, files, newFiles, newBytes }: CopiedCluster): string {
-  return [
-    `backup ${name} of ${present.length} members is in ${target.name}: ${files} files, ${newFiles} of them new (${megabytes(newBytes)})`,
-    ...(absent.length === 0 ? [] : [`without ${absent.join(', ')}: the others have copies of all keys`]),
-  ].join('\n');
+/** Copies the log of the last backup up to the beginning of the next one, so that there is no gap between them. */
+async function endFollowed(way: Way, last: LogFollower, next: LogFollower): Promise<void> {
+  try {
+    await last.fetch(way);
+  } catch (error) {
+    // Members that have only the log of the new backup say that another one took the place of the last.
+    if (!['UNKNOWN_BACKUP', 'BACKUP_REPLACED'].includes((error as SetupError).code ?? '')) {
+      await next.end(way);
+      throw error;
+    }
+    warn(
+      `the log of backup ${last.name} could not be copied to its end: the last moments before ${next.name} are missing`,
+    );
+  }
+  await last.end(way);
 }
 
-function describeRemoved(name: string): string {
-  return `backup ${name} is removed`;
+function waiting(reason: string): void {
+  warn(`${reason}; the backup waits for up to ten minutes`);
+}
+
+function describe(target: Target, copied: CopiedCluster): string {
+  const { name, document, present, absent, newFiles, newBytes, warnings } = copied;
+  const files = `${filesOf(document).length} files, ${newFiles} of them new (${megabytes(newBytes)})`;
+  return [
+    ...warnings,
+    `backup ${name} of ${present.length} members is in ${target.name}: ${files}`,
+    ...(absent.length === 0 ? [] : [`without ${absent.join(', ')}: the others have copies of all keys`]),
+  ].join('\n');
 }
 
 /**

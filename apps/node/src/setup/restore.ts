@@ -1,15 +1,18 @@
 /** `kv restore`: writes a backup, or one keyspace of it, to a running cluster. */
 import { connect, type KvClient } from '@kv/client-sdk';
-import { type BackupDocument, listDocuments, readDocuments } from './backup/backup-document.ts';
-import { type BackupAt, backupsAt } from './backup/backup-log.ts';
+import { isRestoring, mostKeyspaces } from '@kv/cluster-node';
+import type { BackedUpKeyspace } from './backup/backup-document.ts';
+import { type ChosenBackup, chooseBackup } from './backup/choose-backup.ts';
+import { copiesFor } from './backup/keyspace-copies.ts';
+import { readStatus } from './backup/members.ts';
 import { OpenCopies } from './backup/open-copies.ts';
-import { isUnfinished, restoreKeyspace } from './backup/restore-keyspace.ts';
+import { restoreKeyspace } from './backup/restore-keyspace.ts';
 import { openTarget, type Target } from './backup/target.ts';
 import { makeTemporaryFolder } from './backup/temporary-folder.ts';
 import { readCommandLine } from './command-line.ts';
 import { SetupError } from './setup-error.ts';
 import { untilStopped } from './until-stopped.ts';
-import { findWay } from './way.ts';
+import { findWay, type Way } from './way.ts';
 
 export async function run(args: readonly string[], kv: string): Promise<string> {
   const usage = `${kv} restore --from DIR`;
@@ -23,45 +26,24 @@ export async function run(args: readonly string[], kv: string): Promise<string> 
   });
   if (!values.from) throw new SetupError(`say where the backup is: write ${usage}`);
   const at = values.at === undefined ? undefined : readTime(values.at);
-  const { addresses, tls, token } = findWay(values.ca);
+  const way = findWay(values.ca);
   const target = await openTarget(values.from);
   let client: KvClient | undefined;
   try {
-    const { name, document: backup, at: latest } = await findBackup(target, values.name, at);
-    const until = latest > new Date(backup.created) ? latest : undefined;
-    const to = (client = await connect({ nodes: addresses, tls, token }));
-    const keyspaces = await chosen(to, backup, values.keyspace, until);
-    const lines = await untilStopped((stopped) =>
-      restoreAll(to, target, [name, { ...backup, keyspaces }], { at: until, stopped }),
-    );
-    const left = (await to.keyspaces.list()).filter(isUnfinished).map((each) => each.name);
+    const { backup, warnings } = await chooseBackup(target, values.name, at);
+    const to = (client = await connect({ nodes: way.addresses, tls: way.tls, token: way.token }));
+    const keyspaces = await chooseKeyspaces(to, backup, values.keyspace);
+    await checkRoom(to, keyspaces);
+    const lines = await untilStopped((stopped) => restoreAll(to, target, backup, { keyspaces, way, stopped }));
+    const left = (await to.keyspaces.list()).filter(isRestoring).map((each) => each.name);
     const hint = `an interrupted kv restore left these keyspaces; delete them if no other kv restore runs now: ${left.join(', ')}`;
-    const more = until === undefined ? '' : `, with what was written until ${until.toISOString()}`;
-    return [`backup ${name}, made ${backup.created}${more}`, ...lines, ...(left.length > 0 ? [hint] : [])].join('\n');
+    const more = backup.log === undefined ? '' : `, with what was written until ${backup.log.until.toISOString()}`;
+    const restored = `backup ${backup.name}, made ${backup.document.created}${more}`;
+    return [...warnings, restored, ...lines, ...(left.length > 0 ? [hint] : [])].join('\n');
   } finally {
     await client?.close();
     await target.close();
   }
-}
-
-/** The one that has what is asked for, or else the latest. @throws SetupError */
-async function findBackup(target: Target, name: string | undefined, at: Date | undefined): Promise<BackupAt> {
-  const all = await listDocuments(target);
-  const named = all.filter((known) => name === undefined || known === name);
-  const found = named.length === 0 ? [] : await backupsAt(target, await readDocuments(target, named), at);
-  const [newest] = found;
-  if (newest === undefined) {
-    const names = all.join(', ');
-    throw new SetupError(
-      names === '' ? `${target.name} has no backup` : `${target.name} has no backup ${name}: choose one of ${names}`,
-    );
-  }
-  const ofClusters = new Map(found.toReversed().map((each) => [each.document.clusterId, each.name]));
-  if (ofClusters.size === 1) return newest;
-  const names = [...ofClusters.values()].join(', ');
-  throw new SetupError(
-    `${target.name} has backups of ${ofClusters.size} clusters: choose one with --name. The newest of each are ${names}`,
-  );
 }
 
 /** @throws SetupError */
@@ -72,20 +54,19 @@ function readTime(text: string): Date {
 }
 
 /** Without names, all keyspaces, and none may have values yet. Keyspaces that are named are replaced. @throws SetupError */
-async function chosen(
+async function chooseKeyspaces(
   client: KvClient,
-  { keyspaces }: BackupDocument,
+  { document: { keyspaces }, log }: ChosenBackup,
   names: readonly string[],
-  until: Date | undefined,
-): Promise<BackupDocument['keyspaces']> {
+): Promise<BackedUpKeyspace[]> {
   const missing = names.find((name) => !keyspaces.some((keyspace) => keyspace.name === name));
   if (missing !== undefined) {
     const known = keyspaces.map(({ name }) => name).join(', ');
-    const earlier = until === undefined ? '' : ', or an earlier time with --at';
+    const earlier = log === undefined ? '' : ', or an earlier time with --at';
     throw new SetupError(`the backup has no keyspace ${missing}: choose one of ${known}${earlier}`);
   }
   if (names.length > 0) return keyspaces.filter(({ name }) => names.includes(name));
-  const whole = keyspaces.filter((keyspace) => !isUnfinished(keyspace));
+  const whole = keyspaces.filter((keyspace) => !isRestoring(keyspace));
   for (const { name } of await client.keyspaces.list()) {
     if (!keyspaces.some((keyspace) => keyspace.name === name)) continue;
     for await (const _ of client.keyspace(name).scan({ limit: 1, values: false })) {
@@ -97,25 +78,44 @@ async function chosen(
   return whole;
 }
 
-/** @returns what to say of each keyspace */
+/** Otherwise the cluster would refuse a keyspace only after all its values are written. @throws SetupError */
+async function checkRoom(client: KvClient, keyspaces: readonly BackedUpKeyspace[]): Promise<void> {
+  const present = (await client.keyspaces.list()).filter((keyspace) => !isRestoring(keyspace));
+  const excess = new Set([...present, ...keyspaces].map(({ name }) => name)).size - mostKeyspaces;
+  if (excess <= 0) return;
+  const others = present.map(({ name }) => name).filter((name) => !keyspaces.some((each) => each.name === name));
+  throw new SetupError(
+    `a cluster has at most ${mostKeyspaces} keyspaces: first drop ${excess} of ${others.join(', ')}`,
+  );
+}
+
+interface RestoreOptions {
+  readonly keyspaces: readonly BackedUpKeyspace[];
+  readonly way: Way;
+  readonly stopped: AbortSignal;
+}
+
+/** @returns a line for each keyspace, after one for each damaged copy */
 async function restoreAll(
   client: KvClient,
   target: Target,
-  backup: readonly [string, BackupDocument],
-  { at, stopped }: { readonly at: Date | undefined; readonly stopped: AbortSignal },
+  backup: ChosenBackup,
+  { keyspaces, way, stopped }: RestoreOptions,
 ): Promise<string[]> {
-  const { partitions, keyspaces } = backup[1];
+  const { partitions } = backup.document;
   const temporary = await makeTemporaryFolder();
   let copies: OpenCopies | undefined;
   const restored: string[] = [];
   try {
-    const opened = (copies = await OpenCopies.open(target, backup, { folder: temporary.path, at, stopped }));
+    const opened = (copies = await OpenCopies.open(target, backup, { folder: temporary.path, stopped }));
     for (const keyspace of keyspaces) {
       const from = { ...opened.copiesOf(keyspace), partitions, stopped };
-      const { written, crowded, behind } = await restoreKeyspace(client, from, keyspace);
+      const { lacking, ...placement } = copiesFor(opened.withDataCentres(keyspace), await readStatus(way));
+      const { written, crowded, behind } = await restoreKeyspace(client, from, keyspace, placement);
       const missing = `${crowded.length} siblings are missing, of keys that had too many, such as ${crowded[0]}`;
       const said = [
         `keyspace ${keyspace.name} is restored: ${written} values`,
+        ...(lacking.length > 0 ? [`it has no copies in ${lacking.join(', ')}, where this cluster has no server`] : []),
         ...(crowded.length > 0 ? [missing] : []),
         ...(behind.length > 0 ? [`${behind.join(', ')} may serve the old values for a while`] : []),
       ];

@@ -19,6 +19,8 @@ export interface TestClusterOptions {
   readonly logged?: boolean;
   /** Beside `default`. */
   readonly keyspaces?: TopologyConfig['keyspaces'];
+  /** The data centre of each node. Default: none. */
+  readonly dataCentres?: readonly string[];
   /** Number of additional members that never start. */
   readonly absent?: number;
   /** The nodes speak TLS. */
@@ -44,7 +46,10 @@ export class TestCluster {
     this.topology = {
       clusterId,
       partitions: 64,
-      members: addresses.map((address, index) => ({ id: memberId(index), name: `node-${index + 1}`, address })),
+      members: addresses.map((address, index) => ({
+        ...{ id: memberId(index), name: `node-${index + 1}`, address },
+        ...(options.dataCentres && { dataCentre: options.dataCentres[index] }),
+      })),
       keyspaces: [{ id: 1, name: 'default', replicas: replicas ?? Math.min(3, addresses.length) }, ...keyspaces],
     };
     writeFileSync(this.topologyFile, JSON.stringify(this.topology));

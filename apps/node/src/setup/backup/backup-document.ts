@@ -1,17 +1,12 @@
-/**
- * What a backup consists of: `NAME.json` in its target. It is written last, so a backup is whole if it has one. Files that did not change
- * since an earlier backup are kept once:
- *
- *     2026-12-31T03-00-00Z-5f3a9c.json
- *     files/<id of a member>/<name>-<time of its change>-<SHA-256>
- */
-import { writeFile } from 'node:fs/promises';
+/** The description of a backup: `NAME.json` in its target. It is written last. See docs/formats/backup.md. */
+import { defaultFounding } from '@kv/wire';
 import { z } from 'zod';
 import { keyspaceSchema } from '../../http/status-schema.ts';
 import { SetupError } from '../setup-error.ts';
+import { type JsonFormat, readJson, writeJson } from './checked-json.ts';
 import type { Target } from './target.ts';
 
-/** Of backups, and of all files in them: none leads out of its folder. */
+/** The name of a backup or of one of its files. It cannot lead out of its folder. */
 const fileName = z.string().regex(/^\w[\w.-]{0,199}$/);
 
 const documentSchema = z.object({
@@ -20,7 +15,8 @@ const documentSchema = z.object({
   /** Nothing in the copies has a later stamp. */
   created: z.iso.datetime(),
   clusterId: z.guid(),
-  /** Whether it was made to be followed by what is written later. */
+  founding: z.guid().default(defaultFounding),
+  /** True if `--follow` made it. */
   follows: z.boolean(),
   partitions: z.number().int().min(1).max(65_536),
   keyspaces: z.array(keyspaceSchema),
@@ -40,11 +36,46 @@ const documentSchema = z.object({
 
 export type BackupDocument = z.output<typeof documentSchema>;
 export type BackedUpMember = BackupDocument['members'][number];
+export type BackedUpKeyspace = BackupDocument['keyspaces'][number];
+
+const format: JsonFormat<BackupDocument> = {
+  schema: documentSchema,
+  checked: ['partitions', 'keyspaces', 'absent', 'members'],
+};
+
+export interface Backup {
+  readonly name: string;
+  readonly document: BackupDocument;
+}
+
+export interface DamagedDocument {
+  readonly name: string;
+  /** A sentence for the user. */
+  readonly message: string;
+  /** The remaining text, which may still name files. */
+  readonly text: string;
+}
+
+export interface FoundBackups {
+  /** The newest first. */
+  readonly backups: readonly Backup[];
+  readonly damaged: readonly DamagedDocument[];
+}
 
 const suffix = '.json';
 
 export function folderOf({ id }: Pick<BackedUpMember, 'id'>): string {
   return `files/${id}`;
+}
+
+/** Paths in the target. */
+export function filesOf({ members }: Pick<BackupDocument, 'members'>): string[] {
+  return members.flatMap((member) => Object.values(member.files).map((file) => `${folderOf(member)}/${file}`));
+}
+
+/** Equal for backups of the same data. A cluster that is founded anew on empty folders keeps its id, but has another origin. */
+export function originOf({ clusterId, founding }: BackupDocument): string {
+  return `cluster ${clusterId}, founding ${founding}`;
 }
 
 /** @throws SetupError */
@@ -53,13 +84,11 @@ export function checkBackupName(name: string): void {
   throw new SetupError(`the name of a backup has letters, digits, ".", "_" and "-", got ${JSON.stringify(name)}`);
 }
 
-export async function writeDocument(target: Target, name: string, document: BackupDocument): Promise<void> {
-  const file = await target.newFile();
-  await writeFile(file, `${JSON.stringify(document, undefined, 2)}\n`);
-  await target.keep(file, name + suffix);
+export function writeDocument(target: Target, name: string, document: BackupDocument): Promise<void> {
+  return writeJson(target, name + suffix, format, document);
 }
 
-/** Names of the backups that there are. */
+/** Returns the names of all backups. */
 export async function listDocuments(target: Target): Promise<string[]> {
   return (await target.list('')).filter((name) => name.endsWith(suffix)).map((name) => name.slice(0, -suffix.length));
 }
@@ -70,32 +99,30 @@ export async function checkNameIsFree(target: Target, name: string): Promise<voi
   throw new SetupError(`there is a backup ${name} in ${target.name} already`);
 }
 
-/** Those of these names, the newest first. @throws SetupError for one that cannot be read */
-export async function readDocuments(
-  target: Target,
-  names: readonly string[],
-): Promise<(readonly [name: string, document: BackupDocument])[]> {
-  const documents = await Promise.all(
-    names.map(async (name) => [name, await readAs(documentSchema, target, name + suffix)] as const),
-  );
-  return documents.sort(([, a], [, b]) => Date.parse(b.created) - Date.parse(a.created));
+/** Reads all descriptions, or the one with this name. @throws SetupError if there is none */
+export async function findBackups(target: Target, name?: string): Promise<FoundBackups> {
+  const all = await listDocuments(target);
+  const found = await readDocuments(target, name === undefined ? all : all.filter((each) => each === name));
+  if (found.backups.length + found.damaged.length > 0) return found;
+  const choice = all.length === 0 || name === undefined ? '' : ` ${name}: choose one of ${all.join(', ')}`;
+  throw new SetupError(`${target.name} has no backup${choice}`);
+}
+
+/** Leaves out descriptions that another command has removed meanwhile. */
+export async function readDocuments(target: Target, names: readonly string[]): Promise<FoundBackups> {
+  const backups: Backup[] = [];
+  const damaged: DamagedDocument[] = [];
+  for (const name of names) {
+    const file = await readJson(target, name + suffix, format);
+    if (file.state === 'intact') backups.push({ name, document: file.value });
+    if (file.state !== 'damaged') continue;
+    const message = `${name}${suffix} in ${target.name} is not the description of a backup: ${file.damage}`;
+    damaged.push({ name, message, text: file.text });
+  }
+  backups.sort((a, b) => Date.parse(b.document.created) - Date.parse(a.document.created));
+  return { backups, damaged };
 }
 
 export async function removeDocument(target: Target, name: string): Promise<void> {
   await target.remove(name + suffix);
-}
-
-/** @throws SetupError for a file that is something else */
-export async function readAs<Schema extends z.ZodType>(
-  schema: Schema,
-  target: Target,
-  name: string,
-): Promise<z.output<Schema>> {
-  try {
-    const { data, error } = schema.safeParse(JSON.parse(await target.read(name)));
-    if (error === undefined) return data;
-    throw new Error(error.issues.map(({ path, message }) => `${path.join('.')} ${message}`).join('; '));
-  } catch (error) {
-    throw new SetupError(`${name} in ${target.name} is not the description of a backup: ${(error as Error).message}`);
-  }
 }

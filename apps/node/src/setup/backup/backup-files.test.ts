@@ -23,6 +23,7 @@ import { eventually, TestCluster } from '../../testing/test-cluster.ts';
 import { run as backup } from '../backup.ts';
 import { run as restore } from '../restore.ts';
 import { findWay } from '../way.ts';
+import { type BackupDocument, writeDocument } from './backup-document.ts';
 import { copyCluster } from './copy-cluster.ts';
 import { fetchFile } from './fetch-file.ts';
 import { FolderTarget } from './folder-target.ts';
@@ -130,7 +131,8 @@ describe('of a running node', () => {
     const first = readFileSync(join(folder, 'first.json'), 'utf8');
     const [, id = ''] = /"members": \[\s+\{\s+"id": "([^"]+)"/.exec(first) ?? [];
     const gone = id.replace(/^\w{8}/, 'ffffffff');
-    writeFileSync(join(folder, 'first.json'), first.replace(`"id": "${id}"`, `"id": "${gone}"`));
+    const moved = JSON.parse(first.replace(`"id": "${id}"`, `"id": "${gone}"`)) as BackupDocument;
+    await writeDocument(new FolderTarget(folder), 'first', moved);
     renameSync(join(folder, 'files', id), join(folder, 'files', gone));
     const remove = Object.getOwnPropertyDescriptor(FolderTarget.prototype, 'remove')?.value as FolderTarget['remove'];
     vi.spyOn(FolderTarget.prototype, 'remove').mockImplementation(function (this: FolderTarget, name) {
@@ -144,12 +146,12 @@ describe('of a running node', () => {
     expect(readdirSync(join(folder, 'files', gone))).toEqual([]);
   });
 
-  it('a backup that cannot be read does not keep another one from being restored by its name', async () => {
+  it('a description that cannot be read is named, and does not keep another backup from being restored', async () => {
     await fill('a');
     await backUp('--name', 'good');
     writeFileSync(join(folder, 'bad.json'), '{}');
-    await expect(restoreFrom('--keyspace', 'default')).rejects.toThrow('bad.json in');
-    expect(await restoreFrom('--keyspace', 'default', '--name', 'good')).toContain('is restored');
+    expect(await restoreFrom('--keyspace', 'default')).toMatch(/^bad\.json in .*\nbackup good, .*\n.* is restored/);
+    await expect(restoreFrom('--keyspace', 'default', '--name', 'bad')).rejects.toThrow('bad.json in');
   });
 
   it('one that fails after its description was written is none', async () => {
@@ -233,6 +235,7 @@ describe('of a running node', () => {
   it.each([
     [['--name', 'x', '--keep', '0'], '--keep takes how many backups'],
     [['--name', 'x', '--follow'], 'leave out --name'],
+    [['--verify', '--keep', '1'], 'leave out --follow and --keep'],
     [['--keyspace', 'x'], 'Unknown option'],
   ])('%j is refused', async (args, message) => {
     await expect(backUp(...args)).rejects.toThrow(message);
@@ -255,12 +258,13 @@ describe('of members that are not as they should be', () => {
   /** What the only member says of itself, and of its one file. */
   let status: {
     clusterId: string;
-    keyspaces: [];
+    keyspaces: { name: string }[];
     epoch: number;
     canLose: object;
     members: { id: string; name: string; state: string }[];
   };
   let held: boolean;
+  let range: object;
   let sent: Buffer;
   let server: Server;
 
@@ -268,6 +272,7 @@ describe('of members that are not as they should be', () => {
     const members = [{ id, name: 'node-1', state: 'alive' }];
     status = { clusterId: id, keyspaces: [], epoch: 1, canLose: { availability: 0 }, members };
     held = true;
+    range = { owners: ['node-1'] };
     sent = Buffer.concat([contents, digest]);
     server = createServer(({ method, url = '' }, response) => {
       const { port } = server.address() as AddressInfo;
@@ -284,6 +289,9 @@ describe('of members that are not as they should be', () => {
         [/status$/, { ...status, members }],
         [/files$/, copied],
         [/release$/, { held }],
+        [/verify$/, { done: true, damage: [] }],
+        [/plan$/, { state: 'moving' }],
+        [/ring\?/, { partitions: [range] }],
       ];
       const answer = answers.find(([path]) => path.test(url))?.[1];
       if (answer !== undefined) response.end(JSON.stringify(answer));
@@ -298,6 +306,9 @@ describe('of members that are not as they should be', () => {
     server.closeAllConnections();
     server.close();
   });
+
+  const impatiently = (): Promise<unknown> =>
+    copyCluster(findWay(undefined), new FolderTarget(folder), { name: 'one', patienceMs: 100 });
 
   it('a member that is down is left out where the others have all keys', async () => {
     status.members.push({ id: id.replace(/1$/, '2'), name: 'node-2', state: 'down' });
@@ -422,6 +433,28 @@ describe('of members that are not as they should be', () => {
     await expect(backUp()).rejects.toThrow('could not be copied in the same moment');
     held = true;
     status.epoch = 2;
-    await expect(backUp()).rejects.toThrow('could not be copied in the same moment');
+    await expect(impatiently()).rejects.toThrow('could not be copied in the same moment: ranges are being handed over');
+  });
+
+  it('a backup waits for ranges that get new owners, and for members that are suspected', async () => {
+    status.canLose = { availability: -1 };
+    await expect(impatiently()).rejects.toThrow('some ranges are still being handed over to their new owners. Try');
+    status.members.push({ id: id.replace(/1$/, '2'), name: 'node-2', state: 'suspect' });
+    await expect(impatiently()).rejects.toThrow('node-2 did not answer lately');
+    status.members.pop();
+    let asked = 0;
+    server.on('request', ({ url }) => {
+      if (url?.endsWith('/plan') && ++asked === 2) status.canLose = { availability: 0 };
+    });
+    expect(await backUp()).toContain('of 1 members');
+  });
+
+  it('there is no backup without a member that has not handed over the last copy of a range', async () => {
+    status.members.push({ id: id.replace(/1$/, '2'), name: 'node-2', state: 'down' });
+    status.keyspaces = [{ name: 'shop' }];
+    range = { owners: ['node-1'], step: { kind: 'relieve', phase: 'handing-over', from: 'node-2', to: 'node-1' } };
+    await expect(backUp()).rejects.toThrow('node-2 is down, and has not handed over all of keyspace shop');
+    range = { ...range, owners: ['node-1', 'node-3', 'node-4'] };
+    expect(await backUp()).toContain('without node-2');
   });
 });

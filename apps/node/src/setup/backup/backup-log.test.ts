@@ -1,18 +1,18 @@
 /** What is written after a backup can be restored as well, as of any moment. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect, type KvClient } from '@kv/client-sdk';
 import { AccessControl } from '@kv/cluster-node';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { eventually, TestCluster } from '../../testing/test-cluster.ts';
-import { stepsToFollow } from '../backup.ts';
+import { eventually, memberId, TestCluster } from '../../testing/test-cluster.ts';
+import { run as backUp, stepsToFollow } from '../backup.ts';
 import { run as restore } from '../restore.ts';
 import { findWay } from '../way.ts';
-import { endLog, fetchLog, type FollowedBackup } from './backup-log.ts';
 import { copyCluster } from './copy-cluster.ts';
 import { FolderTarget } from './folder-target.ts';
+import { LogFollower } from './log-follower.ts';
 
 let folder: string;
 let cluster: TestCluster;
@@ -33,17 +33,11 @@ afterEach(async () => {
   rmSync(folder, { recursive: true });
 });
 
-const follow = async (name: string, last?: FollowedBackup): Promise<FollowedBackup> => {
-  const beside = last?.path.split('/').at(-1);
-  const { path, present } = await copyCluster(findWay(undefined), new FolderTarget(folder), {
-    name,
-    follows: true,
-    beside,
-  });
-  return { name, path, members: present };
+const follow = async (name: string, last?: LogFollower): Promise<LogFollower> => {
+  const [target, beside] = [new FolderTarget(folder), last?.path.split('/').at(-1)];
+  return new LogFollower(target, name, await copyCluster(findWay(undefined), target, { name, follows: true, beside }));
 };
-const fetchNow = (backup: FollowedBackup): Promise<Date> =>
-  fetchLog(findWay(undefined), new FolderTarget(folder), backup);
+const fetchNow = (backup: LogFollower): Promise<Date> => backup.fetch(findWay(undefined));
 const restoreFrom = (...more: string[]): Promise<string> => restore(['--from', folder, ...more], 'kv');
 
 it('brings back what there was at a moment between two fetches, in every kind of keyspace', async () => {
@@ -137,7 +131,7 @@ it('is kept by the members for one backup at a time, and no longer than it is wa
   const second = await follow('second');
   await expect(fetchNow(first)).rejects.toMatchObject({ code: 'BACKUP_REPLACED' });
   await fetchNow(second);
-  await endLog(findWay(undefined), second);
+  await second.end(findWay(undefined));
   await expect(fetchNow(second)).rejects.toMatchObject({ code: 'UNKNOWN_BACKUP' });
   rmSync(join(folder, 'second.json'));
   await expect(fetchNow(second)).rejects.toThrow('backup second is not in');
@@ -155,7 +149,7 @@ it('is fetched also while the files of the next backup are copied, for both of t
     return keep.apply(this, asked);
   });
   const { signal: stopped } = new AbortController();
-  const options = { kept: Infinity, stopped, everyMs: 10 };
+  const options = { keep: Infinity, stopped, everyMs: 10 };
   const steps = stepsToFollow(() => findWay(undefined), new FolderTarget(folder), options);
   const next = await steps.begin(first);
   await steps.fetch(next);
@@ -164,15 +158,69 @@ it('is fetched also while the files of the next backup are copied, for both of t
 
 it('goes on with the next backup although the last one lacks its end, and old ones cannot be removed', async () => {
   const first = await follow('first');
-  await endLog(findWay(undefined), first);
+  await first.end(findWay(undefined));
+  writeFileSync(join(folder, 'files', memberId(0), 'left-by-an-interrupted-backup'), '');
   vi.spyOn(FolderTarget.prototype, 'remove').mockRejectedValue(new Error('forbidden'));
   const warnings: unknown[] = [];
   vi.spyOn(process.stderr, 'write').mockImplementation((message) => warnings.push(message) > 0);
   const { signal: stopped } = new AbortController();
-  const steps = stepsToFollow(() => findWay(undefined), new FolderTarget(folder), { kept: 1, stopped });
+  const steps = stepsToFollow(() => findWay(undefined), new FolderTarget(folder), { keep: 1, stopped });
   const next = await steps.begin(first);
   await eventually(() => warnings.includes('old backups are not removed: forbidden\n'));
   await steps.fetch(next);
   await steps.close();
   expect(warnings[0]).toContain('the log of backup first could not be copied to its end');
+}, 60_000);
+
+const segmentsOf = (member: number): string[] => {
+  const ofMember = join(folder, 'logs/followed', memberId(member));
+  return readdirSync(ofMember).map((segment) => join(ofMember, segment));
+};
+
+it('names the latest moment that it has if its last segments are missing or cut', async () => {
+  const values = kv.keyspace('default');
+  const backup = await follow('followed');
+  await values.set('key', 'early', { level: 'all' });
+  const early = (await fetchNow(backup)).toISOString();
+  await values.set('key', 'late', { level: 'all' });
+  await fetchNow(backup);
+  const [first = '', second = ''] = [0, 1].map((member) => segmentsOf(member).at(-1));
+  rmSync(first);
+  expect(await restoreFrom('--keyspace', 'default')).toContain('the copy of node-1 is damaged: segments of its log');
+  expect(await values.get('key')).toBe('late');
+  // Only the header is left, which makes a valid segment.
+  truncateSync(second, 64);
+  await expect(restoreFrom('--keyspace', 'default')).rejects.toThrow(`written later, add --at ${early}`);
+  await expect(backUp(['--to', folder, '--verify'], 'kv')).rejects.toThrow(`are missing or damaged after ${early}`);
+  expect(await restoreFrom('--keyspace', 'default', '--at', early)).not.toContain('damaged');
+  expect(await values.get('key')).toBe('early');
+}, 60_000);
+
+it('cannot do without the log of one member while another one was down', async () => {
+  const backup = await follow('followed');
+  await cluster.stopNode(2);
+  await eventually(() => cluster.node(0).member.status().members[2]?.state === 'down', 30_000);
+  await kv.keyspace('default').set('key', 'value');
+  await fetchNow(backup);
+  for (const segment of segmentsOf(0)) rmSync(segment);
+  await expect(restoreFrom('--keyspace', 'default')).rejects.toThrow('too few copies of it can be read');
+}, 60_000);
+
+it('stays whole if a member restarts, or if its index is damaged while it is followed', async () => {
+  const values = kv.keyspace('default');
+  const backup = await follow('followed');
+  await values.set('first', 1, { level: 'all' });
+  await fetchNow(backup);
+  writeFileSync(join(folder, 'logs/followed/until'), '');
+  expect(await restoreFrom('--keyspace', 'default')).toMatch(
+    /^logs.followed.until is damaged.*\nbackup followed, made \S+\n/,
+  );
+  await cluster.stopNode(1);
+  await cluster.startNode(1);
+  await eventually(() => cluster.node(0).member.status().canLose.availability === 1);
+  await values.set('second', 2);
+  const until = await fetchNow(backup);
+  expect(await backUp(['--to', folder, '--verify'], 'kv')).toContain(`written until ${until.toISOString()}`);
+  await restoreFrom('--keyspace', 'default');
+  expect(await values.get('second')).toBe(2);
 }, 60_000);

@@ -1,136 +1,76 @@
-/** Has all members copy their storage in the same moment, and the copies brought to a target. */
-import { randomUUID } from 'node:crypto';
+/** Makes a backup: brings the copies of all members to a target, verifies them, and writes the description. */
 import type { CopiedStorage } from '../../storage-copy.ts';
 import { SetupError } from '../setup-error.ts';
-import { askAny, askMember, type Way } from '../way.ts';
+import { askMember, type Way } from '../way.ts';
 import {
   type BackedUpMember,
+  type Backup,
   type BackupDocument,
   checkNameIsFree,
   folderOf,
   removeDocument,
   writeDocument,
 } from './backup-document.ts';
+import { type Copies, copyAtOnce, type CopyAtOnceOptions } from './copy-at-once.ts';
 import { fetchFile } from './fetch-file.ts';
+import { areTooFewLeft, askEach, letGo, type Member, reportStored } from './members.ts';
 import { repeatBeside } from './repeat-beside.ts';
+import { splitStoredName, stemOf, StoredFiles } from './stored-files.ts';
 import type { Target } from './target.ts';
 
-export interface Member {
-  readonly id: string;
-  readonly name: string;
-  readonly address: string;
-  readonly state: 'alive' | 'suspect' | 'down';
-}
-
-export interface Members {
-  readonly clusterId: string;
-  readonly epoch: number;
-  readonly keyspaces: readonly unknown[];
-  readonly present: readonly Member[];
-  /** Names of those that are down. */
-  readonly absent: readonly string[];
-}
-
-interface Moment extends Pick<BackupDocument, 'partitions' | 'keyspaces'> {
-  readonly epoch: number;
-  /** Milliseconds since 1970: nothing in the copy has a later stamp. */
-  readonly nowMs: number;
-}
-
-/** The copies of one moment, at the members. */
-interface Copies extends Members {
-  /** Of requests for them. */
-  readonly path: string;
-  /** As each member knows it. */
-  readonly moments: readonly Moment[];
-}
-
-export interface CopiedCluster extends Copies {
-  readonly files: number;
-  /** Of those that the target did not have. */
+export interface CopiedCluster extends Backup, Pick<Copies, 'path' | 'present' | 'absent'> {
+  /** Files that the target did not have intact. */
   readonly newFiles: number;
   readonly newBytes: number;
+  /** A sentence for each damaged file that was found in the target or on a member. The backup can be restored nevertheless. */
+  readonly warnings: readonly string[];
+  /** Knows that the files of this backup are intact. */
+  readonly verified: StoredFiles;
 }
 
-const mostTries = 5;
-/** To write what is in memory may take a while. */
-const copiedWithinMs = 120_000;
-const everyMs = 10_000;
-
-export interface CopyOptions {
+export interface CopyOptions extends CopyAtOnceOptions {
   readonly name: string;
-  /** Whether the members keep from now on what is written. Default: they do not. */
-  readonly follows?: boolean;
-  /** Id of the backup for which they have kept it until now, and still do. */
-  readonly beside?: string | undefined;
-  readonly stopped?: AbortSignal | undefined;
-  /** Done every ten seconds while files are copied, which may take hours. */
+  /** Called every ten seconds while files are copied, which may take hours. */
   readonly meanwhile?: ((copies: Pick<Copies, 'path' | 'present'>) => Promise<unknown>) | undefined;
   readonly everyMs?: number;
 }
 
-/** @throws SetupError */
-export async function copyCluster(
-  way: Way,
-  target: Target,
-  { name, follows = false, beside = '', stopped, ...options }: CopyOptions,
-): Promise<CopiedCluster> {
-  const copies = await copyAtOnce(way, follows ? `/log?beside=${beside}` : undefined);
-  const { path, clusterId, present, absent, moments } = copies;
-  const total = { files: 0, newFiles: 0, newBytes: 0 };
+/** @throws SetupError: then the target has no description of this backup */
+export async function copyCluster(way: Way, target: Target, options: CopyOptions): Promise<CopiedCluster> {
+  const { name, follows = false, stopped, meanwhile, everyMs = 10_000 } = options;
+  const copies = await copyAtOnce(way, options);
+  const { path, present, absent, created, clusterId, founding, partitions, keyspaces } = copies;
+  const transfer = new Transfer(way, target, copies, stopped);
   let isWritten = false;
-  const failed = new AbortController();
   const listFiles = async (): Promise<CopiedStorage[]> =>
     (await askEach(way, present, 'GET', `${path}/files`)) as CopiedStorage[];
-  /** Fetches what the target does not have. */
-  const store = async (member: Member, { sequence, files }: CopiedStorage): Promise<BackedUpMember> => {
-    // Each member has its own signal: Node.js warns of a leak if more than ten requests wait for the same signal.
-    const over = AbortSignal.any([failed.signal, ...(stopped === undefined ? [] : [stopped])]);
-    const folder = folderOf(member);
-    const known = new Map((await target.list(folder)).map((stored) => [stored.slice(0, -digestDigits), stored]));
-    const stored: Record<string, string> = {};
-    for (const file of files) {
-      over.throwIfAborted();
-      const stem = `${file.name}-${file.modifiedMs}-`;
-      stored[file.name] = known.get(stem) ?? '';
-      if (known.has(stem)) continue;
-      const asked = { member, path: `${path}/files/${file.name}`, ...file, stopped: over };
-      const fetched = await fetchFile(way, asked, target);
-      stored[file.name] = stem + fetched.sha256;
-      await target.keep(fetched.path, `${folder}/${stored[file.name]}`);
-      total.newFiles += 1;
-      total.newBytes += file.bytes;
-    }
-    return { id: member.id, name: member.name, sequence, files: stored };
-  };
-  const storeAll = async (): Promise<void> => {
+  const storeAll = async (): Promise<BackupDocument> => {
     const copied = await listFiles();
-    total.files = copied.reduce((sum, { files }) => sum + files.length, 0);
-    const { partitions = 1, keyspaces = [] } = moments[0] ?? {};
-    const created = new Date(Math.max(...moments.map(({ nowMs }) => nowMs))).toISOString();
-    const contents = { created, clusterId, follows, partitions, keyspaces, absent: absent.length };
-    for (;;) {
-      const before = total.newFiles;
-      const storing = Promise.all(copied.map((copy, index) => store(present[index] as Member, copy)));
-      // Ends the requests to the other members: the process would wait until they have sent their files.
-      storing.catch((error: unknown) => failed.abort(error));
-      const members = await storing;
-      // Until there was a document, another command may have removed files that only older backups had.
-      if (isWritten && total.newFiles === before) return;
-      // The files may have taken hours: another command may have used the name meanwhile.
-      if (!isWritten) await checkNameIsFree(target, name);
-      isWritten = true;
-      await writeDocument(target, name, { format: 'kv-backup', version: 1, ...contents, members });
+    const header = { format: 'kv-backup', version: 1, created, clusterId, founding, follows } as const;
+    const contents = { ...header, partitions, keyspaces, absent: absent.length };
+    const [first] = await Promise.all([transfer.storeAll(copied), transfer.verifySources()]);
+    // The files may have taken hours: another command may have used the name meanwhile.
+    await checkNameIsFree(target, name);
+    isWritten = true;
+    for (let members = first; ; ) {
+      const document = { ...contents, members };
+      await writeDocument(target, name, document);
+      // Until there was a description, another command may have removed files that only older backups had.
+      const before = transfer.newFiles;
+      members = await transfer.storeAll(copied);
+      if (transfer.newFiles === before) return document;
     }
   };
-  const { meanwhile = () => Promise.resolve(), everyMs: pauseMs = everyMs } = options;
   // Members keep their copies only while this command asks for them. So it goes on asking while it fetches a log.
-  const storeKept = (): Promise<void> => repeatBeside(storeAll, listFiles, pauseMs);
+  const storeKept = (): Promise<BackupDocument> => repeatBeside(storeAll, listFiles, everyMs);
   try {
-    await repeatBeside(storeKept, () => meanwhile(copies), pauseMs);
-    return { ...copies, ...total };
+    const document = await repeatBeside(storeKept, async () => meanwhile?.(copies), everyMs);
+    await reportStored(way, present, path, new Date(created));
+    const { newFiles, newBytes, warnings, files: verified } = transfer;
+    return { name, document, path, present, absent, newFiles, newBytes, warnings, verified };
   } catch (error) {
-    // The document may lack files. If this command has not written it, the document of this name belongs to another backup.
+    transfer.abort(error);
+    // The description may lack files. If this command has not written it, it belongs to another backup.
     if (isWritten) await removeDocument(target, name).catch(() => undefined);
     await letGo(way, present, `${path}/log`);
     throw error;
@@ -139,65 +79,111 @@ export async function copyCluster(
   }
 }
 
-const digestDigits = 64;
+/** Brings the files of one backup from the members to the target. */
+class Transfer {
+  readonly files: StoredFiles;
+  readonly warnings: string[] = [];
+  newFiles = 0;
+  newBytes = 0;
+  readonly #way: Way;
+  readonly #target: Target;
+  readonly #copies: Copies;
+  readonly #failed = new AbortController();
+  readonly #signals: AbortSignal[];
 
-/** @throws SetupError where those that are there do not have everything */
-export async function readMembers(way: Way): Promise<Members> {
-  const { members, canLose, ...status } = (await askAny(way, 'GET', '/v1/cluster/status')) as Pick<
-    Members,
-    'clusterId' | 'epoch' | 'keyspaces'
-  > & {
-    readonly members: readonly Member[];
-    readonly canLose: { readonly availability: number };
-  };
-  const absent = members.filter(({ state }) => state === 'down').map((member) => member.name);
-  if (canLose.availability < 0) {
-    throw new SetupError(`too few copies of some keys can be reached: start ${absent.join(', ')} first`);
+  constructor(way: Way, target: Target, copies: Copies, stopped: AbortSignal | undefined) {
+    this.files = new StoredFiles(target);
+    this.#way = way;
+    this.#target = target;
+    this.#copies = copies;
+    this.#signals = [this.#failed.signal, ...(stopped === undefined ? [] : [stopped])];
   }
-  return { ...status, present: members.filter(({ state }) => state !== 'down'), absent };
-}
 
-/**
- * Writes wait from before the first copy until after the last one: so the copies are of one moment.
- * @param log what has the members keep what is written later
- */
-async function copyAtOnce(way: Way, log: string | undefined): Promise<Copies> {
-  for (let tries = 1; tries <= mostTries; tries += 1) {
-    const members = await readMembers(way);
-    const { epoch, present } = members;
-    const path = `/v1/backups/${randomUUID()}`;
-    const askAll = (method: string, step = ''): Promise<unknown[]> => askEach(way, present, method, path + step);
-    const giveUp = async (): Promise<void> => {
-      await letGo(way, present, path);
-      await letGo(way, present, `${path}/log`);
-    };
+  /** Ends all requests: otherwise the process would wait until the other members have sent their files. */
+  abort(reason: unknown): void {
+    this.#failed.abort(reason);
+  }
+
+  /** Fetches every file that the target does not have intact. @param copied in the order of the members */
+  storeAll(copied: readonly CopiedStorage[]): Promise<BackedUpMember[]> {
+    return this.#forEachMember((member, over, index) => this.#store(member, copied[index] as CopiedStorage, over));
+  }
+
+  /** @throws SetupError if so many members have damaged files that some keys may have no intact copy */
+  async verifySources(): Promise<void> {
+    const { absent, keyspaces } = this.#copies;
+    const found = await this.#forEachMember((member, over) => this.#damageAt(member, over));
+    const damaged = found.filter((damage) => damage.length > 0).length;
+    const endangered = keyspaces.find(({ replicas }) => areTooFewLeft(replicas, { damaged, absent: absent.length }));
+    this.warnings.push(...found.flat());
+    if (endangered === undefined) return;
+    const verdict = `no backup is made: keyspace ${endangered.name} may have too few intact copies`;
+    throw new SetupError([...found.flat(), `${verdict}. The nodes now repair what they can: try again`].join('\n'));
+  }
+
+  async #forEachMember<Result>(
+    work: (member: Member, over: AbortSignal, index: number) => Promise<Result>,
+  ): Promise<Result[]> {
     try {
-      await askAll('PUT');
-      if (log !== undefined) await askAll('POST', log);
-      const moments = (await askAll('POST', '/files')) as Moment[];
-      const released = (await askAll('POST', '/release')) as { readonly held: boolean }[];
-      // In another epoch a member may have given data to one that was copied before.
-      if (released.every(({ held }) => held) && moments.every((moment) => moment.epoch === epoch)) {
-        return { ...members, path, moments };
-      }
+      // Each member has its own signal: Node.js warns of a leak if more than ten requests wait for the same signal.
+      return await Promise.all(
+        this.#copies.present.map((each, index) => work(each, AbortSignal.any(this.#signals), index)),
+      );
     } catch (error) {
-      await giveUp();
+      this.abort(error);
       throw error;
     }
-    await giveUp();
   }
-  throw new SetupError(
-    'the members could not be copied in the same moment: they are very busy, or servers join or leave. Try again later',
-  );
-}
 
-/** @throws SetupError if one of them refuses */
-function askEach(way: Way, members: readonly Member[], method: string, path: string): Promise<unknown[]> {
-  const request = { method, path, withinMs: copiedWithinMs };
-  return Promise.all(members.map(({ address }) => askMember(way, address, request)));
-}
+  async #store(member: Member, { sequence, files }: CopiedStorage, over: AbortSignal): Promise<BackedUpMember> {
+    const folder = folderOf(member);
+    const known = new Map<string, string[]>();
+    for (const stored of await this.#target.list(folder)) {
+      const { stem } = splitStoredName(stored);
+      known.set(stem, [...(known.get(stem) ?? []), stored]);
+    }
+    const stored: Record<string, string> = {};
+    for (const file of files) {
+      over.throwIfAborted();
+      const intact = await this.#firstIntact(folder, known.get(stemOf(file)) ?? [], over);
+      stored[file.name] = intact ?? (await this.#fetch(member, file, over));
+    }
+    return { id: member.id, name: member.name, sequence, files: stored };
+  }
 
-/** Has the members remove what they have for a backup. Copies that cannot be removed go by themselves. */
-export async function letGo(way: Way, members: readonly Member[], path: string): Promise<void> {
-  await Promise.allSettled(members.map(({ address }) => askMember(way, address, { method: 'DELETE', path })));
+  async #firstIntact(folder: string, names: readonly string[], over: AbortSignal): Promise<string | undefined> {
+    const damages: string[] = [];
+    for (const name of names) {
+      const damage = await this.files.damageOfFile(`${folder}/${name}`, over);
+      if (damage === undefined) return name;
+      damages.push(`${damage} in ${this.#target.name}, and was copied again`);
+    }
+    this.warnings.push(...damages);
+    return undefined;
+  }
+
+  /** @returns the name of the file in the member's folder */
+  async #fetch(member: Member, file: CopiedStorage['files'][number], stopped: AbortSignal): Promise<string> {
+    const asked = { member, path: `${this.#copies.path}/files/${file.name}`, ...file, stopped };
+    const { path, sha256 } = await fetchFile(this.#way, asked, this.#target);
+    const stored = stemOf(file) + sha256;
+    const damage = await this.files.keep(path, `${folderOf(member)}/${stored}`, stopped);
+    if (damage !== undefined) throw new SetupError(`${this.#target.name} does not keep what it is given: ${damage}`);
+    this.newFiles += 1;
+    this.newBytes += file.bytes;
+    return stored;
+  }
+
+  async #damageAt({ name, address }: Member, over: AbortSignal): Promise<string[]> {
+    const request = { method: 'POST', path: `${this.#copies.path}/verify`, withinMs: 60_000 };
+    for (;;) {
+      over.throwIfAborted();
+      const { done, damage } = (await askMember(this.#way, address, request).catch((error: SetupError) => {
+        // Nodes of release 0.2.0 cannot verify their files.
+        if (error.code === 'NOT_FOUND') return { done: true, damage: [] };
+        throw error;
+      })) as { readonly done: boolean; readonly damage: readonly string[] };
+      if (done) return damage.map((each) => `the disk of ${name} is damaged: ${each}`);
+    }
+  }
 }

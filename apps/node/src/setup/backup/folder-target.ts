@@ -2,6 +2,8 @@
 import { randomUUID } from 'node:crypto';
 import { mkdir, open, readdir, readFile, rename, rm, rmdir, stat, symlink } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
+import { StorageError } from '@kv/lsm-storage';
+import { digestOfFile } from './digest.ts';
 import type { Target } from './target.ts';
 
 /** Backups are not encrypted. */
@@ -44,14 +46,25 @@ export class FolderTarget implements Target {
 
   async keep(file: string, name: string): Promise<void> {
     const path = join(this.#path, name);
-    await mkdir(dirname(path), onlyForOwner);
+    const made = await mkdir(dirname(path), onlyForOwner);
     await sync(file);
     await rename(file, path);
-    await sync(dirname(path));
+    // A new folder survives a loss of power only if the folder above it is synced too.
+    for (let entry = path; entry.length >= (made ?? path).length; entry = dirname(entry)) await sync(dirname(entry));
   }
 
-  read(name: string): Promise<string> {
-    return readFile(join(this.#path, name), 'utf8');
+  async read(name: string): Promise<string> {
+    try {
+      return await readFile(join(this.#path, name), 'utf8');
+    } catch (cause) {
+      const { code, message } = cause as NodeJS.ErrnoException;
+      if (code === 'ENOENT') throw new StorageError('NOT_FOUND', `${name} is not in ${this.name}`, { cause });
+      throw code === 'EIO' ? new StorageError('IO_ERROR', message, { cause }) : cause;
+    }
+  }
+
+  digest(name: string, stopped?: AbortSignal): Promise<string | undefined> {
+    return digestOfFile(join(this.#path, name), stopped);
   }
 
   async fetch(name: string, path: string): Promise<void> {

@@ -1,5 +1,5 @@
 /** Goes on to copy what is written after a backup, whatever happens meanwhile, and begins another backup only if it must. */
-import type { SetupError } from '../setup-error.ts';
+import { SetupError } from '../setup-error.ts';
 
 export interface FollowSteps<Backup> {
   /** @param last what was followed until now, if there is still a log for it: then there is no gap between the two */
@@ -19,7 +19,7 @@ const longestMs = 3_600_000;
 const mostFetches = 8640;
 const fetchesInHour = 360;
 
-/** @throws what keeps the first backup from being made, SetupError BACKUP_REPLACED */
+/** @throws SetupError if the first backup or the last copy fails, or BACKUP_REPLACED */
 export async function follow<Backup>(steps: FollowSteps<Backup>): Promise<void> {
   const { stopped } = steps;
   let backup: Backup | undefined = await steps.begin();
@@ -56,10 +56,23 @@ export async function follow<Backup>(steps: FollowSteps<Backup>): Promise<void> 
       fetches = 0;
     } catch (error) {
       fetches -= fetchesInHour;
-      steps.warn(`${(error as Error).message}: another backup begins in an hour`);
+      if (!stopped.aborted) steps.warn(`${(error as Error).message}: another backup begins in an hour`);
     }
   }
-  if (backup !== undefined) await steps.end(backup);
+  await finish(steps, backup);
+}
+
+/** Copies what was written up to the request to stop. @throws SetupError if that is not possible */
+async function finish<Backup>(steps: FollowSteps<Backup>, backup: Backup | undefined): Promise<void> {
+  const incomplete = 'stopped, but the last writes are not in the backup';
+  if (backup === undefined) throw new SetupError(`${incomplete}: its log had ended, and no new backup was made since`);
+  try {
+    await steps.fetch(backup);
+  } catch (cause) {
+    throw new SetupError(`${incomplete}: ${(cause as Error).message}`, undefined, { cause });
+  } finally {
+    await steps.end(backup);
+  }
 }
 
 function pauseBehind(begun: number): number {

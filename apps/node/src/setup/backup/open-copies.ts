@@ -1,12 +1,15 @@
 /** Opens what a backup has of each member. Where a copy is damaged, it is left out if the others have all that it has there. */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { StoredKeyspace } from '@kv/cluster-node';
+import { type StoredKeyspace, storedDataCentres } from '@kv/cluster-node';
 import { openStorage, type StorageEngine, StorageError } from '@kv/lsm-storage';
-import { majority } from '@kv/quorum';
 import { SetupError } from '../setup-error.ts';
-import { type BackedUpMember, type BackupDocument, folderOf } from './backup-document.ts';
-import { replayLog } from './backup-log.ts';
+import { type BackedUpKeyspace, type BackedUpMember, folderOf } from './backup-document.ts';
+import { IncompleteLog, replayLog } from './backup-log.ts';
+import type { ChosenBackup } from './choose-backup.ts';
+import { digestOfFile } from './digest.ts';
+import { areTooFewLeft } from './members.ts';
+import { splitStoredName } from './stored-files.ts';
 import type { Target } from './target.ts';
 
 interface Copy {
@@ -15,13 +18,13 @@ interface Copy {
   readonly store: StorageEngine | undefined;
   /** The first that was found. */
   damage: StorageError | undefined;
+  /** If only its log is incomplete: how many marks, from the oldest on, it can serve. */
+  readonly intactMarks?: number;
 }
 
 export interface OpenCopiesOptions {
   /** For temporary files. */
   readonly folder: string;
-  /** Up to when the logs of the members are read too. */
-  readonly at: Date | undefined;
   readonly stopped: AbortSignal;
 }
 
@@ -36,36 +39,30 @@ export function memoryForEach(members: number): number {
 
 export class OpenCopies {
   readonly #copies: Copy[] = [];
-  readonly #absent: number;
-  readonly #created: string;
+  readonly #backup: ChosenBackup;
   /** What the logs have. */
   #later: StorageEngine | undefined;
 
-  private constructor({ absent, created }: Pick<BackupDocument, 'absent' | 'created'>) {
-    this.#absent = absent;
-    this.#created = created;
+  private constructor(backup: ChosenBackup) {
+    this.#backup = backup;
   }
 
-  static async open(
-    target: Target,
-    [name, document]: readonly [string, BackupDocument],
-    { folder, at, stopped }: OpenCopiesOptions,
-  ): Promise<OpenCopies> {
-    const opened = new OpenCopies(document);
+  static async open(target: Target, backup: ChosenBackup, { folder, stopped }: OpenCopiesOptions): Promise<OpenCopies> {
+    const { name, document, log } = backup;
+    const opened = new OpenCopies(backup);
     const memoryBudget = memoryForEach(document.members.length);
     try {
-      if (at !== undefined) {
-        opened.#later = await openStorage(join(folder, 'later'), { durability: 'none', memoryBudget });
-      }
+      opened.#later = log && (await openStorage(join(folder, 'later'), { durability: 'none', memoryBudget }));
       for (const member of document.members) {
         const copy = await openCopy(target, member, { folder: join(folder, member.id), stopped, memoryBudget });
         opened.#copies.push(copy);
-        if (at === undefined || opened.#later === undefined) continue;
-        const log = { until: at, into: opened.#later, folder: join(folder, `log-${member.id}`) };
-        const damage = await damageIn(() => replayLog(target, name, member, log));
-        if (damage === undefined) continue;
-        await copy.store?.close();
-        opened.#copies.splice(-1, 1, { member: member.name, store: undefined, damage });
+        if (log === undefined || opened.#later === undefined) continue;
+        const replay = { ...log, into: opened.#later, folder: join(folder, `log-${member.id}`), stopped };
+        const damage = await damageIn(() => replayLog(target, name, member, replay));
+        if (damage === undefined || copy.store === undefined) continue;
+        await copy.store.close();
+        const intactMarks = damage instanceof IncompleteLog ? damage.intactMarks : 0;
+        opened.#copies.splice(-1, 1, { member: member.name, store: undefined, damage, intactMarks });
       }
       return opened;
     } catch (error) {
@@ -81,21 +78,33 @@ export class OpenCopies {
     );
   }
 
+  /** Descriptions of release 0.2.0 name no data centres, but the members had stored them. */
+  withDataCentres(keyspace: BackedUpKeyspace): BackedUpKeyspace {
+    if (keyspace.dataCentres !== undefined) return keyspace;
+    for (const { store } of this.#copies) {
+      try {
+        const dataCentres = store && storedDataCentres(store, keyspace);
+        if (dataCentres !== undefined) return { ...keyspace, dataCentres };
+      } catch (error) {
+        if (!isDamage(error)) throw error;
+      }
+    }
+    return keyspace;
+  }
+
   /** The copies from which a keyspace is read. @throws SetupError if they lack a part of it */
-  copiesOf({ name, replicas }: Pick<BackupDocument['keyspaces'][number], 'name' | 'replicas'>): {
+  copiesOf({ name, replicas }: Pick<BackedUpKeyspace, 'name' | 'replicas'>): {
     readonly stores: readonly StorageEngine[];
     readonly unreadable: StoredKeyspace['unreadable'];
   } {
     const open = this.#copies.filter(({ store }) => store !== undefined);
     const closed = this.#copies.length - open.length;
-    // Each write that a majority acknowledged is also in one of the other copies.
-    const isTooMuch = (damaged: number): boolean => damaged > 0 && damaged + this.#absent >= majority(replicas);
+    const { document, log } = this.#backup;
+    const absent = document.absent + (log?.marks?.at(-1)?.absent ?? 0);
+    const isTooMuch = (damaged: number): boolean => areTooFewLeft(replicas, { damaged, absent });
     const tooFew = 'too few copies of it can be read';
-    if (isTooMuch(closed)) {
-      const hint =
-        this.#later && `. To do without what was written since the backup was made, add --at ${this.#created}`;
-      throw new SetupError(`keyspace ${name} is not restored: ${tooFew}${hint ?? ''}`);
-    }
+    if (isTooMuch(closed))
+      throw new SetupError(`keyspace ${name} is not restored: ${tooFew}. ${this.#wayOut(replicas)}`);
     const stores = [...open.map(({ store }) => store), this.#later].filter((store) => store !== undefined);
     const damagedIn = new Map<number, Set<number>>();
     return {
@@ -109,6 +118,20 @@ export class OpenCopies {
         if (isTooMuch(closed + damaged.size)) throw new SetupError(tooFew);
       },
     };
+  }
+
+  /** Names the latest moment that enough copies still have. */
+  #wayOut(replicas: number): string {
+    const { document, log } = this.#backup;
+    const hasMarks = (count: number, absent: number): boolean => {
+      const damaged = this.#copies.filter(({ store, intactMarks = -1 }) => store === undefined && intactMarks < count);
+      return !areTooFewLeft(replicas, { damaged: damaged.length, absent: document.absent + absent });
+    };
+    if (!hasMarks(0, 0)) return 'Find a good backup with kv backup --verify, and choose it with --name';
+    const latest = log?.marks?.findLast(
+      ({ until, absent }, index) => until > document.created && hasMarks(index + 1, absent),
+    );
+    return `To do without what was written later, add --at ${latest?.until ?? document.created}`;
   }
 
   /** Ignores errors: the stores are temporary, and only this command used them. */
@@ -128,7 +151,12 @@ async function openCopy(
   const damage = await damageIn(async () => {
     for (const [name, stored] of Object.entries(member.files)) {
       stopped.throwIfAborted();
-      await target.fetch(`${folderOf(member)}/${stored}`, join(folder, name));
+      const path = `${folderOf(member)}/${stored}`;
+      await target.fetch(path, join(folder, name));
+      // Runs and value files have a checksum for each block, so that their intact parts can be used. The other files must be exact.
+      if (/\.(run|values)$/.test(name)) continue;
+      if ((await digestOfFile(join(folder, name), stopped)) === splitStoredName(stored).sha256) continue;
+      throw new StorageError('CORRUPTION', `${path} is missing, or does not match its checksum`);
     }
     store = await openStorage(folder, { readOnly: true, memoryBudget });
   });

@@ -1,43 +1,102 @@
-/** Removes backups that are not to be kept any longer. */
-import { type BackupDocument, folderOf, listDocuments, readDocuments, removeDocument } from './backup-document.ts';
-import { removeLogs } from './backup-log.ts';
+/** `--keep`: removes the backups that newer good ones have made needless. */
+import {
+  type Backup,
+  filesOf,
+  folderOf,
+  type FoundBackups,
+  listDocuments,
+  originOf,
+  readDocuments,
+  removeDocument,
+} from './backup-document.ts';
+import { removeLog } from './backup-log.ts';
+import type { StoredFiles } from './stored-files.ts';
 import type { Target } from './target.ts';
 
-export interface RemovalOptions extends Pick<BackupDocument, 'clusterId' | 'follows'> {
-  readonly stopped?: AbortSignal;
+/** The backup that was just made and verified. */
+export interface NewBackup extends Backup {
+  readonly verified: StoredFiles;
 }
 
+const dayMs = 86_400_000;
+
 /**
- * Removes all but the newest backups of this kind of this cluster, and the files that only these had.
- * @returns their names
+ * Removes old backups of the same origin and kind as the new one, and the files that only they had.
+ * @param keep with `--follow` a number of days, otherwise a number of good backups
+ * @returns lines for the user
  */
 export async function removeOld(
   target: Target,
-  kept: number,
-  { clusterId, follows, stopped }: RemovalOptions,
+  made: NewBackup,
+  keep: number,
+  stopped?: AbortSignal,
 ): Promise<string[]> {
-  if (kept === Infinity) return [];
-  const all = await readDocuments(target, await listDocuments(target));
-  const ofCluster = all.filter(([, document]) => document.clusterId === clusterId);
-  const old = ofCluster.filter(([, document]) => document.follows === follows).slice(kept);
-  for (const backup of old) await removeLogs(target, backup, stopped);
-  const used = new Set(all.filter((backup) => !old.includes(backup)).flatMap(([, document]) => filesOf(document)));
-  const known = new Set(all.map(([name]) => name));
-  const folders = new Set(ofCluster.flatMap(([, { members }]) => members.map(folderOf)));
-  for (const folder of folders) {
+  if (keep === Infinity) return [];
+  const names = await listDocuments(target);
+  const found = await readDocuments(target, names);
+  // Without the new backup nothing is needless.
+  if (!found.backups.some(({ name }) => name === made.name)) {
+    throw new Error(`the description of backup ${made.name} is missing or damaged`);
+  }
+  const related = found.backups.filter(({ document }) => originOf(document) === originOf(made.document));
+  const others = related.filter(
+    ({ name, document }) => name !== made.name && document.follows === made.document.follows,
+  );
+  const { old, warnings } = await chooseOld(others, made, keep, stopped);
+  const lines = [...found.damaged.map(({ message }) => `${message}. It stays until you remove it`), ...warnings];
+  for (const { name, document } of old) await removeLog(target, name, document.members, stopped);
+  const isNeedless = needlessFiles(found, old);
+  for (const folder of new Set(related.flatMap(({ document }) => document.members.map(folderOf)))) {
     for (const file of await target.list(folder)) {
-      if (used.has(`${folder}/${file}`)) continue;
+      if (!isNeedless(folder, file)) continue;
       stopped?.throwIfAborted();
       // A backup that another command has made meanwhile may need it. The next command removes the rest.
-      if ((await listDocuments(target)).some((name) => !known.has(name))) return [];
+      if ((await listDocuments(target)).some((name) => !names.includes(name))) return lines;
       await target.remove(`${folder}/${file}`);
     }
   }
-  // Last: if this is interrupted, they tell the next command of members that no other backup has.
-  for (const [name] of old) await removeDocument(target, name);
-  return old.map(([name]) => name);
+  // Last: if this is interrupted, the descriptions tell the next command of members that no other backup has.
+  for (const { name } of old) await removeDocument(target, name);
+  return [...lines, ...old.map(({ name }) => `backup ${name} is removed`)];
 }
 
-function filesOf({ members }: BackupDocument): string[] {
-  return members.flatMap((member) => Object.values(member.files).map((file) => `${folderOf(member)}/${file}`));
+/**
+ * Without `--follow`, the backups after the first `keep` good ones are old. With it, one good backup from before the last `keep` days
+ * stays, because the first moments of these days are restored from it; those before it are old.
+ * @param others the newest first
+ */
+async function chooseOld(
+  others: readonly Backup[],
+  { document: { follows, created }, verified }: NewBackup,
+  keep: number,
+  stopped: AbortSignal | undefined,
+): Promise<{ readonly old: readonly Backup[]; readonly warnings: readonly string[] }> {
+  // The earlier of two clocks: one that is far ahead must not remove the history.
+  const windowStart = Math.min(Date.parse(created), Date.now()) - keep * dayMs;
+  const candidates = follows ? others.filter(({ document }) => Date.parse(document.created) <= windowStart) : others;
+  const warnings: string[] = [];
+  let missing = follows ? 1 : keep - 1;
+  for (const [index, { name, document }] of candidates.entries()) {
+    if (missing === 0) return { old: candidates.slice(index), warnings };
+    if (candidates.length - index <= missing) break;
+    const damage = await verified.damageOfBackup(document, stopped);
+    if (damage === undefined) missing -= 1;
+    else warnings.push(`backup ${name} is damaged, and does not count for --keep: ${damage}`);
+  }
+  return { old: [], warnings };
+}
+
+/**
+ * A file is needless if no remaining backup names it, which includes the files of interrupted backups. But a damaged description may have
+ * named any file: beside one, only files of the old backups go, and none that its remains name.
+ */
+function needlessFiles(
+  { backups, damaged }: FoundBackups,
+  old: readonly Backup[],
+): (folder: string, file: string) => boolean {
+  const filesIn = (some: readonly Backup[]): Set<string> => new Set(some.flatMap(({ document }) => filesOf(document)));
+  const [used, freed] = [filesIn(backups.filter((backup) => !old.includes(backup))), filesIn(old)];
+  return (folder, file) =>
+    !used.has(`${folder}/${file}`) &&
+    damaged.every(({ text }) => freed.has(`${folder}/${file}`) && !text.includes(file));
 }

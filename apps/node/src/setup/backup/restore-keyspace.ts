@@ -4,12 +4,12 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { BatchOperation, Keyspace, KvClient, KvError } from '@kv/client-sdk';
-import { type StoredKeyspace, storedValues } from '@kv/cluster-node';
+import { restoringName, type StoredKeyspace, storedValues } from '@kv/cluster-node';
 import { type StorageEngine, ZstdCodec } from '@kv/lsm-storage';
 import { SetupError } from '../setup-error.ts';
-import type { BackupDocument } from './backup-document.ts';
+import type { BackedUpKeyspace, BackupDocument } from './backup-document.ts';
+import type { KeyspaceCopies } from './keyspace-copies.ts';
 
-type BackedUpKeyspace = BackupDocument['keyspaces'][number];
 type Level = BackedUpKeyspace['readLevel'];
 
 export interface BackedUpStores extends Pick<BackupDocument, 'partitions'>, Pick<StoredKeyspace, 'unreadable'> {
@@ -20,8 +20,6 @@ export interface BackedUpStores extends Pick<BackupDocument, 'partitions'>, Pick
 const mostOperations = 1000;
 const mostBytes = 4 * 1024 * 1024;
 const timeoutMs = 60_000;
-/** Without data centres: a keyspace can have had more in several of them. */
-const mostReplicas = 7;
 
 interface WrittenValues {
   readonly written: number;
@@ -34,23 +32,18 @@ export interface RestoredKeyspace extends WrittenValues {
   readonly behind: readonly string[];
 }
 
-/** Whether the keyspace is one that is being restored, or was when a command ended early. */
-export function isUnfinished({ name }: { readonly name: string }): boolean {
-  return /^restoring\.\d+\.[0-9a-f]{8}$/.test(name);
-}
-
 /** @throws SetupError: the keyspace is as it was before, unless the message says that this is not known */
 export async function restoreKeyspace(
   kv: KvClient,
   from: BackedUpStores,
   keyspace: BackedUpKeyspace,
+  copies: Pick<KeyspaceCopies, 'replicas' | 'count'>,
 ): Promise<RestoredKeyspace> {
-  // Another command may restore the same one.
-  const unfinished = `restoring.${keyspace.id}.${randomBytes(4).toString('hex')}`;
+  const unfinished = restoringName(keyspace.id, randomBytes(4).toString('hex'));
   const drop = (): Promise<unknown> => kv.keyspaces.drop(unfinished, { confirm: unfinished, timeoutMs });
   const failed = (what: string, error: unknown): SetupError =>
     new SetupError(`keyspace ${keyspace.name} ${what}: ${(error as Error).message}`, undefined, { cause: error });
-  await kv.keyspaces.create(unfinished, settingsFor(keyspace, kv.cluster.members.length), { timeoutMs });
+  await kv.keyspaces.create(unfinished, settingsFor(keyspace, copies), { timeoutMs });
   const values = await writeValues(kv.keyspace(unfinished), from, keyspace).catch(async (error: unknown) => {
     await drop().catch(() => undefined);
     throw failed('is not restored', error);
@@ -107,11 +100,13 @@ async function writeValues(
   return { written, crowded };
 }
 
-/** As they were, as far as a cluster with so many members can have them. */
-function settingsFor({ replicas: before, readLevel, writeLevel, ...keyspace }: BackedUpKeyspace, members: number) {
-  const replicas = Math.min(before, members, mostReplicas);
+/** The settings from the backup, as far as this number of copies allows them. */
+function settingsFor(
+  { readLevel, writeLevel, ...keyspace }: BackedUpKeyspace,
+  { replicas, count }: Pick<KeyspaceCopies, 'replicas' | 'count'>,
+) {
   const possible = (level: Level): Level =>
-    (level === 'three' && replicas < 3) || (level === 'two' && replicas < 2) ? 'all' : level;
+    (level === 'three' && count < 3) || (level === 'two' && count < 2) ? 'all' : level;
   const { mode, conflict, compressed, ttlMs } = keyspace;
   // Older versions stored `sloppy: true` for keyspaces with siblings, where it never had an effect.
   const sloppy = keyspace.sloppy && mode === 'eventual' && conflict === 'last-write-wins';

@@ -1,5 +1,6 @@
 /** Each kind of target keeps files in the same way. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import {
   mkdirSync,
@@ -48,7 +49,10 @@ function behavesAsTarget(name: () => string): void {
     await other.fetch('files/a/x', join(folder, 'fetched'));
     expect(readFileSync(join(folder, 'fetched'), 'utf8')).toBe('x');
     rmSync(join(folder, 'fetched'));
-    await expect(other.read('none')).rejects.toThrow();
+    await expect(other.read('none')).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    expect([await other.digest('files/a/x'), await other.digest('none')]).toEqual([
+      ...[createHash('sha256').update('x').digest('hex'), undefined],
+    ]);
     await other.remove('files/a/x');
     await other.remove('files/a/x');
     expect(await target.list('files/a')).toEqual([]);
@@ -130,12 +134,16 @@ it('a file that is missing in such storage damages only the copy that it belongs
   });
   const created = '2026-12-31T03:00:00Z';
   const members = [{ id: 'a', name: 'node-1', sequence: 1, files: { 'manifest.db': 'manifest.db-1' } }];
-  const contents = { created, clusterId: 'c', follows: false, partitions: 1, keyspaces: [], absent: 0, members };
-  const copies = await OpenCopies.open(target, ['one', { format: 'kv-backup', version: 1, ...contents }], {
-    folder: mkdtempSync(join(folder, 'copies-')),
-    at: undefined,
-    stopped: new AbortController().signal,
-  });
+  const contents = { created, clusterId: 'c', follows: false, partitions: 1, absent: 0, members };
+  const document = { format: 'kv-backup', version: 1, founding: 'f', ...contents } as const;
+  const copies = await OpenCopies.open(
+    target,
+    { name: 'one', document: { ...document, keyspaces: [] } },
+    {
+      folder: mkdtempSync(join(folder, 'copies-')),
+      stopped: new AbortController().signal,
+    },
+  );
   expect(copies.damages).toEqual(['the copy of node-1 is damaged: files/a/manifest.db-1 is not in s3://backups']);
   await copies.close();
 });

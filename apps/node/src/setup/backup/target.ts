@@ -11,8 +11,10 @@ export interface Target {
   list(folder: string): Promise<readonly string[]>;
   /** Keeps the file under this name, as a whole or not at all. It is gone from its path afterwards. */
   keep(file: string, name: string): Promise<void>;
-  /** What was kept, as text. */
+  /** Returns a file as text. @throws StorageError NOT_FOUND, or IO_ERROR if the disk cannot read it */
   read(name: string): Promise<string>;
+  /** Reads a file, and returns its SHA-256 in hexadecimal digits; undefined if it is missing, or the disk cannot read it. */
+  digest(name: string, stopped?: AbortSignal): Promise<string | undefined>;
   /** Has the contents of what was kept at this path, maybe by a link, which leads nowhere if it is missing. @throws StorageError NOT_FOUND */
   fetch(name: string, path: string): Promise<void>;
   remove(name: string): Promise<void>;

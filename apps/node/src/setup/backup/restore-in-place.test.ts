@@ -1,0 +1,100 @@
+/** Backups and restores of a cluster that has data centres, many keyspaces, or copies that move. */
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { connect, type KvClient } from '@kv/client-sdk';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { startNode } from '../../compose.ts';
+import { TestCluster } from '../../testing/test-cluster.ts';
+import { run as backup } from '../backup.ts';
+import { run as restore } from '../restore.ts';
+import { type BackupDocument, writeDocument } from './backup-document.ts';
+import { FolderTarget } from './folder-target.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'kv-backup-'));
+let cluster: TestCluster;
+let kv: KvClient;
+
+beforeAll(async () => {
+  cluster = await TestCluster.start({ nodes: 3, dataCentres: ['berlin', 'berlin', 'paris'] });
+  const url = `kv://127.0.0.1:${cluster.ports[0]}`;
+  vi.stubEnv('KV_URL', url);
+  kv = await connect(url);
+});
+afterAll(async () => {
+  await kv.close();
+  await cluster.close();
+  vi.unstubAllEnvs();
+  rmSync(folder, { recursive: true });
+});
+
+const backUp = (name: string): Promise<string> => backup(['--to', folder, '--name', name], 'kv');
+const restoreFrom = (name: string, keyspace: string): Promise<string> =>
+  restore(['--from', folder, '--name', name, '--keyspace', keyspace], 'kv');
+const centresOf = (name: string): unknown =>
+  cluster
+    .node(0)
+    .member.status()
+    .keyspaces.find((keyspace) => keyspace.name === name)?.dataCentres;
+const drop = (name: string): Promise<unknown> => kv.keyspaces.drop(name, { confirm: name });
+
+it('a keyspace gets its data centres again, or keeps those that it has now', async () => {
+  await kv.keyspaces.create('orders', { replicas: { berlin: 2 } });
+  await kv.keyspace('orders').set('key', 'value');
+  await backUp('centres');
+  await drop('orders');
+  await restoreFrom('centres', 'orders');
+  expect([centresOf('orders'), await kv.keyspace('orders').get('key')]).toEqual([{ berlin: 2 }, 'value']);
+
+  // Release 0.2.0 left the data centres out of the description.
+  const document = JSON.parse(readFileSync(join(folder, 'centres.json'), 'utf8')) as BackupDocument;
+  const keyspaces = document.keyspaces.map(({ dataCentres: _, ...keyspace }) => keyspace);
+  await writeDocument(new FolderTarget(folder), 'older', { ...document, keyspaces });
+  await drop('orders');
+  await restoreFrom('older', 'orders');
+  expect(centresOf('orders')).toEqual({ berlin: 2 });
+
+  await drop('orders');
+  await kv.keyspaces.create('orders', { replicas: { paris: 1 } });
+  await restoreFrom('centres', 'orders');
+  expect(centresOf('orders')).toEqual({ paris: 1 });
+  await drop('orders');
+}, 60_000);
+
+it('every backup succeeds while a server joins, and has all values', async () => {
+  await kv.keyspaces.create('single', { replicas: 1 });
+  await kv.keyspace('single').setMany(Array.from({ length: 200 }, (_, index) => [`${index}`, index]));
+  const { topology: _, node: __, ...config } = cluster.config(0);
+  const joining = { data: join(cluster.folder, 'new'), join: `127.0.0.1:${cluster.ports[0]}`, dataCentre: 'paris' };
+  const events = { listening: () => undefined, ready: () => undefined, fatal: () => undefined };
+  const { member } = cluster.node(0);
+  const fourth = await startNode({ ...config, ...joining }, events);
+  onTestFinished(async () => {
+    const left = fetch(`http://127.0.0.1:${cluster.ports[0]}/v1/cluster/members/node-4`, { method: 'DELETE' });
+    expect((await left).status).toBe(202);
+    await vi.waitUntil(() => member.status().members.length === 3, 60_000);
+    await fourth.close();
+  }, 90_000);
+  const hasMoved = (): boolean =>
+    member.topology.state.elastic?.moving.length === 0 && member.status().members[3]?.copies !== 0;
+  const names: string[] = [];
+  do {
+    names.push(`moving-${names.length}`);
+    await backUp(names.at(-1) ?? '');
+  } while (!hasMoved());
+  for (const name of names.slice(0, 4)) expect(await restoreFrom(name, 'single')).toContain('restored: 200 values');
+  await drop('single');
+}, 120_000);
+
+it('a keyspace is replaced in a cluster with 64 keyspaces, but none is added', async () => {
+  await kv.keyspaces.create('extra');
+  await kv.keyspace('default').set('key', 'before');
+  await backUp('full');
+  await drop('extra');
+  for (let number = 2; number <= 64; number += 1) await kv.keyspaces.create(`keyspace-${number}`);
+  await kv.keyspace('default').set('key', 'after');
+  await restoreFrom('full', 'default');
+  expect(await kv.keyspace('default').get('key')).toBe('before');
+  await expect(restoreFrom('full', 'extra')).rejects.toThrow('at most 64 keyspaces: first drop 1 of');
+  expect(await kv.keyspaces.list()).toHaveLength(64);
+}, 120_000);

@@ -1,0 +1,95 @@
+/** Requests to S3, which a handler in this process answers: nothing is sent. */
+import { createHash } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { Readable } from 'node:stream';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { S3Target } from './s3-target.ts';
+
+interface Request {
+  readonly method: string;
+  readonly hostname: string;
+  readonly path: string;
+  readonly query: Readonly<Record<string, string>>;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body?: Buffer;
+}
+
+let requests: Request[];
+
+beforeEach(() => {
+  requests = [];
+  for (const name of ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY']) vi.stubEnv(name, 'any');
+  for (const name of ['AWS_ENDPOINT_URL', 'AWS_ENDPOINT_URL_S3']) vi.stubEnv(name, undefined);
+  vi.stubEnv('AWS_CONFIG_FILE', '/dev/null');
+  vi.stubEnv('AWS_REGION', 'eu-central-1');
+});
+afterEach(() => vi.unstubAllEnvs());
+
+/** @param refusal returns the status and the code with which a request is refused */
+async function openWith(
+  refusal: (request: Request) => readonly [number, string] | undefined = () => undefined,
+): Promise<S3Target> {
+  const handle = async (request: Request) => {
+    requests.push(request);
+    const [statusCode, code] = refusal(request) ?? [200];
+    const xml = code === undefined ? '<Result><UploadId>1</UploadId></Result>' : `<Error><Code>${code}</Code></Error>`;
+    return { response: { statusCode, headers: { etag: '"1"' }, body: Readable.from([Buffer.from(xml)]) } };
+  };
+  const target = await S3Target.open('s3://backups', {
+    client: { requestHandler: { handle }, maxAttempts: 1 },
+    pausesMs: [0, 0, 0],
+  });
+  onTestFinished(() => target.close());
+  return target;
+}
+
+async function keep(target: S3Target, bytes: number): Promise<void> {
+  const file = await target.newFile();
+  writeFileSync(file, Buffer.alloc(bytes, 'abc'));
+  await target.keep(file, 'file');
+}
+
+const twoParts = 16 * 1024 * 1024 + 1;
+
+it('each upload and each part carries its MD5', async () => {
+  const target = await openWith();
+  for (const bytes of [0, 5, twoParts]) await keep(target, bytes);
+  const uploads = requests.filter(({ method }) => method === 'PUT');
+  const expected = uploads.map(({ body = '' }) => createHash('md5').update(body).digest('base64'));
+  expect(uploads).toHaveLength(4);
+  expect(uploads.map(({ headers }) => headers['content-md5'])).toEqual(expected);
+});
+
+it('every kind of request waits out SlowDown', async () => {
+  const target = await openWith(() => (requests.length % 4 === 0 ? undefined : [503, 'SlowDown']));
+  await keep(target, 5);
+  await keep(target, twoParts);
+  await target.list('');
+  await target.read('file');
+  await target.digest('file');
+  await target.remove('file');
+  // An upload in two parts is four requests.
+  expect(requests).toHaveLength(9 * 4);
+});
+
+it('a request fails in the end if the storage stays busy, and at once if it is not allowed', async () => {
+  await expect(keep(await openWith(() => [503, 'SlowDown']), 5)).rejects.toMatchObject({ name: 'SlowDown' });
+  expect(requests).toHaveLength(4);
+  await expect((await openWith(() => [403, 'AccessDenied'])).digest('file')).rejects.toMatchObject({
+    name: 'AccessDenied',
+  });
+  expect(requests).toHaveLength(5);
+});
+
+it.each([
+  [{}, 'backups.s3.eu-central-1.amazonaws.com/file'],
+  [{ AWS_REGION: 'cn-north-1' }, 'backups.s3.cn-north-1.amazonaws.com.cn/file'],
+  [{ AWS_REGION: 'us-east-1', AWS_USE_FIPS_ENDPOINT: 'true' }, 'backups.s3-fips.us-east-1.amazonaws.com/file'],
+  [{ AWS_ENDPOINT_URL: 'http://all.test' }, 'all.test/backups/file'],
+  [{ AWS_ENDPOINT_URL: 'http://all.test', AWS_ENDPOINT_URL_S3: 'http://s3.test' }, 's3.test/backups/file'],
+  [{ AWS_ENDPOINT_URL_S3: 'http://s3.test' }, 's3.test/backups/file'],
+])('with %j a file is at %s', async (variables, place) => {
+  for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
+  await (await openWith()).remove('file');
+  expect(requests.map(({ hostname, path }) => hostname + path)).toEqual([place]);
+});

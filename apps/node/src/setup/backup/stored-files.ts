@@ -1,0 +1,51 @@
+/** Verifies the files that backups share in a target. The name of each file ends with its SHA-256. */
+import { type BackupDocument, filesOf } from './backup-document.ts';
+import type { Target } from './target.ts';
+
+const digestDigits = 64;
+
+/** The start of a stored file's name, which is the same for the same file of a member in every backup. */
+export function stemOf({ name, modifiedMs }: { readonly name: string; readonly modifiedMs: number }): string {
+  return `${name}-${modifiedMs}-`;
+}
+
+export function splitStoredName(stored: string): { readonly stem: string; readonly sha256: string } {
+  return { stem: stored.slice(0, -digestDigits), sha256: stored.slice(-digestDigits) };
+}
+
+/** Reads each file once, however many backups share it. So an instance must not outlive one backup and its removal of old ones. */
+export class StoredFiles {
+  readonly #target: Target;
+  /** By path. Undefined: the file is intact. */
+  readonly #damage = new Map<string, string | undefined>();
+
+  constructor(target: Target) {
+    this.#target = target;
+  }
+
+  /** Returns a sentence if the file is missing or damaged. */
+  async damageOfFile(path: string, stopped?: AbortSignal): Promise<string | undefined> {
+    if (this.#damage.has(path)) return this.#damage.get(path);
+    const digest = await this.#target.digest(path, stopped);
+    const fault = digest === undefined ? 'is missing or unreadable' : 'does not match its checksum';
+    const damage = digest === splitStoredName(path).sha256 ? undefined : `${path} ${fault}`;
+    this.#damage.set(path, damage);
+    return damage;
+  }
+
+  /** Returns a sentence about the first file of the backup that is missing or damaged. */
+  async damageOfBackup(document: BackupDocument, stopped?: AbortSignal): Promise<string | undefined> {
+    for (const path of filesOf(document)) {
+      const damage = await this.damageOfFile(path, stopped);
+      if (damage !== undefined) return damage;
+    }
+    return undefined;
+  }
+
+  /** Stores a local file, and reads it back. Returns a sentence if the target does not have it intact. */
+  async keep(file: string, path: string, stopped?: AbortSignal): Promise<string | undefined> {
+    await this.#target.keep(file, path);
+    this.#damage.delete(path);
+    return this.damageOfFile(path, stopped);
+  }
+}
