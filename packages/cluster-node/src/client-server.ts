@@ -30,7 +30,7 @@ import type { PageResult } from './scan/page-scan.ts';
 import type { PageEntry } from './scan/scan-entry.ts';
 import type { ScannedValue } from './scan/scan-request.ts';
 import { refusal } from './serving/checks.ts';
-import { clientView, levelOf } from './topology/client-view.ts';
+import { clientView, clientViewWithSpread, levelOf } from './topology/client-view.ts';
 import { mostReplicas } from './topology/keyspace-settings.ts';
 import type { TopologyChangeResult } from './topology/topology-changer.ts';
 import { changeKeyspaces } from './topology/topology-service.ts';
@@ -185,11 +185,10 @@ export class ClientServer {
         const { contentType, value } = content;
         return coordinator.put({ contentType, value, ...expiry, ...asked }, wrote, refuse);
       }
-      case 'topology-request':
-        return answer({
-          type: 'topology',
-          ...clientView(this.#parts.addresses.forClients(this.#parts.topology().state)),
-        });
+      case 'topology-request': {
+        const view = message.spread === true ? clientViewWithSpread : clientView;
+        return answer({ type: 'topology', ...view(this.#parts.addresses.forClients(this.#parts.topology().state)) });
+      }
       case 'change-keyspace': {
         const { id, change } = message;
         // No request has more time, and a timer of more than 2^31 - 1 ms would end at once.

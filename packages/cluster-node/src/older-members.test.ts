@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { encodeRegisterMeta, encodeRegisterValue, features, longEntry, type Message } from '@kv/wire';
 import { describe, expect, it } from 'vitest';
-import { inWordsOf } from './older-members.ts';
+import { inWordsOf, traceFor } from './older-members.ts';
 import { tombstoneRecord } from './record.ts';
 import { TestCluster } from './testing/test-cluster.ts';
 
@@ -54,6 +54,13 @@ describe('members of earlier releases', () => {
       const told = inWordsOf('old', { knowsFeature: () => false }, message);
       expect(told).toEqual({ ...message, entries: [longEntry(register), entries[1]] });
     }
+  });
+
+  it('are told as much of a trace as they take', () => {
+    const told = [features.traces | features.traceStates, features.traces, 0].map((known) =>
+      traceFor('member', { knowsFeature: (_, feature) => (known & feature) === feature }, '00-1-2-01 a=b'),
+    );
+    expect(told).toEqual(['00-1-2-01 a=b', '00-1-2-01', undefined]);
   });
 
   it('are told no sums, in any message that carries a register', () => {

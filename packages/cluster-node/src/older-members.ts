@@ -7,6 +7,7 @@ import {
   longEntry,
   type Message,
   type RegisterValue,
+  splitTrace,
   withoutSums,
 } from '@kv/wire';
 import type { Handshake } from './handshake.ts';
@@ -16,6 +17,16 @@ export function inWordsOf(member: string, handshake: Pick<Handshake, 'knowsFeatu
   if (handshake.knowsFeature(member, features.shortRegisters | features.sums, false)) return message;
   const plain = forgettingSums(message);
   return handshake.knowsFeature(member, features.shortRegisters, false) ? plain : inLongForm(plain);
+}
+
+/** As much of a trace as that member takes; undefined if it takes none. */
+export function traceFor(
+  member: string,
+  handshake: Pick<Handshake, 'knowsFeature'>,
+  trace: string,
+): string | undefined {
+  if (handshake.knowsFeature(member, features.traceStates, false)) return trace;
+  return handshake.knowsFeature(member, features.traces, false) ? splitTrace(trace).traceparent : undefined;
 }
 
 /** Acceptors may differ in the sums that they remember: a lost sum changes no value, and no operation is made twice for it. */

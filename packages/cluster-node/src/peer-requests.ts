@@ -13,7 +13,7 @@ import {
   type Refusal,
   type ReplicaWrite,
 } from '@kv/wire';
-import { inWordsOf } from './older-members.ts';
+import { inWordsOf, traceFor } from './older-members.ts';
 import type { Uses } from './parts.ts';
 import { type AnswerTo, isAnswer, type Question } from './peer-answers.ts';
 import { isVacant } from './topology/places.ts';
@@ -152,10 +152,10 @@ export class PeerRequests {
     const address = membership.addressOf(to);
     // It is no member, and nobody has heard from it since this one started.
     if (address === '') return;
-    const isTraced = traceparent !== undefined && handshake.knowsFeature(to, features.traces, false);
+    const trace = traceparent && traceFor(to, handshake, traceparent);
     const planned = epoch ?? topology().epoch;
     const header = { operationId, keyspaceId, deadlineMs, epoch: planned, stamp: clocks.toTell() };
-    const frame = encodeTraced(header, inWordsOf(to, handshake, message), isTraced ? traceparent : undefined);
+    const frame = encodeTraced(header, inWordsOf(to, handshake, message), trace);
     transport.send(to, address, frame, isAsked);
   }
 

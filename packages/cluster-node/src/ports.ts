@@ -41,16 +41,21 @@ export interface Transport {
 export interface Tracer {
   /**
    * Begins a span; undefined where `parent` cannot be understood.
-   * @param parent the trace, and the span because of which this one begins: a `traceparent` of W3C Trace Context
+   * @param parent the trace, and the span because of which this one begins: a `traceparent` of W3C Trace Context, with its `tracestate`
+   *   as `withTracestate` joins them
+   * @param attributes default: those of a message that has this name
    */
-  begin(name: string, parent: string): Span | undefined;
+  begin(name: string, parent: string, attributes?: SpanAttributes): Span | undefined;
 }
+
+/** Named as OpenTelemetry's conventions name them. They never hold a key or a value. */
+export type SpanAttributes = Readonly<Record<string, string | number | undefined>>;
 
 export interface Span {
   /** For what is asked of others because of it. */
   readonly traceparent: string;
   /** @param failure the code of what went wrong; undefined: nothing did */
-  end(failure?: string): void;
+  end(failure?: string, attributes?: SpanAttributes): void;
 }
 
 export interface Log {

@@ -16,6 +16,7 @@ import { checkEnd, written } from './layout/layout.ts';
 import { u32, u64 } from './layout/scalars.ts';
 import { straight } from './layout/straight.ts';
 import { formatOfCode, formatOfType, type Message } from './messages/message.ts';
+import { splitTrace, withTracestate } from './traceparent.ts';
 
 export interface FrameHeader {
   /** Chosen by the asker, repeated in the answer: answers may come in any order. 32 bits; 0 where none is expected. */
@@ -149,21 +150,24 @@ export function decodeFrameIn(bytes: Uint8Array, start: number, end: number, max
 }
 
 export interface TracedFrame extends Frame {
-  /** Undefined: it belongs to no trace. */
+  /** With its `tracestate`, as `withTracestate` joins them. Undefined: the frame belongs to no trace. */
   readonly traceparent?: string;
 }
 
 /** @param traceparent undefined: the frame is as `encodeFrame` makes it. @throws WireError */
 export function encodeTraced(frameHeader: FrameHeader, message: Message, traceparent: string | undefined): Uint8Array {
   const frame = encodeFrame(frameHeader, message);
-  return traceparent === undefined ? frame : encodeFrame(frameHeader, { type: 'traced', traceparent, frame });
+  return traceparent === undefined
+    ? frame
+    : encodeFrame(frameHeader, { type: 'traced', ...splitTrace(traceparent), frame });
 }
 
 /** As `decodeFrame`, which says what becomes of the bytes. @throws WireError */
 export function decodeTraced(bytes: Uint8Array): TracedFrame {
   const frame = decodeFrame(bytes);
   const { message } = frame;
-  return message.type === 'traced' ? { traceparent: message.traceparent, ...decodeFrame(message.frame) } : frame;
+  if (message.type !== 'traced') return frame;
+  return { traceparent: withTracestate(message.traceparent, message.tracestate), ...decodeFrame(message.frame) };
 }
 
 /** The length field at `at`, judged before anything that it announces is waited for. @throws WireError */

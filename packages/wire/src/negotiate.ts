@@ -15,6 +15,8 @@ export const highestProtocol = 1;
  * `sparseScans`: a node takes `deadBy` in a `replica-scan`, and says that its tree differs where it has lost something of a range.
  * `elastic`: a node reads a topology with parts, and takes the messages by which copies move.
  * `shortRegisters`: a node reads registers in their short form.
+ * `spreads`: a node takes `spread` in a `topology-request`.
+ * `traceStates`: a node takes `tracestate` in a `traced`.
  * `sums`: a node reads registers that remember the sums of additions, and takes an addition with a time to live.
  * `traces`: a node takes requests that belong to a trace.
  * `centres`: a node knows levels and copies by data centre, and hands a write on to other members.
@@ -30,6 +32,8 @@ export const features = {
   elastic: 256,
   shortRegisters: 512,
   sums: 65_536,
+  spreads: 131_072,
+  traceStates: 262_144,
   traces: 1024,
   centres: 2048,
   allSparseScans: 4096,

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { decodeTraceparent, encodeTraceparent, isRecorded } from './traceparent.ts';
+import { decodeTraceparent, encodeTraceparent, isRecorded, splitTrace, withTracestate } from './traceparent.ts';
 
 const text = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
 
@@ -16,3 +16,9 @@ it.each(['', text.toUpperCase(), `ff${text.slice(2)}`, `${text}0`, text.replace(
   '%j is none',
   (other) => expect(decodeTraceparent(other)).toBeUndefined(),
 );
+
+it('a tracestate travels with it, in whole entries', () => {
+  expect(splitTrace(withTracestate(text, 'a=1 2,\tb=3'))).toEqual({ traceparent: text, tracestate: 'a=1 2,b=3' });
+  expect(splitTrace(withTracestate(text, `a=1,long=${'x'.repeat(510)},b=ü,c=3`)).tracestate).toBe('a=1,c=3');
+  expect(splitTrace(withTracestate(text, ''))).toEqual({ traceparent: text });
+});

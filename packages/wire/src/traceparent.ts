@@ -7,10 +7,37 @@ export interface SpanContext {
   readonly spanId: string;
   /** Bit 1: the trace is recorded. */
   readonly traceFlags: number;
+  /** The entries of the header `tracestate`, as OpenTelemetry keeps them. */
+  readonly traceState?: { serialize(): string } | undefined;
 }
 
-export function encodeTraceparent({ traceId, spanId, traceFlags }: SpanContext): string {
-  return `00-${traceId}-${spanId}-${traceFlags.toString(16).padStart(2, '0')}`;
+/** The length of a `tracestate` that W3C Trace Context asks everybody to pass on. */
+export const maxTracestateBytes = 512;
+
+/**
+ * Joins both headers into the one text that a request carries through a node, in its field `traceparent`: the `traceparent`, then a space
+ * and the `tracestate` if there is one. Entries that are not printable or do not fit are left out whole.
+ */
+export function withTracestate(traceparent: string, tracestate: string | undefined): string {
+  let kept = '';
+  for (const entry of tracestate?.split(',').map((each) => each.trim()) ?? []) {
+    const longer = kept === '' ? entry : `${kept},${entry}`;
+    if (/^[\x20-\x7e]+$/.test(entry) && longer.length <= maxTracestateBytes) kept = longer;
+  }
+  return kept === '' ? traceparent : `${traceparent} ${kept}`;
+}
+
+/** Takes the text of {@link withTracestate} apart. */
+export function splitTrace(trace: string): { readonly traceparent: string; readonly tracestate?: string } {
+  const space = trace.indexOf(' ');
+  return space < 0
+    ? { traceparent: trace }
+    : { traceparent: trace.slice(0, space), tracestate: trace.slice(space + 1) };
+}
+
+/** With the `tracestate` of the context, as {@link withTracestate} joins them. */
+export function encodeTraceparent({ traceId, spanId, traceFlags, traceState }: SpanContext): string {
+  return withTracestate(`00-${traceId}-${spanId}-${traceFlags.toString(16).padStart(2, '0')}`, traceState?.serialize());
 }
 
 /** Undefined: the text is none. Later versions of the header may have more behind the flags. */

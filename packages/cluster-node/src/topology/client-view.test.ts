@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { still } from '../moving/next-ring.ts';
-import { clientView, levelOf } from './client-view.ts';
+import { clientView, clientViewWithSpread, levelOf } from './client-view.ts';
 import { firstTopology } from './first-topology.ts';
 
 const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
@@ -23,6 +23,12 @@ describe('the topology for clients', () => {
     const owners = first.owners.map((owner, partition) => (partition === 2 ? ringBefore[2] : owner));
     expect(seen).toEqual({ ...first, owners });
     expect(Object.keys(clientView({ ...first, access: [] }))).not.toContain('access');
+  });
+
+  it('has the copies by data centre for a client that asks, and nothing else of the parts', () => {
+    const spread = [{ keyspaceId: 1, dataCentre: 'berlin', copies: 1 }];
+    const seen = clientViewWithSpread({ ...first, access: [], elastic: { ...still, spread, wanted: 4 } });
+    expect(seen).toEqual({ ...first, elastic: { ...still, spread } });
   });
 });
 

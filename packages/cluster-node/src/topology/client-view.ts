@@ -1,6 +1,7 @@
 /** The topology as clients get it, in the layout that all of them can read; and what their requests mean if they have an older one. */
 import { type ConsistencyLevel, majority } from '@kv/quorum';
 import type { TopologyKeyspace, TopologyState } from '@kv/wire';
+import { still } from '../moving/next-ring.ts';
 
 /**
  * Leaves out the parts that older clients cannot read. While copies of a partition move, its owner is the one before the move: clients send
@@ -12,6 +13,13 @@ export function clientView({ elastic, access: _, ...state }: TopologyState): Top
   const ownerOf = (owner: number, partition: number): number =>
     moving.has(partition) ? (elastic.ringBefore[partition] ?? owner) : owner;
   return { ...state, owners: state.owners.map(ownerOf) };
+}
+
+/** The {@link clientView} with the copies by data centre, for a client that has asked for them. */
+export function clientViewWithSpread(state: TopologyState): TopologyState {
+  const spread = state.elastic?.spread ?? [];
+  if (spread.length === 0) return clientView(state);
+  return { ...clientView(state), elastic: { ...still, spread } };
 }
 
 /**

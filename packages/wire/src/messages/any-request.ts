@@ -1,7 +1,8 @@
 /** Two messages that go with requests of every kind: the refusal of one, and the frame around one that belongs to a trace. */
 import { malformed } from '../errors.ts';
 import { longBytes, printableText, text } from '../layout/byte-strings.ts';
-import { list, mapped, type MessageLayouts, optional, struct } from '../layout/composites.ts';
+import { list, mapped, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
+import { maxTracestateBytes } from '../traceparent.ts';
 
 /** The request was refused before it could change anything. */
 export interface Refusal {
@@ -21,6 +22,8 @@ export interface Traced {
   readonly traceparent: string;
   /** The whole frame of the request. */
   readonly frame: Uint8Array;
+  /** As in the header of this name. Only to nodes with the feature `traceStates`. */
+  readonly tracestate?: string;
 }
 
 interface Detail {
@@ -48,5 +51,12 @@ const traceparentBytes = 55;
 
 export const requestMessages: MessageLayouts<Refusal | Traced> = {
   error: [2, { code: text(64), message: text(2048), details: optional(details) }],
-  traced: [14, { traceparent: printableText(traceparentBytes), frame: longBytes }],
+  traced: [
+    14,
+    {
+      traceparent: printableText(traceparentBytes),
+      frame: longBytes,
+      tracestate: trailing(printableText(maxTracestateBytes)),
+    },
+  ],
 };

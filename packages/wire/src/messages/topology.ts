@@ -1,16 +1,18 @@
 /** Who owns what: what members agree on, and clients need to send each request straight to a replica of its key. */
 import { malformed } from '../errors.ts';
 import { text } from '../layout/byte-strings.ts';
-import { checked, list, mapped, type MessageLayouts, optional, struct } from '../layout/composites.ts';
+import { checked, list, mapped, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
 import { uuid } from '../layout/fields.ts';
 import type { Layout } from '../layout/layout.ts';
-import { quantity, u16, u32, u64 } from '../layout/scalars.ts';
+import { boolean, quantity, u16, u32, u64 } from '../layout/scalars.ts';
 import { checkElastic } from './elastic.ts';
 import { keyspace, type TopologyKeyspace } from './keyspace.ts';
 import { type TopologyParts, topologyParts } from './topology-parts.ts';
 
 export interface TopologyRequest {
   readonly type: 'topology-request';
+  /** A client asks for the copies by data centre too. Only for nodes with the feature `spreads`. */
+  readonly spread?: boolean;
 }
 
 export interface TopologyMember {
@@ -107,6 +109,6 @@ const topology = mapped<Topology, TopologyState>(
 );
 
 export const topologyMessages: MessageLayouts<TopologyMessage> = {
-  'topology-request': [40, {}],
+  'topology-request': [40, { spread: trailing(boolean) }],
   topology: [41, topology],
 };

@@ -361,7 +361,10 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
   }),
   'hint-read': record({ type: fc.constant('hint-read'), partition: u16, key }),
   lives: record({ type: fc.constant('lives') }, { sender: life, receiver: life }),
-  traced: record({ type: fc.constant('traced'), traceparent: fc.constantFrom('', '-'.repeat(55)), frame: value }),
+  traced: record(
+    { type: fc.constant('traced'), traceparent: fc.constantFrom('', '-'.repeat(55)), frame: value },
+    { tracestate: printable },
+  ),
   'range-dirty': record({ type: fc.constant('range-dirty'), partition: u16, intendedOwner: uuid }),
   get: record({ type: fc.constant('get'), key, want }, { r: u8, sloppy: fc.boolean() }),
   'get-reply': fc.oneof(
