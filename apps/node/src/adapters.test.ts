@@ -1,14 +1,18 @@
 /** The SDK's adapters against real nodes: the suite that Keyv publishes for its stores, and the contract of unstorage. */
+import { createRequire } from 'node:module';
 import { connect, type KvClient } from '@kv/client-sdk';
 import { KeyvKv } from '@kv/client-sdk/keyv';
 import kvDriver from '@kv/client-sdk/unstorage';
 import keyvTestSuite, { keyvIteratorTests } from '@keyv/test-suite';
-import Keyv from 'keyv';
+import Keyv, { type KeyvStoreAdapter } from 'keyv';
 import { createStorage, prefixStorage, type Storage } from 'unstorage';
 import * as vitest from 'vitest';
 import { TestCluster } from './testing/test-cluster.ts';
 
 const { afterAll, beforeAll, beforeEach, describe, expect, it } = vitest;
+
+// The calls that these tests make have the same types in both versions.
+const { Keyv: Keyv6 } = createRequire(import.meta.url)('keyv-6') as { Keyv: typeof Keyv };
 
 let cluster: TestCluster;
 let kv: KvClient;
@@ -21,15 +25,90 @@ afterAll(async () => {
   await cluster.close();
 });
 
-describe('Keyv', () => {
-  const store = (): KeyvKv => new KeyvKv(kv.keyspace());
+const store = (): KeyvStoreAdapter => new KeyvKv(kv.keyspace());
+
+describe('Keyv 5', () => {
   keyvTestSuite(vitest, Keyv, store);
   keyvIteratorTests(vitest, Keyv, store);
 
-  it('says of each of many values whether it was set', async () => {
-    const entries = ['a', 'b'].map((key) => ({ key, value: key }));
-    expect(await new Keyv({ store: store(), namespace: 'many' }).setMany(entries)).toEqual([true, true]);
+  it('clears nothing if a second namespace took a store that was in use', async () => {
+    const shared = store();
+    const first = new Keyv({ store: shared, namespace: 'first', throwOnErrors: true });
+    await first.set('k', 1);
+    const second = new Keyv({ store: shared, namespace: 'second' });
+    await second.set('k', 2);
+    await expect(first.clear()).rejects.toThrow('give each namespace its own');
+    expect([await first.get('k'), await second.get('k')]).toEqual([1, 2]);
   });
+});
+
+describe.each([
+  { name: 'Keyv 5', Version: Keyv, options: {}, formerKey: 'old:k' },
+  { name: 'Keyv 5 without key prefix', Version: Keyv, options: { useKeyPrefix: false }, formerKey: 'k' },
+  { name: 'Keyv 6', Version: Keyv6, options: {}, formerKey: 'old::k' },
+])('$name', ({ Version, options, formerKey }) => {
+  const open = (namespace?: string, its = store()): Keyv =>
+    new Version({ store: its, ...(namespace !== undefined && { namespace }), ...options });
+
+  it('says of each of many values whether it was set, and lets them expire', async () => {
+    const entries = ['a', 'b'].map((key) => ({ key, value: key, ttl: 60_000 }));
+    expect(await open('many').setMany(entries)).toEqual([true, true]);
+    expect(await open('many').getMany(['a', 'none', 'b'])).toEqual(['a', undefined, 'b']);
+    const entry = await kv.keyspace().getEntry('many:a');
+    expect(entry.found && Math.round(((entry.expiresAt ?? 0) - Date.now()) / 60_000)).toBe(1);
+  });
+
+  it('makes a set and a deletion in the order of their calls, though the first is not awaited', async () => {
+    const keyv = open('order');
+    expect(await Promise.all([keyv.set('k', 1), keyv.delete('k')])).toEqual([true, true]);
+    expect(await keyv.get('k')).toBeUndefined();
+    expect(await Promise.all([keyv.delete('k'), keyv.set('k', 2)])).toEqual([false, true]);
+    expect(await keyv.get('k')).toBe(2);
+    await Promise.all([keyv.set('other', 3), keyv.clear()]);
+    expect(await keyv.get('other')).toBeUndefined();
+  });
+
+  it('keeps namespaces apart, and leaves the other keys of the keyspace alone', async () => {
+    const [a, b, unnamed] = [open('a'), open('b'), open()];
+    await kv.keyspace().set('shared', 'of the application');
+    await Promise.all([a.set('shared', 'of a'), b.set('shared', 'of b'), unnamed.set('shared', 'of nobody')]);
+    expect(await unnamed.get('a:shared')).toBeUndefined();
+    const listed: unknown[] = [];
+    for await (const entry of b.iterator?.(undefined) ?? []) listed.push(entry);
+    expect(listed).toEqual([['shared', 'of b']]);
+    await Promise.all([a.clear(), unnamed.clear()]);
+    expect(await Promise.all([a, b, unnamed].map((each) => each.get('shared')))).toEqual([
+      undefined,
+      'of b',
+      undefined,
+    ]);
+    expect(await kv.keyspace().get('shared')).toBe('of the application');
+  });
+
+  it('refuses one store for two namespaces, but lets one Keyv change its own', () => {
+    const [shared, own] = [store(), store()];
+    open('a', shared);
+    open('a', shared);
+    expect(() => open('b', shared)).toThrow('give each namespace its own');
+    open('a', own).namespace = 'b';
+    expect(own.namespace).toBe('b');
+  });
+
+  it('reads what release 0.2.0 stored, until it is replaced or deleted', async () => {
+    const keyv = open('old');
+    await kv.keyspace().set(formerKey, '{"value":"stored"}');
+    expect([await keyv.get('k'), await keyv.has('k'), await keyv.delete('k')]).toEqual(['stored', true, true]);
+    expect(await keyv.get('k')).toBeUndefined();
+    await kv.keyspace().set(formerKey, '{"value":"stored"}');
+    await keyv.set('k', 'new');
+    await keyv.clear();
+    expect(await keyv.get('k')).toBeUndefined();
+  });
+});
+
+it('Keyv 6 reads what Keyv 5 stored', async () => {
+  await new Keyv({ store: store() }).set('upgraded', 5);
+  expect(await new Keyv6({ store: store() }).get('upgraded')).toBe(5);
 });
 
 describe('unstorage', () => {
@@ -69,6 +148,23 @@ describe('unstorage', () => {
     await storage.clear();
     expect(await storage.getKeys()).toEqual([]);
     expect(await kv.keyspace().has('beside')).toBe(true);
+  });
+
+  it('keeps storages apart whose prefixes begin alike, also what release 0.2.0 stored in them', async () => {
+    const [app, app2] = ['app', 'app2'].map((prefix) =>
+      createStorage({ driver: kvDriver({ keyspace: kv.keyspace(), prefix }) }),
+    ) as [Storage, Storage];
+    await Promise.all([app.setItem('2:k', 'of app'), app2.setItem('k', 'of app2')]);
+    expect([await app.getKeys(), await app2.getKeys()]).toEqual([['2:k'], ['k']]);
+    await kv.keyspace().setMany(Object.entries({ appold: 'a', app2old: 'b', app2gone: 'c' }));
+    await app2.removeItem('gone');
+    expect([await app.getItem('old'), await app2.getItem('gone')]).toEqual(['a', null]);
+    for (let round = 0; round < 2; round += 1) {
+      await app.clear();
+      expect([await app.getKeys(), await app.getItem('old')]).toEqual([[], null]);
+    }
+    expect((await app2.getKeys()).sort()).toEqual(['k', 'old']);
+    expect((await app2.getItems(['k', 'old'])).map(({ value }) => value)).toEqual(['of app2', 'b']);
   });
 
   it('lets values live for so many seconds', async () => {

@@ -1,70 +1,175 @@
 /**
- * A keyspace as a store of [Keyv](https://keyv.org): `new Keyv({ store: new KeyvKv(kv.keyspace('cache')) })`.
+ * A keyspace as a store of [Keyv](https://keyv.org) 5 or 6: `new Keyv({ store: new KeyvKv(kv.keyspace('cache')) })`. Both versions
+ * store a key as `namespace:key`.
  * @packageDocumentation
  */
 import { EventEmitter } from 'node:events';
-import type { KeyvStoreAdapter, StoredData } from 'keyv';
-import type { Keyspace } from '../../core/index.ts';
-import { clear } from '../clear.ts';
+import { type Keyspace, KvError } from '../../core/index.ts';
+import { AdapterKeys, isMarked, type Place } from '../adapter-keys.ts';
+import { WriteOrder } from './write-order.ts';
 
-export class KeyvKv extends EventEmitter implements KeyvStoreAdapter {
-  /** Set by Keyv, which puts it in front of every key. */
-  namespace?: string | undefined;
-  /** Keyv iterates over stores of the dialects that it knows only, and uses the name for nothing else. */
+export interface KeyvKvEntry {
+  readonly key: string;
+  readonly value: unknown;
+  /** In milliseconds. */
+  readonly ttl?: number | undefined;
+}
+
+/** The default namespace of Keyv 5. Keyv 6 has none, and its `clear()` would then take the whole keyspace. */
+const defaultNamespace = 'keyv';
+
+/** It imports no types of Keyv, because the two versions have different ones. Overloads fit the types of both. */
+export class KeyvKv extends EventEmitter {
+  /** Keyv 5 iterates over stores of the dialects that it knows only, and uses the name for nothing else. */
   readonly opts: { dialect: string; deserialize?: unknown } = { dialect: 'etcd' };
   readonly #keyspace: Keyspace;
+  readonly #keys: AdapterKeys;
+  readonly #order = new WriteOrder();
+  #namespace: string | undefined;
+  #version: 5 | 6 = 5;
+  /** True once a key came without the namespace in front: from Keyv 6, or from Keyv 5 with `useKeyPrefix: false`. */
+  #getsBareKeys = false;
+  /** The number of Keyv objects that use this store. */
+  #users = 0;
+  /** The number of listeners for `error` when the namespace was set last. Keyv 5 adds one, and then sets the namespace. */
+  #listeners = 0;
+  /** True once Keyv has passed a key. */
+  #isInUse = false;
+  /** The prefixes of other Keyv objects that shared this store before the last one took it. */
+  readonly #otherPrefixes: string[] = [];
 
   /** The client stays yours: close it when Keyv is done with it. */
   constructor(keyspace: Keyspace) {
     super();
     this.#keyspace = keyspace;
+    this.#keys = new AdapterKeys(keyspace, isOfKeyv);
   }
 
-  get<Value>(key: string): Promise<StoredData<Value> | undefined> {
-    return this.#keyspace.get(key) as Promise<StoredData<Value> | undefined>;
+  /** Only Keyv 6 reads this, once when it takes the store. As it finds none, it passes times to live as Keyv 5 does. */
+  get capabilities(): undefined {
+    this.#version = 6;
+    this.#getsBareKeys = true;
+    this.#users += 1;
+    return undefined;
   }
 
-  getMany<Value>(keys: string[]): Promise<StoredData<Value | undefined>[]> {
-    return this.#keyspace.getMany(keys, { values: true }) as Promise<StoredData<Value | undefined>[]>;
+  get namespace(): string | undefined {
+    return this.#namespace;
   }
 
-  has(key: string): Promise<boolean> {
-    return this.#keyspace.has(key);
+  /**
+   * Set by Keyv. Its `clear()` does not say from which Keyv it comes, so a second Keyv with another namespace is refused. There is one
+   * exception, on which Keyv's own tests rely: a store that is in use with prefixed keys goes on, and refuses only what it cannot assign.
+   * @throws KvError NOT_SUPPORTED
+   */
+  set namespace(namespace: string | undefined) {
+    const listeners = this.listenerCount('error');
+    if (this.#version === 5 && listeners > this.#listeners) this.#users += 1;
+    this.#listeners = listeners;
+    if (this.#users > 1 && namespace !== this.#namespace) {
+      if (!this.#isInUse || this.#getsBareKeys) throw sharedStore();
+      this.#otherPrefixes.push(this.#prefixOf(this.#namespace));
+    }
+    this.#namespace = namespace;
+  }
+
+  async get<Value>(key: string): Promise<Value | undefined> {
+    return (await this.#keys.get(this.#placeOf(key))) as Value | undefined;
+  }
+
+  async getMany<Value>(keys: string[]): Promise<(Value | undefined)[]> {
+    return (await this.#keys.getMany(keys.map((key) => this.#placeOf(key)))) as (Value | undefined)[];
+  }
+
+  async has(key: string): Promise<boolean> {
+    return await this.#keys.has(this.#placeOf(key));
+  }
+
+  async hasMany(keys: string[]): Promise<boolean[]> {
+    return await Promise.all(keys.map((key) => this.has(key)));
   }
 
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
-    await this.#keyspace.set(key, value, { ttlMs: wholeMs(ttl) });
+    const place = this.#placeOf(key);
+    const ttlMs = ttl === undefined ? undefined : Math.ceil(ttl);
+    await this.#order.run(place.key, 'set', () => this.#keys.set(place, value, ttlMs));
     return true;
   }
 
-  /** Whether there was a value. */
+  setMany(entries: KeyvKvEntry[]): Promise<boolean[]>;
+  setMany(entries: KeyvKvEntry[]): Promise<void>;
+  async setMany(entries: KeyvKvEntry[]): Promise<boolean[] | void> {
+    return await Promise.all(entries.map(({ key, value, ttl }) => this.set(key, value, ttl)));
+  }
+
+  /** Returns true if there was a value. */
   async delete(key: string): Promise<boolean> {
-    const isThere = await this.#keyspace.has(key);
-    if (isThere) await this.#keyspace.delete(key);
-    return isThere;
+    const place = this.#placeOf(key);
+    await this.#asLongAsSet();
+    return await this.#order.run(place.key, 'delete', async () => {
+      const isThere = await this.#keys.has(place);
+      await this.#keys.delete(place);
+      return isThere;
+    });
   }
 
-  /** Whether there was any value. */
-  async deleteMany(keys: string[]): Promise<boolean> {
-    return (await Promise.all(keys.map((key) => this.delete(key)))).includes(true);
+  /** For Keyv 5: true if there was any value. For Keyv 6: this for each key. */
+  deleteMany(keys: string[]): Promise<boolean>;
+  deleteMany(keys: string[]): Promise<boolean[]>;
+  async deleteMany(keys: string[]): Promise<boolean | boolean[]> {
+    const wereThere = await Promise.all(keys.map((key) => this.delete(key)));
+    return this.#version === 6 ? wereThere : wereThere.includes(true);
   }
 
-  /** Removes what is in the namespace, or without one all that is in the keyspace. */
-  clear(): Promise<void> {
-    return clear(this.#keyspace, this.#prefix(this.namespace));
+  /** Removes what is in the namespace. If Keyv 5 was told to use none, that is all that is in the keyspace. */
+  async clear(): Promise<void> {
+    if (this.#otherPrefixes.length > 0) throw sharedStore();
+    const prefix = this.#prefixOf(this.#namespace);
+    await this.#asLongAsSet();
+    await this.#order.settled();
+    await this.#keys.clear(prefix);
   }
 
   async *iterator<Value>(namespace?: string): AsyncGenerator<(string | Awaited<Value> | undefined)[], void> {
-    for await (const { key, value } of this.#keyspace.scan({ prefix: this.#prefix(namespace) })) {
-      if (typeof key === 'string') yield [key, value as Awaited<Value>];
+    const prefix = this.#prefixOf(namespace ?? this.#namespace);
+    for await (const entry of this.#keyspace.scan({ prefix })) {
+      const { key, value } = entry;
+      if (typeof key !== 'string') continue;
+      const isFormer = this.#version === 6 && !isMarked(entry) && key.startsWith(`${prefix}:`);
+      yield [this.#getsBareKeys ? key.slice(prefix.length + (isFormer ? 1 : 0)) : key, value as Awaited<Value>];
     }
   }
 
-  #prefix(namespace: string | undefined): string {
-    return namespace === undefined ? '' : `${namespace}:`;
+  /** Keyv awaits the serialized value before it calls `set`. Removals wait as many microtasks, so that neither overtakes the other. */
+  #asLongAsSet(): Promise<void> {
+    return this.#version === 5 ? Promise.resolve() : Promise.resolve().then(() => undefined);
+  }
+
+  #placeOf(key: string): Place {
+    const namespace = this.#namespace;
+    const prefix = this.#prefixOf(namespace);
+    this.#isInUse = true;
+    if (this.#version === 6) return { key: prefix + key, former: namespace ? `${namespace}::${key}` : key };
+    if (key.startsWith(prefix) || this.#otherPrefixes.some((other) => key.startsWith(other))) return { key };
+    if (this.#otherPrefixes.length > 0) throw sharedStore();
+    this.#getsBareKeys = true;
+    return { key: prefix + key, former: key };
+  }
+
+  #prefixOf(namespace: string | undefined): string {
+    if (namespace) return `${namespace}:`;
+    return this.#version === 6 ? `${defaultNamespace}:` : '';
   }
 }
 
-function wholeMs(ttl: number | undefined): number | undefined {
-  return ttl === undefined ? undefined : Math.ceil(ttl);
+function sharedStore(): KvError {
+  return new KvError(
+    'NOT_SUPPORTED',
+    'one store cannot keep two namespaces apart: give each namespace its own new KeyvKv(keyspace)',
+  );
+}
+
+/** Keyv stores `{ value, expires }`, serialized or as it is. */
+function isOfKeyv(value: unknown): boolean {
+  return typeof value === 'string' ? /"(value|expires)"\s*:/.test(value) : 'value' in Object(value);
 }

@@ -1,0 +1,67 @@
+/**
+ * The keys of one storage. A separator ends its prefix, so that the storage `app` does not contain `app2`.
+ *
+ * Release 0.2.0 added no separator. Its keys stay readable, but `app2x` may be the key `2x` of `app` or the key `x` of `app2`. So `clear`
+ * does not delete them. It stores a note under the prefix itself, which hides them from this storage.
+ */
+import type { Keyspace, ScanEntry } from '../../core/index.ts';
+import { AdapterKeys, isMarked, type Place } from '../adapter-keys.ts';
+
+export class StorageKeys {
+  readonly values: AdapterKeys;
+  readonly #keyspace: Keyspace;
+  readonly #prefix: string;
+  /** The prefix as release 0.2.0 used it, if that is another one. */
+  readonly #former: string | undefined;
+
+  constructor(keyspace: Keyspace, prefix: string) {
+    this.#keyspace = keyspace;
+    this.#prefix = ended(prefix);
+    this.#former = this.#prefix === prefix ? undefined : prefix;
+    this.values = new AdapterKeys(keyspace, () => this.#showsFormerKeys());
+  }
+
+  placeOf(key: string): Place {
+    return { key: this.#prefix + key, former: this.#former && this.#former + key };
+  }
+
+  async list(base: string): Promise<string[]> {
+    const keys = new Set<string>();
+    for await (const { key } of this.#scan(this.#prefix + ended(base))) {
+      if (typeof key === 'string' && key !== this.#prefix) keys.add(key.slice(this.#prefix.length));
+    }
+    for await (const key of this.#formerKeys(base)) keys.add(key);
+    return [...keys];
+  }
+
+  async clear(base: string): Promise<void> {
+    const former = this.#former;
+    await this.values.clear(this.#prefix + ended(base), ({ key }) => former === undefined || key !== this.#prefix);
+    if (former === undefined) return;
+    for await (const key of this.#formerKeys(base)) {
+      if (base === '') return await this.values.set({ key: this.#prefix }, 'cleared', 0);
+      await this.values.delete(this.placeOf(key));
+    }
+  }
+
+  async *#formerKeys(base: string): AsyncGenerator<string> {
+    const former = this.#former;
+    if (former === undefined || !(await this.#showsFormerKeys())) return;
+    for await (const entry of this.#scan(former + ended(base))) {
+      const { key } = entry;
+      if (typeof key === 'string' && !isMarked(entry) && !key.startsWith(this.#prefix)) yield key.slice(former.length);
+    }
+  }
+
+  async #showsFormerKeys(): Promise<boolean> {
+    return !(await this.#keyspace.has(this.#prefix));
+  }
+
+  #scan(prefix: string): AsyncIterable<ScanEntry<undefined>> {
+    return this.#keyspace.scan({ prefix, values: false, pageSize: 1000 });
+  }
+}
+
+function ended(prefix: string): string {
+  return /(^|[:/])$/.test(prefix) ? prefix : `${prefix}:`;
+}
