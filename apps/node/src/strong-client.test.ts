@@ -1,5 +1,7 @@
-import { connect, type KvClient } from '@kv/client-sdk';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { type Conditions, connect, type Keyspace, type KvClient, type KvError } from '@kv/client-sdk';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { send } from './testing/raw-http.ts';
 import { TestCluster } from './testing/test-cluster.ts';
 
@@ -7,7 +9,12 @@ let cluster: TestCluster;
 let clients: readonly KvClient[];
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ keyspaces: [{ id: 2, name: 'strong', replicas: 3, mode: 'strong' }] });
+  cluster = await TestCluster.start({
+    keyspaces: [
+      { id: 2, name: 'strong', replicas: 3, mode: 'strong' },
+      { id: 3, name: 'siblings', replicas: 3, conflict: 'siblings' },
+    ],
+  });
   const addresses = cluster.ports.map((port) => `127.0.0.1:${port}`);
   const connecting = Array.from({ length: 8 }, (_, i) =>
     connect({ nodes: [addresses[i % 3] ?? ''], timeoutMs: 20_000 }),
@@ -58,3 +65,129 @@ describe('clients of a strong keyspace', () => {
     expect((await send({ port, path })).status).toBe(404);
   });
 });
+
+describe('conditions', () => {
+  type Write = (values: Keyspace, key: string, conditions: Conditions) => Promise<unknown>;
+  const unwrapped = (error: KvError): never => {
+    throw error.code === 'SOME_FAILED' ? (error.cause as KvError) : error;
+  };
+  const writes: [string, Write][] = [
+    ['set', (values, key, conditions) => values.set(key, 7, conditions)],
+    ['delete', (values, key, conditions) => values.delete(key, conditions)],
+    ['touch', (values, key, conditions) => values.touch(key, { ttlMs: 60_000, ...conditions })],
+    ['update', (values, key, conditions) => values.update(key, () => 7, conditions)],
+    ['update to nothing', (values, key, conditions) => values.update(key, () => undefined, conditions)],
+    ['setMany', (values, key, conditions) => values.setMany([[key, 7]], conditions).catch(unwrapped)],
+    ['deleteMany', (values, key, conditions) => values.deleteMany([key], conditions).catch(unwrapped)],
+    [
+      'batch',
+      async (values, key, conditions) => {
+        const [outcome] = await values.batch([{ type: 'set', key, value: 7, ...conditions }]);
+        if (outcome?.ok === false) throw outcome.error;
+      },
+    ],
+  ];
+  const endOf = (write: Promise<unknown>): Promise<string> =>
+    write.then(
+      () => 'done',
+      (error: KvError) => `${error.code} ${error.outcome}`,
+    );
+
+  /** Each brings a key that once had the version `stale` into a state, and says whether it has a value then. */
+  const states: Record<string, (values: Keyspace, key: string) => Promise<{ stale: string; hasValue: boolean }>> = {
+    'never written': async (values) => ({ stale: (await values.set('another', 1)).version, hasValue: false }),
+    replaced: async (values, key) => {
+      const { version } = await values.set(key, 1);
+      await values.set(key, 2);
+      return { stale: version, hasValue: true };
+    },
+    deleted: async (values, key) => {
+      const { version } = await values.set(key, 1);
+      await values.delete(key);
+      return { stale: version, hasValue: false };
+    },
+    expired: async (values, key) => {
+      const { version } = await values.set(key, 1, { ttlMs: 1 });
+      await vi.waitUntil(async () => !(await values.has(key)), { timeout: 10_000, interval: 5 });
+      return { stale: version, hasValue: false };
+    },
+  };
+
+  it.each(writes)('are honoured by %s, whatever the key has', async (name, write) => {
+    const values = clients[0]!.keyspace('strong');
+    const { version: nothing } = await values.getEntry('nothing');
+    const cases = Object.entries(states).flatMap(([state, reach]) =>
+      (['current', 'stale', 'nothing', 'absent'] as const).map(async (condition) => {
+        const key = `${name}, ${state}, ${condition}`;
+        const { stale, hasValue } = await reach(values, key);
+        const before = await values.getEntry(key);
+        const versions = { current: before.version, stale, nothing };
+        const end = await endOf(
+          write(values, key, condition === 'absent' ? { ifAbsent: true } : { ifMatch: versions[condition] }),
+        );
+        const holds = condition === 'current' || (condition !== 'stale' && !hasValue);
+        expect(end, key).toBe(holds ? 'done' : 'CONFLICT rejected');
+        const after = await values.getEntry(key);
+        const isSame = after.found ? after.version === before.version : !before.found;
+        if (!holds || hasValue) expect(isSame, key).toBe(!holds);
+      }),
+    );
+    await Promise.all(cases);
+  });
+
+  it.each(writes)('are refused by %s in other keyspaces, even for a key without a value', async (_, write) => {
+    const { version } = await clients[0]!.keyspace('strong').getEntry('nothing');
+    for (const keyspace of ['default', 'siblings']) {
+      for (const conditions of [{ ifMatch: version }, { ifAbsent: true }, { ifAbsent: 1 as never }]) {
+        expect(await endOf(write(clients[0]!.keyspace(keyspace), 'none', conditions))).toBe('NOT_SUPPORTED rejected');
+      }
+    }
+  });
+
+  it('are refused by increments and by changes of keyspaces', async () => {
+    const [kv] = clients as [KvClient];
+    const conditions = { ifAbsent: true, timeoutMs: 5000 };
+    expect(await endOf(kv.keyspace('strong').increment('n', 1, conditions))).toBe('INVALID_OPTION rejected');
+    const dropped = kv.keyspaces.drop('strong', { confirm: 'strong', ...conditions });
+    expect(await endOf(dropped)).toBe('NOT_SUPPORTED rejected');
+  });
+
+  it.each(Object.keys(states))('let one of all clients win that read a key which was %s', async (state) => {
+    const all = clients.map((client) => client.keyspace('strong'));
+    await states[state]?.(all[0]!, state);
+    const entries = await Promise.all(all.map((values) => values.getEntry(state)));
+    const ends = all.map((values, index) =>
+      endOf(values.update(state, () => index, { ifMatch: entries[index]?.version })),
+    );
+    expect((await Promise.all(ends)).filter((end) => end === 'done')).toHaveLength(1);
+  });
+
+  it('take the version of a deletion, which its entry has too', async () => {
+    const values = clients[0]!.keyspace('strong');
+    const { version } = await values.delete('gone');
+    expect((await values.getEntry('gone')).version).toBe(version);
+    expect(await endOf(values.set('gone', 1, { ifMatch: version }))).toBe('done');
+  });
+
+  it('are none with an ifMatch that is undefined, of which the process is warned once', async () => {
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+    for (const client of clients.slice(0, 2)) await client.keyspace('strong').set('gone', 2, { ifMatch: undefined });
+    expect(warn.mock.calls).toEqual([[expect.stringContaining('ifAbsent'), { code: 'KV_IF_MATCH_UNDEFINED' }]]);
+    warn.mockRestore();
+  });
+});
+
+it('a client works under fake timers', async () => {
+  const nodes = [`127.0.0.1:${cluster.ports[0]}`];
+  const program = `
+    import { mock } from 'node:test';
+    import { connect } from '@kv/client-sdk';
+    mock.timers.enable();
+    const kv = await connect({ nodes: ${JSON.stringify(nodes)}, timeoutMs: 20_000 });
+    await kv.keyspace().set('faked', 1, { ttlMs: 60_000 });
+    console.log(await kv.keyspace().get('faked'));
+    await kv.close();`;
+  const flags = ['--conditions=@kv/source', '--import=tsx', '--input-type=module', '--eval', program];
+  const { stdout } = await promisify(execFile)(process.execPath, flags, { timeout: 30_000 });
+  expect(stdout).toBe('1\n');
+}, 40_000);

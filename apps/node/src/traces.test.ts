@@ -9,7 +9,7 @@ interface OpenTelemetry {
   readonly trace: {
     setGlobalTracerProvider(provider: object): unknown;
     getTracer(name: string): Tracer;
-    getSpanContext(context: object): SpanContext | undefined;
+    getSpanContext(context: object): (SpanContext & { readonly isRemote?: boolean }) | undefined;
     disable(): void;
   };
 }
@@ -24,23 +24,37 @@ interface Recorded {
   readonly spanId: string;
   /** Span id. */
   readonly parent: string | undefined;
+  readonly isParentRemote: boolean | undefined;
+  readonly state: string | undefined;
+  readonly attributes: object;
   failure?: string | undefined;
   isOver: boolean;
 }
 
 let spans: Recorded[] = [];
 let flags = 1;
+/** The `tracestate` of the traces that the client begins. */
+let traceState: SpanContext['traceState'];
 let ids = 0;
 const nextId = (digits: number): string => (ids += 1).toString(16).padStart(digits, '0');
 
 /** Takes the place of the SDK that a program would bring. */
-function startSpan(name: string, { kind }: { kind: number }, context?: object): ReturnType<Tracer['startSpan']> {
+function startSpan(name: string, { kind, attributes }: Parameters<Tracer['startSpan']>[1], context?: object) {
   const parent = context && trace.getSpanContext(context);
-  const own = { traceId: parent?.traceId ?? nextId(32), spanId: nextId(16), traceFlags: parent?.traceFlags ?? flags };
-  const recorded: Recorded = { name, kind, ...own, parent: parent?.spanId, isOver: false };
+  const own = {
+    traceId: parent?.traceId ?? nextId(32),
+    spanId: nextId(16),
+    traceFlags: parent?.traceFlags ?? flags,
+    traceState: parent === undefined ? traceState : parent.traceState,
+  };
+  const recorded: Recorded = {
+    ...{ name, kind, ...own, parent: parent?.spanId, isOver: false },
+    ...{ isParentRemote: parent?.isRemote, state: own.traceState?.serialize(), attributes: { ...attributes } },
+  };
   spans.push(recorded);
   return {
     spanContext: () => own,
+    setAttributes: (more: object) => Object.assign(recorded.attributes, more),
     setStatus: ({ message }: { message?: string }) => (recorded.failure = message),
     end: () => (recorded.isOver = true),
   };
@@ -62,6 +76,7 @@ beforeAll(async () => {
 beforeEach(() => {
   spans = [];
   flags = 1;
+  traceState = undefined;
 });
 afterAll(async () => {
   await kv.close();
@@ -114,6 +129,31 @@ describe('a trace', () => {
     await eventually(() => spans.length === 4 && spans.every(({ isOver }) => isOver));
     expect(spans.map(({ name }) => name)).toEqual(['PUT', ...Array<string>(3).fill('replica-write')]);
     expect(spans[0]).toMatchObject({ traceId: traceparent.slice(3, 35), parent: traceparent.slice(36, 52) });
+  });
+
+  it('keeps its tracestate up to the replicas, whose parents are remote', async () => {
+    traceState = { serialize: () => 'ot=th:8,vendor=a b' };
+    await kv.keyspace('default').set('a', 1, { w: 3 });
+    await tree();
+    expect(new Set(spans.map(({ state }) => state))).toEqual(new Set(['ot=th:8,vendor=a b']));
+    expect(spans.slice(1).every(({ isParentRemote }) => isParentRemote)).toBe(true);
+    expect(spans[1]?.attributes).toEqual({ 'rpc.system': 'kv', 'rpc.method': 'put' });
+  });
+
+  it('of an HTTP request has its tracestate and the usual attributes, but not its key', async () => {
+    const port = cluster.ports[0];
+    const headers = { traceparent: '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01', tracestate: 'ot=th:8' };
+    await fetch(`http://127.0.0.1:${port}/v1/keyspaces/default/keys/secret?r=3`, { headers });
+    await eventually(() => spans.length === 4 && spans.every(({ isOver }) => isOver));
+    expect(spans.map(({ state }) => state)).toEqual(Array(4).fill('ot=th:8'));
+    expect(spans[0]?.attributes).toMatchObject({
+      'http.request.method': 'GET',
+      'http.route': '/v1/keyspaces/:keyspace/keys/:key',
+      'http.response.status_code': 404,
+      'url.scheme': 'http',
+      'server.port': port,
+    });
+    expect(JSON.stringify(spans)).not.toContain('secret');
   });
 
   it('says what went wrong', async () => {

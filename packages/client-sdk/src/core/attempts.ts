@@ -11,11 +11,16 @@ import type { Random } from './ports.ts';
 export interface Candidates {
   /** Addresses as they are known at the moment, the best first. */
   candidates(): readonly string[];
+  /** True for an address that is to be tried only while all others are being tried. Default: there is none. */
+  isLastResort?(candidate: string): boolean;
 }
 
 const shortestWaitMs = 50;
 /** Higher: loads a cluster in trouble less. Lower: notices sooner that it is back. */
 const longestWaitMs = 500;
+
+/** Added to the tries of a last resort: more than any request makes. */
+const lastResort = 2 ** 32;
 
 export class Attempts {
   readonly #known: Candidates;
@@ -66,6 +71,12 @@ export class Attempts {
     if (tried !== undefined) tried.isUnderWay = false;
   }
 
+  /** An attempt failed only because its link was dead: it does not count against the node. */
+  forgive(at: string): void {
+    const tried = this.#triedAt(at);
+    if (tried !== undefined) tried.times -= 1;
+  }
+
   /**
    * An attempt ended without settling the request. Returns how many milliseconds the next attempt must wait.
    * @param isBusy the node has too much under way: where one has, the others soon would, if all clients turned to them at once
@@ -86,8 +97,10 @@ export class Attempts {
     for (const candidate of this.#candidates) {
       const { times, isUnderWay } = this.#triedAt(candidate) ?? untried;
       if (isUnderWay || times >= fewest) continue;
+      const rank = this.#known.isLastResort?.(candidate) === true ? times + lastResort : times;
+      if (rank >= fewest) continue;
       best = candidate;
-      fewest = times;
+      fewest = rank;
     }
     return best;
   }

@@ -4,7 +4,7 @@
  * alone. A coordinator that took them all would have to send most of them on.
  */
 import type { Entry } from './entry-reader.ts';
-import { asKvError, KvError } from './errors.ts';
+import { asKvError, atCaller, KvError } from './errors.ts';
 import { type Key, keyText } from './key.ts';
 import type { DeleteOptions, ReadOptions, SetOptions } from './options.ts';
 import type { WriteResult } from './receipt.ts';
@@ -34,14 +34,7 @@ export async function settleAll<Item, Result>(
   items: readonly Item[],
   take: (item: Item) => () => Promise<Result>,
 ): Promise<Outcome<Result>[]> {
-  const runs = items.map((item) => {
-    try {
-      return take(item);
-    } catch (error) {
-      const failure = asKvError(error);
-      return () => Promise.reject(failure);
-    }
-  });
+  const runs = items.map((item) => taken(() => take(item)));
   const outcomes: Outcome<Result>[] = [];
   let next = 0;
   const worker = async (): Promise<void> => {
@@ -50,6 +43,83 @@ export async function settleAll<Item, Result>(
     }
   };
   await Promise.all(Array.from({ length: Math.min(atOnce, runs.length) }, worker));
+  return withCallersStack(outcomes);
+}
+
+export type Many<Item> = Iterable<Item> | AsyncIterable<Item>;
+
+/** One of many writes. It has its own copy of what the caller gave: a generator may fill the same memory again. */
+interface CopiedWrite {
+  readonly key: Key;
+  /** Takes the write's place among the writes to its key, and returns the function that carries it out. */
+  readonly take: () => () => Promise<WriteResult>;
+}
+
+/** @throws KvError SOME_FAILED, and what `items` throws */
+export async function writeAll<Item>(items: Many<Item>, copy: (item: Item) => CopiedWrite): Promise<WriteResult[]> {
+  const keys: Key[] = [];
+  const noted = (item: Item): CopiedWrite['take'] => {
+    const { key, take } = copy(item);
+    keys.push(key);
+    return take;
+  };
+  const outcomes = isAsync(items)
+    ? await settleStream(items, noted)
+    : await settleAll(copied(items, noted), (take) => take());
+  return resultsOf(outcomes, keys, true);
+}
+
+function isAsync<Item>(items: Many<Item>): items is AsyncIterable<Item> {
+  return Symbol.asyncIterator in Object(items) && !(Symbol.iterator in Object(items));
+}
+
+/** Not `Array.from`: it takes an object that is not iterable for an empty list. */
+function copied<Item, Copy>(items: Iterable<Item>, copy: (item: Item) => Copy): Copy[] {
+  const copies: Copy[] = [];
+  for (const item of items) copies.push(copy(item));
+  return copies;
+}
+
+/** As {@link settleAll}, but it reads an item only when it can begin it. If `items` throws, those under way end first. */
+async function settleStream<Item, Result>(
+  items: AsyncIterable<Item>,
+  copy: (item: Item) => () => () => Promise<Result>,
+): Promise<Outcome<Result>[]> {
+  const all: Promise<Outcome<Result>>[] = [];
+  let underWay = 0;
+  let hasRoom: (() => void) | undefined;
+  const ended = (): void => {
+    underWay -= 1;
+    hasRoom?.();
+  };
+  try {
+    for await (const item of items) {
+      all.push(settle(taken(copy(item))).finally(ended));
+      underWay += 1;
+      if (underWay === atOnce) await new Promise<void>((resolve) => (hasRoom = resolve));
+    }
+  } catch (error) {
+    await Promise.all(all);
+    throw error;
+  }
+  return withCallersStack(await Promise.all(all));
+}
+
+/** If `take` throws, the operation fails with this error when it is run. */
+function taken<Result>(take: () => () => Promise<Result>): () => Promise<Result> {
+  try {
+    return take();
+  } catch (error) {
+    const failure = asKvError(error);
+    return () => Promise.reject(failure);
+  }
+}
+
+function withCallersStack<Result>(outcomes: Outcome<Result>[]): Outcome<Result>[] {
+  for (let index = 0; index < outcomes.length; index += 1) {
+    const outcome = outcomes[index];
+    if (outcome?.ok === false) outcomes[index] = { ok: false, error: atCaller(outcome.error) };
+  }
   return outcomes;
 }
 

@@ -1,5 +1,5 @@
 /** Changes in strong keyspaces: what a call asks for, and what an answer means for it. */
-import { formatVersion, parseVersion, QuorumError, type Version } from '@kv/quorum';
+import { formatVersion, type Version } from '@kv/quorum';
 import {
   type Change,
   type ChangeCondition,
@@ -8,8 +8,8 @@ import {
   type ChangeTo,
   decodeRecordMeta,
 } from '@kv/wire';
+import { absentVersion, conflictError } from './conditions.ts';
 import { KvError, type KvErrorCode } from './errors.ts';
-import type { SetOptions } from './options.ts';
 import { clientReceipt, type Receipt, type WriteResult } from './receipt.ts';
 import { type EncodedValue, plain } from './value.ts';
 import { diskIsFullEverywhere, type NameOf, noAnswer, type ToldValue, type Verdict } from './verdict.ts';
@@ -31,30 +31,6 @@ export type ChangeAnswer =
       readonly current: Omit<ToldValue, 'version'> | undefined;
       readonly receipt: Receipt;
     };
-
-/** @throws KvError INVALID_CONDITION */
-export function conditionOf({ ifMatch, ifAbsent = false }: Pick<SetOptions, 'ifMatch' | 'ifAbsent'>): ChangeCondition {
-  if (ifMatch !== undefined && ifAbsent) {
-    throw new KvError('INVALID_CONDITION', 'a change has ifMatch or ifAbsent, got both');
-  }
-  if (ifMatch === undefined) return { type: ifAbsent ? 'absent' : 'none' };
-  try {
-    return { type: 'version', version: parseVersion(ifMatch) };
-  } catch (cause) {
-    if (!(cause instanceof QuorumError)) throw cause;
-    throw new KvError('INVALID_CONDITION', `ifMatch must be the version of an entry: ${cause.message}`, { cause });
-  }
-}
-
-/** @throws KvError NOT_SUPPORTED where a condition is asked for in an eventual keyspace */
-export function refuseCondition(
-  keyspace: string,
-  { ifMatch, ifAbsent }: Pick<SetOptions, 'ifMatch' | 'ifAbsent'>,
-): void {
-  if (ifMatch === undefined && ifAbsent !== true) return;
-  const option = ifMatch === undefined ? 'ifAbsent' : 'ifMatch';
-  throw new KvError('NOT_SUPPORTED', `${option} needs a strong keyspace, and ${keyspace} is eventual`);
-}
 
 export interface KeyChange extends Written {
   readonly condition: ChangeCondition;
@@ -84,16 +60,11 @@ function lifeOf({ deadline }: EncodedValue, { ms }: Version): { readonly ttlMs?:
 }
 
 /** The result of a write, from the answer to its change. @throws KvError CONFLICT */
-export function writtenBy(answer: ChangeAnswer): WriteResult {
+export function writtenBy(answer: ChangeAnswer, isDeletion: boolean): WriteResult {
   if (answer.outcome === 'conflict') throw conflictError(answer);
-  const { outcome, version, receipt } = answer;
-  return { outcome, version: formatVersion(version), winner: undefined, certain: true, receipt };
-}
-
-function conflictError({ version, receipt }: Extract<ChangeAnswer, { outcome: 'conflict' }>): KvError {
-  const current = version && formatVersion(version);
-  const found = current === undefined ? 'the key has no value' : `the key has the version ${current}`;
-  return new KvError('CONFLICT', `${found}; nothing was changed`, { outcome: 'rejected', receipt, version: current });
+  const { outcome, receipt } = answer;
+  const version = formatVersion(isDeletion ? absentVersion(answer.version) : answer.version);
+  return { outcome, version, winner: undefined, certain: true, receipt };
 }
 
 function verdictOf(reply: ChangeReply, nameOf: NameOf): Verdict<ChangeAnswer> {

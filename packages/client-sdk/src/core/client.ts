@@ -1,6 +1,7 @@
 /** What `connect` gives: the way to a cluster's keyspaces. */
 import type { TopologyKeyspace } from '@kv/wire';
 import { Cluster, type ClusterView } from './cluster.ts';
+import { atCaller } from './errors.ts';
 import { isPlain } from './json-flaw.ts';
 import { Keyspace, type KeyspaceOptions } from './keyspace.ts';
 import { Keyspaces } from './keyspaces.ts';
@@ -22,7 +23,10 @@ export interface ClusterInfo {
 }
 
 /** A keyspace as the client last heard of it. */
-export type KeyspaceInfo = Pick<TopologyKeyspace, 'name' | 'replicas' | 'mode' | 'conflict' | 'sloppy'>;
+export interface KeyspaceInfo extends Omit<TopologyKeyspace, 'id' | 'since' | 'ttlMs'> {
+  /** The time to live of values whose writer names none, in milliseconds; 0: for ever. */
+  readonly ttlMs: number;
+}
 
 export interface CloseOptions {
   /** How long calls under way may go on, in milliseconds. Default: not at all. */
@@ -107,7 +111,11 @@ export class KvClient implements AsyncDisposable {
  * @throws KvError INVALID_TARGET, INVALID_OPTION, UNREACHABLE
  */
 export async function connectWith(ports: ClientPorts, target: string | ConnectOptions): Promise<KvClient> {
-  const cluster = new Cluster(ports, parseTarget(target));
-  await cluster.connect();
-  return new KvClient(cluster);
+  try {
+    const cluster = new Cluster(ports, parseTarget(target));
+    await cluster.connect();
+    return new KvClient(cluster);
+  } catch (error) {
+    throw atCaller(error);
+  }
 }

@@ -2,7 +2,7 @@
  * A cluster as a client knows it: the topology, fetched from any node and again when it seems out of date, and requests
  * that are carried to its nodes.
  */
-import { HedgeBudget, type Version } from '@kv/quorum';
+import { HedgeBudget, type Stamp, type Version } from '@kv/quorum';
 import {
   Alarm,
   anyClusterId,
@@ -19,20 +19,23 @@ import { CallClock, within } from './call.ts';
 import { Calls, type WatchedCall } from './calls.ts';
 import type { ClusterInfo } from './client.ts';
 import { helloOf, hex } from './client-hello.ts';
-import { closedError, KvError, messageOf } from './errors.ts';
+import { conditionIn } from './conditions.ts';
+import { atCaller, closedError, KvError } from './errors.ts';
+import { makeContact } from './first-contact.ts';
 import { KeyTurns, type Turn } from './key-turns.ts';
 import { KeyspaceCall, type KeyspaceCallDependencies } from './keyspace-call.ts';
 import { checkChange } from './keyspace-change.ts';
 import { KeyspaceSeeker } from './keyspace-seeker.ts';
 import { Observers } from './observer.ts';
 import { checkOptions } from './option-names.ts';
-import type { CallOptions } from './options.ts';
+import type { CallOptions, Conditions } from './options.ts';
 import type { ClientPorts, Transport } from './ports.ts';
 import { type RequestRunDependencies, runRequest } from './request-run.ts';
 import { SendQueue } from './send-queue.ts';
-import type { Session } from './session.ts';
+import { OtherCluster } from './session.ts';
 import { Sessions } from './sessions.ts';
 import { isOnThisMachine, type Target } from './target.ts';
+import { type Fetched, type FetchOptions, fetchTopology } from './topology-fetch.ts';
 import { TopologyView } from './topology-view.ts';
 import { judgeChange } from './verdict.ts';
 import { type ToldClock, WriteClock } from './write-clock.ts';
@@ -40,8 +43,9 @@ import { type ToldClock, WriteClock } from './write-clock.ts';
 type ChangedCluster = ClusterInfo & { readonly behind: readonly string[] };
 
 /** The members of the cluster that a keyspace uses. */
-export type ClusterView = Pick<Cluster, 'calls' | 'inside' | 'met' | 'turnOf'>;
+export type ClusterView = Pick<Cluster, 'calls' | 'inside' | 'met' | 'turnOf' | 'warn'>;
 
+const defaultTimeoutMs = 5000;
 /** How often the topology is fetched at most while nodes come and go. */
 const refreshEveryMs = 1000;
 /** Higher: more calls ride out nodes that are silent again and again. Lower: a cluster with too much to do gets less on top. */
@@ -60,8 +64,8 @@ export class Cluster {
   readonly #queue: SendQueue;
   readonly #writes: KeyTurns;
   readonly #hello: Hello;
-  /** Some node did not know who this client is. */
-  #isStranger = false;
+  /** The founding id that nodes name in their hello. A cluster that is founded again on empty disks keeps its id, but not this one. */
+  #founding: string | undefined;
   /** Id of the node that answered first. */
   #first: string | undefined;
   /** Where that node was: it is taken to be the client's data centre, also once the node has left. */
@@ -85,10 +89,11 @@ export class Cluster {
     this.#seeker = new KeyspaceSeeker({
       ...{ ports, seeds: target.nodes, topology: () => this.topology },
       isClosed: () => this.#sessions.isClosed,
-      fetchTopology: (address) => this.#fetchTopology(address),
+      fetchTopology: (address, options) => this.#fetch(address, options),
+      replaced: (tried) => this.#replaced(tried),
     });
     const turnPorts = { clock: ports.clock, timers: ports.timers, heardAt: () => this.#sessions.heardAt };
-    this.#callClock = new CallClock(ports, target.timeoutMs);
+    this.#callClock = new CallClock(ports, target.timeoutMs ?? defaultTimeoutMs);
     this.#queue = new SendQueue(turnPorts);
     this.#writes = new KeyTurns(turnPorts);
     this.#inside = {
@@ -115,6 +120,8 @@ export class Cluster {
       ...{ ports, alarm: new Alarm(ports), queue: this.#queue, sessions: this.#sessions, clock: this.#clock },
       hedges: new HedgeBudget(hedgedShare, mostHedgesAtOnce),
       topology: this.#inside.topology,
+      seeds: target.nodes,
+      replaced: (tried) => this.#replaced(tried),
     };
   }
 
@@ -129,18 +136,17 @@ export class Cluster {
    * @throws KvError UNREACHABLE or UNAUTHENTICATED, naming every address that was tried
    */
   async connect(): Promise<void> {
-    const failures = new Map<string, string[]>();
-    for (const address of this.#target.nodes) {
-      const failure = await this.#fetchTopology(address);
-      if (failure === undefined) return;
-      failures.set(failure, [...(failures.get(failure) ?? []), address]);
+    try {
+      await makeContact(this.#ports, this.#target, (address, withinMs) => this.#fetch(address, { withinMs }));
+    } catch (error) {
+      this.close();
+      throw error;
     }
-    this.close();
-    const tried = [...failures].map(([reason, addresses]) => `${addresses.join(', ')} (${reason})`);
-    // A reason that explains itself has answered the question.
-    const question = [...failures.keys()].some((reason) => reason.includes(': ')) ? '' : ': is it running?';
-    if (this.#isStranger) throw new KvError('UNAUTHENTICATED', `no node let this client in at ${tried.join(', ')}`);
-    throw new KvError('UNREACHABLE', `no node answered at ${tried.join(', ')}${question}`);
+  }
+
+  /** As {@link ClientPorts.warn}. */
+  warn(code: string, message: string): void {
+    this.#ports.warn?.(code, message);
   }
 
   /** Begins a call in a keyspace: its time starts here. @throws KvError INVALID_TIMEOUT, ABORTED */
@@ -167,15 +173,21 @@ export class Cluster {
       this.calls.begin(call);
       return await this.#changeKeyspace(change, options);
     } catch (thrown) {
-      error = thrown;
-      throw thrown;
+      error = atCaller(thrown);
+      throw error;
     } finally {
       this.calls.ended(call, error);
     }
   }
 
-  async #changeKeyspace(change: KeyspaceChange, options: CallOptions): Promise<ChangedCluster> {
+  async #changeKeyspace(change: KeyspaceChange, options: CallOptions & Conditions): Promise<ChangedCluster> {
     checkOptions(options);
+    const condition = conditionIn(options);
+    if (condition === 'ifMatch' || (condition === 'ifAbsent' && change.kind !== 'create')) {
+      throw new KvError('NOT_SUPPORTED', `a keyspace has no version, so its change cannot have ${condition}`, {
+        outcome: 'rejected',
+      });
+    }
     checkChange(change);
     const call = this.#callClock.begin(options);
     const message = (): Message => {
@@ -189,11 +201,15 @@ export class Cluster {
     return { ...this.topology.info, behind: behind.map((id) => names.get(id) ?? id) };
   }
 
-  /** Fetches the topology again. @throws KvError UNREACHABLE */
-  async refresh(options: CallOptions): Promise<void> {
+  /** Fetches the topology again, and returns it with the copies by data centre. @throws KvError UNREACHABLE, CLUSTER_REPLACED */
+  async refresh(options: CallOptions): Promise<TopologyState> {
     checkOptions(options);
     const call = this.#callClock.begin(options);
-    await within(call, this.#ports, { waited: this.#refreshFromAny(), question: 'what the cluster is' });
+    try {
+      return await within(call, this.#ports, { waited: this.#refreshFromAny(), question: 'what the cluster is' });
+    } catch (error) {
+      throw atCaller(error);
+    }
   }
 
   /** What is stamped from now on comes after this version. */
@@ -207,15 +223,20 @@ export class Cluster {
     this.#queue.close();
   }
 
-  async #refreshFromAny(): Promise<void> {
+  async #refreshFromAny(): Promise<TopologyState> {
+    const sessions = this.#sessions;
+    const known = this.topology.addresses;
+    const open = known.filter((address) => sessions.isOpen(address));
+    const addresses = sessions.bestFirst([...new Set([...open, ...this.#target.nodes, ...known])]);
     const failures: string[] = [];
-    for (const address of this.#sessions.bestFirst(this.topology.addresses)) {
-      const failure = await this.#fetchTopology(address);
-      if (failure === undefined) return;
-      failures.push(`${address} (${failure})`);
+    for (const address of addresses) {
+      const fetched = await this.#fetch(address, { spread: true });
+      if (fetched.failure === undefined) return fetched.state;
+      failures.push(`${address} (${fetched.failure})`);
     }
-    if (this.#sessions.isClosed) throw closedError();
-    throw new KvError('UNREACHABLE', `no node answered with the topology: ${failures.join(', ')}`);
+    if (sessions.isClosed) throw closedError();
+    const unreachable = new KvError('UNREACHABLE', `no node answered with the topology: ${failures.join(', ')}`);
+    throw this.#replaced(() => addresses) ?? unreachable;
   }
 
   #tellOfNode(address: string, reason: string | undefined): void {
@@ -227,14 +248,21 @@ export class Cluster {
   #checkHello(theirs: Hello, address: string): void {
     negotiate(this.#hello, theirs);
     const expected = this.#topology?.clusterId ?? theirs.clusterId;
-    if (theirs.clusterId === expected) {
-      this.#first ??= theirs.nodeId;
-      // A move raises no epoch, so nothing else tells that another member has this address now.
-      this.#isStale ||=
-        this.#topology?.info.members.some((each) => each.address === address && each.id !== theirs.nodeId) === true;
-      return;
+    if (theirs.clusterId !== expected) {
+      throw new OtherCluster(`needed a node of cluster ${expected}, got one of ${theirs.clusterId}`);
     }
-    throw new Error(`needed a node of cluster ${expected}, got one of ${theirs.clusterId}`);
+    this.#checkFounding(hex(theirs.authentication));
+    this.#first ??= theirs.nodeId;
+    // A move raises no epoch, so nothing else tells that another member has this address now.
+    this.#isStale ||=
+      this.#topology?.info.members.some((each) => each.address === address && each.id !== theirs.nodeId) === true;
+  }
+
+  /** @param founding empty if the node names none */
+  #checkFounding(founding: string): void {
+    if (founding === '') return;
+    if (this.#topology === undefined || this.#founding === undefined) this.#founding = founding;
+    if (founding !== this.#founding) throw new OtherCluster('its cluster has the same id, but was founded again');
   }
 
   #heard({ stamp, epoch }: FrameHeader, clock: ToldClock | undefined): void {
@@ -249,50 +277,24 @@ export class Cluster {
     if (session === undefined || now < this.#refreshedAt + refreshEveryMs) return;
     this.#refreshedAt = now;
     this.#isStale = false;
-    this.#askTopology(session, () => undefined);
+    void this.#fetch(session.address);
   }
 
-  /** Why the topology could not be fetched from the node, or undefined when it was. */
-  #fetchTopology(address: string): Promise<string | undefined> {
-    return new Promise((resolve) => {
-      const session = this.#sessions.with(address);
-      if (session === undefined) resolve('the client was closed');
-      else this.#askTopology(session, resolve);
-    });
+  #fetch(address: string, options?: FetchOptions): Promise<Fetched> {
+    const { timers } = this.#ports;
+    const stamp = (): Stamp => this.#clock.latest;
+    const learn = (state: TopologyState): void => this.#learn(state);
+    return fetchTopology({ timers, sessions: this.#sessions, stamp, learn }, address, options);
   }
 
-  #askTopology(session: Session, done: (failure: string | undefined) => void): void {
-    const header = { epoch: 0, keyspaceId: 0, deadlineMs: 0, stamp: this.#clock.latest };
-    const asked = session.ask({
-      message: () => ({ type: 'topology-request' }),
-      header: (operationId) => ({ ...header, operationId }),
-      answered: ({ message }) => {
-        timer.cancel();
-        done(message.type === 'topology' ? this.#tryToLearn(message) : `answered with ${message.type}`);
-      },
-      lost: (reason, isStranger) => {
-        timer.cancel();
-        this.#isStranger ||= isStranger;
-        done(reason);
-      },
-      unsendable: (error) => {
-        throw error;
-      },
-    });
-    const timer = this.#ports.timers.set(answerWithinMs, () => {
-      session.forget(asked);
-      done(`no answer in ${answerWithinMs} ms`);
-    });
-  }
-
-  /** Why this client cannot use the topology, or undefined when it does from now on. */
-  #tryToLearn(state: TopologyState): string | undefined {
-    try {
-      this.#learn(state);
-      return undefined;
-    } catch (error) {
-      return `its topology cannot be used: ${messageOf(error)}`;
-    }
+  #replaced(tried: () => readonly string[]): KvError | undefined {
+    const address = this.#sessions.foreignSeed(this.#target.nodes, tried);
+    if (address === undefined) return undefined;
+    const found = `another cluster answers at ${address}, and no node of cluster ${this.topology.clusterId} does`;
+    return new KvError(
+      'CLUSTER_REPLACED',
+      `${found}: if the cluster was made anew, close this client and connect again`,
+    );
   }
 
   /** @throws RingError when the owners are not those of a ring */
@@ -302,6 +304,3 @@ export class Cluster {
     this.#topology = new TopologyView(state, this.#target.nodes, this.#home);
   }
 }
-
-/** How long a node may take to tell its topology, the time to reach it included. */
-const answerWithinMs = 3000;

@@ -1,6 +1,7 @@
 /** Makes entries of what nodes answer. */
 import { formatVersion } from '@kv/quorum';
-import { decodeFoundSiblings } from '@kv/wire';
+import { decodeFoundSiblings, type KeyspaceMode } from '@kv/wire';
+import { absentVersion } from './conditions.ts';
 import type { Key } from './key.ts';
 import type { KeyspaceValues, MaybePromise } from './keyspace-values.ts';
 import type { Receipt } from './receipt.ts';
@@ -30,7 +31,10 @@ export type Entry<Value> =
       readonly context?: string | undefined;
       readonly receipt: Receipt;
     }
-  /** `version`: of the delete, or of the value that has expired, where one is remembered. */
+  /**
+   * In a strong keyspace there is always a `version`: as `ifMatch` it means that the key still has no value. In other keyspaces it is the
+   * version of the delete or of the expired value, where one is remembered.
+   */
   | {
       readonly found: false;
       readonly key: Key;
@@ -54,10 +58,11 @@ export class EntryReader<Value> {
   }
 
   /** Of a key that has one value, or none. @throws KvError as {@link KeyspaceValues.decode} */
-  async entryOf(key: Key, answer: ReadAnswer): Promise<Entry<Value>> {
+  async entryOf(key: Key, answer: ReadAnswer, mode: KeyspaceMode): Promise<Entry<Value>> {
     const { receipt } = answer;
     if (!answer.found) {
-      return { found: false, key, version: answer.version && formatVersion(answer.version), receipt };
+      const version = mode === 'strong' ? absentVersion(answer.version) : answer.version;
+      return { found: false, key, version: version && formatVersion(version), receipt };
     }
     const { contentType, deadline: expiresAt } = answer;
     const value = await this.#values.decode(key, answer);

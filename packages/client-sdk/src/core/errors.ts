@@ -11,6 +11,7 @@ import type { Sibling } from './siblings.ts';
  * - `INVALID_OPTION`: there is no option of this name.
  * - `INVALID_TIMEOUT`: no call can wait for so long, or so short.
  * - `UNREACHABLE`: no node answered.
+ * - `CLUSTER_REPLACED`: another cluster answers at the given address, and no node of this client's cluster does: connect again.
  * - `UNAUTHENTICATED`: nodes do not know who this client is: its token or certificate is missing, or not valid any more.
  * - `FORBIDDEN`: its token may not do this.
  * - `CLOSED`: the client was closed.
@@ -51,6 +52,7 @@ export type KvErrorCode =
   | 'INVALID_OPTION'
   | 'INVALID_TIMEOUT'
   | 'UNREACHABLE'
+  | 'CLUSTER_REPLACED'
   | 'UNAUTHENTICATED'
   | 'FORBIDDEN'
   | 'CLOSED'
@@ -112,6 +114,10 @@ export interface KvErrorDetails {
   readonly cause?: unknown;
 }
 
+/**
+ * Errors go into logs. So the message and the enumerable fields hold no token and no stored value: `raw`, `siblings` and `outcomes` are
+ * not enumerable.
+ */
 export class KvError extends Error {
   override readonly name = 'KvError';
   readonly code: KvErrorCode;
@@ -124,35 +130,53 @@ export class KvError extends Error {
   /** Whose value could not be read. */
   readonly key: Key | undefined;
   /** The stored bytes that could not be read as a value. */
-  readonly raw: Uint8Array | undefined;
+  declare readonly raw: Uint8Array | undefined;
   /** Of a conflict: the version of the value that the key has, absent if it has none. */
   readonly version: string | undefined;
   /** The values that nothing resolves, in the order of their versions. */
-  readonly siblings: readonly Sibling<unknown>[] | undefined;
+  declare readonly siblings: readonly Sibling<unknown>[] | undefined;
   /** To be passed to the `set` that replaces the siblings. */
   readonly context: string | undefined;
   /** Of `setMany` and the like: what became of each key, in their order. */
-  readonly outcomes: readonly Outcome<unknown>[] | undefined;
+  declare readonly outcomes: readonly Outcome<unknown>[] | undefined;
 
   constructor(code: KvErrorCode, message: string, details: KvErrorDetails = {}) {
-    super(message, 'cause' in details ? { cause: details.cause } : undefined);
+    super(message);
     this.code = code;
     this.retryable = details.outcomes?.every((each) => each.ok || each.error.retryable) ?? retryableCodes.has(code);
     this.outcome = details.outcome;
     this.receipt = details.receipt;
     this.key = details.key;
-    this.raw = details.raw;
     this.version = details.version;
-    this.siblings = details.siblings;
     this.context = details.context;
-    this.outcomes = details.outcomes;
+    const { raw, siblings, outcomes, cause } = details;
+    Object.defineProperties(this, { raw: hidden(raw), siblings: hidden(siblings), outcomes: hidden(outcomes) });
+    if (cause === undefined) return;
+    // `console.log` prints every cause except a getter, and the issues of a schema may hold the value.
+    Object.defineProperty(
+      this,
+      'cause',
+      Array.isArray(cause) ? { get: (): unknown => cause, configurable: true } : hidden(cause),
+    );
   }
 }
 
-/** What a write is told that failed where nothing more is known: it was refused here, and nothing was sent. */
-export function ofWrite(error: unknown): unknown {
-  if (!(error instanceof KvError) || error.outcome !== undefined) return error;
-  return new KvError(error.code, error.message, { ...error, cause: error.cause, outcome: 'rejected' });
+function hidden(value: unknown): PropertyDescriptor {
+  return { value, writable: true, configurable: true };
+}
+
+/**
+ * Copies an error, so that it has the stack of this place. Most errors are made in a callback of a timer or a socket, whose stack says
+ * nothing about the call. In a `catch` after an `await` the engine adds the frames of all functions that wait, the caller's too. So a call
+ * that succeeds pays nothing. For this, each function between here and the caller must `await`, not just return the promise.
+ * @param outcome for an error that names none: a write that fails without one was refused before it was sent
+ */
+export function atCaller<Thrown>(error: Thrown, outcome?: 'rejected'): Thrown | KvError {
+  if (!(error instanceof KvError)) return error;
+  const { code, message, raw, siblings, outcomes, cause } = error;
+  const { receipt, key, version, context } = error;
+  const details = { outcome: error.outcome ?? outcome, receipt, key, raw, version, siblings, context, outcomes, cause };
+  return new KvError(code, message, details);
 }
 
 export function closedError(): KvError {

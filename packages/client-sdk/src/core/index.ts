@@ -15,9 +15,16 @@ export {
   type UpdateOptions,
   type UpdateResult,
 } from './keyspace.ts';
-export { type ChangedKeyspace, type KeyspaceChangeSpread, Keyspaces, type NewKeyspace } from './keyspaces.ts';
+export {
+  type ChangedKeyspace,
+  type EnsuredKeyspace,
+  type KeyspaceChangeSpread,
+  Keyspaces,
+  type ListedKeyspace,
+  type NewKeyspace,
+} from './keyspaces.ts';
 export type { CallReport, NodeReport, Observer } from './observer.ts';
-export type { CallOptions, DeleteOptions, ReadOptions, SetOptions, WriteOptions } from './options.ts';
+export type { CallOptions, Conditions, DeleteOptions, ReadOptions, SetOptions, WriteOptions } from './options.ts';
 export type { ClientPorts, Clock, Link, LinkHandlers, Random, Timer, Timers, Transport } from './ports.ts';
 export type { Receipt, ReplicaReceipt, WriteResult } from './receipt.ts';
 export type { PageOptions, ScanBounds, ScanEntry, ScanOptions, ScanPage } from './scan.ts';

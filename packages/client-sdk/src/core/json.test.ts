@@ -103,7 +103,7 @@ describe('what JSON holds', () => {
 describe('numbers that other languages wrote', () => {
   it('are refused where they would be rounded, and exact BigInts where those are wanted', () => {
     const text = '{"id": 1318796827993409899, "n": [-9007199254740993], "small": 7}';
-    expect(() => parseJson(text, {})).toThrow('1318796827993409899 would be rounded to 1318796827993409800');
+    expect(() => parseJson(text, {})).toThrow('an integer in it would be rounded');
     const exact = { id: 1318796827993409899n, n: [-9007199254740993n], small: 7 };
     expect(parseJson(text, { bigint: true })).toEqual(exact);
     expect(toJson(exact, { bigint: true })).toBe(text.replaceAll(' ', ''));

@@ -1,6 +1,6 @@
 /** JSON that changes nothing in silence, whoever wrote it. */
 import { parse, stringify } from 'lossless-json';
-import { KvError } from './errors.ts';
+import { KvError, messageOf } from './errors.ts';
 import { jsonFlaw } from './json-flaw.ts';
 
 export interface JsonOptions {
@@ -42,9 +42,22 @@ export function toJson(value: unknown, { bigint = false }: JsonOptions): string 
   });
 }
 
-/** @throws SyntaxError, RangeError where a number cannot be given as it is written */
+/** @throws SyntaxError, RangeError where a number cannot be given as it is written; neither quotes the text */
 export function parseJson(text: string, { bigint = false }: JsonOptions): unknown {
-  if (!longNumber.test(text)) return JSON.parse(text);
+  try {
+    return longNumber.test(text) ? parseExactly(text, bigint) : JSON.parse(text);
+  } catch (error) {
+    throw error instanceof RangeError ? error : malformedJson(error);
+  }
+}
+
+/** The parsers quote the text in their messages, so only the position is kept. */
+function malformedJson(error: unknown): SyntaxError {
+  const place = / at position \d+(?= \(line|$)/.exec(messageOf(error))?.[0] ?? '';
+  return new SyntaxError(`the JSON is malformed${place}`);
+}
+
+function parseExactly(text: string, bigint: boolean): unknown {
   const parseNumber = (digits: string): number | bigint => exactNumber(digits, bigint);
   // As JSON.parse: of two properties of one name the last one counts.
   return parse(text, undefined, { parseNumber, onDuplicateKey: ({ newValue }) => newValue });
@@ -53,12 +66,13 @@ export function parseJson(text: string, { bigint = false }: JsonOptions): unknow
 /** Digits that a JavaScript program wrote for a number are read as that number again, whatever its size. */
 function exactNumber(digits: string, bigint: boolean): number | bigint {
   const number = Number(digits);
-  if (!Number.isFinite(number)) throw new RangeError(`${digits} is too large for a number`);
+  if (!Number.isFinite(number)) throw new RangeError('a number in it is too large');
   if (Number.isSafeInteger(number) || !/^-?\d+$/.test(digits)) return number;
   if (bigint) return BigInt(digits);
   if (String(number) === digits || BigInt(number) === BigInt(digits)) return number;
-  const message = `${digits} would be rounded to ${number}: open the keyspace with { bigint: true } to have it as a BigInt`;
-  throw new RangeError(message);
+  throw new RangeError(
+    'an integer in it would be rounded: open the keyspace with { bigint: true } to have it as a BigInt',
+  );
 }
 
 /** As a program would write it: `orders[2].price`. */

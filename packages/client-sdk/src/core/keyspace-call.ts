@@ -7,8 +7,9 @@
 import type { AskedQuorum, Version } from '@kv/quorum';
 import type { ChangeCondition, ConflictRule, Message, Scan, ScanReply, TopologyKeyspace } from '@kv/wire';
 import { type Call, within } from './call.ts';
-import { type ChangeAnswer, changes, conditionOf, type KeyChange, refuseCondition, writtenBy } from './change.ts';
+import { type ChangeAnswer, changes, type KeyChange, writtenBy } from './change.ts';
 import { hex } from './client-hello.ts';
+import { conditionOf, refuseCondition } from './conditions.ts';
 import { KvError } from './errors.ts';
 import type { KeyTurns, Turn } from './key-turns.ts';
 import type { KeyspaceSeeker } from './keyspace-seeker.ts';
@@ -47,33 +48,33 @@ export interface KeyspaceCallDependencies {
 }
 
 export class KeyspaceCall {
+  readonly keyspace: string;
   readonly #dependencies: KeyspaceCallDependencies;
-  readonly #keyspace: string;
   readonly #call: Call;
 
   constructor(dependencies: KeyspaceCallDependencies, keyspace: string, call: Call) {
     this.#dependencies = dependencies;
-    this.#keyspace = keyspace;
+    this.keyspace = keyspace;
     this.#call = call;
   }
 
   get isKnown(): boolean {
-    return this.#dependencies.topology().idOf(this.#keyspace) !== undefined;
+    return this.#dependencies.topology().idOf(this.keyspace) !== undefined;
   }
 
   /** Looks for the keyspace. As {@link KeyspaceSeeker.seek}. */
   seek(gone?: number): Promise<void> {
-    return this.#dependencies.seeker.seek(this.#keyspace, this.#call, gone);
+    return this.#dependencies.seeker.seek(this.keyspace, this.#call, gone);
   }
 
   /** @throws KvError UNKNOWN_KEYSPACE */
   get conflict(): ConflictRule {
-    return this.#dependencies.topology().keyspace(this.#keyspace).conflict;
+    return this.#dependencies.topology().keyspace(this.keyspace).conflict;
   }
 
   /** @throws KvError UNKNOWN_KEYSPACE */
-  get rules(): Pick<TopologyKeyspace, 'mode' | 'ttlMs' | 'replicas' | 'readLevel'> {
-    return this.#dependencies.topology().keyspace(this.#keyspace);
+  get rules(): Pick<TopologyKeyspace, 'mode' | 'conflict' | 'ttlMs' | 'replicas' | 'readLevel'> {
+    return this.#dependencies.topology().keyspace(this.keyspace);
   }
 
   /**
@@ -108,7 +109,7 @@ export class KeyspaceCall {
     const topology = this.#dependencies.topology();
     const quorum = { name: 'r', number: options.r, level: options.level } as const;
     const begin = startOf(scan, (key) => topology.partitionOf(key));
-    const route = topology.routeToPartition(this.#keyspace, begin, quorum);
+    const route = topology.routeToPartition(this.keyspace, begin, quorum);
     const message: Message = {
       ...scan,
       ...(route.mode === 'eventual' && { r: route.needed }),
@@ -149,21 +150,29 @@ export class KeyspaceCall {
   async update(job: UpdateJob<CurrentValue>): Promise<UpdateResult> {
     const route = this.#route(job.key, { name: 'w' }, job.options);
     if (route.mode !== 'strong') {
-      const message = `update needs a strong keyspace, and ${this.#keyspace} is ${route.mode}`;
+      const message = `update needs a strong keyspace, and ${this.keyspace} is ${route.mode}`;
       throw new KvError('NOT_SUPPORTED', message, { outcome: 'rejected' });
     }
+    checkSiblingOptions(this.keyspace, route, job.options);
     const { ports } = this.#dependencies;
     return this.#updateInTurn(job.key, () => update(this, ports, this.#call, job));
   }
 
   /** In a keyspace with siblings. @throws KvError */
   updateSiblings(job: UpdateJob<SiblingsAnswer>): Promise<UpdateResult> {
+    refuseCondition(this.keyspace, job.options);
+    if (job.options.context !== undefined) {
+      throw new KvError(
+        'NOT_SUPPORTED',
+        'update replaces what it reads itself, so it takes no context: pass it to set',
+      );
+    }
     const { ports } = this.#dependencies;
     return this.#updateInTurn(job.key, () => updateSiblings(this, ports, this.#call, job));
   }
 
   async #updateInTurn(key: Uint8Array, run: () => Promise<UpdateResult>): Promise<UpdateResult> {
-    const turn = this.#dependencies.updates.take(this.#keyspace, key);
+    const turn = this.#dependencies.updates.take(this.keyspace, key);
     try {
       await turn.come(this.#call);
       return await run();
@@ -183,15 +192,15 @@ export class KeyspaceCall {
     version?: Version,
   ): Promise<WriteResult> {
     const route = this.#route(key, { name: 'w', number: options.w, level: options.level }, options);
-    checkSiblingOptions(this.#keyspace, route, options);
+    checkSiblingOptions(this.keyspace, route, options);
     // Said with every try: each has the same deadline then, though the keyspace's default may change meanwhile.
     const ttlMs = value && checkedTtl(options.ttlMs ?? route.ttlMs);
     const mortal = value && { contentType: value.contentType, bytes: value.bytes, deadline: value.deadline, ttlMs };
     if (route.mode === 'strong') {
       const change = { key, value: mortal, condition: conditionOf(options), wantCurrent: false };
-      return this.#change(route, change).then(writtenBy);
+      return this.#change(route, change).then(value === undefined ? deleted : stored);
     }
-    refuseCondition(this.#keyspace, options);
+    refuseCondition(this.keyspace, options);
     const write = { key, value: mortal, version, sloppy: options.sloppy, context: contextBytes(options.context) };
     const kind = route.conflict === 'siblings' ? besideOthers : overOthers;
     return this.#run(new WriteRequest(this.#dependencies.clock, route, write, kind));
@@ -207,10 +216,10 @@ export class KeyspaceCall {
    * @throws KvError NOT_SUPPORTED, and as {@link TopologyView.route}
    */
   #route(key: Uint8Array, quorum: AskedQuorum, { sloppy }: CallOptions): Route {
-    const route = this.#dependencies.topology().route(this.#keyspace, key, quorum);
+    const route = this.#dependencies.topology().route(this.keyspace, key, quorum);
     const { mode, conflict } = route;
     if (sloppy !== true || (mode === 'eventual' && conflict !== 'siblings')) return route;
-    const why = `keyspace ${this.#keyspace} ${mode === 'strong' ? 'is strong' : 'has siblings'}`;
+    const why = `keyspace ${this.keyspace} ${mode === 'strong' ? 'is strong' : 'has siblings'}`;
     throw new KvError('NOT_SUPPORTED', `${why}: only owners of the key count, so a request cannot be sloppy`);
   }
 
@@ -222,6 +231,9 @@ export class KeyspaceCall {
     return this.#dependencies.run(request, this.#call);
   }
 }
+
+const stored = (answer: ChangeAnswer): WriteResult => writtenBy(answer, false);
+const deleted = (answer: ChangeAnswer): WriteResult => writtenBy(answer, true);
 
 function sloppyIn({ sloppy }: CallOptions): { sloppy?: boolean } {
   return sloppy === undefined ? {} : { sloppy };

@@ -6,6 +6,7 @@ import { majority } from '@kv/quorum';
 import { type Call, within } from './call.ts';
 import { closedError, KvError } from './errors.ts';
 import type { ClientPorts } from './ports.ts';
+import type { Fetched, FetchOptions } from './topology-fetch.ts';
 import type { TopologyView } from './topology-view.ts';
 
 export interface KeyspaceSeekerDependencies {
@@ -15,9 +16,14 @@ export interface KeyspaceSeekerDependencies {
   /** Addresses that the client was given: they may be all that it can reach. */
   readonly seeds: readonly string[];
   readonly isClosed: () => boolean;
-  /** Learns the topology from a node; answers why that could not be, or undefined. */
-  readonly fetchTopology: (address: string) => Promise<string | undefined>;
+  /** Learns the topology from a node. */
+  readonly fetchTopology: (address: string, options?: FetchOptions) => Promise<Fetched>;
+  /** The error for a client whose cluster is gone, if these addresses have all failed and another cluster answers at a seed. */
+  readonly replaced: (tried: () => readonly string[]) => KvError | undefined;
 }
+
+/** If too few voters have answered by then, a seed is asked to ask them. */
+const votersWithinMs = 250;
 
 export class KeyspaceSeeker {
   readonly #dependencies: KeyspaceSeekerDependencies;
@@ -48,28 +54,58 @@ export class KeyspaceSeeker {
   }
 
   #ask(keyspace: string, gone: number | undefined): Promise<void> {
-    const { topology, seeds, isClosed, fetchTopology } = this.#dependencies;
+    const { ports, topology, seeds, fetchTopology } = this.#dependencies;
     const { voters } = topology();
-    const needed = majority(voters.length);
-    const addresses = new Set([...voters, ...seeds]);
-    const failures: string[] = [];
+    const addresses = [...new Set([...voters, ...seeds])];
+    const failures = new Map<string, string>();
+    const answered: string[] = [];
+    const told = (): number => answered.filter((address) => voters.includes(address)).length;
     const isFound = (): boolean => ![undefined, gone].includes(topology().idOf(keyspace));
-    let told = 0;
-    let left = addresses.size;
+    const askSeeds = (): Promise<boolean> => this.#askVotersThrough(seeds.filter((seed) => answered.includes(seed)));
     return new Promise((resolve, reject) => {
-      const heard = (address: string, failure: string | undefined): void => {
-        left -= 1;
-        if (failure !== undefined) failures.push(`${address} (${failure})`);
-        else if (voters.includes(address)) told += 1;
-        if (told >= needed || isFound()) return resolve();
-        if (left > 0) return;
-        if (isClosed()) return reject(closedError());
-        const where = gone === undefined ? 'here' : 'to the nodes any more as it is here';
-        const text = `keyspace ${JSON.stringify(keyspace)} is not known ${where}`;
-        const counted = `needed ${needed} of ${voters.length} voters, got ${told}`;
-        reject(new KvError('TOO_FEW_VOTERS', `${text}; ${counted}: no word from ${failures.join(', ')}`));
+      const late = ports.timers.set(votersWithinMs, () => void askSeeds().then((isTold) => isTold && resolve()));
+      const heard = async (address: string, { failure }: Fetched): Promise<void> => {
+        if (failure === undefined) answered.push(address);
+        else failures.set(address, failure);
+        const isKnown = told() >= majority(voters.length) || isFound();
+        if (!isKnown && answered.length + failures.size < addresses.length) return;
+        late.cancel();
+        if (isKnown || (await askSeeds())) resolve();
+        else reject(this.#unknown({ keyspace, gone, voters: voters.length, told: told(), failures }));
       };
-      for (const address of addresses) void fetchTopology(address).then((failure) => heard(address, failure));
+      for (const address of addresses) void fetchTopology(address).then((fetched) => heard(address, fetched));
     });
   }
+
+  /** True if one of these nodes has heard a majority of the voters. A client behind a tunnel cannot ask them itself. */
+  async #askVotersThrough(addresses: readonly string[]): Promise<boolean> {
+    for (const address of addresses) {
+      const { failure } = await this.#dependencies.fetchTopology(address, { ofVoters: true });
+      if (failure === undefined) return true;
+    }
+    return false;
+  }
+
+  #unknown({ keyspace, gone, voters, told, failures }: FailedSearch): KvError {
+    const { isClosed, replaced } = this.#dependencies;
+    if (isClosed()) return closedError();
+    const where = gone === undefined ? 'here' : 'to the nodes any more as it is here';
+    const text = `keyspace ${JSON.stringify(keyspace)} is not known ${where}`;
+    const counted = `needed ${majority(voters)} of ${voters} voters, got ${told}`;
+    const silent = [...failures].map(([address, failure]) => `${address} (${failure})`).join(', ');
+    return (
+      replaced(() => [...failures.keys()]) ??
+      new KvError('TOO_FEW_VOTERS', `${text}; ${counted}: no word from ${silent}`)
+    );
+  }
+}
+
+interface FailedSearch {
+  readonly keyspace: string;
+  readonly gone: number | undefined;
+  /** The number of voters, and of those that answered. */
+  readonly voters: number;
+  readonly told: number;
+  /** The reason for each address that did not answer. */
+  readonly failures: ReadonlyMap<string, string>;
 }

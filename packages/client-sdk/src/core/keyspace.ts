@@ -1,14 +1,23 @@
 /** A keyspace as a map from keys to values of one type. */
 import { toBase64url } from './base64url.ts';
-import { type BatchOperation, type BatchResult, calledNow, type Outcome, resultsOf, settleAll } from './batch.ts';
+import {
+  type BatchOperation,
+  type BatchResult,
+  calledNow,
+  type Many,
+  type Outcome,
+  resultsOf,
+  settleAll,
+  writeAll,
+} from './batch.ts';
 import type { ClusterView } from './cluster.ts';
 import { type Entry, EntryReader } from './entry-reader.ts';
-import { asKvError, KvError, ofWrite } from './errors.ts';
+import { asKvError, atCaller, KvError } from './errors.ts';
 import { encodeKey, type Key, ownKey } from './key.ts';
 import { increment, type IncrementOptions } from './increment.ts';
 import { KeyspaceValues, type MaybePromise, type ValueOptions } from './keyspace-values.ts';
 import { checkOptions, optionNames } from './option-names.ts';
-import type { CallOptions, DeleteOptions, ReadOptions, SetOptions } from './options.ts';
+import type { CallOptions, Conditions, DeleteOptions, ReadOptions, SetOptions } from './options.ts';
 import { PreparedCalls, type Run } from './prepared-calls.ts';
 import type { Receipt, WriteResult } from './receipt.ts';
 import {
@@ -26,7 +35,7 @@ import type { CurrentValue } from './update.ts';
 import type { EncodedValue } from './value.ts';
 import type { SiblingsAnswer } from './verdict.ts';
 
-export interface UpdateOptions extends Pick<CallOptions, 'timeoutMs' | 'signal'> {
+export interface UpdateOptions extends Pick<CallOptions, 'timeoutMs' | 'signal'>, Conditions {
   /** How long the value lives, in milliseconds from now; 0: for ever. Default: as long as the value before it would have. */
   readonly ttlMs?: number | undefined;
   /** Stored with the value. Default: by the kind of the value, bytes, text or JSON. */
@@ -69,7 +78,7 @@ export class Keyspace<Value = unknown, Input = Value> {
    * @throws KvError `SIBLINGS` when there are several and the keyspace has no `resolve`, `RESOLVE` when that threw
    */
   async get(key: Key, options: ReadOptions = {}): Promise<Value | undefined> {
-    return this.#toGet(key, options)().then(valueIn);
+    return valueIn(await this.#toGet(key, options)());
   }
 
   /**
@@ -78,7 +87,7 @@ export class Keyspace<Value = unknown, Input = Value> {
    * @throws KvError as `get`
    */
   async getEntry(key: Key, options: ReadOptions = {}): Promise<Entry<Value>> {
-    return this.#toGet(key, options)();
+    return await this.#toGet(key, options)();
   }
 
   /**
@@ -86,7 +95,7 @@ export class Keyspace<Value = unknown, Input = Value> {
    * @throws KvError `NOT_SUPPORTED` in any other keyspace
    */
   async getSiblings(key: Key, options: ReadOptions = {}): Promise<SiblingsEntry<Value>> {
-    return this.#calls.read('getSiblings', options, () => {
+    return await this.#calls.read('getSiblings', options, () => {
       const bytes = encodeKey(key);
       return async (inside) => {
         if (inside.conflict !== 'siblings') {
@@ -100,7 +109,7 @@ export class Keyspace<Value = unknown, Input = Value> {
 
   /** Whether the key has a value. Its bytes stay where they are, except in a keyspace with siblings. */
   async has(key: Key, options: ReadOptions = {}): Promise<boolean> {
-    return this.#calls.read('has', options, () => {
+    return await this.#calls.read('has', options, () => {
       const bytes = encodeKey(key);
       return (inside) =>
         inside.conflict === 'siblings'
@@ -115,7 +124,7 @@ export class Keyspace<Value = unknown, Input = Value> {
    * @throws KvError `WRITE_UNKNOWN` when it may have been stored nevertheless, `CONFLICT` when the condition does not hold
    */
   async set(key: Key, value: Input, options: SetOptions = {}): Promise<WriteResult> {
-    return this.#toSet(key, (contentType) => this.#values.encode(value, contentType), options)();
+    return await this.#toSet(key, (contentType) => this.#values.encode(value, contentType), options)();
   }
 
   /**
@@ -123,22 +132,22 @@ export class Keyspace<Value = unknown, Input = Value> {
    * @throws KvError `WRITE_UNKNOWN` when it may have been removed nevertheless, `CONFLICT` when the condition does not hold
    */
   async delete(key: Key, options: DeleteOptions = {}): Promise<WriteResult> {
-    return this.#toDelete(key, options)();
+    return await this.#toDelete(key, options)();
   }
 
   /**
    * Gives the value a new time to live, counted from now, and returns whether there is a value. The value gets a new version. If somebody
-   * writes at the same time, that write wins.
+   * writes at the same time, that write wins. In a strong keyspace it takes a condition, as `set` does.
    * @throws KvError as `set`; `NOT_SUPPORTED` in a keyspace with siblings
    */
   async touch(key: Key, options: TouchOptions = {}): Promise<boolean> {
-    return this.#calls.write('touch', { key, options }, (bytes) => (inside) => touch(inside, bytes, options))();
+    return await this.#calls.write('touch', { key, options }, (bytes) => (inside) => touch(inside, bytes, options))();
   }
 
   /**
    * Reads the value, calls `change` with it, and writes the result. `undefined` means "no value", as the argument and as the result.
    * If `change` throws, nothing is changed. In a strong keyspace: if another client writes meanwhile, `change` is called again with the
-   * new value. In a keyspace with siblings: several values are resolved first, and the result replaces all of them. Values that others
+   * new value, unless the call has a condition: then it throws `CONFLICT`. In a keyspace with siblings: several values are resolved first, and the result replaces all of them. Values that others
    * write meanwhile are kept beside it.
    * @throws KvError `NOT_SUPPORTED` in any other keyspace, `TIMEOUT` when others came between until the deadline,
    * `SIBLINGS` and `RESOLVE` as `get`, `WRITE_UNKNOWN` when the last write may have been made nevertheless
@@ -160,7 +169,7 @@ export class Keyspace<Value = unknown, Input = Value> {
     try {
       return await this.#update(key, noted, options);
     } catch (error) {
-      throw error === thrown ? error : ofWrite(error);
+      throw error === thrown ? error : atCaller(error, 'rejected');
     }
   }
 
@@ -174,7 +183,7 @@ export class Keyspace<Value = unknown, Input = Value> {
     const take = (bytes: Uint8Array): Run<number> => {
       return (inside) => increment(inside, bytes, by, options);
     };
-    return this.#calls.write('increment', { key, options }, take)();
+    return await this.#calls.write('increment', { key, options }, take)();
   }
 
   /**
@@ -198,30 +207,26 @@ export class Keyspace<Value = unknown, Input = Value> {
   }
 
   /**
-   * Stores many values: `[key, value]` pairs, or a Map. They are independent, no transaction.
+   * Stores many values: `[key, value]` pairs, or a Map. They are independent, no transaction. An async iterable is read only as fast as its
+   * values are written. If it throws, the call throws the same, and the values before stay written.
    * @throws KvError `SOME_FAILED` once all have ended, with the `outcomes` of all; to try all again does no harm
    */
-  async setMany(entries: Iterable<readonly [Key, Input]>, options: SetOptions = {}): Promise<WriteResult[]> {
-    const all: { readonly key: Key; readonly encode: () => MaybePromise<EncodedValue> }[] = [];
-    // Each is taken before the next one comes: a generator may fill the same memory again.
-    for (const [key, value] of entries) {
-      all.push({ key: ownKey(key), encode: calledNow(() => this.#values.encode(value, options.contentType)) });
-    }
-    const outcomes = await settleAll(all, ({ key, encode }) => this.#toSet(key, encode, options, true));
-    return resultsOf(
-      outcomes,
-      all.map(({ key }) => key),
-      true,
-    );
+  async setMany(entries: Many<readonly [Key, Input]>, options: SetOptions = {}): Promise<WriteResult[]> {
+    return await writeAll(entries, ([given, value]) => {
+      const key = ownKey(given);
+      const encode = calledNow(() => this.#values.encode(value, options.contentType));
+      return { key, take: () => this.#toSet(key, encode, options, true) };
+    });
   }
 
   /** Removes many values. @throws KvError as `setMany` */
-  async deleteMany(keys: Iterable<Key>, options: DeleteOptions = {}): Promise<WriteResult[]> {
+  async deleteMany(keys: Many<Key>, options: DeleteOptions = {}): Promise<WriteResult[]> {
     // Text is a list of characters to a compiler.
     if (typeof keys === 'string') throw new KvError('KEY_INVALID', 'deleteMany takes a list of keys, got text');
-    const all: Key[] = [];
-    for (const key of keys) all.push(ownKey(key));
-    return resultsOf(await settleAll(all, (key) => this.#toDelete(key, options, true)), all, true);
+    return await writeAll(keys, (given) => {
+      const key = ownKey(given);
+      return { key, take: () => this.#toDelete(key, options, true) };
+    });
   }
 
   /**
@@ -233,7 +238,7 @@ export class Keyspace<Value = unknown, Input = Value> {
     options: CallOptions = {},
   ): Promise<Outcome<BatchResult<Value>>[]> {
     checkOptions(options);
-    return settleAll(operations, (operation) => this.#toRun(operation, options));
+    return await settleAll(operations, (operation) => this.#toRun(operation, options));
   }
 
   /**
@@ -290,10 +295,12 @@ export class Keyspace<Value = unknown, Input = Value> {
   #toGet(key: Key, options: ReadOptions): () => Promise<Entry<Value>> {
     return this.#calls.read('get', options, () => {
       const bytes = encodeKey(key);
-      return (inside) =>
-        inside.conflict === 'siblings'
+      return (inside) => {
+        const { conflict, mode } = inside.rules;
+        return conflict === 'siblings'
           ? inside.readSiblings(bytes, options).then((answer) => this.#reader.resolvedOf(key, answer))
-          : inside.read(bytes, options).then((answer) => this.#reader.entryOf(key, answer));
+          : inside.read(bytes, options).then((answer) => this.#reader.entryOf(key, answer, mode));
+      };
     });
   }
 

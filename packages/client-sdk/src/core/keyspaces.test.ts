@@ -1,7 +1,8 @@
-import { changeIdMs, type Message } from '@kv/wire';
+import { changeIdMs, features, type Message } from '@kv/wire';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { type Behaviour, FakeCluster } from '../testing/fake-cluster.ts';
 import type { KvClient } from './client.ts';
+import type { NewKeyspace } from './keyspaces.ts';
 
 let cluster: FakeCluster;
 let kv: KvClient;
@@ -67,6 +68,52 @@ describe('keyspaces', () => {
     expect((await cluster.failure(misspelt)).code).toBe('INVALID_KEYSPACE');
   });
 
+  it('that exist with other settings stay as they are, and the caller is told', async () => {
+    const [first] = cluster.topology().keyspaces;
+    cluster.further.push({ ...first!, id: 2, name: 'orders', ttlMs: 5 });
+    const ensure = (settings: NewKeyspace) => cluster.settle(kv.keyspaces.ensure('orders', settings));
+    expect(await ensure({ ttlMs: 5, replicas: 3, sloppy: undefined })).toMatchObject({ differences: [] });
+    expect(cluster.warnings).toEqual([]);
+    expect(await ensure({ ttlMs: 0, replicas: { berlin: 3 }, compressed: true })).toMatchObject({
+      ttlMs: 5,
+      differences: ['ttlMs', 'replicas'],
+    });
+    expect(cluster.warnings).toEqual(['KV_KEYSPACE_DIFFERS']);
+    expect(cluster.nodes.flatMap((node) => node.got('change-keyspace'))).toEqual([]);
+  });
+
+  it('are made again by ensure if another client has dropped them', async () => {
+    cluster.everywhere(grown);
+    await cluster.settle(kv.keyspaces.ensure('orders'));
+    cluster.further.length = 0;
+    cluster.epoch += 1;
+    await cluster.settle(kv.keyspaces.ensure('orders'));
+    expect(cluster.nodes.flatMap((node) => node.got('change-keyspace'))).toHaveLength(2);
+  });
+
+  it('are listed with all their settings', async () => {
+    expect(await cluster.settle(kv.keyspaces.list())).toEqual([
+      {
+        ...{ name: 'default', replicas: 3, mode: 'eventual', conflict: 'last-write-wins', sloppy: true },
+        ...{ readLevel: 'quorum', writeLevel: 'quorum', ttlMs: 0, compressed: true },
+      },
+    ]);
+  });
+
+  it('are listed with their copies by data centre, which only nodes that tell them are asked for', async () => {
+    await cluster.settle(kv.keyspaces.list());
+    expect(cluster.node(0).got('topology-request').at(-1)).toEqual({ type: 'topology-request' });
+    cluster.node(0).features |= features.spreads;
+    kv = await cluster.connect();
+    const spread = ['berlin', 'paris'].map((dataCentre) => ({ keyspaceId: 1, dataCentre, copies: 2 }));
+    const still = { moving: [], leaving: [], votersBefore: [], former: [], ringBefore: [], paused: false, wanted: 0 };
+    const topology = { ...cluster.topology(), elastic: { ...still, spread } };
+    cluster.topology = () => topology;
+    const ensured = await cluster.settle(kv.keyspaces.ensure('default', { replicas: { paris: 2, berlin: 2 } }));
+    expect(ensured).toMatchObject({ dataCentres: { berlin: 2, paris: 2 }, differences: [] });
+    expect(cluster.node(0).got('topology-request').at(-1)).toEqual({ type: 'topology-request', spread: true });
+  });
+
   it('a change that some nodes do not go by yet is made, and names them', async () => {
     cluster.everywhere((message, node) => {
       const { type: _, ...topology } = grown(message, node) as Extract<Message, { type: 'topology' }>;
@@ -104,7 +151,7 @@ describe('keyspaces', () => {
     cluster.topology = inside;
     kv = await cluster.connect();
     const orders = kv.keyspace('orders');
-    await expect(cluster.settle(orders.get('a'))).rejects.toMatchObject({ code: 'TOO_FEW_VOTERS' });
+    await expect(cluster.settle(orders.get('a'))).rejects.toMatchObject({ code: 'UNKNOWN_KEYSPACE' });
     const [first] = topology().keyspaces;
     cluster.further.push({ ...first!, id: 2, name: 'orders' });
     expect(await cluster.settle(orders.get('a'))).toBeUndefined();

@@ -22,6 +22,16 @@ export interface ChangedKeyspace extends Omit<KeyspaceSettings, 'mode' | 'confli
   readonly replicas?: Copies | undefined;
 }
 
+export interface ListedKeyspace extends KeyspaceInfo {
+  /** The copies in each data centre, if the keyspace counts them so. Nodes before release 0.3.0 do not tell them. */
+  readonly dataCentres?: Readonly<Record<string, number>>;
+}
+
+export interface EnsuredKeyspace extends ListedKeyspace {
+  /** The given settings in which the existing keyspace differs. Empty if it has them all, or if the call has made it. */
+  readonly differences: readonly (keyof NewKeyspace)[];
+}
+
 /** What became of a change that is made. */
 export interface KeyspaceChangeSpread {
   /**
@@ -36,16 +46,21 @@ export interface KeyspaceChangeSpread {
 type ChangeOptions = Omit<CallOptions, 'level'>;
 
 export class Keyspaces {
-  readonly #cluster: Pick<Cluster, 'topology' | 'changeKeyspace' | 'refresh'>;
+  readonly #cluster: Pick<Cluster, 'topology' | 'changeKeyspace' | 'refresh' | 'warn'>;
 
-  constructor(cluster: Pick<Cluster, 'topology' | 'changeKeyspace' | 'refresh'>) {
+  constructor(cluster: Pick<Cluster, 'topology' | 'changeKeyspace' | 'refresh' | 'warn'>) {
     this.#cluster = cluster;
   }
 
-  /** As a node has them now. @throws KvError UNREACHABLE */
-  async list(options: Pick<CallOptions, 'timeoutMs' | 'signal'> = {}): Promise<readonly KeyspaceInfo[]> {
-    await this.#cluster.refresh(options);
-    return this.#cluster.topology.info.keyspaces;
+  /** The keyspaces with all their settings, as a node has them now. @throws KvError UNREACHABLE */
+  async list(options: Pick<CallOptions, 'timeoutMs' | 'signal'> = {}): Promise<readonly ListedKeyspace[]> {
+    const { elastic } = await this.#cluster.refresh(options);
+    const { topology } = this.#cluster;
+    return topology.info.keyspaces.map((keyspace) => {
+      const spread = elastic?.spread.filter(({ keyspaceId }) => keyspaceId === topology.idOf(keyspace.name)) ?? [];
+      const dataCentres = Object.fromEntries(spread.map(({ dataCentre, copies }) => [dataCentre, copies]));
+      return spread.length === 0 ? keyspace : { ...keyspace, dataCentres };
+    });
   }
 
   /**
@@ -62,26 +77,30 @@ export class Keyspaces {
   }
 
   /**
-   * Makes a keyspace if there is none of this name, with these settings. One that is there stays as it is.
+   * Makes a keyspace if there is none of this name, with these settings. One that is there stays as it is: `differences` names the given
+   * settings that it does not have, and the process gets a warning.
    * @throws KvError as {@link create}; KEYSPACE_EXISTS only if the one that is there has another mode or conflict rule
    */
-  async ensure(name: string, settings: NewKeyspace = {}, options: ChangeOptions = {}): Promise<KeyspaceInfo> {
-    const isMeant = (known: KeyspaceInfo): boolean =>
-      known.name === name &&
-      known.mode === (settings.mode ?? 'eventual') &&
-      known.conflict === (settings.conflict ?? 'last-write-wins');
+  async ensure(name: string, settings: NewKeyspace = {}, options: ChangeOptions = {}): Promise<EnsuredKeyspace> {
     checkOptions(options);
     checkChange(creationOf(name, settings));
-    const known = this.#cluster.topology.info.keyspaces.find(isMeant);
-    if (known !== undefined) return known;
+    const find = async (): Promise<ListedKeyspace | undefined> =>
+      (await this.list(options)).find((keyspace) => keyspace.name === name);
+    let found = await find();
     try {
-      return await this.create(name, settings, options);
+      if (found === undefined) return { ...(await this.create(name, settings, options)), differences: [] };
     } catch (error) {
-      if (!(error instanceof KvError && error.code === 'KEYSPACE_EXISTS')) throw error;
-      const found = (await this.list(options)).find(isMeant);
-      if (found !== undefined) return found;
-      throw error;
+      if (error instanceof KvError && error.code === 'KEYSPACE_EXISTS') found = await find();
+      if (found === undefined) throw error;
     }
+    const differences = differencesOf(found, { ...settings, ...fixedIn(settings) });
+    const told = differences.map((setting) => `${setting} ${JSON.stringify(settingOf(found, setting))}`).join(', ');
+    const message = `keyspace ${name} exists with other settings: it has ${told}`;
+    if (differences.includes('mode') || differences.includes('conflict')) {
+      throw new KvError('KEYSPACE_EXISTS', `${message}; mode and conflict cannot be changed`, { outcome: 'rejected' });
+    }
+    if (differences.length > 0) this.#cluster.warn('KV_KEYSPACE_DIFFERS', `${message}; keyspaces.alter changes them`);
+    return { ...found, differences };
   }
 
   /**
@@ -136,6 +155,23 @@ export class Keyspaces {
     if (keyspace === undefined) throw new KvError('UNKNOWN_KEYSPACE', `keyspace ${named} was dropped meanwhile`);
     return { ...keyspace, behind };
   }
+}
+
+/** The settings that never change count also if the caller names none. */
+function fixedIn({ mode = 'eventual', conflict = 'last-write-wins' }: NewKeyspace): NewKeyspace {
+  return { mode, conflict };
+}
+
+function differencesOf(found: ListedKeyspace, wanted: NewKeyspace): (keyof NewKeyspace)[] {
+  const comparable = (value: unknown): unknown =>
+    typeof value === 'object' && value !== null ? Object.entries(value).sort().join() : value;
+  return (Object.keys(wanted) as (keyof NewKeyspace)[]).filter(
+    (setting) => wanted[setting] !== undefined && comparable(wanted[setting]) !== comparable(settingOf(found, setting)),
+  );
+}
+
+function settingOf(keyspace: ListedKeyspace, setting: keyof NewKeyspace): unknown {
+  return (setting === 'replicas' ? keyspace.dataCentres : undefined) ?? keyspace[setting];
 }
 
 function creationOf(name: string, { replicas, ...settings }: NewKeyspace): KeyspaceChange {

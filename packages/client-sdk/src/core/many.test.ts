@@ -83,3 +83,31 @@ describe('getMany with values', () => {
     expect(error).toMatchObject({ code: 'SOME_FAILED', outcome: undefined, outcomes: [{ ok: true }, { ok: false }] });
   });
 });
+
+describe('many writes from an async iterable', () => {
+  it('are read only as fast as they are written', async () => {
+    for (const node of cluster.nodes) node.worksForMs = 20;
+    const sent = (): number => cluster.nodes.flatMap((node) => node.got('put')).length;
+    let mostAhead = 0;
+    async function* entries(): AsyncGenerator<[string, number]> {
+      for (let number = 0; number < 200; number += 1) {
+        mostAhead = Math.max(mostAhead, number - sent());
+        yield [`${number}`, number];
+      }
+    }
+    expect(await cluster.settle(values.setMany(entries()))).toHaveLength(200);
+    expect(mostAhead).toBeLessThanOrEqual(64);
+  });
+
+  it('each have their outcome, and end before an error of the iterable is thrown', async () => {
+    const broken = new Error('the source broke');
+    async function* keys(isBroken: boolean): AsyncGenerator<string> {
+      yield* ['a', '', 'b'];
+      if (isBroken) throw broken;
+    }
+    await expect(cluster.settle(values.deleteMany(keys(true)))).rejects.toBe(broken);
+    expect(cluster.nodes.flatMap((node) => node.got('delete'))).toHaveLength(2);
+    const { code, outcomes } = await cluster.failure(values.deleteMany(keys(false)));
+    expect([code, outcomes?.map(({ ok }) => ok)]).toEqual(['SOME_FAILED', [true, false, true]]);
+  });
+});

@@ -1,5 +1,5 @@
 /** Messages for older nodes. A node refuses a message that has a field it does not know, so that field is left out. */
-import { features, type Message, unpackQuorum } from '@kv/wire';
+import { features, type Message, splitTrace, unpackQuorum } from '@kv/wire';
 
 /**
  * The message as a node with these features takes it.
@@ -11,12 +11,19 @@ export function understoodWith(known: number, message: Message): Message {
     if ((known & needed) === 0)
       throw new CannotCount('the node runs an earlier version, which cannot make this addition');
   }
+  if (message.type === 'topology-request' && (known & features.spreads) === 0) return { type: message.type };
   const asked = (known & features.centres) === 0 ? withoutCentres(message) : message;
   const understood = (known & features.mortalSiblings) === 0 ? withoutMortalSiblings(asked) : asked;
   if ((known & features.deadlines) !== 0 || !('deadline' in understood)) return understood;
   // It counts the time to live from when it is asked.
   const { deadline: _, ...rest } = understood;
   return rest;
+}
+
+/** As much of a trace as a node with these features takes; undefined if it takes none. */
+export function traceWith(known: number, trace: string): string | undefined {
+  if ((known & features.traceStates) !== 0) return trace;
+  return (known & features.traces) === 0 ? undefined : splitTrace(trace).traceparent;
 }
 
 /** What was to be added is to be written as a sum. */

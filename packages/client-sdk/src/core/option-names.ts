@@ -45,7 +45,7 @@ const meant: readonly (readonly [RegExp, string])[] = [
 /** @throws KvError INVALID_OPTION */
 export function checkOptions(options: unknown, names: readonly string[] = optionNames.call): void {
   if (typeof options !== 'object' || options === null) {
-    throw new KvError('INVALID_OPTION', `options are an object such as { timeoutMs: 1000 }, got ${String(options)}`);
+    throw new KvError('INVALID_OPTION', `options are an object such as { timeoutMs: 1000 }, got ${kindOf(options)}`);
   }
   for (const [name, value] of Object.entries(options)) {
     if (value !== undefined && name === 'signal') checkSignal(value);
@@ -58,10 +58,15 @@ export function checkOptions(options: unknown, names: readonly string[] = option
   }
 }
 
+/** For messages: an argument in the wrong place may be a value or a secret. */
+function kindOf(given: unknown): string {
+  return given === null ? 'null' : typeof given;
+}
+
 function checkSignal(given: unknown): void {
   const { aborted, signal } = Object(given) as { readonly aborted?: unknown; readonly signal?: unknown };
   if (typeof aborted === 'boolean') return;
   const found =
-    signal === undefined ? String(given) : 'an AbortController: pass its signal, { signal: controller.signal }';
+    signal === undefined ? kindOf(given) : 'an AbortController: pass its signal, { signal: controller.signal }';
   throw new KvError('INVALID_OPTION', `signal is an AbortSignal, got ${found}`);
 }

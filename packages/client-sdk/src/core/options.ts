@@ -33,14 +33,19 @@ export interface WriteOptions extends CallOptions {
 }
 
 /** Conditions, for strong keyspaces only. If the condition does not hold, the call fails with `CONFLICT` and changes nothing. */
-export interface DeleteOptions extends WriteOptions {
-  /** Write only if the key has this version: the `version` of an entry, of a write or of a conflict. */
+export interface Conditions {
+  /**
+   * Write only if the key has this version: the `version` of an entry, of a write or of a conflict. The version of an entry without a
+   * value, or of a `delete`, means that the key still has no value. `undefined` is no condition.
+   */
   readonly ifMatch?: string | undefined;
-}
-
-export interface SetOptions extends DeleteOptions {
   /** Write only if the key has no value. Default false. */
   readonly ifAbsent?: boolean | undefined;
+}
+
+export interface DeleteOptions extends WriteOptions, Pick<Conditions, 'ifMatch'> {}
+
+export interface SetOptions extends WriteOptions, Conditions {
   /** Stored with the value. Default: by the kind of the value, bytes, text or JSON. */
   readonly contentType?: string | undefined;
   /** How long the value lives, in milliseconds from now; 0: for ever. Default: the keyspace's. */

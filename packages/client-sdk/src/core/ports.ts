@@ -56,4 +56,6 @@ export interface ClientPorts {
   readonly timers: Timers;
   readonly random: Random;
   readonly transport: Transport;
+  /** Tells the programmer of a call that works, but most likely not as meant. It may be called often. Default: nobody is told. */
+  readonly warn?: ((code: string, message: string) => void) | undefined;
 }

@@ -4,14 +4,14 @@
  */
 import type { WatchedCall } from './calls.ts';
 import type { ClusterView } from './cluster.ts';
-import { ofWrite } from './errors.ts';
+import { atCaller } from './errors.ts';
 import type { Turn } from './key-turns.ts';
 import { encodeKey, type Key } from './key.ts';
 import type { KeyspaceCall } from './keyspace-call.ts';
 import { KeyspaceGone } from './keyspace-gone.ts';
 import type { MaybePromise } from './keyspace-values.ts';
 import { checkOptions, optionNames } from './option-names.ts';
-import type { CallOptions } from './options.ts';
+import type { CallOptions, Conditions } from './options.ts';
 import type { Span } from './tracing.ts';
 
 /** Sends the requests of a call, and returns its result. */
@@ -26,10 +26,14 @@ interface Taken<Result> {
 
 export interface KeyWrite {
   readonly key: Key;
-  readonly options: CallOptions;
+  readonly options: CallOptions & Conditions;
   /** It is carried out later than at the call: others may come between. */
   readonly isLater?: boolean | undefined;
 }
+
+const undefinedCondition =
+  'a write with { ifMatch: undefined } has no condition, and replaces whatever the key has. ' +
+  'To write only if the key has no value, pass { ifAbsent: true }. To write in any case, leave ifMatch out.';
 
 export class PreparedCalls {
   readonly #cluster: ClusterView;
@@ -56,6 +60,9 @@ export class PreparedCalls {
   ): () => Promise<Result> {
     return this.#prepare(operation, options, () => {
       const bytes = encodeKey(key);
+      if ('ifMatch' in options && options.ifMatch === undefined && options.ifAbsent !== true) {
+        this.#cluster.warn('KV_IF_MATCH_UNDEFINED', undefinedCondition);
+      }
       const write = take(bytes);
       const isHeld = write instanceof Promise;
       // Whoever waits for it may begin to do so later.
@@ -129,10 +136,10 @@ class PreparedCall<Result> implements WatchedCall {
   }
 }
 
-/** Operations whose errors say `rejected` if nothing more is known. An update says so itself. */
+/** Operations whose errors say `rejected` if nothing more is known. */
 const writes: ReadonlySet<Operation> = new Set(['set', 'delete', 'touch', 'increment']);
 
-/** The error that the caller gets. */
+/** The error that the caller gets. An update makes it itself, because an error of the caller's function must stay the same object. */
 function toldOf(operation: Operation, error: unknown): unknown {
-  return writes.has(operation) ? ofWrite(error) : error;
+  return operation === 'update' ? error : atCaller(error, writes.has(operation) ? 'rejected' : undefined);
 }

@@ -11,8 +11,9 @@ import { closedError, KvError, messageOf } from './errors.ts';
 import { goneOr } from './keyspace-gone.ts';
 import type { ClientPorts, Timer } from './ports.ts';
 import type { Request } from './request.ts';
+import { type RequestHistory, timeoutError, writeError } from './request-errors.ts';
 import { neverSent, type Queued, type SendQueue, timeToCarryOut } from './send-queue.ts';
-import type { Asked, AskedHeader, Session, Waiter } from './session.ts';
+import type { Asked, AskedHeader, LossCause, Session, Waiter } from './session.ts';
 import type { Sessions } from './sessions.ts';
 import { onAbort } from './signals.ts';
 import type { TopologyView } from './topology-view.ts';
@@ -26,7 +27,11 @@ export interface RequestRunDependencies {
   readonly queue: SendQueue;
   /** How many requests may ask another node soon, while the first may still answer. */
   readonly hedges: HedgeBudget;
-  readonly sessions: Pick<Sessions, 'with' | 'bestFirst' | 'foundSilent'>;
+  readonly sessions: Pick<Sessions, 'with' | 'bestFirst' | 'foundSilent' | 'isUnreached' | 'areOutOfReach'>;
+  /** The addresses that the client was given: they may be all that it can reach. */
+  readonly seeds: readonly string[];
+  /** The error for a client whose cluster is gone, if these addresses have all failed and another cluster answers at a seed. */
+  readonly replaced: (tried: () => readonly string[]) => KvError | undefined;
   readonly clock: Pick<WriteClock, 'latest' | 'met' | 'refusedAsAhead'>;
   /** As it is known at the moment. */
   readonly topology: () => Pick<TopologyView, 'ownersNow'>;
@@ -110,10 +115,14 @@ class RequestRun<Result> implements Queued, Sleeper, Waiter, Candidates {
   }
 
   candidates(): readonly string[] {
-    const { topology, sessions } = this.#dependencies;
-    const { to, onlyThere } = this.request;
-    const { addresses, replicas } = topology().ownersNow(to);
-    return sessions.bestFirst(onlyThere === true ? replicas : addresses);
+    const { topology, sessions, seeds } = this.#dependencies;
+    const { addresses, replicas } = topology().ownersNow(this.request.to);
+    if (this.request.onlyThere !== true) return sessions.bestFirst(addresses);
+    return sessions.bestFirst(sessions.areOutOfReach(replicas) ? [...new Set([...replicas, ...seeds])] : replicas);
+  }
+
+  isLastResort(address: string): boolean {
+    return this.#dependencies.sessions.isUnreached(address);
   }
 
   begin(): void {
@@ -144,7 +153,7 @@ class RequestRun<Result> implements Queued, Sleeper, Waiter, Candidates {
   }
 
   wake(now: number): void {
-    if (this.call.deadline <= now) this.#fail(this.#timeoutError());
+    if (this.call.deadline <= now) this.#fail(timeoutError(this.call.timeoutMs, this.#history));
     else if (this.#turnEndsAt > now) this.#judgeSilence(now);
     else {
       this.#turnEndsAt = never;
@@ -283,11 +292,18 @@ class RequestRun<Result> implements Queued, Sleeper, Waiter, Candidates {
     else this.#fail(error);
   }
 
-  lost(reason: string, isStranger: boolean, asked: Asked): void {
-    const text = `the link to ${asked.session.address} was lost: ${reason}`;
-    const error = new KvError(isStranger ? 'UNAUTHENTICATED' : 'UNREACHABLE', text);
+  lost(reason: string, cause: LossCause | undefined, asked: Asked): void {
+    const { address } = asked.session;
+    const isStranger = cause === 'stranger';
+    const error = new KvError(
+      isStranger ? 'UNAUTHENTICATED' : 'UNREACHABLE',
+      `the link to ${address} was lost: ${reason}`,
+    );
+    if (cause === 'replaced') this.#attempts.forgive(address);
     // A node that refuses a hello does not read the requests behind it.
-    this.#ended(error, asked, isStranger || !hasLeft(asked), isStranger);
+    this.#ended(error, asked, isStranger || cause === 'other-cluster' || !hasLeft(asked), isStranger);
+    const replaced = this.#dependencies.replaced(() => this.candidates());
+    if (replaced !== undefined) this.#fail(replaced);
   }
 
   /** An attempt did not settle it. @param isStranger the node refused its connection: it did not know who said hello */
@@ -296,6 +312,7 @@ class RequestRun<Result> implements Queued, Sleeper, Waiter, Candidates {
     const { code } = error;
     if (this.#unsent === asked) this.#unsent = undefined;
     if (this.#uncertain === 0) this.#attempts.stayAt(undefined);
+    else if (!this.#canRetryAt(asked.session.address)) return this.#fail(error);
     if (stampRefusals.has(code) && this.#uncertain === 0) {
       if (code === 'STAMP_TOO_FAR_AHEAD' && this.request.kind === 'write') this.#dependencies.clock.refusedAsAhead();
       this.#message = this.request.message();
@@ -314,6 +331,13 @@ class RequestRun<Result> implements Queued, Sleeper, Waiter, Candidates {
     else this.#rest(this.#attempts.ended(asked.session.address, isBusy));
   }
 
+  /** A node that is no replica may hand a retry to another replica, and behind a load balancer it is not even the same node. */
+  #canRetryAt(address: string): boolean {
+    const { to, onlyThere } = this.request;
+    const { topology } = this.#dependencies;
+    return onlyThere !== true || to.replicas.includes(address) || topology().ownersNow(to).replicas.includes(address);
+  }
+
   /** Meeting busy nodes is waiting for a turn. */
   #countBusyTime(isBusy: boolean): void {
     const now = this.#now();
@@ -322,22 +346,13 @@ class RequestRun<Result> implements Queued, Sleeper, Waiter, Candidates {
   }
 
   #fail(error: KvError): void {
-    const told = this.request.kind === 'write' ? this.#writeError(error) : error;
+    const told = this.request.kind === 'write' ? writeError(error, this.#history) : error;
     const { keyspaceId } = this.request.to;
     this.#finish(() => this.refuse(keyspaceId === 0 ? told : goneOr(told, keyspaceId)));
   }
 
-  /** Says of a write what is known of it, not only what went wrong last. */
-  #writeError(error: KvError): KvError {
-    const { code, message, receipt, cause } = error;
-    if (this.#uncertain === 0) return new KvError(code, message, { outcome: 'rejected', receipt, cause });
-    if (code === 'ABORTED') return new KvError(code, message, { outcome: 'unknown', receipt, cause });
-    const text = `the write may have happened: ${message}`;
-    return new KvError('WRITE_UNKNOWN', text, {
-      outcome: 'unknown',
-      receipt: receipt ?? this.#lastError?.receipt,
-      cause: error,
-    });
+  get #history(): RequestHistory {
+    return { isInDoubt: this.#uncertain !== 0, last: this.#lastError, waitsForItsTurn: this.#waitsForItsTurn };
   }
 
   #finish(tell: () => void): void {
@@ -350,15 +365,6 @@ class RequestRun<Result> implements Queued, Sleeper, Waiter, Candidates {
     tell();
     this.#dependencies.alarm.delete(this);
     this.#dependencies.queue.left(this, this.#now() - this.#beganAt);
-  }
-
-  #timeoutError(): KvError {
-    const text = `no answer within ${this.call.timeoutMs} ms`;
-    const last = this.#lastError;
-    if (last === undefined && this.#waitsForItsTurn) return new KvError('BUSY', `${text}: it was never sent`);
-    if (last === undefined) return new KvError('TIMEOUT', text);
-    const code = this.#uncertain === 0 ? last.code : 'TIMEOUT';
-    return new KvError(code, `${text}; the last attempt: ${last.message}`, { receipt: last.receipt, cause: last });
   }
 
   /** The node was reached, and had so much to answer that nothing was sent to it. */

@@ -42,7 +42,7 @@ describe('a write that one node refused for its stamp', () => {
     async (keyspace) => {
       const [late, refusing, silent] = (await orderOf(keyspace, 'a')) as [FakeNode, FakeNode, FakeNode];
       cluster.everywhere(() => 'silence');
-      const kv = await cluster.settle(connectWith(cluster.ports, `kv://${silent.address}`));
+      const kv = await cluster.settle(connectWith(cluster.ports, `kv://${refusing.address}`));
       late.isDumb = true;
       refusing.behaviour = (message, node) => {
         cluster.time.set(200, () => cluster.greet(late));

@@ -2,6 +2,7 @@
  * Goes through a scan entry by entry. It is an async generator to whoever reads it, but has some entries at hand: one that
  * is written as a function costs four times as much for each. While a page is read, the next one is on its way.
  */
+import { atCaller } from './errors.ts';
 import type { ScanEntry, ScanOptions, ScanPage } from './scan.ts';
 
 /** Enough for whoever wants a few keys, and little to throw away. */
@@ -110,6 +111,8 @@ export class ScanWalk<Value> implements AsyncGenerator<ScanEntry<Value>, void, u
     this.#before = settled;
     try {
       return await step;
+    } catch (error) {
+      throw atCaller(error);
     } finally {
       if (this.#before === settled) this.#before = undefined;
     }

@@ -17,10 +17,20 @@ import {
   OpenRequests,
 } from '@kv/wire';
 import { messageOf } from './errors.ts';
-import { understoodWith } from './older-nodes.ts';
+import { traceWith, understoodWith } from './older-nodes.ts';
 import { graceMs, OwedAnswers } from './owed-answers.ts';
 import type { ClientPorts, Clock, Link, Timer } from './ports.ts';
 import type { ToldClock } from './write-clock.ts';
+
+/**
+ * Why a session ended, where that changes what its requests do next.
+ * `stranger`: the node does not know who this client is. `other-cluster`: the node is no member. In both cases it did nothing.
+ * `replaced`: the link was dead, and a new one to the same node is open.
+ */
+export type LossCause = 'stranger' | 'other-cluster' | 'replaced';
+
+/** The node that said hello belongs to another cluster. */
+export class OtherCluster extends Error {}
 
 export interface SessionHandlers {
   hello(): Hello;
@@ -33,8 +43,8 @@ export interface SessionHandlers {
   heard(header: FrameHeader, clock: ToldClock | undefined): void;
   /** The token of its hello is not valid any more: nothing new is to be asked of it. It closes once all is answered. */
   outdated(): void;
-  /** Called once; every request under way was told before. */
-  closed(reason: string): void;
+  /** Called once, before the requests under way are told. */
+  closed(reason: string, cause: LossCause | undefined): void;
 }
 
 export interface AskedHeader extends FrameHeader {
@@ -52,8 +62,7 @@ export interface Waiter {
   /** Called next. */
   header(operationId: number): AskedHeader;
   answered(frame: Frame, asked: Asked): void;
-  /** @param isStranger the node did not take the hello, and did nothing: it does not know who this client is */
-  lost(reason: string, isStranger: boolean, asked: Asked): void;
+  lost(reason: string, cause: LossCause | undefined, asked: Asked): void;
   /** The request cannot be written as a frame: nothing was sent. */
   unsendable(error: unknown): void;
 }
@@ -67,8 +76,8 @@ const windowBytes = 7 * 1024 * 1024;
 /** What a request counts in the window beside its frame. */
 const overheadBytes = 512;
 
-/** How long a node may take to accept a link and to say hello. */
-const greetWithinMs = 2000;
+/** How long a node may take to accept a link and to say hello, unless `connect` has more time. */
+export const usualGreetingMs = 2000;
 
 export class Session {
   readonly address: string;
@@ -90,8 +99,10 @@ export class Session {
   #features = 0;
   #isOutdated = false;
   #heardAt: number;
+  /** The operation id of the last {@link ping}. */
+  #pingId: number | undefined;
 
-  constructor(ports: ClientPorts, address: string, handlers: SessionHandlers) {
+  constructor(ports: ClientPorts, address: string, handlers: SessionHandlers, greetWithinMs: number = usualGreetingMs) {
     this.address = address;
     this.#handlers = handlers;
     this.#clock = ports.clock;
@@ -112,6 +123,11 @@ export class Session {
   /** When the node last said anything, in monotonic milliseconds; before it did, when the session began. */
   get heardAt(): number {
     return this.#heardAt;
+  }
+
+  /** The bytes of requests that were sent and not answered: they may still be on their way. */
+  get sentBytes(): number {
+    return this.#sentBytes;
   }
 
   /** The shortest time that an answer took, infinite before the first: what distance costs, however busy the node is. */
@@ -149,9 +165,15 @@ export class Session {
     this.#owed.add(asked.operationId, asked.deadline ?? this.#clock.monotonicMs());
   }
 
+  /** Asks for something that a node answers at once. The answer only moves {@link heardAt}: it does not show that the node serves. */
+  ping(): void {
+    this.#pingId = this.#sent.nextId();
+    this.#link.send(encodeFrame({ ...greeting, operationId: this.#pingId }, { type: 'topology-request' }));
+  }
+
   /** @param reason told to whoever waits for an answer */
-  close(reason = 'the client was closed'): void {
-    this.#lose(reason);
+  close(reason = 'the client was closed', cause?: LossCause): void {
+    this.#lose(reason, cause);
   }
 
   #sayHello(): void {
@@ -176,8 +198,7 @@ export class Session {
       const message = understoodWith(this.#features, waiter.message(asked));
       isScan = message.type === 'scan';
       const header = waiter.header(asked.operationId);
-      const knowsTraces = (this.#features & features.traces) !== 0;
-      frame = encodeTraced(header, message, knowsTraces ? header.traceparent : undefined);
+      frame = encodeTraced(header, message, header.traceparent && traceWith(this.#features, header.traceparent));
       if (header.deadlineMs > 0) asked.deadline = asked.sentAt + header.deadlineMs;
     } catch (error) {
       waiter.unsendable(error);
@@ -209,7 +230,7 @@ export class Session {
     try {
       for (const frame of this.#decoder.push(chunk)) this.#take(frame);
     } catch (error) {
-      this.#lose(messageOf(error));
+      this.#lose(messageOf(error), error instanceof OtherCluster ? 'other-cluster' : undefined);
     }
   }
 
@@ -218,12 +239,13 @@ export class Session {
     // To no request of ours: the node says why it is about to end the connection, before its own hello or after it.
     const isStranger = frame.message.type === 'error' && frame.message.code === 'UNAUTHENTICATED';
     if (frame.message.type === 'error' && frame.header.operationId === 0) {
-      return this.#lose(`the node refused: ${frame.message.message}`, isStranger);
+      return this.#lose(`the node refused: ${frame.message.message}`, refusals.get(frame.message.code));
     }
     if (this.#state === 'greeting') {
       this.#greet(frame.message);
       return;
     }
+    if (frame.header.operationId === this.#pingId) return;
     const asked = this.#sent.get(frame.header.operationId);
     const ageMs = asked === undefined ? Number.POSITIVE_INFINITY : this.#heardAt - asked.sentAt;
     this.#handlers.heard(frame.header, this.#clockIn(frame.header, ageMs));
@@ -244,13 +266,15 @@ export class Session {
   #greet(message: Message): void {
     if (message.type !== 'hello') throw new Error(`needed a hello first, got ${message.type}`);
     this.#handlers.checkHello(message);
+    // The handler has closed a spare link that is not needed any more.
+    if (this.#state === 'closed') return;
     this.#features = message.features;
     this.#greeting.cancel();
     this.#state = 'open';
     this.#sendUnsent();
   }
 
-  #lose(reason: string, isStranger = false): void {
+  #lose(reason: string, cause?: LossCause): void {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
     this.#greeting.cancel();
@@ -260,8 +284,8 @@ export class Session {
     this.#sent.clear();
     this.#unsent.clear();
     this.#owed.clear();
-    for (const asked of lost) asked.waiter?.lost(reason, isStranger, asked);
-    this.#handlers.closed(reason);
+    this.#handlers.closed(reason, cause);
+    for (const asked of lost) asked.waiter?.lost(reason, cause, asked);
   }
 }
 
@@ -278,5 +302,10 @@ export interface Asked {
   deadline: number | undefined;
   sentAt: number;
 }
+
+const refusals: ReadonlyMap<string, LossCause> = new Map([
+  ['UNAUTHENTICATED', 'stranger'],
+  ['IDENTITY_MISMATCH', 'other-cluster'],
+]);
 
 const greeting: FrameHeader = { operationId: 0, epoch: 0, keyspaceId: 0, deadlineMs: 0, stamp: { ms: 0, counter: 0 } };

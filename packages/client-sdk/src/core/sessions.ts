@@ -1,7 +1,8 @@
-/** The sessions of a client, one to each node that it talks to, and which nodes it had better not talk to now. */
+/** The sessions of a client, one to each node that it talks to. It chooses among them, and replaces links that died without a word. */
 import type { Hello } from '@kv/wire';
-import type { ClientPorts } from './ports.ts';
-import { Session, type SessionHandlers } from './session.ts';
+import type { ClientPorts, Timer } from './ports.ts';
+import { Reachability } from './reachability.ts';
+import { type LossCause, Session, type SessionHandlers } from './session.ts';
 
 export interface SessionsHandlers extends Pick<SessionHandlers, 'heard'> {
   /** Throws when the node at this address is not a member of the cluster. */
@@ -14,24 +15,37 @@ export interface SessionsHandlers extends Pick<SessionHandlers, 'heard'> {
   avoided(address: string, reason: string | undefined): void;
 }
 
-/** How long a node that was lost is asked last: it may be back soon. */
-const avoidLostForMs = 1000;
-/** How long a node that is silent is asked last, unless it says something: each try at it costs a caller's patience. */
-const avoidSilentForMs = 5000;
+/** How long a node may take to answer a ping, beside the time for the way. Lower: busy nodes get more needless links. */
+const pingWithinMs = 250;
+/** A ping waits behind the requests before it. A link that is slower than this may be replaced though it works, but not twice in a row. */
+const bytesPerMs = 1000;
+
+/** A silent link that is being checked. */
+interface LinkCheck {
+  readonly suspect: Session;
+  /** The `heardAt` of the suspect when the check began. */
+  readonly heardAt: number;
+  readonly timer: Timer;
+  spare?: Session;
+}
 
 export class Sessions {
   readonly #ports: ClientPorts;
   readonly #handlers: SessionsHandlers;
+  readonly #reachability: Reachability;
   readonly #sessions = new Map<string, Session>();
   /** Those that are asked nothing new, and end once all is answered. */
   readonly #outdated = new Set<Session>();
-  readonly #avoidUntil = new Map<string, number>();
+  readonly #checks = new Map<string, LinkCheck>();
+  /** Sessions that took the place of a silent one. */
+  readonly #replacements = new WeakSet<Session>();
   #heardAt = Number.NEGATIVE_INFINITY;
   #closed = false;
 
   constructor(ports: ClientPorts, handlers: SessionsHandlers) {
     this.#ports = ports;
     this.#handlers = handlers;
+    this.#reachability = new Reachability(ports.clock, (address, reason) => handlers.avoided(address, reason));
   }
 
   get isClosed(): boolean {
@@ -43,29 +57,13 @@ export class Sessions {
     return this.#heardAt;
   }
 
-  /** Undefined once the client was closed. */
-  with(address: string): Session | undefined {
+  /** Undefined once the client was closed. @param greetWithinMs for a session that is new */
+  with(address: string, greetWithinMs?: number): Session | undefined {
     if (this.#closed) return undefined;
     const known = this.#sessions.get(address);
     if (known?.isStuck === true) known.close('an answer is overdue');
     else if (known !== undefined) return known;
-    const session = new Session(this.#ports, address, {
-      hello: () => this.#handlers.hello(address),
-      checkHello: (theirs) => {
-        this.#handlers.checkHello(theirs, address);
-        this.#answers(address);
-      },
-      heard: (header, clock) => {
-        this.#answers(address);
-        this.#heardAt = session.heardAt;
-        this.#handlers.heard(header, clock);
-      },
-      outdated: () => {
-        this.#sessions.delete(address);
-        this.#outdated.add(session);
-      },
-      closed: (reason) => this.#lost(session, reason),
-    });
+    const session = this.#dial(address, greetWithinMs);
     this.#sessions.set(address, session);
     return session;
   }
@@ -75,37 +73,132 @@ export class Sessions {
     return [...this.#sessions.values()].find((session) => session.isOpen && !session.isStuck);
   }
 
-  /** The same addresses, those of nodes that were lost or silent lately behind the others. */
+  isOpen(address: string): boolean {
+    return this.#sessions.get(address)?.isOpen === true;
+  }
+
+  /** As {@link Reachability.isUnreached}. */
+  isUnreached(address: string): boolean {
+    return this.#reachability.isUnreached(address);
+  }
+
+  /**
+   * The same addresses, those of nodes that were lost or silent lately behind the others. Unreached addresses come last. They are dialled
+   * here, so that no request has to wait for them.
+   */
   bestFirst(addresses: readonly string[]): readonly string[] {
-    if (this.#avoidUntil.size === 0) return addresses;
-    const now = this.#ports.clock.monotonicMs();
-    const isAvoided = (address: string): boolean => (this.#avoidUntil.get(address) ?? 0) > now;
-    return [...addresses.filter((address) => !isAvoided(address)), ...addresses.filter(isAvoided)];
+    const reachability = this.#reachability;
+    if (reachability.isAllWell) return addresses;
+    const [ready, avoided, unreached]: [string[], string[], string[]] = [[], [], []];
+    for (const address of addresses) {
+      if (reachability.isUnreached(address)) unreached.push(address);
+      else (reachability.isAvoided(address) ? avoided : ready).push(address);
+    }
+    const isCutOff = !addresses.some((address) => this.isOpen(address));
+    for (const address of unreached) if (isCutOff || reachability.takeRedial(address)) this.with(address);
+    return [...ready, ...avoided, ...unreached];
+  }
+
+  /** True if no session to these addresses is open, and there is reason to think that none will be soon. */
+  areOutOfReach(addresses: readonly string[]): boolean {
+    const reachability = this.#reachability;
+    if (reachability.isAllWell || addresses.some((address) => this.isOpen(address))) return false;
+    return addresses.some((each) => this.isUnreached(each)) || addresses.every((each) => reachability.hasFailed(each));
+  }
+
+  /** The seed at which another cluster answers, if all these addresses have failed too, and no session is open. */
+  foreignSeed(seeds: readonly string[], tried: () => readonly string[]): string | undefined {
+    const reachability = this.#reachability;
+    const foreign = seeds.find((seed) => reachability.isForeign(seed));
+    if (foreign === undefined || this.anyOpen() !== undefined) return undefined;
+    return tried().every((address) => reachability.hasFailed(address)) ? foreign : undefined;
   }
 
   foundSilent(address: string): void {
-    this.#avoid(address, avoidSilentForMs, 'it does not answer');
+    this.#reachability.silent(address);
+    this.checkLink(address);
+  }
+
+  /**
+   * Finds out whether a silent link is dead, as after a NAT has forgotten it. A node whose request takes long still answers a ping. A node
+   * that stands still does not greet a new link either. So the link is dead if the ping gets no answer, and a new link gets its hello.
+   */
+  checkLink(address: string): void {
+    const suspect = this.#sessions.get(address);
+    if (suspect?.isOpen !== true || this.#checks.has(address)) return;
+    const { heardAt, quickestMs, sentBytes } = suspect;
+    const hasAnswered = Number.isFinite(quickestMs);
+    if (!hasAnswered && this.#replacements.has(suspect)) return;
+    suspect.ping();
+    const waitMs = pingWithinMs + (hasAnswered ? 2 * quickestMs : 0) + sentBytes / bytesPerMs;
+    const timer = this.#ports.timers.set(waitMs, () => {
+      if (this.#isStillSilent(check)) check.spare = this.#dial(address);
+      else this.#checks.delete(address);
+    });
+    const check: LinkCheck = { suspect, heardAt, timer };
+    this.#checks.set(address, check);
   }
 
   close(): void {
     this.#closed = true;
+    for (const { timer, spare } of [...this.#checks.values()]) {
+      timer.cancel();
+      spare?.close();
+    }
     for (const session of [...this.#sessions.values(), ...this.#outdated]) session.close();
   }
 
-  #lost(session: Session, reason: string): void {
-    if (this.#outdated.delete(session)) return;
-    this.#sessions.delete(session.address);
+  #dial(address: string, greetWithinMs?: number): Session {
+    const handlers: SessionHandlers = {
+      hello: () => this.#handlers.hello(address),
+      checkHello: (theirs) => {
+        this.#handlers.checkHello(theirs, address);
+        this.#greeted(session);
+      },
+      heard: (header, clock) => {
+        this.#reachability.answered(address);
+        this.#heardAt = session.heardAt;
+        this.#handlers.heard(header, clock);
+      },
+      outdated: () => {
+        this.#sessions.delete(address);
+        this.#outdated.add(session);
+      },
+      closed: (reason, cause) => this.#lost(session, reason, cause),
+    };
+    const session: Session = new Session(this.#ports, address, handlers, greetWithinMs);
+    return session;
+  }
+
+  #isStillSilent({ suspect, heardAt }: LinkCheck): boolean {
+    return this.#sessions.get(suspect.address) === suspect && suspect.heardAt === heardAt;
+  }
+
+  #greeted(session: Session): void {
+    const { address } = session;
+    const check = this.#checks.get(address);
+    if (check?.spare !== session) return this.#reachability.greeted(address);
+    if (!this.#isStillSilent(check)) return session.close();
+    this.#checks.delete(address);
+    this.#sessions.set(address, session);
+    this.#replacements.add(session);
+    this.#reachability.greeted(address);
+    check.suspect.close('it was dead', 'replaced');
+  }
+
+  #lost(session: Session, reason: string, cause: LossCause | undefined): void {
+    const { address } = session;
+    const check = this.#checks.get(address);
+    if (check?.spare === session) {
+      this.#checks.delete(address);
+      // The node of the suspect is gone. But it may have got the requests on that link, so they do not learn this cause.
+      if (cause === 'other-cluster') check.suspect.close(reason);
+      return;
+    }
+    if (this.#outdated.delete(session) || cause === 'replaced') return;
+    this.#sessions.delete(address);
     if (this.#closed) return;
-    this.#avoid(session.address, avoidLostForMs, reason);
+    this.#reachability.lost(address, reason, cause === 'other-cluster');
     this.#handlers.lost();
-  }
-
-  #avoid(address: string, forMs: number, reason: string): void {
-    if (!this.#avoidUntil.has(address)) this.#handlers.avoided(address, reason);
-    this.#avoidUntil.set(address, this.#ports.clock.monotonicMs() + forMs);
-  }
-
-  #answers(address: string): void {
-    if (this.#avoidUntil.delete(address)) this.#handlers.avoided(address, undefined);
   }
 }

@@ -68,7 +68,7 @@ export function unresolved(read: ReadSiblings<unknown>): KvError {
 export function checkSiblingOptions(
   keyspace: string,
   { conflict }: Pick<Route, 'conflict'>,
-  { context }: SetOptions,
+  { context }: Pick<SetOptions, 'context'>,
 ): void {
   if (conflict !== 'siblings' && context !== undefined) {
     throw new KvError('NOT_SUPPORTED', `keyspace ${keyspace} has no siblings, so a write cannot have a context`);

@@ -36,19 +36,23 @@ export function validate<Output>(schema: StandardSchema<unknown, Output>, value:
   } catch (cause) {
     throw failed(cause);
   }
-  if (!(result instanceof Promise)) return outputOf(result);
-  return result.then(outputOf, (cause) => {
-    throw failed(cause);
-  });
+  if (!(result instanceof Promise)) return outputOf(result, value);
+  return result.then(
+    (later) => outputOf(later, value),
+    (cause) => {
+      throw failed(cause);
+    },
+  );
 }
 
-function outputOf<Output>(result: SchemaResult<Output>): Output {
+function outputOf<Output>(result: SchemaResult<Output>, value: unknown): Output {
   const said: unknown = result;
   if (typeof said !== 'object' || said === null) {
-    throw failed(new TypeError(`a schema judges with an object, got ${String(said)}`));
+    throw failed(new TypeError(`a schema judges with an object, got ${typeof said}`));
   }
   if (result.issues === undefined) return result.value;
-  const issues = result.issues.map(describe);
+  const words = wordsIn(value);
+  const issues = result.issues.map((issue) => describe(issue, words));
   throw new KvError('SCHEMA', `the value does not fit the keyspace's schema: ${issues.join('; ')}`, {
     cause: result.issues,
   });
@@ -59,7 +63,31 @@ function failed(cause: unknown): KvError {
   return new KvError('SCHEMA', "the keyspace's schema threw an error", { cause });
 }
 
-function describe({ message, path = [] }: SchemaIssue): string {
+/** Some libraries quote the input in the message of an issue. So a message is left out if it shares a word with the value. */
+function describe(issue: SchemaIssue, words: readonly string[] | undefined): string {
+  const { path = [] } = issue;
+  const text = issue.message.toLowerCase();
+  const said = new Set<string>(text.match(word));
+  // A library may write an escape before a word. Short words are part of too many others.
+  const mayQuote = words?.some((each) => said.has(each) || (each.length > 3 && text.includes(each))) ?? true;
+  const message = mayQuote ? 'not valid (see error.cause)' : issue.message;
   const place = path.map((segment) => String(typeof segment === 'object' ? segment.key : segment)).join('.');
   return place === '' ? message : `${place}: ${message}`;
+}
+
+const word = /[\p{L}\p{N}]+/gu;
+
+/** The words of all texts and numbers in a value, in lower case; undefined if the value cannot be walked. */
+function wordsIn(value: unknown): string[] | undefined {
+  const scalars: string[] = [];
+  try {
+    JSON.stringify(value, (_, each: unknown) => {
+      if (typeof each !== 'string' && typeof each !== 'number' && typeof each !== 'bigint') return each;
+      scalars.push(String(each));
+      return null;
+    });
+  } catch {
+    return undefined;
+  }
+  return [...new Set(scalars.join(' ').toLowerCase().match(word))];
 }

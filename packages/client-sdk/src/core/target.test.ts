@@ -6,10 +6,10 @@ const pem = '-----BEGIN CERTIFICATE-----';
 
 describe('where a cluster is', () => {
   it.each([
-    ['kv://127.0.0.1:7400', ['127.0.0.1:7400'], 5000],
-    ['kv://a:1,b:2/', ['a:1', 'b:2'], 5000],
-    ['kv://localhost', ['localhost:7400'], 5000],
-    ['kv://[::1]:7400,[::1]', ['[::1]:7400'], 5000],
+    ['kv://127.0.0.1:7400', ['127.0.0.1:7400'], undefined],
+    ['kv://a:1,b:2/', ['a:1', 'b:2'], undefined],
+    ['kv://localhost', ['localhost:7400'], undefined],
+    ['kv://[::1]:7400,[::1]', ['[::1]:7400'], undefined],
     ['kv://a?timeout=500ms', ['a:7400'], 500],
     ['kv://a/?timeout=250', ['a:7400'], 250],
     ['kv://a?timeout=5s', ['a:7400'], 5000],

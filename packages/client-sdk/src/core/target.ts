@@ -2,13 +2,17 @@
 import { KvError } from './errors.ts';
 import { checkOptions, optionNames } from './option-names.ts';
 import { isTimeout } from './options.ts';
+import { hasToken, redacted } from './redact.ts';
 import { readTls, type TlsOptions } from './tls-options.ts';
 import type { Tracer } from './tracing.ts';
 
 export interface ConnectOptions {
   /** `host:port` of some nodes; the others are learnt from them. A missing port is 7400. */
   readonly nodes: readonly string[];
-  /** Deadline of each request that does not name its own, in milliseconds, 1 to 2^31-1. Default 5000. */
+  /**
+   * The time for each call that does not name its own, in milliseconds, 1 to 2^31-1. Default 5000. If it is given, `connect` also waits
+   * this long for the cluster; if not, it tries each address once.
+   */
   readonly timeoutMs?: number | undefined;
   /**
    * Encrypts every connection; `true`: a CA that this system trusts signed the nodes' certificates. A function is asked for
@@ -23,7 +27,8 @@ export interface ConnectOptions {
 
 export interface Target {
   readonly nodes: readonly string[];
-  readonly timeoutMs: number;
+  /** Undefined: the caller gave none. */
+  readonly timeoutMs: number | undefined;
   /** Undefined: nothing is encrypted. */
   readonly tls?: (() => TlsOptions) | undefined;
   /** Undefined: its certificate says who this client is, or nobody asks. */
@@ -32,7 +37,6 @@ export interface Target {
 }
 
 const defaultPort = 7400;
-const defaultTimeoutMs = 5000;
 const form = /^(kvs?):\/\/([^/?#]+)\/?(?:\?timeout=(\d+)(ms|s|m|h|d)?)?$/;
 const unitMs: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
@@ -49,9 +53,12 @@ export function parseTarget(
     return checkedTarget(target);
   }
   const match = typeof target === 'string' ? form.exec(target) : null;
+  if (typeof target === 'string') refuseCredentials(target);
   if (match === null) {
     const got =
-      typeof target === 'string' ? quote(target) : `${String(target)}: is it read from a variable that is not set?`;
+      typeof target === 'string'
+        ? quote(target)
+        : `${redacted(String(target))}: is it read from a variable that is not set?`;
     throw invalid(`a cluster is named like kv://127.0.0.1:7400,127.0.0.1:7401?timeout=500ms, got ${got}`);
   }
   const [, scheme, nodes = '', timeout, unit = 'ms'] = match;
@@ -61,7 +68,7 @@ export function parseTarget(
 
 /** @throws KvError INVALID_TARGET */
 export function splitAddress(address: string): { readonly host: string; readonly port: number } {
-  const match = /^(?:\[([^\]\s]+)\]|([^:\s[\]]+))(?::(\d{1,5}))?$/.exec(address);
+  const match = /^(?:\[([^\]\s]+)\]|([^:\s[\]@/?#=]+))(?::(\d{1,5}))?$/.exec(address);
   const host = match?.[1] ?? match?.[2];
   const port = Number(match?.[3] ?? defaultPort);
   if (host === undefined || port < 1 || port > 65_535) {
@@ -70,12 +77,13 @@ export function splitAddress(address: string): { readonly host: string; readonly
   return { host, port };
 }
 
-function checkedTarget({ nodes, timeoutMs = defaultTimeoutMs, tls = false, token, tracer }: ConnectOptions): Target {
+function checkedTarget({ nodes, timeoutMs, tls = false, token, tracer }: ConnectOptions): Target {
   if (!Array.isArray(nodes)) throw invalid(`nodes is a list such as ['127.0.0.1:7400'], got ${quote(String(nodes))}`);
   if (nodes.length === 0) throw invalid('needed the address of at least one node, got none');
-  if (!isTimeout(timeoutMs)) throw invalid(`a timeout is 1 to 2^31-1 ms, got ${timeoutMs}`);
+  if (timeoutMs !== undefined && !isTimeout(timeoutMs)) throw invalid(`a timeout is 1 to 2^31-1 ms, got ${timeoutMs}`);
   const addresses = nodes.map((node: unknown) => {
     if (typeof node !== 'string') throw invalid(`a node's address is text, got ${quote(String(node))}`);
+    refuseCredentials(node);
     const { host, port } = splitAddress(node.trim());
     return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
   });
@@ -86,6 +94,12 @@ function checkedTarget({ nodes, timeoutMs = defaultTimeoutMs, tls = false, token
     throw new KvError('INVALID_OPTION', "tracer is what trace.getTracer('name') of @opentelemetry/api returns");
   }
   return { nodes: [...new Set(addresses)], timeoutMs, tls: readTls(tls), token: readToken(token), tracer };
+}
+
+/** Otherwise a token would be looked up as the name of a host. @throws KvError INVALID_TARGET */
+function refuseCredentials(text: string): void {
+  if (!text.includes('@') && !hasToken(text)) return;
+  throw invalid(`an address holds no credentials: pass the option token, or set KV_TOKEN; got ${quote(text)}`);
 }
 
 /** @param address with its port */
@@ -113,5 +127,5 @@ function invalid(message: string): KvError {
 }
 
 function quote(text: string): string {
-  return JSON.stringify(text.slice(0, 200));
+  return JSON.stringify(redacted(text).slice(0, 200));
 }

@@ -69,9 +69,7 @@ export class TopologyView {
       id: clusterId,
       epoch,
       members: members.map(({ id, name, address }) => ({ id, name, address })),
-      keyspaces: keyspaces.map(({ name, replicas, mode, conflict, sloppy }) => {
-        return { name, replicas, mode, conflict, sloppy };
-      }),
+      keyspaces: keyspaces.map(({ id: _, since: __, ttlMs = 0, ...settings }) => ({ ...settings, ttlMs })),
     };
     this.#keyspaces = keyspaces;
     this.#names = new Map(members.map(({ id, name }) => [id, name]));

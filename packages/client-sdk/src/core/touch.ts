@@ -1,18 +1,19 @@
 /** Lets a value live longer, or less long, without changing it. */
 import { answersNeeded, type ConsistencyLevel, majority } from '@kv/quorum';
 import { isCentreLevel } from '@kv/wire';
+import { refuseCondition } from './conditions.ts';
 import { KvError } from './errors.ts';
 import type { KeyspaceCall } from './keyspace-call.ts';
-import type { ReadOptions, WriteOptions } from './options.ts';
+import type { Conditions, ReadOptions, WriteOptions } from './options.ts';
 import type { CurrentValue } from './update.ts';
 import type { EncodedValue } from './value.ts';
 
-export interface TouchOptions extends Omit<ReadOptions & WriteOptions, 'context'> {
+export interface TouchOptions extends Omit<ReadOptions & WriteOptions, 'context'>, Conditions {
   /** How long the value lives, in milliseconds from now; 0: for ever. Default: the keyspace's. */
   readonly ttlMs?: number | undefined;
 }
 
-/** Whether the key has a value. @throws KvError NOT_SUPPORTED in a keyspace with siblings */
+/** Whether the key has a value. @throws KvError CONFLICT; NOT_SUPPORTED with siblings, and for a condition in an eventual keyspace */
 export async function touch(inside: KeyspaceCall, key: Uint8Array, options: TouchOptions): Promise<boolean> {
   if (inside.conflict === 'siblings') {
     throw new KvError('NOT_SUPPORTED', 'touch is not for keyspaces with siblings: use update with a ttlMs');
@@ -28,6 +29,7 @@ export async function touch(inside: KeyspaceCall, key: Uint8Array, options: Touc
     });
     return outcome === 'applied';
   }
+  refuseCondition(inside.keyspace, options);
   const careful = { ...options, ...carefulRead(level, replicas) };
   const isSaid = options.r !== undefined || options.level !== undefined;
   for (let reading: TouchOptions = isSaid ? options : careful; ; reading = careful) {

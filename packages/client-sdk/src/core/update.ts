@@ -5,10 +5,11 @@
 import { formatVersion } from '@kv/quorum';
 import { abortError, type Call, within } from './call.ts';
 import { type ChangeAnswer, writtenBy } from './change.ts';
+import { conditionOf, conflictError, holds } from './conditions.ts';
 import { KvError } from './errors.ts';
 import type { KeyspaceCall } from './keyspace-call.ts';
 import type { UpdateResult } from './keyspace.ts';
-import { type CallOptions, checkedTtl, type SetOptions } from './options.ts';
+import { type CallOptions, checkedTtl, type Conditions, type SetOptions } from './options.ts';
 import type { ClientPorts } from './ports.ts';
 import type { Receipt, WriteResult } from './receipt.ts';
 import { contextText } from './siblings.ts';
@@ -25,7 +26,7 @@ export interface UpdateJob<Read extends CurrentValue | SiblingsAnswer> {
   readonly key: Uint8Array;
   /** Makes the new value from what was read; `undefined` deletes the key. Called again if another write came between. */
   readonly next: (read: Read) => Promise<EncodedValue | undefined>;
-  readonly options: CallOptions & Pick<SetOptions, 'ttlMs'>;
+  readonly options: CallOptions & Conditions & Pick<SetOptions, 'ttlMs' | 'context'>;
 }
 
 export type UpdatePorts = Pick<ClientPorts, 'clock' | 'timers' | 'random'>;
@@ -33,7 +34,10 @@ export type UpdatePorts = Pick<ClientPorts, 'clock' | 'timers' | 'random'>;
 const firstPauseMs = 4;
 const longestPauseMs = 200;
 
-/** @throws KvError `TIMEOUT` when others kept coming between until the deadline: then nothing was changed */
+/**
+ * The caller's condition is checked against each value that is read, and the write depends on this value: so both are one step.
+ * @throws KvError `CONFLICT`; `TIMEOUT` when others kept coming between until the deadline: then nothing was changed
+ */
 export async function update(
   inside: KeyspaceCall,
   ports: UpdatePorts,
@@ -41,14 +45,17 @@ export async function update(
   job: UpdateJob<CurrentValue>,
 ): Promise<UpdateResult> {
   const { key, next, options } = job;
+  const required = conditionOf(options);
   let { current, receipt } = await read(inside, job);
   for (let conflicts = 0; ; conflicts += 1) {
+    if (!holds(required, current?.version)) throw conflictError({ version: current?.version, receipt });
     const value = await inTime(ports, call, next(current));
     if (value === undefined && current === undefined) return { outcome: 'unchanged', version: undefined, receipt };
     const condition = current === undefined ? absent : ({ type: 'version', version: current.version } as const);
     const living = value && { ...value, ...lifeOf(current, options) };
     const answer = await inside.change(key, living, { condition, wantCurrent: true }, options);
-    if (answer.outcome === 'applied') return applied(writtenBy(answer));
+    if (answer.outcome === 'applied') return applied(writtenBy(answer, value === undefined));
+    if (required.type !== 'none') throw conflictError(answer);
     await pause(ports, conflicts, call);
     if (call.deadline - ports.clock.monotonicMs() < 1) throw outrun(answer);
     ({ current, receipt } = currentIn(answer) ?? (await read(inside, job)));

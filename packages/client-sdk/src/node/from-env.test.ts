@@ -42,8 +42,17 @@ it('reads a token, or again and again the file that has it', () => {
   expect(fromEnv({ KV_URL: 'kvs://a', KV_TOKEN: '' }).token).toBeUndefined();
 });
 
+it.each([{ KV_TOKEN_FILE: 'kv_abcdefgh_MadeUpMadeUp' }, { KV_CLIENT_KEY: pem('MadeUp') }])(
+  'does not repeat a secret that stands where the name of its file belongs',
+  (environment) => {
+    expect(() => fromEnv({ KV_URL: 'kvs://a', ...environment })).toThrow(
+      /^\w+ must name a file, but it holds the content of one$/,
+    );
+  },
+);
+
 it('leaves the files alone where nothing is encrypted', () => {
-  expect(fromEnv({ KV_URL: 'kv://a', KV_CA: '/nowhere' })).toEqual({ nodes: ['a:7400'], timeoutMs: 5000 });
+  expect(fromEnv({ KV_URL: 'kv://a', KV_CA: '/nowhere' })).toEqual({ nodes: ['a:7400'] });
 });
 
 it.each([

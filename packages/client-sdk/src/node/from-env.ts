@@ -1,6 +1,8 @@
 /** Where a cluster is and how to meet it, from the environment: the variables that `kv init` prints. */
 import { readFileSync } from 'node:fs';
 import { type ConnectOptions, KvError, type TlsOptions } from '../core/index.ts';
+import { atCaller } from '../core/errors.ts';
+import { hasToken } from '../core/redact.ts';
 import { parseTarget } from '../core/target.ts';
 import { asciiText } from '../core/tls-options.ts';
 
@@ -22,7 +24,11 @@ export function fromEnv(
     Object.fromEntries(Object.entries(files).map(([name, variable]) => [name, readNamed(variable, environment)]));
   const { KV_TOKEN: text, KV_TOKEN_FILE: file } = environment;
   const token = text || (file ? () => readText('KV_TOKEN_FILE', file) : undefined);
-  return parseTarget(url, { tls, token });
+  try {
+    return parseTarget(url, { tls, token });
+  } catch (error) {
+    throw atCaller(error);
+  }
 }
 
 function readNamed(variable: string, environment: Readonly<Record<string, string | undefined>>): string | undefined {
@@ -38,6 +44,9 @@ function readText(variable: string, path: string): string {
 }
 
 function readBytes(variable: string, path: string): Uint8Array {
+  if (hasToken(path) || path.includes('-----BEGIN ')) {
+    throw invalid(`${variable} must name a file, but it holds the content of one`);
+  }
   try {
     return readFileSync(path);
   } catch (cause) {

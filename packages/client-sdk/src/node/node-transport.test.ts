@@ -5,6 +5,9 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { Link } from '../core/ports.ts';
 import { nodeTransport } from './node-transport.ts';
 
+// The transport ignores fake timers, but these tests use them.
+vi.mock('./real-time.ts', () => ({ setImmediate, setTimeout: (run: () => void, ms: number) => setTimeout(run, ms) }));
+
 const accepted = 'HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: kv/1\r\n\r\n';
 
 let server: Server;

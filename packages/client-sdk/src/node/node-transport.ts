@@ -8,6 +8,7 @@ import { Outbox } from '@kv/wire';
 import type { Link, LinkHandlers, TlsOptions, Transport } from '../core/index.ts';
 import { splitAddress } from '../core/index.ts';
 import { describeAnswer, describeFailure } from './link-failure.ts';
+import { setImmediate, setTimeout } from './real-time.ts';
 
 const keepAliveMs = 15_000;
 /** How long a node may take to end its side of a connection. While a socket is open, the process does not exit. */

@@ -40,6 +40,8 @@ export class FakeNode {
   dataCentre: string | undefined;
   /** Accepts links and says no hello, until it is told to by {@link FakeCluster.greet}. */
   isDumb = false;
+  /** The founding id in its hello. */
+  founding: Uint8Array = new Uint8Array(0);
   /** Has not heard of any token yet. */
   isBehind = false;
   behaviour: Behaviour;
@@ -82,6 +84,11 @@ export class FakeCluster {
   readonly time = new VirtualTime();
   readonly nodes: readonly FakeNode[];
   readonly dials: string[] = [];
+  /** The codes of the warnings that clients gave. */
+  readonly warnings: string[] = [];
+  /** Where a dial to an address leads. `dropped`: nowhere, and nobody says so. Undefined: it is refused. */
+  route: (address: string) => FakeNode | 'dropped' | undefined = (address) =>
+    this.nodes.find((node) => node.address === address);
   epoch = 1;
   /** Those that nodes take. Undefined: they ask nobody who he is. */
   tokens: ReadonlySet<string> | undefined;
@@ -101,7 +108,8 @@ export class FakeCluster {
     let drawn = 0;
     const bytes = (count: number): Uint8Array => Uint8Array.from({ length: count }, (_, index) => index + drawn);
     const random = { next: () => (drawn = (drawn * 16_807 + 11) % 2_147_483_647) / 2_147_483_647, bytes };
-    return { clock: this.time.clock, timers: this.time, random, transport: this.#transport };
+    const warn = (code: string): void => void this.warnings.push(code);
+    return { clock: this.time.clock, timers: this.time, random, transport: this.#transport, warn };
   }
 
   node(index: number): FakeNode {
@@ -142,6 +150,11 @@ export class FakeCluster {
     for (const link of this.#links.get(node) ?? []) link.break('connection reset');
   }
 
+  /** A NAT forgets all links: what is sent on them vanishes, and new ones work. */
+  forgetLinks(): void {
+    for (const links of this.#links.values()) for (const link of links) link.close();
+  }
+
   /** Has a dumb node speak: it says hello on the links that it has accepted. */
   greet(node: FakeNode): void {
     node.isDumb = false;
@@ -178,11 +191,10 @@ export class FakeCluster {
   readonly #transport: Transport = {
     open: (address, handlers) => {
       this.dials.push(address);
-      return new FakeLink(
-        this,
-        this.nodes.find((node) => node.address === address),
-        handlers,
-      );
+      const node = this.route(address);
+      return node === 'dropped'
+        ? { send: () => undefined, close: () => undefined }
+        : new FakeLink(this, node, handlers);
     },
   };
 
@@ -249,10 +261,17 @@ class FakeLink implements Link {
       if (frame.message.type === 'hello' || this.#node.isDumb) continue;
       this.#node.received.push(frame);
       const isTopology = frame.message.type === 'topology-request';
-      const answer = isTopology ? this.#cluster.topology() : this.#node.behaviour(frame.message, this.#node);
+      const answer = isTopology ? this.#topologyFor(frame) : this.#node.behaviour(frame.message, this.#node);
       if (answer === 'break') this.break('connection reset');
       else if (answer !== 'silence') this.#answer(frame.header.operationId, answer, this.#node.worksForMs);
     }
+  }
+
+  /** For a keyspace that it does not know, a node asks the voters first. */
+  #topologyFor({ header }: Frame): Message {
+    const voters = this.#cluster.nodes.slice(0, 5);
+    const isUnheard = header.keyspaceId !== 0 && 2 * voters.filter(({ isUp }) => isUp).length <= voters.length;
+    return isUnheard ? { type: 'error', code: 'TOO_FEW_VOTERS', message: 'alone' } : this.#cluster.topology();
   }
 
   #answer(operationId: number, message: Message, afterMs = 0): void {
@@ -313,6 +332,6 @@ function helloOf(node: FakeNode): Hello {
     nodeId: node.id,
     role: 'node',
     generation: 1,
-    authentication: new Uint8Array(0),
+    authentication: node.founding,
   };
 }
