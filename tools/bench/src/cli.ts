@@ -3,6 +3,7 @@ import { clusterSuite } from './cluster/cluster-suite.ts';
 import { UsageError } from './command-line.ts';
 import { elasticSuite } from './elastic/elastic-suite.ts';
 import { growthSuite } from './growth/growth-suite.ts';
+import { joinSuite } from './elastic/join-suite.ts';
 import { overloadSuite } from './overload/overload-suite.ts';
 import { storageSuite } from './storage/storage-suite.ts';
 import { runSuite } from './suite.ts';
@@ -12,6 +13,7 @@ const suites = new Map([
   ['cluster', { usage: clusterSuite.usage, run: (argv: readonly string[]) => runSuite(clusterSuite, argv) }],
   ['growth', { usage: growthSuite.usage, run: (argv: readonly string[]) => runSuite(growthSuite, argv) }],
   ['elastic', { usage: elasticSuite.usage, run: (argv: readonly string[]) => runSuite(elasticSuite, argv) }],
+  ['join', { usage: joinSuite.usage, run: (argv: readonly string[]) => runSuite(joinSuite, argv) }],
   ['overload', { usage: overloadSuite.usage, run: (argv: readonly string[]) => runSuite(overloadSuite, argv) }],
 ]);
 

@@ -1,9 +1,9 @@
 /** What a run found, as `--json` prints it, and as text. */
 import { describeRun, type Run } from '../report/describe.ts';
-import { alignColumns, formatDuration, formatMiB, formatNumber, formatSize } from '../report/formatting.ts';
+import { alignColumns, formatDuration, formatNumber, formatSize } from '../report/formatting.ts';
 import { describeTargets, judge, type Target, type TargetResult } from '../report/targets.ts';
 import type { LoadOptions, Phase } from './elastic-load.ts';
-import type { Alone, Elastic } from './elastic-run.ts';
+import type { Elastic } from './elastic-run.ts';
 
 export interface ElasticReport extends Elastic, LoadOptions, Run {
   readonly suite: 'elastic';
@@ -14,27 +14,22 @@ const targets: readonly Target[] = [
   { workload: 'time', must: 10, aim: 5, unit: 'minutes' },
   { workload: 'copies', must: 1.05, aim: 1, unit: '×' },
   { workload: 'latency', must: 3, aim: 1.5, unit: '×' },
-  { workload: 'alone', must: 2, aim: 1, unit: '×' },
 ];
 
 const meanings: Readonly<Record<string, string>> = {
   time: 'to join and to leave',
   copies: 'copies that moved, over the fewest that have to',
   latency: 'p99 while copies move, over that before or 17 ms',
-  alone: 'to join without load, over the time to copy the same files',
 };
 /** Three times that is what users may notice. */
 const unnoticedUs = 50_000 / 3;
-/** Of fewer bytes the members agree on their moves for longer than they copy. */
-const leastBytes = 100_000_000;
 
-export function judgeElastic({ before, joining, leaving, alone }: Elastic): TargetResult[] {
+export function judgeElastic({ before, joining, leaving }: Elastic): TargetResult[] {
   const slowest = Math.max(joining.p99Us ?? 0, leaving.p99Us ?? 0);
   const figures: Readonly<Record<string, number | undefined>> = {
     time: (joining.seconds + leaving.seconds) / 60,
     copies: (joining.takenCopies + leaving.takenCopies) / (joining.idealCopies + leaving.idealCopies),
     latency: slowest / Math.max(before.p99Us ?? 0, unnoticedUs),
-    alone: alone.bytes < leastBytes ? undefined : alone.seconds / alone.copySeconds,
   };
   return judge(targets, ({ workload }) => figures[workload]);
 }
@@ -46,7 +41,7 @@ export function failuresIn({ before, joining, between, leaving }: Elastic): numb
 }
 
 export function printReport(report: ElasticReport, print: (line: string) => void): void {
-  const { values, valueBytes, perSecond, before, joining, between, leaving, staleReads, lost, alone } = report;
+  const { values, valueBytes, perSecond, before, joining, between, leaving, staleReads, lost } = report;
   for (const line of describeRun(report)) print(line);
   print(
     `\n${formatNumber(values)} values of ${formatSize(valueBytes)}, ${perSecond} operations per second, half of them writes\n`,
@@ -59,14 +54,8 @@ export function printReport(report: ElasticReport, print: (line: string) => void
   ];
   const rows = phases.map(([name, phase]) => [name, ...describePhase(phase)]);
   for (const line of alignColumns([['', 'seconds', 'done', 'failed', 'p50', 'p99'], ...rows], 1)) print(line);
-  print(`\nlost writes: ${lost}, stale reads: ${staleReads}`);
-  print(`${describeAlone(alone)}\n`);
+  print(`\nlost writes: ${lost}, stale reads: ${staleReads}\n`);
   for (const line of describeTargets(report.targets, ({ workload }) => meanings[workload] ?? '')) print(line);
-}
-
-function describeAlone({ seconds, bytes, copySeconds }: Alone): string {
-  const files = `its ${formatMiB(bytes)} of files are copied in ${copySeconds.toFixed(1)} s`;
-  return `without load a fourth node joins in ${seconds.toFixed(1)} s; ${files}`;
 }
 
 function describePhase({ seconds, done, failed, p50Us = 0, p99Us = 0 }: Phase): string[] {

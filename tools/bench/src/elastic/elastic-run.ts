@@ -1,9 +1,8 @@
-/** A fourth node joins three and leaves again, while clients read and write; then it joins once more, while nobody does. */
+/** A fourth node joins three and leaves again, while clients read and write. */
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { connect } from '@kv/client-sdk';
 import { askNode, LocalCluster, type LocalNode } from '@kv/local-cluster';
-import { copyFolder } from '../measurement/copy-folder.ts';
 import { ElasticLoad, type LoadOptions, type Phase } from './elastic-load.ts';
 import { type MovedCopies, PlanWatch } from './plan-watch.ts';
 
@@ -21,15 +20,6 @@ export interface Move extends Phase, MovedCopies {
   readonly takenCopies: number;
 }
 
-/** A join without load. */
-export interface Alone {
-  /** From the moment at which the node listened until it had its part of the data. */
-  readonly seconds: number;
-  /** The files that it had then, and how long the file system took to copy them. */
-  readonly bytes: number;
-  readonly copySeconds: number;
-}
-
 export interface Elastic {
   readonly before: Phase;
   readonly joining: Move;
@@ -39,7 +29,6 @@ export interface Elastic {
   readonly staleReads: number;
   /** Keys that have less than was acknowledged at the end. */
   readonly lost: number;
-  readonly alone: Alone;
 }
 
 export async function runElastic(options: ElasticOptions): Promise<Elastic> {
@@ -79,9 +68,7 @@ export async function runElastic(options: ElasticOptions): Promise<Elastic> {
     await load.stop();
     say('reading everything back');
     const lost = await load.countLost();
-    say('a fourth node joins without load');
-    const alone = await joinAlone(cluster, watched, join(data, 'copied'));
-    return { before, joining, between, leaving, staleReads: load.staleReads, lost, alone };
+    return { before, joining, between, leaving, staleReads: load.staleReads, lost };
   } finally {
     await load.stop();
   }
@@ -98,16 +85,4 @@ async function copiesTakenBy(nodes: readonly LocalNode[]): Promise<number> {
     taken += status.counters.copiesTaken;
   }
   return taken;
-}
-
-/** @param copied a new folder for the copies of the node's files */
-async function joinAlone(cluster: LocalCluster, watched: PlanWatch, copied: string): Promise<Alone> {
-  const node = await cluster.join();
-  const startedAt = performance.now();
-  await watched.until(4);
-  const seconds = (performance.now() - startedAt) / 1000;
-  // As long as it runs it may remove files that are about to be copied.
-  await node.stop();
-  const { bytes, seconds: copySeconds } = await copyFolder(join(cluster.data, node.name), copied);
-  return { seconds, bytes, copySeconds };
 }

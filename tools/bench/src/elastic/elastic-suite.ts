@@ -1,14 +1,11 @@
 /** `npm run bench -- elastic`: a fourth node joins three and leaves again under load. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
 import { defaultDataFolder, parseOptions, readInteger } from '../command-line.ts';
-import { packageVersion } from '../measurement/package-version.ts';
-import { describePlatform } from '../measurement/platform.ts';
 import type { Progress } from '../progress.ts';
 import type { Suite } from '../suite.ts';
 import type { LoadOptions } from './elastic-load.ts';
 import { type ElasticReport, failuresIn, judgeElastic, printReport } from './elastic-report.ts';
 import { runElastic } from './elastic-run.ts';
+import { inNewFolder } from './in-new-folder.ts';
 
 interface ElasticArguments extends LoadOptions {
   readonly json: boolean;
@@ -53,19 +50,9 @@ export function parseElasticArguments(argv: readonly string[]): ElasticArguments
 }
 
 async function measure(args: ElasticArguments, progress: Progress, signal: AbortSignal): Promise<ElasticReport> {
-  const { json: _, data, quick, ...options } = args;
-  const started = performance.now();
-  const startedAt = new Date().toISOString();
-  const platform = describePlatform(data);
-  const folder = mkdtempSync(join(data, 'kv-bench-'));
-  try {
-    const found = await runElastic({ ...options, data: folder, signal, say: (what) => progress.say(what) });
-    const seconds = (performance.now() - started) / 1000;
-    const versions = { ours: packageVersion('@kv/client-sdk') };
-    const { calmSeconds: __, ...load } = options;
-    const facts = { suite: 'elastic', quick, startedAt, seconds, platform, versions } as const;
-    return { ...facts, ...load, ...found, targets: judgeElastic(found) };
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+  const { values, valueBytes, perSecond, calmSeconds } = args;
+  const load = { values, valueBytes, perSecond };
+  const say = (what: string): void => progress.say(what);
+  const { run, found } = await inNewFolder(args, (data) => runElastic({ ...load, calmSeconds, data, signal, say }));
+  return { suite: 'elastic', ...run, ...load, ...found, targets: judgeElastic(found) };
 }

@@ -1,8 +1,7 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { copyFolder } from './copy-folder.ts';
 import { allocatedBytes, listFiles } from './directory.ts';
 import { mountType } from './file-system.ts';
 import { median } from './median.ts';
@@ -51,21 +50,6 @@ describe('a directory', () => {
       truncateSync(join(directory, 'sparse'), 1024 ** 3);
       expect(listFiles(directory)).toHaveLength(2);
       expect(allocatedBytes(directory)).toBeLessThan(1024 ** 2);
-    } finally {
-      rmSync(directory, { recursive: true });
-    }
-  });
-
-  it('is copied with all that lies below it', async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'bench-test-'));
-    try {
-      mkdirSync(join(directory, 'from/below'), { recursive: true });
-      writeFileSync(join(directory, 'from/one'), 'one');
-      writeFileSync(join(directory, 'from/below/two'), 'two and more');
-      const copied = await copyFolder(join(directory, 'from'), join(directory, 'to'));
-      expect(copied.bytes).toBe(15);
-      expect(copied.seconds).toBeGreaterThan(0);
-      expect(readFileSync(join(directory, 'to/below/two'), 'utf8')).toBe('two and more');
     } finally {
       rmSync(directory, { recursive: true });
     }

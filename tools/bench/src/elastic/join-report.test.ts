@@ -1,0 +1,14 @@
+import { expect, it } from 'vitest';
+import { judgeJoin } from './join-report.ts';
+
+const streamed = { bytes: 1_000_000_000, seconds: 3, processorSeconds: 2 };
+const join = { seconds: 9, giversSeconds: 2, receiverSeconds: 3, cleanupSeconds: 7, streamed };
+
+it('a join is judged by the processor time of all nodes', () => {
+  expect(judgeJoin(join)).toMatchObject([{ measured: 2.5, reached: 'must' }]);
+  expect(judgeJoin({ ...join, giversSeconds: 3.1 })).toMatchObject([{ reached: 'missed' }]);
+});
+
+it('a join of less than a gigabyte is not judged', () => {
+  expect(judgeJoin({ ...join, streamed: { ...streamed, bytes: 999_000_000 } })).toEqual([]);
+});

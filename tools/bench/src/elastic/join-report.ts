@@ -1,0 +1,46 @@
+/** What a join costs, as `--json` prints it, and as text. */
+import { describeRun, type Run } from '../report/describe.ts';
+import { alignColumns, formatMiB, formatNumber, formatSize } from '../report/formatting.ts';
+import { describeTargets, judge, type Target, type TargetResult } from '../report/targets.ts';
+import type { Join } from './join-run.ts';
+
+export interface JoinReport extends Run {
+  readonly suite: 'join';
+  readonly values: number;
+  readonly valueBytes: number;
+  readonly join: Join;
+  readonly targets: readonly TargetResult[];
+}
+
+const target: Target = { workload: 'join', against: 'streaming', must: 3, aim: 1.5, unit: '×' };
+/** With fewer bytes, the start of the node and the changes of the topology take much of the time. */
+const leastBytes = 1_000_000_000;
+
+export function judgeJoin(join: Join): TargetResult[] {
+  return judge([target], () => (join.streamed.bytes < leastBytes ? undefined : timesStreaming(join)));
+}
+
+function timesStreaming({ giversSeconds, receiverSeconds, streamed }: Join): number {
+  return (giversSeconds + receiverSeconds) / streamed.processorSeconds;
+}
+
+export function printJoinReport(report: JoinReport, print: (line: string) => void): void {
+  const { values, valueBytes, join, targets } = report;
+  const { seconds, giversSeconds, receiverSeconds, cleanupSeconds, streamed } = join;
+  for (const line of describeRun(report)) print(line);
+  print(
+    `\n${formatNumber(values)} values of ${formatSize(valueBytes)}; the new node got ${formatMiB(streamed.bytes)}\n`,
+  );
+  const rows = [
+    ['', 'seconds', 'processor seconds'],
+    ['the join', seconds.toFixed(1), (giversSeconds + receiverSeconds).toFixed(2)],
+    ['  the three old nodes', '', giversSeconds.toFixed(2)],
+    ['  the new node', '', receiverSeconds.toFixed(2)],
+    ['bare streaming of the same files', streamed.seconds.toFixed(1), streamed.processorSeconds.toFixed(2)],
+    ['afterwards the old nodes free their room', '', cleanupSeconds.toFixed(2)],
+  ];
+  for (const line of alignColumns(rows, 1)) print(line);
+  print('');
+  if (targets.length === 0) print(`${formatNumber(timesStreaming(join))} × bare streaming; not judged below 1 GB`);
+  else for (const line of describeTargets(targets, () => 'processor time, over that of bare streaming')) print(line);
+}

@@ -1,0 +1,97 @@
+/** A fourth node joins three that have no clients. Then a bare program streams the files that the new node has. */
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { connect } from '@kv/client-sdk';
+import { LocalCluster, type LocalNode } from '@kv/local-cluster';
+import { listFiles } from '../measurement/directory.ts';
+import { sumProcessorTimeUs } from '../measurement/process-io.ts';
+import { ElasticLoad } from './elastic-load.ts';
+import { PlanWatch } from './plan-watch.ts';
+import { type Streamed, streamFiles } from './stream-files.ts';
+
+export interface JoinOptions {
+  readonly values: number;
+  readonly valueBytes: number;
+  /** A new folder, which the caller removes. */
+  readonly data: string;
+  readonly say: (what: string) => void;
+  readonly signal: AbortSignal;
+}
+
+/** Processor time is in seconds, over all threads and with the kernel's work for them. */
+export interface Join {
+  /** From the start of the new node until no copy moves any more. */
+  readonly seconds: number;
+  /** Processor time of the three old nodes in that time. */
+  readonly giversSeconds: number;
+  /** Processor time of the new node, with its start, and with the flushes and compactions that follow the join. */
+  readonly receiverSeconds: number;
+  /** Processor time of the old nodes after the join: they compact their files to free the room of the copies that they gave. */
+  readonly cleanupSeconds: number;
+  /** The run of the bare program with the median processor time. */
+  readonly streamed: Streamed;
+}
+
+const streamRuns = 3;
+/** Nodes are quiet when together they use less than this share of one processor. */
+const quietShare = 0.1;
+/** Longer than a storage engine waits before it compacts in idle time. */
+const quietSeconds = 7;
+const dataFile = /\.(run|values|log)$/;
+
+export async function runJoin({ values, valueBytes, data, say, signal }: JoinOptions): Promise<Join> {
+  await using cluster = await LocalCluster.start({ nodes: 3, port: 'free', data: join(data, 'cluster'), signal });
+  await cluster.waitReady();
+  const givers = cluster.nodes;
+  say(`writing ${values} values`);
+  {
+    await using client = await connect({ nodes: givers.map(({ address }) => address) });
+    await new ElasticLoad(client.keyspace<Uint8Array>('default'), { values, valueBytes, perSecond: 0 }).fill();
+  }
+  say('waiting for compactions');
+  await untilQuiet(givers, signal);
+
+  say('a fourth node joins');
+  using watched = new PlanWatch(cluster.node(1).address, signal);
+  const [startedAt, before] = [performance.now(), processorSeconds(givers)];
+  const receiver = await cluster.join();
+  await watched.until(4);
+  const [endedAt, after] = [performance.now(), processorSeconds(givers)];
+  say('waiting for compactions');
+  await untilQuiet([receiver], signal);
+  const receiverSeconds = processorSeconds([receiver]);
+  await untilQuiet(givers, signal);
+  const cleanupSeconds = processorSeconds(givers) - after;
+  await cluster.stop();
+
+  say('streaming the files of the fourth node');
+  const files = listFiles(join(cluster.data, receiver.name)).filter((path) => dataFile.test(path));
+  const streamed = await streamSeveralTimes(files, join(data, 'streamed'), signal);
+  const seconds = (endedAt - startedAt) / 1000;
+  return { seconds, giversSeconds: after - before, receiverSeconds, cleanupSeconds, streamed };
+}
+
+async function streamSeveralTimes(files: readonly string[], to: string, signal: AbortSignal): Promise<Streamed> {
+  const runs: Streamed[] = [];
+  while (runs.length < streamRuns) {
+    runs.push(await streamFiles(files, to, signal));
+    rmSync(to, { recursive: true });
+  }
+  return runs.sort((a, b) => a.processorSeconds - b.processorSeconds)[(streamRuns - 1) / 2] as Streamed;
+}
+
+async function untilQuiet(nodes: readonly LocalNode[], signal: AbortSignal): Promise<void> {
+  for (let used = Infinity; used >= quietShare * quietSeconds; ) {
+    const before = processorSeconds(nodes);
+    await delay(quietSeconds * 1000, undefined, { signal });
+    used = processorSeconds(nodes) - before;
+  }
+}
+
+function processorSeconds(nodes: readonly LocalNode[]): number {
+  const us = sumProcessorTimeUs(nodes.map(({ pid }) => pid));
+  if (us === undefined)
+    throw new Error('the processor time of a node cannot be read: it has ended, or this is not Linux');
+  return us / 1e6;
+}
