@@ -131,3 +131,31 @@ describe('a hash tree', () => {
     expect(() => new HashTree({ levels })).toThrow(AntiEntropyError);
   });
 });
+
+describe('the bytes of a tree', () => {
+  const bytes = fc.uint8Array({ minLength: 1, maxLength: 8 });
+
+  it('give a tree with the same hashes on all levels', () => {
+    fc.assert(
+      fc.property(fc.integer({ min: 1, max: 3 }), fc.array(fc.tuple(bytes, bytes)), (levels, entries) => {
+        const tree = new HashTree({ levels });
+        for (const [key, version] of entries) tree.replace(key, undefined, version);
+        const loaded = HashTree.fromBytes(tree.toBytes());
+        expect([loaded.levels, loaded.entries]).toEqual([levels, entries.length]);
+        for (let level = 0; level <= levels; level += 1) {
+          const nodes = [...Array(16 ** level).keys()];
+          expect(loaded.differing(level, nodes, tree.hashesOf(level, nodes))).toEqual([]);
+        }
+      }),
+      { numRuns: 30 },
+    );
+  });
+
+  it('are refused if they are too short or too long', () => {
+    const tree = new HashTree({ levels: 1 });
+    tree.replace(Uint8Array.of(1), undefined, Uint8Array.of(2));
+    const whole = tree.toBytes();
+    const wrong = [Uint8Array.of(...whole, 0), ...Array.from(whole, (_, length) => whole.subarray(0, length))];
+    for (const each of wrong) expect(() => HashTree.fromBytes(each)).toThrow('are no hash tree');
+  });
+});

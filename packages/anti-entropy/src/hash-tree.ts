@@ -19,6 +19,8 @@ export const hashBytes = 8;
 export const fanOut = 16;
 const bitsPerLevel = 4;
 export const mostLevels = 5;
+/** The levels and the number of entries, with which the bytes of a tree begin. */
+const headBytes = 9;
 /** Of each level, and of the one behind the last: each write of a key asks for some. */
 const firstNodes = Array.from({ length: mostLevels + 2 }, (_, level) => (nodesOf(level) - 1) / (fanOut - 1));
 
@@ -42,6 +44,50 @@ export class HashTree {
       throw new AntiEntropyError('INVALID_OPTION', `levels must be an integer from 1 to ${mostLevels}, got ${levels}`);
     }
     this.levels = levels;
+  }
+
+  /** The tree that {@link toBytes} wrote. @throws AntiEntropyError INVALID_OPTION for bytes that are no tree */
+  static fromBytes(bytes: Uint8Array): HashTree {
+    const malformed = () => new AntiEntropyError('INVALID_OPTION', `these ${bytes.length} bytes are no hash tree`);
+    if (bytes.length < headBytes) throw malformed();
+    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    const tree = new HashTree({ levels: view.getUint8(0) });
+    tree.#entries = Number(view.getBigInt64(1));
+    const leaves = tree.#entries === 0 ? 0 : nodesOf(tree.levels);
+    let at = headBytes + leaves / 8;
+    for (let leaf = 0; leaf < leaves; leaf += 1) {
+      if (((bytes[headBytes + (leaf >> 3)] ?? 0) & (1 << (leaf & 7))) === 0) continue;
+      if (at + hashBytes > bytes.length) throw malformed();
+      tree.#toggleLeaf(leaf, view.getInt32(at), view.getInt32(at + 4));
+      at += hashBytes;
+    }
+    if (at !== bytes.length) throw malformed();
+    return tree;
+  }
+
+  /**
+   * `u8 levels · i64 entries`, and unless the tree is empty a bitmap of the leaves whose hashes are not zero, and these hashes. Integers
+   * are big endian. The bytes have no checksum.
+   */
+  toBytes(): Uint8Array {
+    const leaves = this.#entries === 0 ? 0 : nodesOf(this.levels);
+    const first = firstNodeOf(this.levels);
+    const bytes = new Uint8Array(headBytes + leaves / 8 + leaves * hashBytes);
+    const view = new DataView(bytes.buffer);
+    view.setUint8(0, this.levels);
+    view.setBigInt64(1, BigInt(this.#entries));
+    let at = headBytes + leaves / 8;
+    for (let leaf = 0; leaf < leaves; leaf += 1) {
+      const high = this.#laneAt(first + leaf, 0);
+      const low = this.#laneAt(first + leaf, 1);
+      if (high === 0 && low === 0) continue;
+      const inBitmap = headBytes + (leaf >> 3);
+      view.setUint8(inBitmap, view.getUint8(inBitmap) | (1 << (leaf & 7)));
+      view.setInt32(at, high);
+      view.setInt32(at + 4, low);
+      at += hashBytes;
+    }
+    return bytes.slice(0, at);
   }
 
   /** Entries that were added and not removed. */
@@ -83,13 +129,18 @@ export class HashTree {
   /** Exclusive or: adding and removing are the same but for the count. */
   #toggle(keyHash: Digest, version: Uint8Array, count: 1 | -1): void {
     const { high, low } = digestEntry(keyHash, version);
+    this.#toggleLeaf(nodeOf(keyHash, this.levels), high, low);
+    this.#entries += count;
+  }
+
+  /** Changes a leaf and all nodes above it. */
+  #toggleLeaf(leaf: number, high: number, low: number): void {
     const lanes = (this.#lanes ??= new Int32Array(2 * firstNodeOf(this.levels + 1)));
-    for (let level = 0; level <= this.levels; level += 1) {
-      const at = 2 * (firstNodeOf(level) + nodeOf(keyHash, level));
+    for (let level = this.levels, node = leaf; level >= 0; level -= 1, node >>>= bitsPerLevel) {
+      const at = 2 * (firstNodeOf(level) + node);
       lanes[at] = (lanes[at] as number) ^ high;
       lanes[at + 1] = (lanes[at + 1] as number) ^ low;
     }
-    this.#entries += count;
   }
 
   #laneAt(node: number, lane: 0 | 1): number {

@@ -20,6 +20,7 @@ import { MovePlans } from './moving/move-plans.ts';
 import { type Given, Parts } from './parts.ts';
 import type { ClusterNodePorts, Timer } from './ports.ts';
 import type { RepairDebt } from './repair/repairer.ts';
+import { saveTrees } from './repair/saved-trees.ts';
 import type {
   ChangeRequest,
   ChangeResult,
@@ -53,6 +54,7 @@ export class ClusterNode {
   readonly #working: readonly { tick(): void; stop?(): void }[];
   readonly #clientServer: ClientServer;
   #ticking: Timer | undefined;
+  #closing: Promise<void> | undefined;
   /** `left`: it serves nobody any more, and its own requests come to an end. */
   #state: 'opened' | 'running' | 'left' | 'stopped' = 'opened';
 
@@ -220,11 +222,18 @@ export class ClusterNode {
     return statusOf(this.#parts, this.admission.heldBytes);
   }
 
-  /** Stops serving and closes the storage. Idempotent. */
-  async close(): Promise<void> {
+  /** Stops serving, closes the storage and saves the hash trees. Further calls return the same promise. */
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    const isSound = this.#state === 'opened' || this.#state === 'running';
     this.#halt();
     await this.#parts.clocks.close().catch(() => undefined);
     await this.#parts.engine.close();
+    if (isSound) await saveTrees(this.#ports, this.#parts);
   }
 
   get #takesFrames(): boolean {

@@ -33,6 +33,7 @@ export type { PurgeDebt } from './purge/purger.ts';
 export { Watermarks, type WatermarksDependencies } from './purge/watermarks.ts';
 export { RecurringFaults } from './recurring-faults.ts';
 export { mayBeSpentLater, sealedBallot } from './repair/range-records.ts';
+export { readTreesFile, type SavedTree, type TreesFile } from './repair/trees-file.ts';
 export { RangeTree, type VersionChange, type WriteNote } from './repair/range-tree.ts';
 export type { RepairDebt } from './repair/repairer.ts';
 export * from './requests.ts';

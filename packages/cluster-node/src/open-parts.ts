@@ -15,6 +15,8 @@ import { forgetOthers } from './membership/member-lives.ts';
 import { hasLeft } from './membership/membership.ts';
 import { type ClusterNodeOptions, defaultOptions } from './options.ts';
 import type { ClusterNodePorts } from './ports.ts';
+import { loadTrees } from './repair/saved-trees.ts';
+import type { SavedTree } from './repair/trees-file.ts';
 import { readDotActor } from './replica/dot-actor.ts';
 import { checkTopologyConfig, type TopologyConfig } from './topology/topology-config.ts';
 import { recallTopology } from './topology/topology-store.ts';
@@ -52,6 +54,8 @@ export interface NodeParts {
   readonly storageClock: FollowingClock;
   readonly options: ClusterNodeOptions;
   readonly dotActor: string;
+  /** The member takes them out, so that a tree is freed when its range goes. */
+  readonly savedTrees: SavedTree[];
 }
 
 type ExpectedIdentity = Omit<Identity, 'generation'> & { readonly create: boolean };
@@ -87,13 +91,24 @@ export async function openParts<Member>(
     options.storage,
   );
   try {
+    const savedTrees = previous === undefined ? [] : await loadTrees(ports, engine, previous);
     const identity = await raiseGeneration(fileSystem, engine, expected, previous);
     if (restored) await Promise.all([forgetOthers(engine), forgetGenerations(engine)]);
     const topology = await recallTopology(engine, origin);
     checkSame('cluster', clusterId, topology.clusterId);
     if (!topology.members.some(({ id }) => id === nodeId)) throw hasLeft(nodeId);
     const dotActor = await readDotActor(engine, nodeId, ports.clock.wallMs());
-    return make({ topology, addresses, identity, founding, engine, storageClock: clock, options, dotActor });
+    return make({
+      topology,
+      addresses,
+      identity,
+      founding,
+      engine,
+      storageClock: clock,
+      options,
+      dotActor,
+      savedTrees,
+    });
   } catch (error) {
     await engine.close();
     throw error;

@@ -134,7 +134,7 @@ export class Parts extends Basis {
   readonly watermarks: Watermarks = this.strategies.watermarks(this);
   readonly losses: Losses = this.strategies.losses(this.engine);
   readonly ceiling: BallotCeiling = new BallotCeiling(this);
-  readonly trees: RangeTrees = new RangeTrees(this);
+  readonly trees: RangeTrees = new RangeTrees(this, this.given.opened.savedTrees.splice(0));
   readonly replica: Replica = new Replica(this);
   readonly lives: MemberLives = new MemberLives(this);
   readonly addresses: AddressBook = new AddressBook(this, this.given.opened.addresses);

@@ -73,4 +73,5 @@ export * from './siblings/sibling-record.ts';
 export * from './storage-key.ts';
 export * from './told-clock.ts';
 export * from './traceparent.ts';
+export * from './trees-file.ts';
 export * from './uuid.ts';

@@ -49,6 +49,8 @@ export class Purger {
   readonly #ranges = new Map<number, Purging>();
   #round: PurgeRound | undefined;
   #isSweeping = false;
+  /** The range that the sweep is looking through. */
+  #sweptRange: Range | undefined;
   #sweepMs = firstSweepMs;
   #sweepUntil = 0;
   /** Has the sweep that waits for its next turn go on. */
@@ -65,6 +67,11 @@ export class Purger {
     this.#sweepUntil = this.#parts.clock.monotonicMs() + this.#sweepMs;
     if (this.#isSweeping) this.#sweepOn();
     else void this.#sweepAll();
+  }
+
+  /** The rest of an interrupted sweep may hold deletions, and the saved hash trees must say so. */
+  stop(): void {
+    if (this.#sweptRange !== undefined) this.#parts.deletions.note(this.#sweptRange);
   }
 
   /** The one that is held back the longest, as far as this member knows; `undefined`: none is. */
@@ -176,12 +183,14 @@ export class Purger {
       const records = recordsIn(keyspace);
       const forget = (key: Uint8Array): Promise<boolean> => forgetRecord(this.#parts, records, { ...range, key });
       let after: Uint8Array | undefined;
+      this.#sweptRange = range;
       do {
         await this.#turn();
         const { spent, through } = await trees.spentIn(range, after, sweptAtOnce);
         if ((await Promise.all(spent.map(forget))).includes(false)) deletions.note(range);
         after = through;
       } while (after !== undefined);
+      this.#sweptRange = undefined;
     }
     this.#isSweeping = false;
   }

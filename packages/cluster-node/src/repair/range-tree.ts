@@ -39,10 +39,22 @@ export class RangeTree {
    */
   readonly #written = new Map<string, WrittenKey>();
   #isReading = false;
+  #untold = 0;
 
   constructor(levels: number) {
     this.#levels = levels;
     this.tree = new HashTree({ levels });
+  }
+
+  /** True if the tree counts all that is stored, and no write is under way. */
+  get isSettled(): boolean {
+    return this.complete && this.#untold === 0;
+  }
+
+  /** Takes a tree that counts all that is stored, in place of a scan. Call it before the first write. */
+  load(tree: HashTree): void {
+    this.tree = tree;
+    this.complete = true;
   }
 
   /**
@@ -57,6 +69,7 @@ export class RangeTree {
 
   /** A write was decided; `written` must follow once it is durable, or `notWritten`, with what this returned. */
   writing(key: Uint8Array, before: Uint8Array | undefined): WriteNote {
+    this.#untold += 1;
     if (this.complete) return false;
     const name = nameOf(key);
     const known = this.#written.get(name);
@@ -67,6 +80,7 @@ export class RangeTree {
 
   /** A write that was decided is durable. Writes of one key are told in the order in which they were decided. */
   written(key: Uint8Array, { before, after }: VersionChange, note: WriteNote): void {
+    this.#untold -= 1;
     if (note) this.#endNoted(key).counted = after;
     if (this.#counts(key)) this.tree.replace(key, before, after);
   }
@@ -76,6 +90,7 @@ export class RangeTree {
    * refuses them together.
    */
   notWritten(key: Uint8Array, note: WriteNote): void {
+    this.#untold -= 1;
     if (note) this.#endNoted(key);
   }
 

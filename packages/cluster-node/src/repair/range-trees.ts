@@ -6,6 +6,7 @@ import type { PlacedTopology } from '../topology/places.ts';
 import type { Topology } from '../topology/topology.ts';
 import { numberOfRange, type Range, rangeNumbered, type RangeRecords, recordsIn } from './range-records.ts';
 import type { RangeTree } from './range-tree.ts';
+import type { SavedTree } from './trees-file.ts';
 
 interface CountedRange {
   readonly range: Range;
@@ -43,10 +44,31 @@ export class RangeTrees {
   /** To be counted from the beginning, once what was being written is. */
   readonly #waiting = new Set<RangeTree>();
 
-  /** To be made before the first write. */
-  constructor(parts: RangeTreesParts) {
+  /**
+   * To be made before the first write.
+   * @param saved trees that count what is stored now; the other ranges are counted
+   */
+  constructor(parts: RangeTreesParts, saved: readonly SavedTree[] = []) {
     this.#parts = parts;
     this.follow(parts.topology(), rangesIn(parts.topology()).map(numberOfRange));
+    for (const each of saved) this.#load(each);
+  }
+
+  #load({ range, tree, hasDeletions }: SavedTree): void {
+    const { deletions, options } = this.#parts;
+    const counted = this.#trees.get(numberOfRange(range));
+    if (counted === undefined || tree.levels !== options.repairTreeLevels) return;
+    counted.tree.load(tree);
+    this.#uncounted.delete(counted);
+    // A write does not note a mere promise, which can be purged too. Only a look through the range finds these.
+    if (hasDeletions || counted.records.areRegisters) deletions.note(range);
+  }
+
+  /** The trees that count exactly what is stored of their ranges. */
+  toSave(): SavedTree[] {
+    const { deletions } = this.#parts;
+    const settled = [...this.#trees.values()].filter(({ tree }) => tree.isSettled);
+    return settled.map(({ range, tree: { tree } }) => ({ range, tree, hasDeletions: deletions.has(range) }));
   }
 
   /**

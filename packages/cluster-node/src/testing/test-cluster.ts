@@ -8,6 +8,7 @@ import type { MemberChange } from '../moving/member-change.ts';
 import type { ClusterNodeConfig } from '../open-parts.ts';
 import type { ClusterNodeOptions } from '../options.ts';
 import type { ClusterNodePorts, DiskSpace } from '../ports.ts';
+import { removeTreesFile } from '../repair/trees-file.ts';
 import type {
   ChangeRequest,
   ChangeResult,
@@ -201,6 +202,12 @@ export class TestCluster {
 
   /** The member's process ends at once: what was synced survives, and the others find its links lost. */
   async kill(member: TestMember): Promise<void> {
+    await this.stop(member);
+    await removeTreesFile(member.disk);
+  }
+
+  /** As {@link kill}, but the member stops in order, and saves its hash trees. */
+  async stop(member: TestMember): Promise<void> {
     for (const other of this.members) if (other !== member) this.cut(member, other);
     await member.node?.close();
     member.node = undefined;

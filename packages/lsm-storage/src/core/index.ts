@@ -12,6 +12,7 @@ export { readLogFiles } from './care/read-log.ts';
 export { repair, type RepairPorts, type RepairReport } from './care/repair.ts';
 export type { VerifyOptions, VerifyReport } from './care/verify.ts';
 export type { Durability, PurgeOptions, RecoveryMode, StorageOptions } from './options.ts';
+export { LOCK_FILE } from './file-names.ts';
 export * from './jobs/job.ts';
 export type { JobPorts } from './jobs/flush.ts';
 export { runJob } from './jobs/run-job.ts';

@@ -38,7 +38,7 @@ export class Operator {
     else if (disk.wiped && code === 'IDENTITY_MISSING') node.leaveOut();
     else if (disk.isSetBack && code === 'GENERATION_BEHIND') this.#restoreLatest(node);
     else if (disk.rot.happened && refusesRot(what, code)) this.#tryAgain(node);
-    else if (disk.space.hasRefused && code === 'DISK_FULL' && what === 'could not start') this.#restart(node);
+    else if (disk.space.hasRefused && code === 'DISK_FULL' && what !== 'stopped by itself') this.#restart(node);
     else this.#events.failed(`${node.machine.name} ${what}: ${messageOf(error)}`);
   }
 

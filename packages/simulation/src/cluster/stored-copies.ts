@@ -2,7 +2,7 @@
  * What the replicas hold in the end, read from their disks by a storage engine of its own: past every cache and
  * cover.
  */
-import { mayBeSpentLater, type Topology } from '@kv/cluster-node';
+import { mayBeSpentLater, readTreesFile, type Topology } from '@kv/cluster-node';
 import { openManifestImage } from '@kv/lsm-storage';
 import { type StorageClock, StorageEngine, StorageError } from '@kv/lsm-storage/core';
 import {
@@ -16,6 +16,7 @@ import {
 } from '@kv/wire';
 import type { StoredCopy } from '../history.ts';
 import { hashBytes, textOf } from './fingerprint.ts';
+import { findWrongTrees } from './saved-trees.ts';
 import type { SimulatedNode } from './simulated-node.ts';
 import { VirtualJobs } from './virtual-jobs.ts';
 
@@ -31,6 +32,8 @@ export interface DiskContent {
   readonly copies: readonly StoredCopy[];
   /** Keys that are there though the node does not own them; of a damaged disk none are told. */
   readonly strays: readonly string[];
+  /** Ranges whose saved hash tree does not count what is stored; none of a damaged disk. */
+  readonly wrongTrees: readonly string[];
 }
 
 /**
@@ -45,13 +48,14 @@ export async function readStoredCopies(
   try {
     return await readDisk(node, topology, places);
   } catch (error) {
-    return ifDamaged(node, error, { copies: [], strays: [] });
+    return ifDamaged(node, error, { copies: [], strays: [], wrongTrees: [] });
   }
 }
 
 async function readDisk(node: SimulatedNode, topology: Topology, places: readonly StoredPlace[]): Promise<DiskContent> {
   const incarnation = node.machine.start();
   const fileSystem = node.machine.fileSystem();
+  const saved = node.machine.disk.rot.happened ? undefined : await readTreesFile(fileSystem);
   const manifest = await openManifestImage(fileSystem);
   const jobs = new VirtualJobs(incarnation, node.machine.randomOfLife(), 1);
   const engine = await StorageEngine.open({ fileSystem, manifest, jobs, codec: node.config.codec, clock: stillClock });
@@ -65,8 +69,9 @@ async function readDisk(node: SimulatedNode, topology: Topology, places: readonl
   try {
     const copies = places.flatMap(read);
     // Damage anywhere would end the look for strays, and with it all that was read.
-    const strays = node.machine.disk.rot.happened ? [] : straysIn(engine, topology, node.config.nodeId);
-    return { copies, strays };
+    if (node.machine.disk.rot.happened) return { copies, strays: [], wrongTrees: [] };
+    const strays = straysIn(engine, topology, node.config.nodeId);
+    return { copies, strays, wrongTrees: findWrongTrees(saved?.trees ?? [], engine, topology) };
   } finally {
     await engine.close();
   }

@@ -3,6 +3,7 @@ import { processCrash, type CrashOutcome, totalPowerLoss } from '../world/disk/c
 import type { DiskCallKind } from '../world/disk/disk-calls.ts';
 import type { FaultKind } from '../world/fault-log.ts';
 import type { SeededRandom } from '../world/seeded-random.ts';
+import { type CleanStopEpisode, drawCleanStop } from './clean-stops.ts';
 import { centreOf } from './data-centres.ts';
 
 export type Direction = readonly [from: string, to: string];
@@ -142,6 +143,7 @@ export type FaultEpisode =
   | WipeEpisode
   | SetBackEpisode
   | AmbushEpisode
+  | CleanStopEpisode
   | RestartEpisode;
 
 /** The kinds that are planned; the others of `FaultKind` are what a crash brings with it. */
@@ -168,6 +170,7 @@ export const plannedKinds: readonly PlannedKind[] = [
   'wipe',
   'set-back',
   'ambush',
+  'clean-stop',
 ];
 
 export interface FaultPlanRequest {
@@ -253,6 +256,8 @@ function drawEpisode(kind: PlannedKind, random: SeededRandom, request: FaultPlan
       return { kind, ...strike, until: span.at, machine, byMs: signed(random, random.logBetween(5, 60_000)) };
     case 'crash':
       return drawCrash(random, request, span.at);
+    case 'clean-stop':
+      return { kind, ...strike, machine, ...drawCleanStop(random, span) };
     case 'set-back':
       return { kind, ...strike, until: span.at, machine };
     case 'disk-full': {

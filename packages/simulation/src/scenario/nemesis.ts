@@ -9,6 +9,7 @@ import type { Block } from '../world/network/link.ts';
 import { type NetworkNoise, quietNetwork } from '../world/network/network-options.ts';
 import type { World } from '../world/world.ts';
 import { Ambushes, hitOf, partOf } from './ambushes.ts';
+import { stopCleanly } from './clean-stops.ts';
 import { DiskFaults } from './disk-faults.ts';
 import type {
   AmbushEpisode,
@@ -186,6 +187,12 @@ export class Nemesis {
       case 'set-back':
         this.#disks.copy(episode);
         this.#end(episode);
+        return;
+      case 'clean-stop':
+        stopCleanly(this.#world, this.#nodes.get(episode.machine), episode, (stopped) => {
+          if (stopped !== undefined) this.#restart(stopped);
+          this.#end(episode);
+        });
         return;
       case 'restart':
         this.#restartWithClock(episode);

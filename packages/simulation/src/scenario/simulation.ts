@@ -330,6 +330,8 @@ export class Simulation {
     const [stray] = disks.flatMap(({ strays }) => strays);
     if (stray !== undefined)
       this.#violated('copies-in-place', `${stray} is on the disk of a node that does not own it`);
+    const [wrong] = disks.flatMap(({ wrongTrees }) => wrongTrees);
+    if (wrong !== undefined) this.#violated('saved-trees', `a node has saved a wrong hash tree of the range ${wrong}`);
     if (nodes.every((node) => !node.isOut) && !this.#someDiskIsDamaged) this.#checkForgotten(copies);
     return copies;
   }

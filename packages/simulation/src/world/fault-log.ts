@@ -22,6 +22,7 @@ export const faultKinds = [
   'wipe',
   'set-back',
   'ambush',
+  'clean-stop',
 ] as const;
 
 export type FaultKind = (typeof faultKinds)[number];
