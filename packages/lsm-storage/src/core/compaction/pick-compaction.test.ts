@@ -187,3 +187,16 @@ describe('compaction on request', () => {
     expect(plan(200, 201)).toBeUndefined();
   });
 });
+
+describe('compaction for range tombstones over large values', () => {
+  const reference: ValueReference = { file: 100, values: 100, bytes: 7000 * KIB };
+  const stored = runs({ bytes: KIB, entries: 100, ranges: 1 }, { bytes: 999 * KIB, references: [reference] });
+  const pick = (kibibytes: number, idle: boolean): readonly number[] | undefined => {
+    const rangeDeleted = [undefined, { whole: false, bytes: kibibytes * KIB, since: 0 }];
+    return pickCompaction(stored, [], { ...TERMS, rangeDeleted, idle })?.inputs;
+  };
+
+  it('waits until an eighth of the entries and values is deleted, or the store is idle', () => {
+    expect([pick(999, false), pick(1000, false), pick(125, true)]).toEqual([undefined, [2, 1], [2, 1]]);
+  });
+});

@@ -45,15 +45,19 @@ function planOldest(runs: readonly RunDescription[], { heldTombstones }: Compact
   return planOf(runs, runs.length - 1, runs.length, 'tombstones');
 }
 
-/** Merges range tombstones with the first older run of which they delete enough for that. */
+/**
+ * Merges range tombstones with the first older run of which they delete enough for that. Unless the store is idle, the values of
+ * these runs count as rewritten too: their space is free only when the rest of them has moved. Otherwise each of many small range
+ * deletions would rewrite all entries that point to large values.
+ */
 function planRangeDeleted(
   runs: readonly RunDescription[],
-  { rangeDeleted = [] }: CompactionTerms,
+  { rangeDeleted = [], idle = false }: CompactionTerms,
 ): CompactionPlan | undefined {
   for (const [i, deleted] of rangeDeleted.entries()) {
     if (deleted === undefined || deleted.bytes < LEAST_DELETED_BYTES) continue;
     const span = runs.slice(deleted.since, i + 1);
-    const rewritten = span.reduce((bytes, run) => bytes + run.bytes, 0);
+    const rewritten = span.reduce((bytes, run) => bytes + (idle ? run.bytes : storedBytes(run)), 0);
     if (BYTES_PER_DELETED * deleted.bytes >= rewritten) return planOf(runs, deleted.since, i + 1, 'tombstones');
   }
   return undefined;
@@ -101,9 +105,13 @@ function planScattered(runs: readonly RunDescription[]): CompactionPlan | undefi
 }
 
 /** What so many tombstones free in an older run, if it has all of their keys. */
-function bytesFreed({ entries, bytes, references }: RunDescription, tombstones: number): number {
-  const stored = references.reduce((sum, reference) => sum + reference.bytes, bytes);
-  return entries === 0 ? 0 : Math.min(1, tombstones / entries) * stored;
+function bytesFreed(run: RunDescription, tombstones: number): number {
+  return run.entries === 0 ? 0 : Math.min(1, tombstones / run.entries) * storedBytes(run);
+}
+
+/** The bytes of a run, and of the values that it points to. */
+function storedBytes({ bytes, references }: RunDescription): number {
+  return references.reduce((sum, reference) => sum + reference.bytes, bytes);
 }
 
 /** A run by itself, the oldest first: values past their deadline go, and what is then a tombstone is as any other. */
