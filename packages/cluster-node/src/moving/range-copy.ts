@@ -74,7 +74,7 @@ export class RangeCopy {
     this.#isStopped = true;
   }
 
-  /** Copies all pages without the hash tree. Continues behind the last key that is already here. */
+  /** Copies all pages. Continues behind the last key that is already here. */
   async copyPages(from: string, isFirstAttempt: boolean): Promise<void> {
     const { counters, courtesy, failures } = this.#dependencies;
     // The last attempt failed, and this one may fail too: it must not take the turns of other ranges.
@@ -91,7 +91,7 @@ export class RangeCopy {
           const next = await this.#askPage(from, { keys: [], maxBytes: courtesy.pageBytes, ...(after && { after }) });
           if (after === undefined) counters.copiesTaken += 1;
           await written;
-          written = this.#store(next.entries);
+          written = this.#append(next.entries);
           // The next `await written` reports a failure.
           written.catch(() => undefined);
           return next;
@@ -237,11 +237,25 @@ export class RangeCopy {
     this.#check();
   }
 
-  async #store(entries: readonly CopiedEntry[]): Promise<void> {
+  /** Stores a page in one write. Its keys are behind all that are stored here, so it replaces nothing and needs no reads. */
+  async #append(page: readonly CopiedEntry[]): Promise<void> {
+    const { deletions, engine, trees } = this.#dependencies;
     const { range, records } = this.#step;
     this.#check();
+    const entries = page.filter(({ meta }) => meta.length > 0);
     const operations = entries.map((entry) => operationOf(records.storageKey(range, entry.key), entry, records));
-    await this.#dependencies.engine.batch(operations);
+    const tree = trees.of(range);
+    const notes = entries.map(({ key }) => tree?.writing(key, undefined) ?? false);
+    try {
+      await engine.batch(operations);
+    } catch (error) {
+      entries.forEach(({ key }, at) => tree?.notWritten(key, notes[at] ?? false));
+      throw error;
+    }
+    entries.forEach(({ key, meta }, at) => {
+      tree?.written(key, { before: undefined, after: records.versionIn(meta) }, notes[at] ?? false);
+    });
+    if (!this.#isOver() && entries.some(({ meta }) => records.mayBeSpentLater(meta))) deletions.note(range);
   }
 
   /** An answer may come after another step of the range has begun, or after the move has ended. */

@@ -33,6 +33,7 @@ export class Takeover {
   /** Why the last attempt failed, and since when attempts fail, in monotonic milliseconds. */
   failure: { readonly reason: string; readonly since: number } | undefined;
   #isRunning = false;
+  #isRecounted = false;
   /** All pages are here. If a later part fails, the next attempt does not wait for its turn to request pages. */
   #hasPages = false;
   /** When a copy is dropped: the members whose records this one has taken. */
@@ -78,14 +79,16 @@ export class Takeover {
 
   async #begin(): Promise<void> {
     const { from = this.#others(1)[0] } = this.job;
-    if (!this.#hasPages) {
-      if (from !== undefined) await this.copy.copyPages(from, this.#tries === 1);
-      // The hash tree does not know the pages, nor that the range was erased when the step began.
+    if (!this.#isRecounted) {
+      // The hash tree does not know that the range was erased when the step began.
       await this.#dependencies.trees.recount(this.job.range);
-      this.#hasPages = true;
+      this.#isRecounted = true;
     }
     if (from !== undefined) {
+      // The range is mostly empty now, and each page then adds its own entries to the tree. So nothing is read back.
       await this.copy.count();
+      if (!this.#hasPages) await this.copy.copyPages(from, this.#tries === 1);
+      this.#hasPages = true;
       // If writes come as quickly as they are copied, there are never few differences. The handover then fetches more.
       for (let before = Infinity, found = 0; ; before = found) {
         found = await this.copy.look(from);

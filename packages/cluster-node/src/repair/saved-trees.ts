@@ -46,7 +46,7 @@ export async function saveTrees(
   if (counters.damagedReads > 0) return;
   // The trees follow the topology in memory. Unless that is stored, the disk still has the ranges that it erases.
   if (!store.hasStored(store.current.epoch)) return;
-  // The pages of a copy go to the disk past its tree.
+  // A takeover erases its range first, and recounts the tree only later.
   const trees = parts.trees.toSave().filter(({ range }) => !takings.isTaking(range));
   try {
     // The next start needs the last room of a full disk for itself.
