@@ -22,6 +22,7 @@ import { KeptLog } from './kept-log.ts';
 import { LastBackup } from './last-backup.ts';
 import { isLoopback, type ListenAddress } from './listen-address.ts';
 import { type Origin, originOf } from './origin.ts';
+import { checkMemoryBudget } from './memory-budget.ts';
 import { whenReady } from './readiness.ts';
 import type { Credentials } from './security/credentials.ts';
 import { Gate } from './security/gate.ts';
@@ -78,6 +79,7 @@ export async function startNode(config: Config, events: NodeEvents): Promise<Run
   if (config.insecure === true || (!address.isLoopback && credentials === undefined)) {
     log.warn('listening-without-authentication', { host: address.host, port: address.port });
   }
+  checkMemoryBudget(config, log);
   const node = new Node(log, origin, config, credentials);
   try {
     await node.listen(address);
@@ -241,7 +243,7 @@ class Node implements RunningNode {
     member.start();
     this.#frames.open();
     const { id, generation, address } = member.status();
-    this.log.info('started', { id, generation, address });
+    this.log.info('started', { id, generation, address, memoryBudget: config.memoryBudget });
     events.listening();
     this.#stopWaiting = whenReady(
       () => member.status(),

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { ConfigError, configSchema, helpText, optionRows, readConfig } from './config.ts';
+import { defaultMemoryBudget } from './memory-budget.ts';
 import { readTopologyFile } from './topology-file.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'kv-config-'));
@@ -69,7 +70,7 @@ describe('the configuration', () => {
       restored: false,
       allowAddress: [],
       cors: [],
-      memoryBudget: 256,
+      memoryBudget: defaultMemoryBudget(),
       requestBudget: 64,
       logLevel: 'info',
     });
@@ -82,6 +83,7 @@ describe('the configuration', () => {
     ['--listen=127.0.0.1:0', { listen: '127.0.0.1:0' }],
     ['--log-file=node.log', { logFile: 'node.log' }],
     ['--memory-budget=1024', { memoryBudget: 1024 }],
+    ['--nodes-on-machine=3', { nodesOnMachine: 3, memoryBudget: defaultMemoryBudget(3) }],
     ['--request-budget=16', { requestBudget: 16 }],
     ['--cors=https://example.com', { cors: ['https://example.com'] }],
     ['--tls-certificate=node.pem', { tlsCertificate: 'node.pem' }],
@@ -258,6 +260,7 @@ describe('the configuration', () => {
       'logLevel',
       'memoryBudget',
       'node',
+      'nodesOnMachine',
       'rack',
       'refuseWhenCutOff',
       'replace',

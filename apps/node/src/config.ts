@@ -10,6 +10,7 @@ import { z } from 'zod';
 import { addressForm, addressRangeForm, isAddress, isAddressRange } from './address-forms.ts';
 import { autoscalingOptions } from './autoscaling-options.ts';
 import { parseDuration } from './http/duration.ts';
+import { defaultMemoryBudget, memoryOptions } from './memory-budget.ts';
 import { decodeSavedText } from './saved-text.ts';
 import { readTopologyFile } from './topology-file.ts';
 import { weightSchema } from './weight.ts';
@@ -139,13 +140,7 @@ const options = z.strictObject({
       value: 'ORIGIN',
       description: 'answer web pages of this origin, `*` for all: a page may then do whatever the HTTP API does',
     }),
-  memoryBudget: z.coerce
-    .number({ error: 'must be a number of MiB' })
-    .int('must be a whole number of MiB')
-    .min(16, 'must be at least 16 MiB')
-    .max(1_048_576, 'must be at most 1048576 MiB')
-    .default(256)
-    .meta({ value: 'MIB', description: 'memory for memtables, block cache and indexes together, in MiB' }),
+  ...memoryOptions,
   requestBudget: z.coerce
     .number({ error: 'must be a number of MiB' })
     .int('must be a whole number of MiB')
@@ -214,7 +209,7 @@ export const configSchema: typeof options = options
     given('autoscaleInAfter', 'must not be shorter than --autoscale-out-after'),
   );
 
-export type Config = z.output<typeof configSchema>;
+export type Config = z.output<typeof configSchema> & { memoryBudget: number };
 
 /** Options of the command line that are no part of the configuration. */
 const commandOptions = {
@@ -283,7 +278,8 @@ export function readConfig(args: readonly string[], environment: NodeJS.ProcessE
   const checked = configSchema.safeParse(given);
   for (const issue of checked.error?.issues ?? []) faults.push(describeIssue(issue));
   if (faults.length > 0 || checked.data === undefined) throw new ConfigError(faults, { cause: checked.error });
-  return checked.data;
+  const { nodesOnMachine, memoryBudget = defaultMemoryBudget(nodesOnMachine) } = checked.data;
+  return { ...checked.data, memoryBudget };
 }
 
 interface Flags {

@@ -121,6 +121,17 @@ describe('a node process', () => {
     expect(readFileSync(logFile, 'utf8')).toContain('"event":"listening-without-authentication"');
   });
 
+  it('warns of a memory budget that the machine does not have', async () => {
+    const logFile = join(cluster.folder, 'memory.log');
+    await start({
+      'memory-budget': '1000',
+      'nodes-on-machine': '100000',
+      'log-file': logFile,
+      'log-level': 'warn',
+    }).ready();
+    expect(readFileSync(logFile, 'utf8')).toMatch(/"memoryBudget":1000,.*"event":"memory-budget-too-large"/);
+  });
+
   it('reopens its log on SIGHUP, and keeps the old file if it cannot', async () => {
     const logFile = join(cluster.folder, 'rotated.log');
     const process = start({ 'log-file': logFile, 'log-level': 'info' });

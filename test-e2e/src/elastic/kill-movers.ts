@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ElasticLoad, PlanWatch } from '@kv/bench';
 import { connect } from '@kv/client-sdk';
 import { askNode, LocalCluster, type LocalNode } from '@kv/local-cluster';
+import { fixedBudget } from '../fixed-budget.ts';
 import { type CountedFound, CountingClients } from './counting-clients.ts';
 
 export const phases = ['copying', 'handing-over'] as const;
@@ -55,7 +56,7 @@ const readyWithinMs = 120_000;
 
 export async function killMovers(options: KillOptions): Promise<KilledMovers> {
   const { data, values, valueBytes, journeys, say = () => undefined } = options;
-  await using cluster = await LocalCluster.start({ nodes: 3, port: 'free', data });
+  await using cluster = await LocalCluster.start({ nodes: 3, port: 'free', data, environment: fixedBudget });
   await cluster.waitReady();
   await using client = await connect({ nodes: cluster.nodes.map(({ address }) => address) });
   const load = new ElasticLoad(client.keyspace<Uint8Array>('default'), { values, valueBytes, perSecond: 1 });

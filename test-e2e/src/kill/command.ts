@@ -1,6 +1,7 @@
 /** `npm run e2e -- kill`. */
 import { parseArgs } from 'node:util';
 import { LocalCluster } from '@kv/local-cluster';
+import { fixedBudget } from '../fixed-budget.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { runKillRounds } from './kill-rounds.ts';
 
@@ -14,7 +15,12 @@ export async function killCommand(args: readonly string[]): Promise<number> {
     },
   });
   await using folder = await makeTemporaryFolder();
-  await using cluster = await LocalCluster.start({ nodes: 3, port: 'free', data: folder.path });
+  await using cluster = await LocalCluster.start({
+    nodes: 3,
+    port: 'free',
+    data: folder.path,
+    environment: fixedBudget,
+  });
   await cluster.waitReady();
   const report = await runKillRounds(cluster, {
     rounds: Number(values.rounds),

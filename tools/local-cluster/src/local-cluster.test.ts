@@ -110,6 +110,15 @@ describe('a local cluster', () => {
     expect(readFileSync(join(data, 'node-1', 'node.log'), 'utf8')).not.toContain('from');
   });
 
+  it('tells each node how many share the memory of the machine', async () => {
+    const launch = () => ({ through: ['sh', '-c', 'echo "one of $KV_NODES_ON_MACHINE" && exec "$@"', 'sh'] });
+    const cluster = await start({ nodes: 2, launch });
+    await cluster.join();
+    await cluster.node(1).restart();
+    const told = readFileSync(join(data, 'node-1', 'node.log'), 'utf8').match(/one of .*/g);
+    expect(told).toEqual(['one of 2', 'one of 3']);
+  });
+
   it('gives the nodes a topology with their addresses and at most three copies', async () => {
     const cluster = await start({ nodes: 4 });
     expect(readJson('topology.json')).toMatchObject({

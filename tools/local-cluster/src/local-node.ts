@@ -106,11 +106,20 @@ export class LocalNode {
     this.#isWanted = true;
     await requireStopped(folder, name);
     if (!this.#isWanted) throw new LocalClusterError('NODE_FAILED', `${name} was stopped before it started`);
-    const known = readCluster(folder)?.members.find((member) => member.name === name);
+    const members = readCluster(folder)?.members ?? [];
+    const known = members.find((member) => member.name === name);
     const created = known?.created ?? false;
     const joining = known === undefined && joinAt !== undefined ? ['--join', joinAt, '--listen', address] : undefined;
+    const nodes = members.length + (known === undefined ? 1 : 0);
+    const environment = { KV_NODES_ON_MACHINE: String(nodes), ...launch.environment };
     const running = new NodeProcess({
-      ...{ program, name, launch, data: folder.nodeFolder(name), logFile: folder.nodeLog(name) },
+      ...{
+        program,
+        name,
+        launch: { ...launch, environment },
+        data: folder.nodeFolder(name),
+        logFile: folder.nodeLog(name),
+      },
       origin: joining ?? ['--topology', folder.topologyFile, ...(created ? [] : ['--create'])],
     });
     this.#process = running;

@@ -30,7 +30,8 @@ export async function startCommand(options: StartCommandOptions, terminal: Termi
     const { nodes, autoscale } = options;
     const scaled = autoscale && {
       nodes: nodes ?? autoscale.from,
-      environment: { KV_AUTOSCALE: formatBounds(autoscale) },
+      // A node keeps its memory budget while it runs, so it leaves room for all that may come.
+      environment: { KV_AUTOSCALE: formatBounds(autoscale), KV_NODES_ON_MACHINE: String(autoscale.to) },
     };
     cluster = await LocalCluster.start({ ...options, ...scaled, signal: interrupted.signal });
     const beginning = { nodes, started: done, isScaled: autoscale !== undefined };

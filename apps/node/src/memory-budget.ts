@@ -1,0 +1,70 @@
+/** The memory budget of the storage: its options, and its default, which follows the memory that the process may use. */
+import os from 'node:os';
+import type { Log } from '@kv/cluster-node';
+import { z } from 'zod';
+
+const mebibyte = 1024 * 1024;
+const leastMib = 16;
+/** The rest is for the page cache of the operating system, which holds data too, and for other programs. */
+const defaultShare = 1 / 4;
+/** The bookkeeping of the cache is on the heap of V8, which does not grow with the machine. */
+const mostDefaultMib = 16 * 1024;
+/** About what a busy node needs beside its budgets: code, the heap, worker threads. */
+const runtimeMib = 192;
+
+interface MemoryOptions {
+  readonly memoryBudget: z.ZodOptional<z.ZodCoercedNumber>;
+  readonly nodesOnMachine: z.ZodOptional<z.ZodCoercedNumber>;
+}
+
+export const memoryOptions: MemoryOptions = {
+  memoryBudget: z.coerce
+    .number({ error: 'must be a number of MiB' })
+    .int('must be a whole number of MiB')
+    .min(leastMib, `must be at least ${leastMib} MiB`)
+    .max(1_048_576, 'must be at most 1048576 MiB')
+    .optional()
+    .meta({
+      value: 'MIB',
+      description:
+        'memory for memtables, block cache and indexes together, in MiB; ' +
+        'if not given: a quarter of the memory of the machine or container',
+    }),
+  nodesOnMachine: z.coerce
+    .number({ error: 'must be a number' })
+    .int('must be a whole number')
+    .min(1, 'must be at least 1')
+    .optional()
+    .meta({ value: 'N', description: 'so many nodes share the memory of this machine or container; if not given: 1' }),
+};
+
+/** Budgets are in MiB. */
+export interface MemoryConfig {
+  readonly memoryBudget: number;
+  readonly requestBudget: number;
+  readonly nodesOnMachine?: number | undefined;
+}
+
+/** In MiB. */
+export function defaultMemoryBudget(nodesOnMachine = 1): number {
+  return Math.min(mostDefaultMib, Math.max(leastMib, Math.floor(availableMemory(nodesOnMachine) * defaultShare)));
+}
+
+/** Warns if the node may need more memory than it has. */
+export function checkMemoryBudget(
+  { memoryBudget, requestBudget, nodesOnMachine = 1 }: MemoryConfig,
+  log: Pick<Log, 'warn'>,
+): void {
+  const availableMib = availableMemory(nodesOnMachine);
+  const neededMib = memoryBudget + requestBudget + runtimeMib;
+  if (neededMib <= availableMib) return;
+  const advice = 'lower --memory-budget or --request-budget, or the system may kill this node when its memory is full';
+  log.warn('memory-budget-too-large', { memoryBudget, requestBudget, neededMib, availableMib, advice });
+}
+
+/** One node's share, in MiB, of the machine, or of the control group (a container, a unit of systemd) if that has a lower limit. */
+function availableMemory(nodesOnMachine: number): number {
+  // Without a limit, versions of Node.js answer undefined, 0 or 2^64.
+  const bytes = Math.min(os.totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
+  return Math.floor(bytes / mebibyte / nodesOnMachine);
+}
