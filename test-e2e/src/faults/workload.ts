@@ -3,6 +3,7 @@
  * eventual keyspace at all levels, in a strong one with and without conditions.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import type { Version } from '@kv/quorum';
 import type { SeededRandom } from '@kv/simulation';
 import { type Answer, succeeded } from './history/operation.ts';
 import type { RecordedKeyspace, VersionCondition } from './history/recorded-keyspace.ts';
@@ -73,8 +74,7 @@ export class Workload {
   }
 
   async #work(client: RecordedClient, random: SeededRandom, signal: AbortSignal): Promise<void> {
-    /** What this worker saw last of each key of the strong keyspace. */
-    const seen = new Map<string, Answer>();
+    const seen = new Map<string, Seen>();
     while (!signal.aborted) {
       const isStrong = random.chance(strongShare);
       const answer = await (isStrong
@@ -92,10 +92,14 @@ export class Workload {
     return eventual.put(key, w, drawBytes(random));
   }
 
-  async #operateStrong(strong: RecordedKeyspace, random: SeededRandom, seen: Map<string, Answer>): Promise<Answer> {
+  async #operateStrong(strong: RecordedKeyspace, random: SeededRandom, seen: Map<string, Seen>): Promise<Answer> {
     const key = this.#nextKey('strong', this.#options.strongKeys, random);
-    const answer = await operateStrong(strong, key, random, seen.get(key));
-    if (succeeded(answer)) seen.set(key, answer);
+    const kind = random.chance(readShare) ? 'get' : random.chance(deleteShare) ? 'delete' : 'put';
+    const answer = await (kind === 'get'
+      ? strong.get(key, undefined)
+      : writeStrong(strong, { kind, key }, random, seen.get(key)));
+    const hasNoValue = answer.outcome === 'absent' || (kind === 'delete' && answer.outcome === 'applied');
+    if (succeeded(answer)) seen.set(key, { version: hasNoValue ? undefined : answer.version });
     return answer;
   }
 
@@ -108,17 +112,20 @@ export class Workload {
   }
 }
 
-function operateStrong(
+/** The last state of a strong key that a worker saw: the version of its value, or undefined if it had none. */
+interface Seen {
+  readonly version: Version | undefined;
+}
+
+function writeStrong(
   strong: RecordedKeyspace,
-  key: string,
+  { kind, key }: { readonly kind: 'put' | 'delete'; readonly key: string },
   random: SeededRandom,
-  seen: Answer | undefined,
+  seen: Seen | undefined,
 ): Promise<Answer> {
-  if (random.chance(readShare)) return strong.get(key, undefined);
-  const deletes = random.chance(deleteShare);
-  const version = seen?.outcome === 'absent' ? undefined : seen?.version;
+  const version = seen?.version;
   const isConditional = seen !== undefined && random.chance(conditionShare);
-  if (deletes) return strong.delete(key, undefined, isConditional ? version : undefined);
+  if (kind === 'delete') return strong.delete(key, undefined, isConditional ? version : undefined);
   const absent: VersionCondition = { type: 'value', value: undefined };
   const asSeen: VersionCondition = version === undefined ? absent : { type: 'version', version };
   return strong.put(key, undefined, drawBytes(random), isConditional ? asSeen : undefined);

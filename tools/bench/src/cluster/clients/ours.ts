@@ -59,7 +59,7 @@ export class OurClient implements OrderedClient {
       return true;
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      return error.outcome === 'unknown' ? undefined : false;
+      return error.outcome === 'unknown' ? undefined : error.outcome === 'applied';
     }
   }
 
