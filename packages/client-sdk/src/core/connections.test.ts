@@ -92,6 +92,11 @@ describe.each(['dropped', undefined] as const)('a tunnel, beside which dials are
     expect(cluster.time.now - from).toBeLessThan(300);
   });
 
+  it('tells that a keyspace does not exist through a node that checks rights', async () => {
+    cluster.node(0).checksRights = true;
+    expect((await cluster.failure(kv.keyspace('none').get('a'))).code).toBe('UNKNOWN_KEYSPACE');
+  });
+
   it('is used again at once after it was cut', async () => {
     await useAllNodes(kv);
     cluster.stop(cluster.node(0));

@@ -40,6 +40,8 @@ export class FakeNode {
   dataCentre: string | undefined;
   /** Accepts links and says no hello, until it is told to by {@link FakeCluster.greet}. */
   isDumb = false;
+  /** Refuses every request for a keyspace that does not exist, also one for the topology. */
+  checksRights = false;
   /** The founding id in its hello. */
   founding: Uint8Array = new Uint8Array(0);
   /** Has not heard of any token yet. */
@@ -270,8 +272,9 @@ class FakeLink implements Link {
   /** For a keyspace that it does not know, a node asks the voters first. */
   #topologyFor({ header }: Frame): Message {
     const voters = this.#cluster.nodes.slice(0, 5);
-    const isUnheard = header.keyspaceId !== 0 && 2 * voters.filter(({ isUp }) => isUp).length <= voters.length;
-    return isUnheard ? { type: 'error', code: 'TOO_FEW_VOTERS', message: 'alone' } : this.#cluster.topology();
+    const isUnheard = 2 * voters.filter(({ isUp }) => isUp).length <= voters.length;
+    if (header.keyspaceId === 0 || !(isUnheard || this.#node?.checksRights)) return this.#cluster.topology();
+    return { type: 'error', code: isUnheard ? 'TOO_FEW_VOTERS' : 'UNKNOWN_KEYSPACE', message: 'refused' };
   }
 
   #answer(operationId: number, message: Message, afterMs = 0): void {
