@@ -10,6 +10,7 @@ import { ByteReader } from './bytes/byte-reader.ts';
 import type { ByteWriter } from './bytes/byte-writer.ts';
 import { wordAt } from './bytes/word-at.ts';
 import { locate, malformed, WireError } from './errors.ts';
+import type { FramePool } from './frame-pool.ts';
 import { struct } from './layout/composites.ts';
 import { stamp } from './layout/fields.ts';
 import { checkEnd, written } from './layout/layout.ts';
@@ -154,12 +155,22 @@ export interface TracedFrame extends Frame {
   readonly traceparent?: string;
 }
 
-/** @param traceparent undefined: the frame is as `encodeFrame` makes it. @throws WireError */
-export function encodeTraced(frameHeader: FrameHeader, message: Message, traceparent: string | undefined): Uint8Array {
-  const frame = encodeFrame(frameHeader, message);
-  return traceparent === undefined
-    ? frame
-    : encodeFrame(frameHeader, { type: 'traced', ...splitTrace(traceparent), frame });
+/**
+ * @param traceparent undefined: the frame is as `encodeFrame` makes it
+ * @param pool gives the frame's memory. Default: the frame has a buffer of its exact size
+ * @throws WireError
+ */
+export function encodeTraced(
+  frameHeader: FrameHeader,
+  message: Message,
+  traceparent: string | undefined,
+  pool?: FramePool,
+): Uint8Array {
+  const whole: Message =
+    traceparent === undefined
+      ? message
+      : { type: 'traced', ...splitTrace(traceparent), frame: encodeFrame(frameHeader, message) };
+  return written((to) => writeFrame(to, frameHeader, whole, maxFrameBytes), pool);
 }
 
 /** As `decodeFrame`, which says what becomes of the bytes. @throws WireError */

@@ -10,6 +10,7 @@ export * from './alarm.ts';
 export { copyBytes } from './bytes/copy-bytes.ts';
 export * from './change-id.ts';
 export { WireError, type WireErrorCode } from './errors.ts';
+export { FramePool } from './frame-pool.ts';
 export { decodeFrame, decodeTraced, encodeFrame, encodeTraced, maxFrameBytes } from './frame.ts';
 export type { Frame, FrameHeader, TracedFrame } from './frame.ts';
 export * from './frame-cutter.ts';

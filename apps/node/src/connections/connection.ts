@@ -2,6 +2,7 @@
  * One upgraded socket: frames each way, the first of them a hello. What is sent during one turn of the event loop
  * leaves in one write, and nothing waits for a promise.
  */
+import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { zeroStamp } from '@kv/quorum';
 import {
@@ -14,6 +15,7 @@ import {
   type TakeFrame,
   WireError,
 } from '@kv/wire';
+import { framePool } from './frame-pool.ts';
 
 export interface ConnectionHandlers {
   /** Throws to refuse the other end: it is then told the error's code and message. */
@@ -56,7 +58,7 @@ export class Connection {
     helloTimeoutMs: number = defaultHelloTimeoutMs,
   ) {
     this.#socket = socket;
-    this.#outbox = new Outbox(socket, setImmediate);
+    this.#outbox = new Outbox(socket, setImmediate, socket instanceof Socket ? framePool : undefined);
     this.#handlers = handlers;
     this.#helloTimer = setTimeout(() => this.#refuse(new Error(`no hello in ${helloTimeoutMs} ms`)), helloTimeoutMs);
     socket.on('data', (chunk: Buffer) => this.#receive(chunk));

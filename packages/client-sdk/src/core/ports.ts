@@ -1,4 +1,5 @@
 /** What a client needs from the world; `@kv/client-sdk` brings Node's, tests and simulations bring their own. */
+import type { FramePool } from '@kv/wire';
 import type { TlsOptions } from './tls-options.ts';
 
 export interface Clock {
@@ -38,6 +39,8 @@ export interface LinkHandlers {
 
 /** A connection of frames to one node (`Upgrade: kv/1`). */
 export interface Link {
+  /** Memory for the frames that are sent, which the link takes back when they have left. Absent: each has memory of its own. */
+  readonly framePool?: FramePool;
   /** Only after `opened`. @param atOnce within the call, and not with what else is sent in this turn of the event loop */
   send(frame: Uint8Array, atOnce?: boolean): void;
   close(): void;

@@ -198,7 +198,8 @@ export class Session {
       const message = understoodWith(this.#features, waiter.message(asked));
       isScan = message.type === 'scan';
       const header = waiter.header(asked.operationId);
-      frame = encodeTraced(header, message, header.traceparent && traceWith(this.#features, header.traceparent));
+      const trace = header.traceparent && traceWith(this.#features, header.traceparent);
+      frame = encodeTraced(header, message, trace, this.#link.framePool);
       if (header.deadlineMs > 0) asked.deadline = asked.sentAt + header.deadlineMs;
     } catch (error) {
       waiter.unsendable(error);

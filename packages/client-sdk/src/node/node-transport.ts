@@ -4,7 +4,7 @@ import { request as requestEncrypted } from 'node:https';
 import type { Duplex } from 'node:stream';
 import { Socket } from 'node:net';
 import type { SecureContextOptions } from 'node:tls';
-import { Outbox } from '@kv/wire';
+import { FramePool, Outbox } from '@kv/wire';
 import type { Link, LinkHandlers, TlsOptions, Transport } from '../core/index.ts';
 import { splitAddress } from '../core/index.ts';
 import { describeAnswer, describeFailure } from './link-failure.ts';
@@ -14,11 +14,14 @@ const keepAliveMs = 15_000;
 /** How long a node may take to end its side of a connection. While a socket is open, the process does not exit. */
 const lingerMs = 1000;
 
+const framePool = new FramePool();
+
 export const nodeTransport: Transport = {
   open: (address, handlers, tls) => new NodeLink(address, handlers, tls),
 };
 
 class NodeLink implements Link {
+  readonly framePool: FramePool = framePool;
   readonly #handlers: LinkHandlers;
   readonly #isEncrypted: boolean;
   #upgrade: ClientRequest | undefined;
@@ -80,7 +83,7 @@ class NodeLink implements Link {
       return;
     }
     this.#socket = socket;
-    this.#outbox = new Outbox(socket, setImmediate);
+    this.#outbox = new Outbox(socket, setImmediate, framePool);
     if (socket instanceof Socket) socket.setNoDelay(true).setKeepAlive(true, keepAliveMs);
     if (head.length > 0) socket.unshift(head);
     socket.on('data', (chunk: Buffer) => {

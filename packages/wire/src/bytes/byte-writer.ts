@@ -1,5 +1,6 @@
 /** Writes big-endian fields into memory that grows with them and is used again for the next result. */
 import { malformed, WireError } from '../errors.ts';
+import type { FramePool } from '../frame-pool.ts';
 import { writeHex } from './hex.ts';
 import type { Ids } from './ids.ts';
 import { writePrintable } from './printable.ts';
@@ -26,9 +27,12 @@ export class ByteWriter {
     return this.#at;
   }
 
-  /** The result, in a buffer of its exact size. */
-  copy(): Uint8Array<ArrayBuffer> {
-    return this.#bytes.slice(0, this.#at);
+  /** The result, in memory of the pool, or else in a buffer of its exact size. */
+  copy(pool?: FramePool): Uint8Array<ArrayBuffer> {
+    if (pool === undefined) return this.#bytes.slice(0, this.#at);
+    const copy = pool.take(this.#at);
+    copy.set(new Uint8Array(this.#view.buffer, 0, this.#at));
+    return copy;
   }
 
   /** Begins the result anew. What would be longer than `limit` is refused before there is room for it. */

@@ -7,6 +7,7 @@
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { ByteWriter } from '../bytes/byte-writer.ts';
 import { malformed } from '../errors.ts';
+import type { FramePool } from '../frame-pool.ts';
 
 export interface Layout<T> {
   /** Fewest bytes that a value takes: tells how many of them could be in what remains of the input. */
@@ -25,11 +26,11 @@ export function encode<T>(layout: Layout<T>, value: T): Uint8Array<ArrayBuffer> 
   return written((to) => layout.write(to, value));
 }
 
-/** What `write` writes, in a buffer of its exact size. */
-export function written(write: (writer: ByteWriter) => void): Uint8Array<ArrayBuffer> {
+/** What `write` writes, in memory of the pool, or else in a buffer of its exact size. */
+export function written(write: (writer: ByteWriter) => void, pool?: FramePool): Uint8Array<ArrayBuffer> {
   writer.begin();
   write(writer);
-  return writer.copy();
+  return writer.copy(pool);
 }
 
 /** The value that all of `bytes` stand for. Byte fields of it are views of `bytes`. */

@@ -1,0 +1,52 @@
+/**
+ * Memory for frames and values on their way out, which is used again once they have left. V8 starts a full garbage collection whenever
+ * some tens of megabytes of new buffers have piled up, so with large values new memory for each frame costs more than the frame.
+ */
+
+const minBytes = 256;
+/** Spare memory beyond this is left to the garbage collector. */
+const maxSpareBytes = 16 * 1024 * 1024;
+
+/** A class of its own tells the pool's memory from all other memory. */
+class PooledBuffer extends ArrayBuffer {
+  isTaken = false;
+}
+
+export class FramePool {
+  /** By their size. */
+  readonly #spares = new Map<number, PooledBuffer[]>();
+  #spareBytes = 0;
+
+  /** `length` bytes, which still hold what their last use wrote. Memory that is never given back is collected as garbage. */
+  take(length: number): Uint8Array<ArrayBuffer> {
+    const size = sizeFor(length);
+    const spare = this.#spares.get(size)?.pop();
+    if (spare !== undefined) this.#spareBytes -= size;
+    const buffer = spare ?? new PooledBuffer(size);
+    buffer.isTaken = true;
+    return new Uint8Array(buffer, 0, length);
+  }
+
+  /** Nobody may read these bytes afterwards. Does nothing for bytes that are not from {@link take}. */
+  give({ buffer }: Uint8Array): void {
+    if (!(buffer instanceof PooledBuffer) || !buffer.isTaken) return;
+    buffer.isTaken = false;
+    const size = buffer.byteLength;
+    if (this.#spareBytes + size > maxSpareBytes) {
+      // Also drops the sizes that are no longer asked for.
+      this.#spares.clear();
+      this.#spareBytes = 0;
+    }
+    this.#spareBytes += size;
+    const spares = this.#spares.get(size);
+    if (spares === undefined) this.#spares.set(size, [buffer]);
+    else spares.push(buffer);
+  }
+}
+
+/** There are four sizes from one power of two to the next, so at most a fifth of a buffer is unused. */
+function sizeFor(length: number): number {
+  if (length <= minBytes) return minBytes;
+  const step = 1 << (29 - Math.clz32(length - 1));
+  return (length + step - 1) & -step;
+}
