@@ -23,6 +23,8 @@ tests:
       - { series: 'kv_request_duration_seconds_bucket{job="kv", instance="a", operation="write", outcome="applied", le="+Inf"}', values: '0+6000x60' }
       - { series: 'nodejs_eventloop_lag_p99_seconds{job="kv", instance="a"}', values: '0.3+0x60' }
       - { series: 'kv_disk_full{job="kv", instance="a"}', values: '1+0x60' }
+      - { series: 'kv_disk_bytes{job="kv", instance="a", kind="free"}', values: '5+0x60' }
+      - { series: 'kv_disk_bytes{job="kv", instance="a", kind="total"}', values: '100+0x60' }
       - { series: 'kv_storage_stalled_ms_total{job="kv", instance="a"}', values: '0+12000x60' }
       - { series: 'kv_damaged_reads_total{job="kv", instance="a"}', values: '0+0x30 1+0x30' }
       - { series: 'kv_lost_ranges{job="kv", instance="a"}', values: '2+0x60' }
@@ -49,6 +51,7 @@ tests:
           - { labels: '{alertname="KvOverloaded"}', value: 1 }
           - { labels: '{alertname="KvEventLoopLate"}', value: 1 }
           - { labels: '{alertname="KvDiskFull"}', value: 1 }
+          - { labels: '{alertname="KvDiskNearlyFull"}', value: 1 }
           - { labels: '{alertname="KvDiskSlow"}', value: 1 }
           - { labels: '{alertname="KvDiskDamaged"}', value: 1 }
           - { labels: '{alertname="KvRangesLost"}', value: 1 }

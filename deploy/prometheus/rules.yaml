@@ -96,6 +96,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} refuses writes because its disk is full'
           runbook: docs/failure-modes.md#a-disk-is-full
+      - alert: KvDiskNearlyFull
+        expr: kv_disk_bytes{kind="free"} / ignoring (kind) kv_disk_bytes{kind="total"} < 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: 'only {{ $value | humanizePercentage }} of the disk of {{ $labels.instance }} is free'
+          runbook: docs/failure-modes.md#a-disk-is-full
       - alert: KvDiskSlow
         expr: rate(kv_storage_stalled_ms_total[5m]) > 100
         for: 10m

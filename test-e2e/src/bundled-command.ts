@@ -13,5 +13,5 @@ export async function bundleCommand(): Promise<void> {
   const env = { ...process.env, npm_package_resolved: workspace };
   await promisify(execFile)(process.execPath, ['tools/workspace/bundle.mjs'], { cwd: workspace, env });
   // As npm does when it installs.
-  await chmod(join(workspace, 'dist/cli/kv.js'), 0o755);
+  await chmod(join(workspace, 'dist/cli/kv.cjs'), 0o755);
 }

@@ -7,10 +7,19 @@ import {
   RecurringFaults,
   RequestError,
 } from '@kv/cluster-node';
-import { diskSpaceOf, NodeFileSystem, openManifestFile, WorkerJobs, ZstdCodec } from '@kv/lsm-storage';
+import {
+  accelerateAllocation,
+  allocateValue,
+  diskSpaceOf,
+  NodeFileSystem,
+  openManifestOnWorker,
+  WorkerJobs,
+  ZstdCodec,
+} from '@kv/lsm-storage';
 import { scalingPorts } from './autoscaling.ts';
 import type { Config } from './config.ts';
 import { ConnectionRoom } from './connections/connection-room.ts';
+import { framePool } from './connections/frame-pool.ts';
 import { FrameServer } from './connections/frame-server.ts';
 import { helloFrame } from './connections/hello-frame.ts';
 import { PeerLinks } from './connections/peer-links.ts';
@@ -34,6 +43,7 @@ import { createLog, type ProcessLog } from './system/log.ts';
 import { makeFolder } from './system/make-folder.ts';
 import { mostConnections, openFileLimit } from './system/open-files.ts';
 import { systemRandom } from './system/random.ts';
+import { threadPool } from './system/thread-pool.ts';
 import { systemTimers } from './system/timers.ts';
 import { openTracer } from './system/tracer.ts';
 import { tellWeight } from './weight.ts';
@@ -208,17 +218,19 @@ class Node implements RunningNode {
     const { self, members, topology, create, founding } = this.#origin;
     await this.#founder.found(self, members);
     const { record } = this.#founder;
+    accelerateAllocation(allocateValue);
     const fileSystem = new NodeFileSystem(config.data);
     const ports = {
       clock: systemClock,
       timers: systemTimers,
       random: systemRandom,
       transport: this.#links,
+      framePool,
       log: this.log,
       tracer: this.#tracer,
       fileSystem,
       diskSpace: () => diskSpaceOf(config.data),
-      openManifest: async () => openManifestFile(config.data),
+      openManifest: async () => openManifestOnWorker(config.data),
       jobs: new WorkerJobs({ directory: config.data, compression: 'zstd' }),
       codec: new ZstdCodec(),
       autoscaler: scalingPorts(config),
@@ -312,7 +324,7 @@ function optionsOf({ memoryBudget, requestBudget, refuseWhenCutOff }: Config): P
   return {
     ...{ requestBytes, requestBytesPerClient: requestBytes / 2 },
     ...(refuseWhenCutOff !== undefined && { refuseCutOffAfterMs: refuseWhenCutOff }),
-    storage: { memoryBudget: memoryBudget * mebibyte },
+    storage: { memoryBudget: memoryBudget * mebibyte, readsInFlight: threadPool().readsInFlight },
   };
 }
 

@@ -6,6 +6,7 @@ import { startNode, type RunningNode } from './compose.ts';
 import { type Config, helpText, readConfig } from './config.ts';
 import type { ProcessLog } from './system/log.ts';
 import { withoutEcho } from './system/signals.ts';
+import { advisedThreads, threadPool } from './system/thread-pool.ts';
 
 /** What a starter hears over IPC. */
 export type ProcessMessage =
@@ -87,6 +88,9 @@ class Lifecycle {
         else this.fail(error);
       },
     });
+    const { threads, readsInFlight } = threadPool(this.#host.env);
+    const advice = `start the node with UV_THREADPOOL_SIZE=${advisedThreads}`;
+    if (threads < advisedThreads) this.#node.log.warn('few-disk-reads', { threads, readsInFlight, advice });
   }
 
   /** The first call stops cleanly; a second signal, or too long a stop, exits at once. */

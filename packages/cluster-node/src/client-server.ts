@@ -1,8 +1,8 @@
 /** Serves the frames of clients: each request becomes one of the coordinator's, and its result one frame back. */
 import {
   type ConflictRule,
-  encodeFrame,
   encodeRecordMeta,
+  encodeTraced,
   encodeFoundSiblings,
   type FoundSiblings,
   type FrameHeader,
@@ -167,7 +167,11 @@ export class ClientServer {
         const conflict = siblings
           ? knownKeyspace(this.#parts.topology(), header.keyspaceId).conflict
           : 'last-write-wins';
-        return scanner.page(this.#asked(header, asked, conflict), (result) => answer(scanReply(result)));
+        return scanner.page(
+          this.#asked(header, asked, conflict),
+          (result) => answer(scanReply(result)),
+          this.#parts.framePool,
+        );
       }
       case 'change': {
         const { keyspace, timeoutMs, traceparent } = this.#terms(header, undefined);
@@ -240,7 +244,7 @@ export class ClientServer {
     const { receipt, outcome } = result;
     if (outcome === 'absent') return { type: 'get-reply', found: 'absent', receipt };
     if (outcome !== 'found') return { type: 'read-failed', outcome, receipt };
-    const told = plainRecord(result.value, this.#parts.codec, nowMs);
+    const told = plainRecord(result.value, this.#parts.codec, nowMs, this.#parts.framePool);
     if (told === undefined) return { type: 'get-reply', found: 'absent', meta: result.value.meta, receipt };
     const { meta, value } = told;
     if (want !== 'value') return { type: 'get-reply', found: 'found', meta, receipt };
@@ -248,9 +252,14 @@ export class ClientServer {
   }
 
   #encode({ operationId, keyspaceId }: FrameHeader, message: Message): Uint8Array {
-    const { clocks, topology, ready } = this.#parts;
+    const { clocks, topology, ready, framePool } = this.#parts;
     const { stamp, deadlineMs } = clocks.headerForClients(ready());
-    return encodeFrame({ operationId, keyspaceId, epoch: topology().epoch, deadlineMs, stamp }, message);
+    const header = { operationId, keyspaceId, epoch: topology().epoch, deadlineMs, stamp };
+    const frame = encodeTraced(header, message, undefined, framePool);
+    // These values were decompressed for this frame alone.
+    if (message.type === 'scan-reply') for (const { value } of message.entries) framePool?.give(value ?? noBytes);
+    else if (message.type === 'get-reply' && message.found === 'found') framePool?.give(message.value ?? noBytes);
+    return frame;
   }
 }
 

@@ -87,6 +87,7 @@ export class Parts extends Basis {
   readonly slices: TimeSlices = new TimeSlices(this);
   readonly random: Random = this.given.ports.random;
   readonly transport: Transport = this.given.ports.transport;
+  readonly framePool?: ClusterNodePorts['framePool'] | undefined = this.given.ports.framePool;
   readonly codec: Codec = this.given.ports.codec;
   readonly diskSpace?: ClusterNodePorts['diskSpace'] | undefined = this.given.ports.diskSpace;
   readonly tracer?: ClusterNodePorts['tracer'] = this.given.ports.tracer;
@@ -96,7 +97,7 @@ export class Parts extends Basis {
   readonly self: string = this.identity.nodeId;
   /** In whose name this member gives dots to writes beside others. */
   readonly dotActor: string = this.given.opened.dotActor;
-  readonly engine: StorageEngine = this.given.opened.engine;
+  readonly engine: StorageEngine = this.strategies.engine(this.given.opened.engine);
   /** The one that this member goes by at the moment. */
   readonly topology = (): PlacedTopology => this.store.current;
   /** Tells members by their names in place of their ids. */

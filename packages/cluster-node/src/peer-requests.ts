@@ -62,7 +62,7 @@ type TellOptions = { readonly [Field in keyof Omit<FrameHeader, 'stamp'>]?: numb
 };
 
 type PeerRequestsParts = Uses<'clock' | 'clocks' | 'handshake' | 'membership' | 'options' | 'random'> &
-  Uses<'self' | 'server' | 'topology' | 'transport'>;
+  Uses<'framePool' | 'self' | 'server' | 'topology' | 'transport'>;
 
 export class PeerRequests {
   readonly #parts: PeerRequestsParts;
@@ -148,14 +148,14 @@ export class PeerRequests {
     message: Message,
     { operationId = 0, keyspaceId = 0, deadlineMs = 0, epoch, traceparent, isAsked = false }: TellOptions = {},
   ): void {
-    const { transport, membership, handshake, clocks, topology } = this.#parts;
+    const { transport, membership, handshake, clocks, topology, framePool } = this.#parts;
     const address = membership.addressOf(to);
     // It is no member, and nobody has heard from it since this one started.
     if (address === '') return;
     const trace = traceparent && traceFor(to, handshake, traceparent);
     const planned = epoch ?? topology().epoch;
     const header = { operationId, keyspaceId, deadlineMs, epoch: planned, stamp: clocks.toTell() };
-    const frame = encodeTraced(header, inWordsOf(to, handshake, message), trace);
+    const frame = encodeTraced(header, inWordsOf(to, handshake, message), trace, framePool);
     transport.send(to, address, frame, isAsked);
   }
 

@@ -4,6 +4,7 @@
  */
 import type { Random } from '@kv/gossip';
 import type { Codec, FileSystem, Jobs, Manifest } from '@kv/lsm-storage/core';
+import type { FramePool } from '@kv/wire';
 import type { ScalingPorts } from './scaling/scaling.ts';
 
 export interface Clock {
@@ -80,6 +81,11 @@ export interface ClusterNodePorts {
   readonly log: Log;
   /** Absent: spans are only made by others. */
   readonly tracer?: Tracer | undefined;
+  /**
+   * Memory for the frames that the member sends, and for values while they are encoded. The receiver of a frame may give it back once it has
+   * left. Absent: each frame has memory of its own.
+   */
+  readonly framePool?: FramePool;
   /** The member's own folder. */
   readonly fileSystem: FileSystem;
   /** Of the disk that holds it. Absent: a full disk is noticed by what it refuses. */

@@ -10,6 +10,7 @@ import {
   decodeRecordMeta,
   decodeRegisterMeta,
   encodeRecordMeta,
+  type FramePool,
   isEmptySetMeta,
   isTombstoneMeta,
   plainMeta,
@@ -71,11 +72,18 @@ export function packValue(value: Uint8Array, codec: Codec): PackedValue {
   return { codec: valueCodecs.plain, rawLength, bytes: value };
 }
 
-/** @throws TypeError for a codec that this member does not have */
-export function unpackValue({ codec: used, rawLength, bytes }: PackedValue, codec: Codec): Uint8Array {
+/**
+ * @param pool gives the memory into which a compressed value is opened
+ * @throws TypeError for a codec that this member does not have
+ */
+export function unpackValue(
+  { codec: used, rawLength, bytes }: PackedValue,
+  codec: Codec,
+  pool?: FramePool,
+): Uint8Array {
   if (used === valueCodecs.plain) return bytes;
   if (used !== codec.id) throw new TypeError(`a value is stored with codec ${used}, known is ${codec.id}`);
-  const value = new Uint8Array(rawLength);
+  const value = pool?.take(rawLength) ?? new Uint8Array(rawLength);
   const length = codec.decompress(bytes, value);
   if (length !== value.length) throw new TypeError(`a value of ${value.length} bytes decompressed to ${length}`);
   return value;
@@ -101,13 +109,18 @@ export function openRecord(record: StoredRecord, codec: Codec, nowMs: number): O
 }
 
 /** As {@link openRecord}, as a record: the very same where its value is plain, for then nobody needs to look into it. */
-export function plainRecord(record: StoredRecord, codec: Codec, nowMs: number): StoredRecord | undefined {
+export function plainRecord(
+  record: StoredRecord,
+  codec: Codec,
+  nowMs: number,
+  pool?: FramePool,
+): StoredRecord | undefined {
   if (isGone(record, nowMs)) return undefined;
   const { meta } = record;
   const told = plainMeta(meta);
   if (told === meta) return record;
-  const opened = openRecord(record, codec, nowMs);
-  return opened && { meta: told, value: opened.value };
+  const { codec: used, rawLength } = decodeRecordMeta(meta) as ValueMeta;
+  return { meta: told, value: unpackValue({ codec: used, rawLength, bytes: record.value }, codec, pool) };
 }
 
 /**

@@ -6,6 +6,7 @@ import type { ClockOffset } from './clock/clock-offsets.ts';
 import type { Counters } from './counters.ts';
 import { type HintStatus, hintStatus } from './hints/hinted-handoff.ts';
 import type { Parts } from './parts.ts';
+import type { DiskSpace } from './ports.ts';
 import type { PurgeDebt } from './purge/purger.ts';
 import type { RepairDebt } from './repair/repairer.ts';
 import type { ScalingStatus } from './scaling/scaling.ts';
@@ -37,6 +38,8 @@ export interface NodeStatus {
   readonly cutOffForMs?: number;
   /** Milliseconds since this member began to refuse writes because its disk is full; absent while there is room. */
   readonly diskFullForMs?: number;
+  /** Bytes of the disk that holds this member's folder. Absent: the member cannot ask its disk. */
+  readonly disk?: DiskSpace;
   /** The range and the other owner with whom it was compared the longest ago; absent when nobody else owns anything. */
   readonly repairDebt?: RepairDebt;
   /** Whether it serves, and has been compared with every other owner that was up since it started. */
@@ -70,6 +73,7 @@ export function statusOf(parts: Parts, requestBytes: number): NodeStatus {
   const { identity, clock, clocks, repairer, membership } = parts;
   const { cutOffForMs } = parts.access;
   const diskFullForMs = parts.failures.room.fullForMs;
+  const disk = parts.failures.room.space;
   const repairDebt = repairer.debt();
   const purgeDebt = parts.purger.debt();
   const ready = parts.ready();
@@ -96,6 +100,7 @@ export function statusOf(parts: Parts, requestBytes: number): NodeStatus {
     storage: parts.engine.stats(),
     ...(cutOffForMs !== undefined && { cutOffForMs }),
     ...(diskFullForMs !== undefined && { diskFullForMs }),
+    ...(disk !== undefined && { disk }),
     ...(repairDebt !== undefined && { repairDebt }),
     caughtUp: ready && repairer.caughtUp,
     ...(purgeDebt !== undefined && { purgeDebt }),

@@ -4,12 +4,16 @@
  */
 import { CorruptionError, isShortage, StorageError } from '@kv/lsm-storage/core';
 import type { Uses } from './parts.ts';
+import type { DiskSpace } from './ports.ts';
 
 /** Without `diskSpace` a full disk is noticed by what it refuses. */
 type DiskRoomParts = Uses<'clock' | 'counters' | 'diskSpace' | 'engine' | 'log'>;
 
-/** `DISK_FULL`, `STORAGE_DAMAGED`: nothing was done. `STORAGE_FAILED`: it may have been done, and this member stops. */
-export type WriteFailure = 'DISK_FULL' | 'STORAGE_DAMAGED' | 'STORAGE_FAILED';
+/**
+ * `BUSY` (the disk had no time to read the present record), `DISK_FULL`, `STORAGE_DAMAGED`: nothing was done. `STORAGE_FAILED`: it may have
+ * been done, and this member stops.
+ */
+export type WriteFailure = 'BUSY' | 'DISK_FULL' | 'STORAGE_DAMAGED' | 'STORAGE_FAILED';
 
 type Failed = (failure: WriteFailure, error: unknown) => void;
 
@@ -60,6 +64,8 @@ export class StorageFailures {
 
   /** A read failed. Each damaged place is logged only once. */
   ofRead(error: unknown): void {
+    // The member stopped while the read was under way.
+    if (error instanceof StorageError && error.code === 'CLOSED') return;
     const { counters, log } = this.#parts;
     counters.damagedReads += 1;
     if (error instanceof CorruptionError) this.damagedFiles.add(error.file);
@@ -70,6 +76,7 @@ export class StorageFailures {
   }
 
   #judge(error: unknown): WriteFailure {
+    if (isDroppedRead(error)) return 'BUSY';
     if (this.room.wasMissing(error)) return 'DISK_FULL';
     // The engine could not read the present record of the key, and so could not decide: nothing was written. If a write fails on its way to
     // the disk, the engine ends, and fails with another code.
@@ -78,6 +85,11 @@ export class StorageFailures {
     this.ofRead(error);
     return 'STORAGE_DAMAGED';
   }
+}
+
+/** True if the storage engine did not make a read, because it could not have ended in time. */
+export function isDroppedRead(error: unknown): boolean {
+  return error instanceof StorageError && error.code === 'READ_DROPPED';
 }
 
 /**
@@ -97,6 +109,15 @@ export class DiskRoom {
   /** Milliseconds since the first write was refused; `undefined` while there is room. */
   get fullForMs(): number | undefined {
     return this.#shortage && this.#parts.clock.monotonicMs() - this.#shortage.since;
+  }
+
+  /** `undefined`: the disk cannot be asked, or does not answer. */
+  get space(): DiskSpace | undefined {
+    try {
+      return this.#parts.diskSpace?.();
+    } catch {
+      return undefined;
+    }
   }
 
   /**

@@ -14,7 +14,7 @@ import {
   WriteOperation,
   writeSibling,
 } from '@kv/quorum';
-import type { Decide } from '@kv/lsm-storage/core';
+import type { Decide, StorageEngine } from '@kv/lsm-storage/core';
 import { compareMetas, type SiblingValue } from '@kv/wire';
 import { ClockOffsets } from './clock/clock-offsets.ts';
 import { isNewerVersion } from './repair/exchange-driver.ts';
@@ -41,6 +41,8 @@ export interface SiblingStrategies {
 type Make<Class> = Class extends new (...given: infer Given) => infer Made ? (...given: Given) => Made : never;
 
 export class AllStrategies {
+  /** The storage engine as the member's parts see it. */
+  readonly engine = (opened: StorageEngine): StorageEngine => opened;
   /** Which of two records of a key a replica keeps. */
   readonly decide: Decide = (current, incoming) =>
     current === undefined || compareMetas(incoming, current) > 0 ? 'replace' : 'keep';
@@ -71,7 +73,7 @@ export class AllStrategies {
 }
 
 /** Strategies that are newer than release 0.1.0. Programs for this release do not give them. */
-type Later = 'recallLives' | 'clockOffsets' | 'standing' | 'takeover' | 'votersOf';
+type Later = 'engine' | 'recallLives' | 'clockOffsets' | 'standing' | 'takeover' | 'votersOf';
 
 export type Strategies = Omit<AllStrategies, Later> & Partial<Pick<AllStrategies, Later>>;
 

@@ -71,7 +71,7 @@ export function inContainer(
       `mount --rbind '${from}' .${to}`,
       ...(isWritable ? [] : [`mount -o remount,bind,ro .${to}`]),
     ]),
-    'ln -s ../kv/dist/cli/kv.js opt/bin/kv',
+    'ln -s ../kv/dist/cli/kv.cjs opt/bin/kv',
     'mount -o remount,ro .',
     `exec chroot --userspec=${user} . env --chdir=${folder} ${variable} PATH=/opt/bin:/opt/node:/usr/bin "$@"`,
   ];

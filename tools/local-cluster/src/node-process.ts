@@ -66,7 +66,8 @@ export class NodeProcess {
     const child = spawn(file, args, {
       stdio: ['ignore', this.#log, 'pipe', 'ipc'],
       detached: true,
-      env: { ...process.env, ...environment },
+      // A node cannot size its own thread pool: it needs 32 threads for reads of the disk, and some for syncs.
+      env: { UV_THREADPOOL_SIZE: '40', ...process.env, ...environment },
     });
     // An error here is a signal or a message that came too late; the end of the process is told by `close`.
     child.on('error', (error) => this.#keep(`${error.message}\n`));

@@ -42,6 +42,7 @@ async function bundleCommand() {
       setup: 'apps/node/src/setup/main.ts',
       way: 'apps/node/src/setup/way.ts',
       'node/job-worker': `${engine}/job-worker.ts`,
+      'node/manifest-worker': `${engine}/manifest-worker.ts`,
     },
   });
   // The storage engine looks for the code of its worker threads beside this module, in a folder of this name.
@@ -51,6 +52,7 @@ async function bundleCommand() {
     chunkFileNames: '[name].js',
     codeSplitting: { groups: [finder] },
   });
+  copyFileSync(join(root, 'tools/workspace/kv.cjs'), join(root, 'dist/cli/kv.cjs'));
 }
 
 /** The package keeps its name and exports, and needs no other of ours. */

@@ -133,7 +133,7 @@ describe('kv', () => {
   it('carries its licence, its command and its exports, and no source', () => {
     const paths = packed.get('kv')?.files.map(({ path }) => path) ?? [];
     expect(paths).toEqual(
-      expect.arrayContaining(['LICENSE', 'dist/cli/kv.js', ...exportTargets(manifest('.').exports)]),
+      expect.arrayContaining(['LICENSE', 'dist/cli/kv.cjs', 'dist/cli/kv.js', ...exportTargets(manifest('.').exports)]),
     );
     expect(paths.filter((path) => path.endsWith('.ts') && !path.endsWith('.d.ts'))).toEqual([]);
   });

@@ -45,6 +45,25 @@ const storagePlaces: Readonly<Record<NumericField<NodeStatus['storage']>, Place 
   cacheBytes: { name: 'kv_storage_cache_bytes', help: 'Bytes in the block cache.' },
   cacheHits: { name: 'kv_storage_cache_hits_total', help: 'Look-ups that the block cache answered.', total: true },
   cacheMisses: { name: 'kv_storage_cache_misses_total', help: 'Look-ups that it did not.', total: true },
+  readsInFlight: { name: 'kv_storage_reads_in_flight', help: 'Reads that the disk is working on.' },
+  readsWaiting: { name: 'kv_storage_reads_waiting', help: 'Reads that wait for their turn at the disk.' },
+  diskReads: {
+    name: 'kv_storage_disk_reads_total',
+    help: 'Reads that went to the disk beside the requests.',
+    total: true,
+  },
+  diskReadMs: {
+    name: 'kv_storage_disk_read_ms_total',
+    help: 'Milliseconds from the start of these reads to their answers.',
+    total: true,
+  },
+  droppedReads: {
+    name: 'kv_storage_dropped_reads_total',
+    help: 'Reads that were not made, because they could not have ended in time.',
+    total: true,
+  },
+  syncs: { name: 'kv_storage_syncs_total', help: 'Syncs of the commit log.', total: true },
+  syncMs: { name: 'kv_storage_sync_ms_total', help: 'Milliseconds that these syncs took.', total: true },
   givenBytes: { name: 'kv_storage_given_bytes_total', help: 'Bytes of entries that were acknowledged.', total: true },
   loggedBytes: { name: 'kv_storage_logged_bytes_total', help: 'Bytes written to the commit log.', total: true },
   flushedBytes: { name: 'kv_storage_flushed_bytes_total', help: 'Bytes written by flushes.', total: true },
@@ -68,6 +87,7 @@ export class NodeMetrics {
   readonly #members: Gauge<'state'>;
   readonly #membersWanted: Gauge<'rule'>;
   readonly #diskFull: Gauge;
+  readonly #diskBytes: Gauge<'kind'>;
   readonly #requestBytes: Gauge;
   readonly #repairDebt: Gauge<'member'>;
   readonly #purgeDebt: Gauge<'member' | 'reason'>;
@@ -115,6 +135,12 @@ export class NodeMetrics {
     this.#diskFull = new Gauge({
       name: 'kv_disk_full',
       help: '1 while this node refuses writes because its disk is full.',
+      registers,
+    });
+    this.#diskBytes = new Gauge({
+      name: 'kv_disk_bytes',
+      help: 'Bytes of the disk that holds the data folder: `free` and `total`.',
+      labelNames: ['kind'],
       registers,
     });
     this.#lostRanges = new Gauge({
@@ -171,6 +197,8 @@ export class NodeMetrics {
     this.#recordClocks(status);
     this.#requestBytes.set(status.requestBytes);
     this.#diskFull.set(diskFullForMs === undefined ? 0 : 1);
+    this.#diskBytes.reset();
+    for (const [kind, bytes] of Object.entries<number>({ ...status.disk })) this.#diskBytes.set({ kind }, bytes);
     this.#lostRanges.set(status.lostRanges);
     const nameOf = (id: string): string => members.find((member) => member.id === id)?.name ?? id;
     for (const metric of [...Object.values(this.#hints), this.#hintsDropped]) metric.reset();

@@ -48,6 +48,13 @@ const storageSchema = z.object({
   cacheBytes: count,
   cacheHits: count,
   cacheMisses: count,
+  readsInFlight: count,
+  readsWaiting: count,
+  diskReads: count,
+  diskReadMs: z.number().nonnegative(),
+  droppedReads: count,
+  syncs: count,
+  syncMs: z.number().nonnegative(),
   groups: count,
   givenBytes: count,
   loggedBytes: count,
@@ -150,6 +157,10 @@ export const statusSchema = z.object({
         'Milliseconds since it heard from a majority of the voters. It may not know which tokens were revoked since. ' +
         'Absent: it hears from them.',
     }),
+  disk: z
+    .object({ free: count, total: count })
+    .optional()
+    .meta({ description: 'Bytes of the disk that holds its data folder.' }),
   diskFullForMs: z.number().nonnegative().optional().meta({
     description: 'Milliseconds since it began to refuse writes because its disk is full; absent: there is room.',
   }),

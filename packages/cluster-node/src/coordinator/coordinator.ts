@@ -25,7 +25,7 @@ import { type Checked, refusal } from '../serving/checks.ts';
 import type { Reply } from '../serving/member-server.ts';
 import { deadlineOf } from '../time-to-live.ts';
 import type { Driven, Refused } from './drive.ts';
-import { readHere } from './own-read.ts';
+import { OwnRead } from './own-read.ts';
 import { PlainRead, type StoredReadResult } from './plain-read.ts';
 import type { ReadDriveDependencies } from './read-drive.ts';
 import { asRequestError, checkContentType, checkValue, checkVersion, maxTimeoutMs } from './request-checks.ts';
@@ -74,13 +74,13 @@ export class Coordinator {
       const planAgain = (id?: number): RequestPlan => this.#plan(request, 'r', 'strong', id);
       return this.#dependencies.strong.get(this.#driven(request, planAgain, refused), done);
     }
-    const plan = this.#plan(request, 'r', 'eventual');
-    const nowMs = this.#dependencies.deadlineClock();
-    const own = readHere(this.#dependencies, plan, nowMs);
-    if (own !== undefined) return done(own, nowMs);
     const planAgain = (id?: number): RequestPlan => this.#plan(request, 'r', 'eventual', id);
-    const driven = this.#driven(request, planAgain, refused, nowMs, plan);
-    new PlainRead(this.#dependencies, driven, (result) => done(result, nowMs)).start();
+    const driven = this.#driven(request, planAgain, refused);
+    const { nowMs } = driven;
+    const own = OwnRead.begin(this.#dependencies, driven);
+    const result = own?.result(this.#dependencies, driven);
+    if (result !== undefined) return done(result, nowMs);
+    new PlainRead(this.#dependencies, driven, (read) => done(read, nowMs)).startWith(own);
   }
 
   /**

@@ -4,6 +4,7 @@ import { countStoredRead } from '../count-requests.ts';
 import type { PeerFailure } from '../peer-requests.ts';
 import { type HeldRecord, heldIn, isLiveWithoutBytes, type StoredRecord } from '../record.ts';
 import type { Answer, Inquiry } from './drive.ts';
+import type { OwnRead } from './own-read.ts';
 import { ReadDrive } from './read-drive.ts';
 
 export type StoredReadResult = ReadResult<StoredRecord>;
@@ -22,6 +23,21 @@ export class PlainRead extends ReadDrive<Effect, StoredReadResult> {
   protected machine!: ReadOperation<StoredRecord>;
   /** Set once an owner answered with a value without its bytes. */
   #others: Promise<OthersHold> | undefined;
+  /** Set while this read starts, if this member was asked before and has not answered yet. */
+  #own: OwnRead | undefined;
+
+  /** Starts, and takes over a read of this member's own copy that is under way: so the disk is not asked twice. */
+  startWith(own: OwnRead | undefined): void {
+    if (own?.isPending === true) this.#own = own;
+    this.start();
+    this.#own = undefined;
+  }
+
+  protected override deliver(inquiry: Inquiry): void {
+    const own = this.#own;
+    if (own?.to === inquiry.to && inquiry.message.type === 'replica-read') own.listener = inquiry;
+    else super.deliver(inquiry);
+  }
 
   protected begin(now: number): readonly Effect[] {
     this.#others = undefined;

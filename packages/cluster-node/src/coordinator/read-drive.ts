@@ -61,6 +61,10 @@ export abstract class ReadDrive<
       inquiry.askedAt = this.now();
       this.#awaited.push(inquiry);
     }
+    this.deliver(inquiry);
+  }
+
+  protected deliver(inquiry: Inquiry): void {
     super.send(inquiry);
   }
 

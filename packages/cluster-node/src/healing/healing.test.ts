@@ -299,6 +299,7 @@ describe('a strong key that two of three owners lost', () => {
       for (const name of names) await cluster.get(member, name, { keyspace: 'strong', timeoutMs: 400 });
     }
     await cluster.elapse(150_000);
+    await cluster.elapseUntil(() => [b, c].every(({ logged }) => logged.includes('range-not-healed')));
     const left = Math.max(lossesOf(b) ?? 0, lossesOf(c) ?? 0);
     expect(left).toBeGreaterThan(0);
     for (const { logged } of [b, c]) expect(logged).toContain('range-not-healed');

@@ -63,7 +63,7 @@ export class AgedHints {
     hints.ledger.beginLook(counted);
     let oldestMs = Number.POSITIVE_INFINITY;
     let dropped = 0;
-    for (let page = hints.metasOf(group, undefined, readAtOnce); ; ) {
+    for (let page = await hints.reader.metas(group, undefined, readAtOnce); ; ) {
       for (const hint of page) {
         const { ms } = versionOfMeta(hint.meta);
         const isUnwanted = isOrphan || hints.ledger.isTooOld(ms, corrected.wallMs());
@@ -71,7 +71,7 @@ export class AgedHints {
         else oldestMs = Math.min(oldestMs, ms);
       }
       if (page.length < readAtOnce || !ready()) break;
-      page = hints.metasOf(group, page.at(-1)?.key, readAtOnce);
+      page = await hints.reader.metas(group, page.at(-1)?.key, readAtOnce);
     }
     hints.ledger.endLook(counted, oldestMs);
     if (dropped > 0 && !isOrphan) hints.tellDropped(group, dropped, 'too-old');
@@ -98,7 +98,7 @@ export class AgedHints {
     const held = await peers.answerOf({ to: owner, keyspaceId, message: query });
     if (held.type === 'error') return false;
     if (held.found !== 'absent' && compareVersions(versionOfMeta(held.meta), versionOfMeta(meta)) >= 0) return true;
-    const record = hints.recordOf(hint);
+    const record = await hints.reader.recordOf(hint);
     if (record === undefined) return false;
     const message = { type: 'replica-write', partition, key, ...record } as const;
     const written = await peers.answerOf({ to: owner, keyspaceId, message });

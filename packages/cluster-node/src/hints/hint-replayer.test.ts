@@ -15,7 +15,7 @@ it('hints for a range that their owner takes over go there when it has the range
     hints: {
       groups: [],
       ledger: { owners: ['owner'], rangesOf: () => [nameOfRange(range)] },
-      of: () => [hint],
+      reader: { page: async () => [hint] },
       remove: () => undefined,
     },
     membership: { stateOf: () => 'alive' },

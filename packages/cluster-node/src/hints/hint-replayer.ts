@@ -7,7 +7,7 @@ import type { Uses } from '../parts.ts';
 import { ownersIn, rangeNamed } from '../repair/range-records.ts';
 import type { Hint } from './hint-store.ts';
 
-type HintReplayerParts = Uses<'clock' | 'copies' | 'counters' | 'failures' | 'hints'> &
+type HintReplayerParts = Uses<'clock' | 'copies' | 'counters' | 'hints'> &
   Uses<'membership' | 'peers' | 'ready' | 'topology'>;
 
 /** Hints read at once: few, for their values are in memory until they are handed over. */
@@ -50,7 +50,9 @@ export class HintReplayer {
     const turn = (): Promise<void> => new Promise((goOn) => this.#underWay.set(owner, goOn));
     const mayGo = (hint: Hint): boolean => window.mayStart(sizeOf(hint), this.#parts.clock.monotonicMs());
     this.#windows.set(owner, window);
-    for (const hint of this.#hintsFor(owner)) {
+    // From now on no tick begins another replay for the owner.
+    this.#underWay.set(owner, () => undefined);
+    for await (const hint of this.#hintsFor(owner)) {
       while (this.#isOpenTo(owner) && !mayGo(hint)) await turn();
       if (!this.#isOpenTo(owner)) break;
       void this.#hand(hint, window);
@@ -59,23 +61,18 @@ export class HintReplayer {
     this.#underWay.delete(owner);
   }
 
-  *#hintsFor(owner: string): Iterable<Hint> {
-    const { hints, failures, topology } = this.#parts;
+  async *#hintsFor(owner: string): AsyncIterable<Hint> {
+    const { hints, topology } = this.#parts;
     for (const name of hints.ledger.rangesOf(owner)) {
       const range = { ...rangeNamed(name), intendedOwner: owner };
       // As long as it takes the range over, each of them would wait there, and all others for the owner behind them.
       const isTaking = topology().moveOf(range)?.step?.to === owner;
       if (isTaking || !ownersIn(topology(), range).includes(owner)) continue;
       let page: readonly Hint[] = [];
-      try {
-        do {
-          page = [...hints.of(range, page.at(-1)?.key, readAtOnce)];
-          yield* page;
-        } while (page.length === readAtOnce);
-      } catch (error) {
-        // The hints behind the damaged place cannot be read: repair restores their writes.
-        failures.ofRead(error);
-      }
+      do {
+        page = await hints.reader.page(range, page.at(-1)?.key, readAtOnce);
+        yield* page;
+      } while (page.length === readAtOnce);
     }
   }
 

@@ -25,6 +25,7 @@ import { nameOfRange, type Range, rangeNamed } from '../repair/range-records.ts'
 import type { RecordPlace } from '../replica/replica.ts';
 import { nothing } from '../replica/write-record.ts';
 import type { WriteFailure } from '../storage-failures.ts';
+import { type Hint, type HintMeta, HintReader, hintsBehind, type HintsOfRange, newestOf } from './hint-reader.ts';
 
 /** Why a hint was not kept, or is not any more. */
 export type DropCause = 'full' | 'too-old' | 'unknown-owner' | 'unknown-keyspace' | 'rotten';
@@ -53,16 +54,11 @@ interface KeepCallbacks {
   readonly failed: (failure: KeepFailure) => void;
 }
 
-export type Hint = HintKey & { readonly record: StoredRecord };
-
-/** A hint without what it says. */
-export type HintMeta = HintKey & Pick<StoredRecord, 'meta'>;
-
-/** All hints of one owner in one range. */
-export type HintsOfRange = Omit<HintKey, 'key'>;
+export type { Hint, HintMeta, HintsOfRange };
 
 export class HintStore {
   readonly ledger: HintLedger;
+  readonly reader: HintReader;
   readonly #dependencies: HintStoreDependencies;
   /** Partitions of which some hints could not be read when this member started, or rotted since. */
   readonly #uncounted = new Set<number>();
@@ -76,6 +72,7 @@ export class HintStore {
   constructor(dependencies: HintStoreDependencies, limits: HintLimits) {
     this.#dependencies = dependencies;
     this.ledger = new HintLedger(limits);
+    this.reader = new HintReader(dependencies, this.ledger);
     if (this.#look(hintsOfAll, this.#count)) return;
     // Each partition by itself: only the hints of those in which the damage lies are missed.
     const { partitions = mostPartitions } = dependencies;
@@ -88,19 +85,23 @@ export class HintStore {
     const [bytes, version] = [bytesOf(hint.key, record.meta), versionOfMeta(record.meta)];
     const isClosed = this.#dependencies.isClosed?.() === true;
     const admission = isClosed ? 'full' : this.ledger.admit(hint.intendedOwner, bytes, version.ms, clock.wallMs());
-    if (admission !== 'admitted') {
-      this.tellDropped(hint, 1, admission);
-      return failed(admission === 'full' ? 'HINTS_FULL' : 'HINT_TOO_OLD');
-    }
+    const refuse = (cause: 'full' | 'too-old'): void => {
+      this.tellDropped(hint, 1, cause);
+      failed(cause === 'full' ? 'HINTS_FULL' : 'HINT_TOO_OLD');
+    };
+    if (admission !== 'admitted') return refuse(admission);
     let undo: (() => void) | undefined;
     let isBelow = false;
+    let isTooLate = false;
     const decide: Decide = (current, incoming, currentValue) => {
       const decision = this.#dependencies.decide(current, incoming, currentValue);
       if (decision === 'keep') return decision;
       // The write may have been deleted, and its tombstone purged since.
       const seals = [watermarks.of(hint).hintsSealed, sealedUpTo?.() ?? zeroStamp];
       isBelow = seals.some((sealed) => compareStamps(version, sealed) <= 0);
-      if (isBelow) return 'keep';
+      // The store may have been closed while this write waited for the disk.
+      isTooLate = this.#dependencies.isClosed?.() === true;
+      if (isBelow || isTooLate) return 'keep';
       const meta = decision === 'replace' ? incoming : decision.meta;
       const missing = isTombstoneMeta(meta) ? undefined : failures.room.missing;
       if (missing !== undefined) throw missing;
@@ -112,13 +113,15 @@ export class HintStore {
         counters.writesBelowWatermark += 1;
         return failed('BELOW_WATERMARK');
       }
+      if (isTooLate) return refuse('full');
       counters.hintsKept += 1;
       const held = versionOfMeta(meta);
       hlc.merge(held);
       kept(held);
     };
     const offer = { ...nothing, meta: record.meta, value: record.value };
-    failures.follow(this.#written(engine.apply(encodeHintKey(hint), offer, decide)), isKept, (failure) => {
+    const write = engine.apply(encodeHintKey(hint), offer, decide, { needs: 'meta' });
+    failures.follow(this.#written(write), isKept, (failure) => {
       undo?.();
       failed(failure);
     });
@@ -186,69 +189,22 @@ export class HintStore {
       (meta) => meta && { bytes: bytesOf(hint.key, meta), ms: versionOfMeta(meta).ms },
     );
     const change = (from: typeof old, to: typeof old): void => {
-      if (from !== undefined) this.ledger.removed(group, from.bytes);
+      // The whole group may have been dropped while this write waited for the disk.
+      if (from !== undefined && this.ledger.has(group)) this.ledger.removed(group, from.bytes);
       if (to !== undefined) this.ledger.added(group, to.bytes, to.ms);
     };
     change(old, next);
     return () => change(next, old);
   }
 
-  /** The newest record that is kept for the key, also for who owned it before. @throws StorageError when it is damaged */
-  read(place: RecordPlace): ReplicaReadReply {
-    const record = this.newest(place, this.ledger.owners);
-    const type = 'replica-read-reply';
-    return record === undefined ? { type, found: 'absent' } : { type, found: 'value', ...record };
+  /** Whether a hint of the range up to the stamp is kept for anybody, or may be. Writes that were acknowledged before count. */
+  async keepsUpTo(range: Range, upTo: Stamp): Promise<boolean> {
+    return !this.#isCounted(range) || !(await this.reader.areAbove(range, upTo));
   }
 
-  /** As {@link read}, for any of these owners. */
-  newest(place: RecordPlace, owners: readonly string[]): StoredRecord | undefined {
-    const { engine, hlc } = this.#dependencies;
-    let newest: StoredRecord | undefined;
-    for (const intendedOwner of owners) {
-      if (!this.ledger.has({ owner: intendedOwner, range: nameOfRange(place) })) continue;
-      const entry = engine.getEntrySync(encodeHintKey({ ...place, intendedOwner }));
-      if (entry?.value === undefined || (newest && compareMetas(entry.meta, newest.meta) <= 0)) continue;
-      newest = { meta: entry.meta, value: entry.value };
-    }
-    if (newest !== undefined) hlc.merge(versionOfMeta(newest.meta));
-    return newest;
-  }
-
-  /** Up to `limit` hints in the order of their keys, from the one behind `after`. @throws StorageError when one is damaged */
-  *of(hints: HintsOfRange, after: Uint8Array | undefined, limit: number): Iterable<Hint> {
-    for (const { key, meta, value } of this.#dependencies.engine.scan(behind(hints, after, limit))) {
-      if (value === undefined) continue;
-      // Whoever wrote it may be ahead of all that this life of the member heard.
-      this.#dependencies.hlc.merge(versionOfMeta(meta));
-      yield { ...decodeHintKey(key), record: { meta, value } };
-    }
-  }
-
-  /** Whether a hint of the range up to the stamp is kept for anybody, as far as can be read. Writes begun before count. */
-  holdsUpTo(range: Range, upTo: Stamp): boolean {
-    const { partition, keyspaceId } = range;
-    // It may be readable by now. If not, its damage is met once more.
-    if (this.#uncounted.has(partition) && !this.recount(new Set([partition]))) return true;
-    if (!this.ledger.owners.some((owner) => this.ledger.has({ owner, range: nameOfRange(range) }))) return false;
-    const isAbove = ({ meta }: KeyedMeta): boolean => compareStamps(versionOfMeta(meta), upTo) > 0;
-    return !this.#look(hintsOfRange(partition, keyspaceId), isAbove);
-  }
-
-  /** Up to `limit` hints in the order of their keys, from the one behind `after`; what lies behind damage is left to repair. */
-  metasOf(hints: HintsOfRange, after: Uint8Array | undefined, limit: number): HintMeta[] {
-    const found: HintMeta[] = [];
-    this.#look(behind(hints, after, limit), ({ key, meta }) => found.push({ ...decodeHintKey(key), meta }));
-    return found;
-  }
-
-  /** What the hint says, if it is still kept and can be read. */
-  recordOf(hint: HintKey): StoredRecord | undefined {
-    try {
-      return this.newest(hint, [hint.intendedOwner]);
-    } catch (error) {
-      this.#dependencies.failures.ofRead(error);
-      return undefined;
-    }
+  /** The partition may be readable by now. If not, its damage is met once more. */
+  #isCounted({ partition }: Range): boolean {
+    return !this.#uncounted.has(partition) || this.recount(new Set([partition]));
   }
 
   /**
@@ -263,7 +219,10 @@ export class HintStore {
       undo = this.#replace(hint, current, undefined);
       return nothing;
     };
-    const write = this.#dependencies.engine.apply(encodeHintKey(hint), nothing, decide);
+    const write = this.#dependencies.engine.apply(encodeHintKey(hint), nothing, decide, {
+      needs: 'meta',
+      background: true,
+    });
     void this.#written(write.catch(() => undo?.()));
     return true;
   }
@@ -306,13 +265,55 @@ export class HintStore {
   get droppedOwners(): readonly string[] {
     return [...this.#dropped.keys()];
   }
+
+  /** @deprecated It blocks: use `reader.newest`. */
+  read(place: RecordPlace): ReplicaReadReply {
+    return hintReply(this.newest(place, this.ledger.owners));
+  }
+
+  /** @deprecated It blocks: use `reader.newest`. */
+  newest(place: RecordPlace, owners: readonly string[]): StoredRecord | undefined {
+    const { engine } = this.#dependencies;
+    const entries = owners.map((intendedOwner) => engine.getEntrySync(encodeHintKey({ ...place, intendedOwner })));
+    return newestOf(entries.map((entry) => entry?.value && { meta: entry.meta, value: entry.value }));
+  }
+
+  /** @deprecated It blocks: use `reader.recordOf`. */
+  recordOf(hint: HintKey): StoredRecord | undefined {
+    try {
+      return this.newest(hint, [hint.intendedOwner]);
+    } catch (error) {
+      this.#dependencies.failures.ofRead(error);
+      return undefined;
+    }
+  }
+
+  /** @deprecated It blocks: use `reader.page`. */
+  *of(hints: HintsOfRange, after: Uint8Array | undefined, limit: number): Iterable<Hint> {
+    for (const { key, meta, value } of this.#dependencies.engine.scan(hintsBehind(hints, after, limit))) {
+      if (value !== undefined) yield { ...decodeHintKey(key), record: { meta, value } };
+    }
+  }
+
+  /** @deprecated It blocks: use `reader.metas`. */
+  metasOf(hints: HintsOfRange, after: Uint8Array | undefined, limit: number): HintMeta[] {
+    const found: HintMeta[] = [];
+    this.#look(hintsBehind(hints, after, limit), ({ key, meta }) => found.push({ ...decodeHintKey(key), meta }));
+    return found;
+  }
+
+  /** @deprecated It blocks: use {@link keepsUpTo}. */
+  holdsUpTo(range: Range, upTo: Stamp): boolean {
+    const isAbove = ({ meta }: KeyedMeta): boolean => compareStamps(versionOfMeta(meta), upTo) > 0;
+    return !this.#isCounted(range) || !this.#look(hintsOfRange(range.partition, range.keyspaceId), isAbove);
+  }
 }
 
 const mostPartitions = 65_536;
 
-/** The storage range of up to `limit` hints of the group, beginning behind the key `after`. */
-function behind(hints: HintsOfRange, after: Uint8Array | undefined, limit: number): IteratorOptions {
-  return { ...hintRange(hints), ...(after && { gt: encodeHintKey({ ...hints, key: after }) }), limit };
+export function hintReply(record: StoredRecord | undefined): ReplicaReadReply {
+  const type = 'replica-read-reply';
+  return record === undefined ? { type, found: 'absent' } : { type, found: 'value', ...record };
 }
 
 function groupOf(hint: HintsOfRange): { owner: string; range: string } {

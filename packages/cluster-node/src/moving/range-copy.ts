@@ -227,11 +227,12 @@ export class RangeCopy {
     // The copy may end, and the range may be erased, while the engine reads the stored record.
     const decide: Decide = (ours, theirs) =>
       !this.#isOver() && (ours === undefined || replaces(ours, theirs)) ? 'replace' : 'keep';
+    const read = { needs: 'meta', background: true } as const;
     const write = (entry: CopiedEntry): Promise<boolean> =>
       new Promise((done) => {
         const offer = { ...nothing, meta: entry.meta, value: entry.value, deadline: deadlineOf(entry, records) };
         const outcomes = { written: () => done(true), failed: () => done(false) };
-        writeRecord(this.#dependencies, records, { ...range, key: entry.key }, { offer, decide, ...outcomes });
+        writeRecord(this.#dependencies, records, { ...range, key: entry.key }, { offer, decide, read, ...outcomes });
       });
     if ((await Promise.all(entries.map(write))).includes(false)) throw new Interrupted();
     this.#check();

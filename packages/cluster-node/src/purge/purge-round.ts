@@ -124,8 +124,9 @@ export class PurgeServer {
     if (refused !== undefined) return reply(refused);
     const taken = (durable: boolean): void => {
       if (!durable) return reply(refusal('STORAGE_FAILED', 'this member could not make it durable'));
-      const isHeld = type === 'purge-hints' && hints.holdsUpTo(range, upTo);
-      reply({ type: 'purge-reply', outcome: isHeld ? 'held' : 'clear' });
+      const answer = (isHeld: boolean): void => reply({ type: 'purge-reply', outcome: isHeld ? 'held' : 'clear' });
+      if (type === 'purge-hints') void hints.keepsUpTo(range, upTo).then(answer);
+      else answer(false);
     };
     if (type === 'purge-hints') watermarks.sealHints(range, upTo, taken);
     else if (type === 'purge-seal') watermarks.seal(range, upTo, taken);

@@ -3,7 +3,15 @@
  * States change atomically inside the engine, and nothing is answered before it is
  * durable: a promise that a crash makes forgotten is a lie.
  */
-import type { Decide, StorageEngine } from '@kv/lsm-storage/core';
+import {
+  andThen,
+  type Decide,
+  type Entry,
+  type EntryMeta,
+  type LookupOptions,
+  type MaybePromise,
+  type StorageEngine,
+} from '@kv/lsm-storage/core';
 import {
   accept,
   type AcceptorReply,
@@ -59,7 +67,9 @@ const ignoringPromises: AcceptorRules = {
 interface AcceptorStoreDependencies
   extends Uses<'ceiling' | 'counters' | 'deletions' | 'failures' | 'hlc' | 'standing'>,
     Uses<'topology' | 'trees' | 'watermarks'> {
-  readonly engine: Pick<StorageEngine, 'apply' | 'getMeta' | 'getEntrySync'>;
+  /** Strategies for earlier releases may give an engine that only reads within the call. */
+  readonly engine: Pick<StorageEngine, 'apply' | 'getMeta' | 'getEntrySync'> &
+    Partial<Pick<StorageEngine, 'readMeta' | 'getEntry'>>;
 }
 
 /**
@@ -69,7 +79,7 @@ interface AcceptorStoreDependencies
 export type AcceptorFailure = WriteFailure | 'UNKNOWN_KEYSPACE' | 'EPOCH_TOO_OLD';
 
 /** With the epoch that the request was planned by; absent: the current one. */
-export interface AskedPlace extends RecordPlace {
+export interface AskedPlace extends RecordPlace, LookupOptions {
   readonly epoch?: number | undefined;
 }
 
@@ -151,24 +161,37 @@ export class AcceptorStore {
       const gone = this.#goneSince(place);
       if (gone !== undefined) return failed(gone);
       const offer = { ...nothing, makesRoom };
-      writeRecord(this.#dependencies, registers, place, { offer, decide, written: () => done(reply), failed });
+      // A promise is stored together with the present value, and its reply carries this value.
+      const read = { needs: offered === undefined ? 'value' : 'meta', deadlineMs: place.deadlineMs } as const;
+      writeRecord(this.#dependencies, registers, place, { offer, decide, read, written: () => done(reply), failed });
     };
     ceiling.cover(ballot, serve, failed, makesRoom);
   }
 
-  /** What is durable. @throws StorageError when what is stored is damaged */
-  query({ partition, keyspaceId, key }: RecordPlace, want: RegisterWant): RegisterQueryReply {
-    this.#dependencies.counters.acceptorQueries += 1;
-    const { engine, hlc, watermarks } = this.#dependencies;
-    const acceptorKey = encodeAcceptorKey(partition, keyspaceId, key);
-    const entry = want === 'value' ? engine.getEntrySync(acceptorKey) : engine.getMeta(acceptorKey);
-    const meta = entry && decodeRegisterMeta(entry.meta);
-    const promised = promiseUnder(watermarks.settled({ partition, keyspaceId }), meta?.promised);
-    if (meta !== undefined) hlc.merge(meta.version);
-    if (meta?.accepted === undefined) return { type: 'register-query-reply', promised, accepted: undefined };
-    const stored = entry && 'value' in entry ? entry.value : undefined;
-    const accepted = { ballot: meta.accepted, version: meta.version, value: stored && decodeRegisterValue(stored) };
-    return { type: 'register-query-reply', promised, accepted };
+  /** The durable state. Without `options` it reads within the call. Fails with a StorageError. */
+  query(place: RecordPlace, want: RegisterWant): RegisterQueryReply;
+  query(place: RecordPlace, want: RegisterWant, options: LookupOptions): MaybePromise<RegisterQueryReply>;
+  query(place: RecordPlace, want: RegisterWant, options?: LookupOptions): MaybePromise<RegisterQueryReply> {
+    const { counters, hlc, watermarks } = this.#dependencies;
+    counters.acceptorQueries += 1;
+    return andThen(this.#read(place, want, options), (entry): RegisterQueryReply => {
+      const meta = entry && decodeRegisterMeta(entry.meta);
+      const promised = promiseUnder(watermarks.settled(place), meta?.promised);
+      if (meta !== undefined) hlc.merge(meta.version);
+      if (meta?.accepted === undefined) return { type: 'register-query-reply', promised, accepted: undefined };
+      const stored = entry && 'value' in entry ? entry.value : undefined;
+      const accepted = { ballot: meta.accepted, version: meta.version, value: stored && decodeRegisterValue(stored) };
+      return { type: 'register-query-reply', promised, accepted };
+    });
+  }
+
+  #read(place: RecordPlace, want: RegisterWant, options?: LookupOptions): MaybePromise<Entry | EntryMeta | undefined> {
+    const { engine } = this.#dependencies;
+    const key = encodeAcceptorKey(place.partition, place.keyspaceId, place.key);
+    if (options === undefined || engine.getEntry === undefined || engine.readMeta === undefined) {
+      return want === 'value' ? engine.getEntrySync(key) : engine.getMeta(key);
+    }
+    return want === 'value' ? engine.getEntry(key, undefined, options) : engine.readMeta(key, undefined, options);
   }
 
   /** What is written to a keyspace behind its erasure would stay for ever; what is written to a range that was given up is lost. */

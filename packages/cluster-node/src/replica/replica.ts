@@ -2,7 +2,7 @@
  * The part of a member that stores: it applies writes and serves reads for the partitions it owns. It decides only by
  * version, atomically inside the storage engine, so that any order of arrival leaves the highest version.
  */
-import type { Decide } from '@kv/lsm-storage/core';
+import type { Decide, Entry, EntryMeta, LookupOptions, MaybePromise } from '@kv/lsm-storage/core';
 import { compareStamps, type SiblingSet, type Stamp, type Version } from '@kv/quorum';
 import {
   compareMetaVersions,
@@ -33,6 +33,9 @@ export interface RecordPlace {
   readonly key: Uint8Array;
 }
 
+/** A place, and how urgently the request needs what is stored there. */
+export type ReadPlace = RecordPlace & LookupOptions;
+
 /** One character for each byte of the key: equal for equal keys of a keyspace. */
 export function nameOfPlace({ keyspaceId, key }: RecordPlace): string {
   return `${keyspaceId}/${String.fromCharCode.apply(null, key as unknown as number[])}`;
@@ -59,7 +62,7 @@ export class Replica {
    * @param readUnder for a record from another owner's repair: the watermark of that owner when it read the record
    */
   write(
-    place: RecordPlace,
+    place: ReadPlace,
     record: StoredRecord,
     done: (reply: ReplicaWriteReply | Refusal) => void,
     failed: (failure: WriteFailure) => void,
@@ -80,7 +83,7 @@ export class Replica {
       done({ type: 'replica-write-reply', outcome, version: this.#heardIn(held) });
     };
     const judge = merging?.decide ?? strategies.decide;
-    this.#apply(place, offered(record), judge, isTooOld, { written, failed, declined: done });
+    this.#apply(place, offered(record), judge, merging !== undefined, isTooOld, { written, failed, declined: done });
   }
 
   /**
@@ -104,16 +107,17 @@ export class Replica {
       this.#heardIn(made.record.meta);
       done(made);
     };
-    this.#apply(place, { ...nothing, makesRoom }, decide, isTooOld, { written, failed, declined: done });
+    this.#apply(place, { ...nothing, makesRoom }, decide, true, isTooOld, { written, failed, declined: done });
   }
 
   /** Decides as `judge` does, but refuses a record below the seal of the range, and throws `DISK_FULL` if the disk has no room for it. */
   #apply(
-    place: RecordPlace,
+    place: ReadPlace,
     offer: Offer,
     judge: Decide,
+    judgesValue: boolean,
     isTooOld: () => boolean,
-    { written, failed, declined }: Required<Omit<RecordWrite, 'offer' | 'decide'>>,
+    { written, failed, declined }: Required<Omit<RecordWrite, 'offer' | 'decide' | 'read'>>,
   ): void {
     const { counters, failures, watermarks } = this.#parts;
     const decide: Decide = (current, incoming, currentValue) => {
@@ -133,21 +137,31 @@ export class Replica {
       if ((value?.length ?? 0) >= (currentValue()?.length ?? 0)) throw missing;
       return decision;
     };
-    writeRecord(this.#parts, versionedRecords, place, { offer, decide, written, failed, declined });
+    const needs = judgesValue || failures.room.missing !== undefined ? 'value' : 'meta';
+    const read = { needs, deadlineMs: place.deadlineMs, background: place.background } as const;
+    writeRecord(this.#parts, versionedRecords, place, { offer, decide, read, written, failed, declined });
   }
 
-  /** @throws StorageError when what is stored is damaged */
-  read({ partition, keyspaceId, key }: RecordPlace, want: Want): ReplicaReadReply {
+  /** Fails with a StorageError if the record is damaged, or its read was dropped. */
+  read(place: ReadPlace, want: Want): MaybePromise<ReplicaReadReply> {
     const { counters, engine } = this.#parts;
     counters.replicaReads += 1;
-    const dataKey = encodeDataKey(partition, keyspaceId, key);
+    const dataKey = encodeDataKey(place.partition, place.keyspaceId, place.key);
     if (want === 'version') {
-      const known = engine.getMeta(dataKey);
-      if (known === undefined) return absent;
-      this.#heardIn(known.meta);
-      return { type: 'replica-read-reply', found: 'version', meta: known.meta };
+      const known = engine.readMeta(dataKey, undefined, place);
+      return known instanceof Promise ? known.then((read) => this.#versionReply(read)) : this.#versionReply(known);
     }
-    const entry = engine.getEntrySync(dataKey, anyDeadline);
+    const entry = engine.getEntry(dataKey, anyDeadline, place);
+    return entry instanceof Promise ? entry.then((read) => this.#valueReply(read)) : this.#valueReply(entry);
+  }
+
+  #versionReply(known: EntryMeta | undefined): ReplicaReadReply {
+    if (known === undefined) return absent;
+    this.#heardIn(known.meta);
+    return { type: 'replica-read-reply', found: 'version', meta: known.meta };
+  }
+
+  #valueReply(entry: Entry | undefined): ReplicaReadReply {
     if (entry === undefined) return absent;
     const { meta, value = noBytes } = entry;
     this.#heardIn(meta);

@@ -1,6 +1,6 @@
 /** Writes a record, and keeps in step with it what is known of its range: the hash tree, and whether there are deletions. */
 import { compareKeys } from '@kv/anti-entropy';
-import type { Decide, Offered, StorageEngine } from '@kv/lsm-storage/core';
+import type { ApplyOptions, Decide, Offered, StorageEngine } from '@kv/lsm-storage/core';
 import type { Refusal } from '@kv/wire';
 import type { Uses } from '../parts.ts';
 import type { RangeRecords } from '../repair/range-records.ts';
@@ -20,7 +20,9 @@ export const nothing: Offer = { meta: noBytes, value: undefined, deadline: undef
 
 export interface RecordWrite {
   readonly offer: Offer;
+  /** Called when the present record is read. That may be after other requests were served, but in the order of the key's writes. */
   readonly decide: Decide;
+  readonly read: ApplyOptions;
   /** With the meta that is then stored, durably. */
   readonly written: (meta: Uint8Array) => void;
   readonly failed: (failure: WriteFailure) => void;
@@ -42,7 +44,7 @@ export function writeRecord(
   { deletions, engine, failures, trees }: WriterParts,
   records: RangeRecords,
   place: RecordPlace,
-  { offer, decide, written, failed, declined }: RecordWrite,
+  { offer, decide, read, written, failed, declined }: RecordWrite,
 ): void {
   const tree = trees.of(place);
   let change: VersionChange | undefined;
@@ -75,7 +77,7 @@ export function writeRecord(
     if (error instanceof Declined) declined?.(error.refusal);
     else failures.ofWrite(error, failed);
   };
-  engine.apply(records.storageKey(place, place.key), offer, decideAndNote).then(applied, notApplied);
+  engine.apply(records.storageKey(place, place.key), offer, decideAndNote, read).then(applied, notApplied);
 }
 
 /** Deletes a record if nothing of it counts any more, by a write like any other. False: it is still there, or there is a newer one. */
@@ -95,6 +97,7 @@ export function forgetRecord(
       if (isForgotten) parts.counters.deletionsPurged += 1;
       done(isForgotten);
     };
-    writeRecord(parts, records, place, { offer: nothing, decide, written, failed: () => done(false) });
+    const read = { needs: records.areRegisters ? 'value' : 'meta', background: true } as const;
+    writeRecord(parts, records, place, { offer: nothing, decide, read, written, failed: () => done(false) });
   });
 }

@@ -9,7 +9,7 @@
  * If a page fails after it has made progress, it ends there, and the next page continues from this place.
  */
 import { type AskedQuorum, LatencyTracker, noRepairs, type ReplicaPlan } from '@kv/quorum';
-import { encodeScanCursor, maxScanEntries, type ReplicaScan } from '@kv/wire';
+import { encodeScanCursor, type FramePool, maxScanEntries, type ReplicaScan } from '@kv/wire';
 import type { CoordinatorDependencies } from '../coordinator/coordinator.ts';
 import type { Driven } from '../coordinator/drive.ts';
 import { maxTimeoutMs, refuseQuorum } from '../coordinator/request-checks.ts';
@@ -45,8 +45,8 @@ export class Scanner {
     });
   }
 
-  /** As `scan`. */
-  page(request: ScanRequest, done: (result: PageResult) => void): void {
+  /** As `scan`. @param pool may give the memory of values, which the caller then gives back */
+  page(request: ScanRequest, done: (result: PageResult) => void, pool?: FramePool): void {
     const { ready, topology, clock, clocks, codec, options, deadlineClock } = this.#parts;
     if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
     const { timeoutMs = options.requestTimeoutMs, r, level, traceparent } = request;
@@ -56,7 +56,7 @@ export class Scanner {
     const startedAt = clock.monotonicMs();
     const scan = new PageScan(this.#parts, {
       ...plan,
-      ...{ codec, kind, startedAt, traceparent },
+      ...{ codec, pool, kind, startedAt, traceparent },
       nowMs: kind === 'siblings' ? clocks.offsets.cautiousMs() : deadlineClock(),
       quorum: { name: 'r', number: r, level },
       until: startedAt + Math.min(options.scanPageMs, timeoutMs / 2),

@@ -1,4 +1,5 @@
 /** Reads a stretch of one range of this member's own storage: bounded, in pieces, off the calling thread where it must. */
+import type { ReadOptions } from '@kv/lsm-storage/core';
 import {
   compareMetaVersions,
   maxScanEntries,
@@ -28,7 +29,7 @@ const mostValueBytes = 2 * mostBytes;
 /** Rejects with a StorageError when what is stored is damaged, or the storage was closed meanwhile. */
 export async function scanReplica(
   { counters, engine, hlc }: Uses<'counters' | 'engine' | 'hlc'>,
-  range: Range,
+  range: Range & ReadOptions,
   request: ReplicaScan,
   keyspace: TopologyKeyspace,
 ): Promise<ReplicaScanReply> {
@@ -44,7 +45,7 @@ export async function scanReplica(
   const passing = leftOut && { passes: leftOut.passes };
   const shown = deadBy === undefined ? everything : { landmarks: passedAtOnce, now: deadBy, ...passing };
   const atOnce = leftOut ? sparsePieceEntries : pieceEntries;
-  const iterator = engine.iterator({ ...bounds, values, ...shown });
+  const iterator = engine.iterator({ ...bounds, values, ...shown, deadlineMs: range.deadlineMs });
   const entries: ScannedEntry[] = [];
   const answer = (truncated: boolean): ReplicaScanReply => {
     const digests = leftOut?.digests();

@@ -6,6 +6,7 @@ import {
   decodeRegisterValue,
   decodeSiblings,
   encodeContext,
+  type FramePool,
   isTombstoneMeta,
   plainMeta,
   type ScannedEntry,
@@ -21,6 +22,8 @@ import type { ScanEntry, ScannedValue, ScanPlan } from './scan-request.ts';
 export interface EntryTerms extends Pick<ScanPlan, 'keyspace' | 'values'> {
   readonly kind: KeyspaceKind;
   readonly codec: Codec;
+  /** Gives the memory for plain values that were stored compressed. */
+  readonly pool?: FramePool | undefined;
   /** Milliseconds since 1970, what deadlines are held against. */
   readonly nowMs: number;
 }
@@ -60,12 +63,12 @@ export function stateRead(
   return { key, ...described(found[0] as FoundValue, values) };
 }
 
-function recordState(entry: ScannedEntry, { values, codec, nowMs }: EntryTerms): KeyState {
+function recordState(entry: ScannedEntry, { values, codec, nowMs, pool }: EntryTerms): KeyState {
   const { key, meta, value } = entry;
   if (isTombstoneMeta(meta) || isExpired({ meta }, nowMs)) return 'absent';
   if (!values) return { key, meta: plainMeta(meta) };
   // An owner gave back the room of its bytes, or told only its version.
-  const told = value && plainRecord({ meta, value }, codec, nowMs);
+  const told = value && plainRecord({ meta, value }, codec, nowMs, pool);
   return told === undefined ? 'unsettled' : { key, ...told };
 }
 

@@ -1,18 +1,20 @@
 /** Answers what this member is asked, by others and by itself, from what it stores. */
+import { andThen, type MaybePromise } from '@kv/lsm-storage/core';
 import type { Version } from '@kv/quorum';
 import type { Message, Refusal, ReplicaScan, TreeCompare, TreeList } from '@kv/wire';
 import { overheadBytes } from '../admission/admission.ts';
 import { ByteBudget } from '../admission/byte-budget.ts';
-import type { KeepFailure } from '../hints/hint-store.ts';
+import { hintReply, type KeepFailure } from '../hints/hint-store.ts';
 import { notTakenYet } from '../moving/standing.ts';
 import type { Parts } from '../parts.ts';
 import { failureIn } from '../peer-answers.ts';
-import type { Asked } from '../peer-requests.ts';
+import { type Asked, busy } from '../peer-requests.ts';
 import { answerTree } from '../repair/exchange-driver.ts';
 import type { Range } from '../repair/range-records.ts';
 import type { AcceptorFailure, AskedPlace } from '../replica/acceptor-store.ts';
 import type { RecordPlace } from '../replica/replica.ts';
 import { scanReplica } from '../scan/replica-scanner.ts';
+import { isDroppedRead } from '../storage-failures.ts';
 import { ownersOnly } from '../topology/keyspace-settings.ts';
 import { serveTopology } from '../topology/topology-service.ts';
 import { refusal, refusalOf } from './checks.ts';
@@ -101,12 +103,12 @@ export class MemberServer {
       case 'repair-write':
         return replica.write(place, message, reply, failed, message.watermark);
       case 'replica-read':
-        return reply(this.#read(() => replica.read(place, message.want)));
+        return this.#read(() => replica.read(place, message.want), reply, asked);
       case 'prepare':
       case 'accept':
         return acceptors.serve(place, message, reply, failed);
       case 'register-query':
-        return reply(this.#read(() => acceptors.query(place, message.want)));
+        return this.#read(() => acceptors.query(place, message.want, place), reply, asked);
       case 'change':
         return coordinator.serveChange(asked, message, reply);
       case 'sibling-write':
@@ -116,7 +118,7 @@ export class MemberServer {
         return hints.keep({ ...place, intendedOwner: message.intendedOwner }, message, { kept, failed });
       }
       case 'hint-read':
-        return reply(this.#read(() => hints.read(place)));
+        return this.#read(() => andThen(hints.reader.newest(place, place), hintReply), reply);
       case 'range-dirty':
         return this.#parts.dirtyRanges.heard(place, message.intendedOwner);
       case 'replica-scan':
@@ -146,12 +148,22 @@ export class MemberServer {
     }
   }
 
-  #read(read: () => Message): Message {
+  /**
+   * @param asked a request that is answered as of the end of its read. It is checked again then: the range may have been handed over and
+   * erased meanwhile, and the key would seem to be absent.
+   */
+  #read(read: () => MaybePromise<Message>, reply: Reply, asked?: Asked): void {
+    let answer: MaybePromise<Message>;
     try {
-      return read();
+      answer = read();
     } catch (error) {
-      return this.#damaged(error);
+      answer = this.#unread(error);
     }
+    if (!(answer instanceof Promise)) return reply(answer);
+    const ended = (found: Message): void => reply((asked && refusalOf(this.#parts, asked)) ?? found);
+    answer.then(ended, (error: unknown) => {
+      if (this.#parts.ready()) reply(this.#unread(error));
+    });
   }
 
   /**
@@ -159,11 +171,8 @@ export class MemberServer {
    * waits for the comparison, and may be unable to serve the range meanwhile. So this range is counted at once, and then compared.
    */
   #compare({ from, deadline }: Asked, range: Range, message: TreeCompare | TreeList, reply: Reply): void {
-    const { clock, ready, standing, trees } = this.#parts;
-    const answer = (): void =>
-      void answerTree(this.#parts, range, message).then(reply, (error: unknown) => {
-        if (ready()) reply(this.#damaged(error));
-      });
+    const { clock, standing, trees } = this.#parts;
+    const answer = (): void => this.#read(() => answerTree(this.#parts, range, message), reply);
     const count = async (): Promise<void> => {
       while (clock.monotonicMs() < deadline && (await trees.scanIn(range)));
     };
@@ -171,25 +180,23 @@ export class MemberServer {
     else answer();
   }
 
-  #scan(range: Range, message: ReplicaScan, reply: Reply): void {
-    const { topology, ready } = this.#parts;
-    const keyspace = topology().keyspaceById(range.keyspaceId);
-    if (keyspace === undefined) return;
-    scanReplica(this.#parts, range, message, keyspace).then(reply, (error: unknown) => {
-      if (ready()) reply(this.#damaged(error));
-    });
+  #scan(range: AskedPlace, message: ReplicaScan, reply: Reply): void {
+    const keyspace = this.#parts.topology().keyspaceById(range.keyspaceId);
+    if (keyspace !== undefined) this.#read(() => scanReplica(this.#parts, range, message, keyspace), reply);
   }
 
-  #damaged(error: unknown): Refusal {
+  #unread(error: unknown): Refusal {
+    if (isDroppedRead(error)) return refusal(busy, "this member's disk is too busy to answer in time");
     this.#parts.failures.ofRead(error);
     return refusal('STORAGE_DAMAGED', 'this member could not read what it stores of this');
   }
 }
 
 /** Only of messages that have one: the fields that a message lacks are not looked at. */
-function placeOf({ keyspaceId, epoch, message }: Asked): AskedPlace {
+function placeOf({ keyspaceId, epoch, message, deadline, mends }: Asked): AskedPlace {
   const { partition, key } = message as Message & Pick<RecordPlace, 'partition' | 'key'>;
-  return { partition, keyspaceId, key, epoch };
+  const background = mends || message.type === 'repair-write';
+  return { partition, keyspaceId, key, epoch, deadlineMs: deadline, background, latest: true };
 }
 
 /** Of all that a message carries: keys and values above all. */

@@ -96,6 +96,8 @@ export class TestCluster {
   readonly #cut = new Set<string>();
   readonly #taps: ((message: Message) => void)[] = [];
   #random = 1;
+  /** The step of time that concurrent gets wait for together: with a step for each, their time would be over before a disk answers. */
+  #sharedStep: Promise<void> | undefined;
 
   constructor(settings: TestClusterSettings) {
     this.#settings = settings;
@@ -290,7 +292,8 @@ export class TestCluster {
   }
 
   async get(at: TestMember, key: string, more: Partial<GetRequest> = {}): Promise<GetResult> {
-    return this.#until((done, refused) => running(at).get({ ...requestFor(key), ...more }, done, refused));
+    const step = () => (this.#sharedStep ??= this.elapse(50).finally(() => (this.#sharedStep = undefined)));
+    return this.#until((done, refused) => running(at).get({ ...requestFor(key), ...more }, done, refused), step);
   }
 
   async scan(at: TestMember, request: Partial<ScanRequest> = {}): Promise<ScanResult> {
@@ -302,16 +305,17 @@ export class TestCluster {
   }
 
   /** Time moves until the answer is there: an operation that never answers fails here. */
-  async #until<T>(ask: (done: (result: T) => void, refused: (error: RequestError) => void) => void): Promise<T> {
+  async #until<T>(
+    ask: (done: (result: T) => void, refused: (error: RequestError) => void) => void,
+    step = () => this.elapse(50),
+  ): Promise<T> {
     const answers: T[] = [];
     let refusal: RequestError | undefined;
     ask(
       (result) => answers.push(result),
       (error) => (refusal = error),
     );
-    for (let steps = 0; answers.length === 0 && refusal === undefined && steps < 400; steps += 1) {
-      await this.elapse(50);
-    }
+    for (let steps = 0; answers.length === 0 && refusal === undefined && steps < 400; steps += 1) await step();
     if (refusal !== undefined) throw refusal;
     const [answer] = answers;
     if (answers.length !== 1 || answer === undefined) throw new Error(`needed one answer, got ${answers.length}`);

@@ -97,7 +97,7 @@ export class TopologyAcceptor {
       this.#state = step.state;
       return { meta: noMeta, value: encodeTopologyAcceptor(step.state) };
     };
-    this.#parts.engine.apply(acceptorKey, { ...nothing, makesRoom: true }, decide).then(() => {
+    this.#parts.engine.apply(acceptorKey, { ...nothing, makesRoom: true }, decide, { needs: 'value' }).then(() => {
       if (reply !== undefined) done(reply);
     }, failed);
   }

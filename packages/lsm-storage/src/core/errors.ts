@@ -12,6 +12,7 @@
  *   the entries then in flight are durable is unknown until that opening; reads go on.
  * - `CORRUPTION`: bytes on disk are not what was written (always a {@link CorruptionError}).
  * - `UNSUPPORTED_FORMAT`: a file has another format version, or was written with a codec that this engine was not given.
+ * - `READ_DROPPED`: a read with a deadline was not made, because the disk is too busy; nothing was done.
  * - `TOO_MANY_FILES`: the process has as many files and connections open as it may; nothing was done.
  * - `NOT_FOUND`, `ALREADY_EXISTS`, `DISK_FULL`, `IO_ERROR`: what a file system call ran into.
  */
@@ -27,6 +28,7 @@ export type StorageErrorCode =
   | 'ALREADY_EXISTS'
   | 'DISK_FULL'
   | 'TOO_MANY_FILES'
+  | 'READ_DROPPED'
   | 'IO_ERROR';
 
 export class StorageError extends Error {

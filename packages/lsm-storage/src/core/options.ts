@@ -72,6 +72,11 @@ export interface StorageOptions {
   /** Runs from which on writers are slowed down, and from which on they wait; defaults 24 and 48. */
   readonly slowdownRuns?: number;
   readonly stopRuns?: number;
+  /**
+   * How many reads may wait for the disk at once, off the calling thread; default 32. On Node they share libuv's thread pool with the
+   * syncs of the log: keep it below `UV_THREADPOOL_SIZE`, so that no sync waits for a read.
+   */
+  readonly readsInFlight?: number;
   /** Default `group`. */
   readonly durability?: Durability;
   /** With `periodic`: milliseconds between syncs; default 1000. */
@@ -112,6 +117,7 @@ export function resolveOptions(options: StorageOptions): ResolvedOptions {
     compactionBytesPerSecond: integer('compactionBytesPerSecond', options.compactionBytesPerSecond ?? 0, 0, GIB * 64),
     slowdownRuns,
     stopRuns: integer('stopRuns', options.stopRuns ?? Math.max(48, 2 * slowdownRuns), slowdownRuns, 100_000),
+    readsInFlight: integer('readsInFlight', options.readsInFlight ?? 32, 1, 1024),
     durability: oneOf('durability', options.durability ?? 'group', ['group', 'periodic', 'none']),
     syncEveryMs: integer('syncEveryMs', options.syncEveryMs ?? 1000, 1, 3_600_000),
     recovery: oneOf('recovery', options.recovery ?? 'tolerate-tail', ['tolerate-tail', 'point-in-time']),

@@ -5,6 +5,7 @@
 
 import { viewOf } from './bytes.ts';
 import type { StorageFile } from './ports/file-system.ts';
+import { unqueued, type DiskReader } from './read/read-queue.ts';
 
 const MOST_BYTES = 512 * 1024;
 /** So many bytes come from the page cache sooner than another thread would begin to read. */
@@ -47,7 +48,7 @@ export class ReadAhead {
   }
 
   /** A view that stays valid, unless memory is reused; shorter than asked for only where the bounds or the file end. */
-  async read(position: number, length: number): Promise<Uint8Array> {
+  async read(position: number, length: number, reader: DiskReader = unqueued): Promise<Uint8Array> {
     if (!this.#holds(position, length)) {
       // The first read always waits for another thread, so that messages of this turn of the event loop can leave.
       const isFirst = this.#window.length === 0;
@@ -56,7 +57,7 @@ export class ReadAhead {
       const memory = this.#memoryFor(bytes);
       this.#window = isQuick
         ? this.#file.readSync(this.#start, bytes, memory)
-        : await this.#file.read(this.#start, bytes, memory);
+        : await reader.read(this.#file, this.#start, bytes, memory);
     }
     return this.#view(position, length);
   }

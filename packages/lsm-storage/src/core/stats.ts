@@ -3,11 +3,13 @@
 import type { BlockCache } from './cache/block-cache.ts';
 import type { CommitLog } from './commit-log/commit-log.ts';
 import type { GroupCommit } from './commit-log/group-commit.ts';
+import type { GroupLog } from './commit-log/group-log.ts';
 import { tierShape, tiersOf } from './compaction/tiers.ts';
 import { isDiskFull } from './errors.ts';
 import type { CompactionProgress } from './maintenance/compactor.ts';
 import type { Maintenance } from './maintenance/maintenance.ts';
 import type { RunDescription } from './ports/manifest.ts';
+import type { ReadQueue } from './read/read-queue.ts';
 import type { Store } from './store/store.ts';
 
 export interface StorageStats {
@@ -44,9 +46,20 @@ export interface StorageStats {
    */
   readonly spaceAmplification: number;
   readonly cacheBytes: number;
+  /** Reads that the disk is working on, and reads that wait for their turn; see the option `readsInFlight`. */
+  readonly readsInFlight: number;
+  readonly readsWaiting: number;
   /** All that follows: since opening. Blocks, values and pages of the index that were in the cache, and that were not. */
   readonly cacheHits: number;
   readonly cacheMisses: number;
+  /** Reads of blocks and values that left the calling thread, and the milliseconds from their start to their answer, added up. */
+  readonly diskReads: number;
+  readonly diskReadMs: number;
+  /** Reads that failed with `READ_DROPPED`. */
+  readonly droppedReads: number;
+  /** Syncs of the log for groups, and the milliseconds that they took, added up. */
+  readonly syncs: number;
+  readonly syncMs: number;
   readonly groups: number;
   /**
    * Bytes of keys, metas and values that were acknowledged, and what was written for them: log (and room ahead of it),
@@ -84,10 +97,12 @@ export interface StatsSources {
   readonly commits: GroupCommit;
   readonly cache: BlockCache;
   readonly maintenance: Maintenance;
+  readonly readQueue: ReadQueue;
+  readonly groupLog: GroupLog;
 }
 
 export function statsOf(sources: StatsSources): StorageStats {
-  const { state, store, log, commits, cache } = sources;
+  const { state, store, log, commits, cache, readQueue, groupLog } = sources;
   const { flusher, compactor, pressure, reserve } = sources.maintenance;
   const writtenBytes = log.bytesWritten + flusher.counts.flushedBytes + compactor.counts.compactedBytes;
   const { memtables } = store.current;
@@ -117,6 +132,10 @@ export function statsOf(sources: StatsSources): StorageStats {
     cacheBytes: cache.bytes,
     cacheHits: cache.hits,
     cacheMisses: cache.misses,
+    readsInFlight: readQueue.inFlight,
+    readsWaiting: readQueue.waiting,
+    ...readQueue.counts,
+    ...groupLog.counts,
     groups: commits.groups,
     givenBytes: commits.bytes,
     loggedBytes: log.bytesWritten,

@@ -1,8 +1,8 @@
 /**
  * The engine: an ordered map from byte strings to byte strings that survives crashes.
  *
- * A write is judged and given its place in the one order of writes inside the call: it is encoded into the memtable, its
- * group is logged and synced, and then it is acknowledged and readable. Full memtables become sorted runs; runs are
+ * A write is judged and given its place in the one order of writes: it is encoded into the memtable, its group is logged
+ * and synced, and then it is acknowledged and readable. Full memtables become sorted runs; runs are
  * merged. A read asks the memtables, then the runs from the newest to the oldest.
  */
 
@@ -16,20 +16,18 @@ import type { CommitLog } from './commit-log/commit-log.ts';
 import { GROUP_BYTES } from './commit-log/frame.ts';
 import { GroupCommit } from './commit-log/group-commit.ts';
 import { GroupLog } from './commit-log/group-log.ts';
-import { copyBytes } from './bytes.ts';
-import type { Applied, Decide, Merged, Offered } from './entry.ts';
+import type { Applied, Decide, Offered } from './entry.ts';
 import { StorageError } from './errors.ts';
 import { LOCK_FILE } from './file-names.ts';
-import { hashKey } from './key-hash.ts';
 import { Maintenance } from './maintenance/maintenance.ts';
 import { Reserve } from './maintenance/reserve.ts';
-import { logEntryBytes } from './memtable/log-entry.ts';
 import type { Memtable } from './memtable/memtable.ts';
 import { SlabPool } from './memtable/slab-pool.ts';
 import { resolveOptions, type ResolvedOptions, type StorageOptions } from './options.ts';
-import type { StorageClock } from './ports/clock.ts';
+import { monotonicMsOf, type StorageClock } from './ports/clock.ts';
 import type { FileLock } from './ports/file-system.ts';
 import { inlineJobs } from './ports/jobs.ts';
+import { ReadQueue } from './read/read-queue.ts';
 import { ReadsUnderWay } from './read/reads-under-way.ts';
 import { Snapshot } from './read/snapshot.ts';
 import { StoreReads } from './read/store-reads.ts';
@@ -38,11 +36,9 @@ import { statsOf, type RecoveryReport, type StorageStats } from './stats.ts';
 import type { StoragePorts } from './storage-ports.ts';
 import type { Store } from './store/store.ts';
 import type { StoreVersion } from './store/store-version.ts';
+import { StoreWriter, type ApplyOptions } from './store-writer.ts';
 import { ValuePacker } from './value-packer.ts';
-import { addTo, addVersion, checkBatch, checkEntry, checkRange, checkVersion, judge, makesRoom } from './write.ts';
-import type { BatchOperation, PutOptions } from './write.ts';
-
-const NO_BYTES: Uint8Array = new Uint8Array(0);
+import { checkRange, type BatchOperation, type PutOptions } from './write.ts';
 
 export class StorageEngine extends StoreReads {
   /** What was found and done at opening. */
@@ -51,14 +47,16 @@ export class StorageEngine extends StoreReads {
   readonly keptLog: KeptLog;
   protected override readonly clock: StorageClock;
   protected override readonly underWay: ReadsUnderWay = new ReadsUnderWay();
+  protected override readonly readQueue: ReadQueue;
   readonly #ports: StoragePorts;
   /** A store that is opened for reading takes none. */
   readonly #lock: FileLock | undefined;
   readonly #options: ResolvedOptions;
   readonly #cache: BlockCache;
   readonly #store: Store;
-  readonly #packer: ValuePacker;
+  readonly #writer: StoreWriter;
   readonly #log: CommitLog;
+  readonly #groupLog: GroupLog;
   readonly #commits: GroupCommit;
   readonly #maintenance: Maintenance;
   readonly #care: CareDependencies;
@@ -76,10 +74,11 @@ export class StorageEngine extends StoreReads {
     this.#options = options;
     this.#cache = opened.cache;
     this.#store = store;
-    this.#packer = new ValuePacker(ports.codec, options.separateBytes);
+    const readQueue = (this.readQueue = new ReadQueue(options.readsInFlight, () => monotonicMsOf(clock)));
     this.#log = log;
     const commits = (): GroupCommit => this.#commits;
-    this.#maintenance = new Maintenance({ ...ports, store, log, commits }, options, opened.reserve);
+    const reader = readQueue.reader({ background: true });
+    this.#maintenance = new Maintenance({ ...ports, store, log, commits, reader }, options, opened.reserve);
     const { underWay } = this;
     this.#care = { ...ports, store, log, underWay, readOnly: options.readOnly, assertOpen: () => this.assertOpen() };
     this.#checkpoints = new Checkpoints({
@@ -91,7 +90,7 @@ export class StorageEngine extends StoreReads {
         return StorageEngine.open(reading, { readOnly: true, cacheBytes: 0 });
       },
     });
-    const logging = new GroupLog({ log, clock, commits }, options);
+    const logging = (this.#groupLog = new GroupLog({ log, clock, commits }, options));
     const [assertWritable, endSegment] = [() => this.#assertWritable(), () => logging.endSegment()];
     this.keptLog = new KeptLog({ log, underWay, assertWritable, endSegment });
     this.#commits = new GroupCommit(
@@ -106,6 +105,14 @@ export class StorageEngine extends StoreReads {
       lastSequence,
       Math.min(GROUP_BYTES, options.memtableBytes),
     );
+    this.#writer = new StoreWriter({
+      store,
+      clock,
+      readQueue,
+      commits: this.#commits,
+      packer: new ValuePacker(ports.codec, options.separateBytes),
+      assertRoom: (makesRoom) => this.#maintenance.assertRoom(makesRoom),
+    });
   }
 
   /**
@@ -142,40 +149,23 @@ export class StorageEngine extends StoreReads {
    * Writes unless `decide` prefers what is there, or what it makes of both. Resolves when what the engine then holds for
    * the key is durable. Everything is copied before the call returns.
    *
+   * Without `options` it reads what is there within the call. With them it reads as `get` does, and decides when it has read.
+   * Writes keep the order of their calls even so; only an `apply` of another key may overtake it.
+   *
    * Fails with `INVALID_ARGUMENT`, `CLOSED`, `POISONED`, `DISK_FULL`, or with what went wrong in reading what is there.
    */
-  async apply(key: Uint8Array, offered: Offered, decide: Decide): Promise<Applied> {
-    this.#assertWritable();
-    checkVersion(key, offered);
-    const hash = hashKey(key);
-    const { held, decision } = judge(this.version, key, hash, offered, decide, this.clock.now());
-    if (decision === 'keep') {
-      const kept = copyBytes(held ?? NO_BYTES);
-      await this.#commits.barrier();
-      return { outcome: 'kept', meta: kept };
-    }
-    const kept: Merged = decision === 'replace' ? offered : decision;
-    if (kept !== offered) checkVersion(key, kept);
-    const meta = copyBytes(kept.meta);
-    await this.#write(key, hash, meta, kept.deadline ?? 0, kept.value, offered.makesRoom);
-    return { outcome: decision === 'replace' ? 'replaced' : 'merged', meta };
+  apply(key: Uint8Array, offered: Offered, decide: Decide, options?: ApplyOptions): Promise<Applied> {
+    return this.#attempt(() => this.#writer.apply(key, offered, decide, options));
   }
 
   /** Writes unconditionally: of two calls the later one wins. As {@link StorageEngine.apply} otherwise. */
   put(key: Uint8Array, value: Uint8Array, options: PutOptions = {}): Promise<void> {
-    return this.#attempt(() => {
-      const { meta = NO_BYTES, deadline = 0 } = options;
-      checkEntry(key, meta, value, deadline);
-      return this.#write(key, hashKey(key), meta, deadline, value, options.makesRoom);
-    });
+    return this.#attempt(() => this.#writer.put(key, value, options));
   }
 
   /** Removes the entry, meta included, if there is one: afterwards the engine knows nothing of the key. */
   delete(key: Uint8Array): Promise<void> {
-    return this.#attempt(() => {
-      checkEntry(key, NO_BYTES, NO_BYTES, 0);
-      return this.#write(key, hashKey(key), NO_BYTES, 0, undefined);
-    });
+    return this.#attempt(() => this.#writer.delete(key));
   }
 
   /** Removes all entries with `from <= key < to` (`undefined`: no end), at a cost that does not depend on their number. */
@@ -185,15 +175,7 @@ export class StorageEngine extends StoreReads {
 
   /** Writes all or nothing, in order: after a crash too. At most 64 MiB together, as the log has them. */
   batch(operations: readonly BatchOperation[]): Promise<void> {
-    return this.#attempt(() => {
-      const bytes = checkBatch(operations);
-      if (operations.length === 0) return this.#commits.barrier();
-      const freeing = makesRoom(operations);
-      this.#maintenance.assertRoom(freeing);
-      const memtable = this.#commits.open();
-      for (const operation of operations) addTo(memtable, this.#packer, operation);
-      return this.#commits.wrote(operations.length, bytes, freeing);
-    });
+    return this.#attempt(() => this.#writer.batch(operations));
   }
 
   /** What is acknowledged now, for as long as it is not released. */
@@ -204,6 +186,7 @@ export class StorageEngine extends StoreReads {
       upTo: this.upTo,
       clock: this.clock,
       underWay: this.underWay,
+      readQueue: this.readQueue,
       assertOpen: () => this.assertOpen(),
     });
   }
@@ -211,6 +194,11 @@ export class StorageEngine extends StoreReads {
   /** Puts everything written before the call into sorted runs, so that an opening has nothing of it to replay. */
   async flush(): Promise<void> {
     this.#assertWritable();
+    const waiting = this.#writer.waiting();
+    if (waiting !== undefined) {
+      await waiting;
+      this.#assertWritable();
+    }
     this.#maintenance.setAside();
     await this.#commits.barrier();
     await this.#orPoison(this.#maintenance.flusher.finish());
@@ -238,7 +226,8 @@ export class StorageEngine extends StoreReads {
   approximateBytes(from: Uint8Array, to: Uint8Array | undefined): number {
     this.assertOpen();
     checkRange(from, to);
-    return this.#store.current.runs.reduce((bytes, run) => bytes + run.approximateBytes({ from, to }), 0);
+    const { runs } = this.#store.current;
+    return runs.reduce((bytes, run) => bytes + (run.approximateBytes({ from, to }, 'disk') as number), 0);
   }
 
   /** Resolves when no flush and no compaction is under way or called for. */
@@ -297,6 +286,8 @@ export class StorageEngine extends StoreReads {
       commits: this.#commits,
       cache: this.#cache,
       maintenance: this.#maintenance,
+      readQueue: this.readQueue,
+      groupLog: this.#groupLog,
     });
   }
 
@@ -327,23 +318,8 @@ export class StorageEngine extends StoreReads {
     return this.#commits.acknowledged;
   }
 
-  #write(
-    key: Uint8Array,
-    hash: number,
-    meta: Uint8Array,
-    deadline: number,
-    value: Uint8Array | undefined,
-    makesRoom: boolean = value === undefined,
-  ): Promise<void> {
-    this.#maintenance.assertRoom(makesRoom);
-    const memtable = this.#commits.open();
-    addVersion(memtable, this.#packer, key, hash, meta, deadline, value);
-    if (makesRoom && value !== undefined) memtable.noteDeletion();
-    return this.#commits.wrote(1, logEntryBytes(key, meta, deadline, value ?? NO_BYTES), makesRoom);
-  }
-
   /** What a call that returns a promise throws becomes a rejection. */
-  #attempt(write: () => Promise<void>): Promise<void> {
+  #attempt<T>(write: () => Promise<T>): Promise<T> {
     try {
       this.#assertWritable();
       return write();
@@ -361,6 +337,7 @@ export class StorageEngine extends StoreReads {
   async #close(): Promise<void> {
     const reading = this.underWay.stop();
     await this.#checkpoints.stop();
+    await this.#writer.waiting();
     await this.#commits.idle();
     await this.#maintenance.stop();
     await reading;

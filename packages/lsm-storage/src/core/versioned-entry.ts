@@ -1,6 +1,8 @@
 /** An entry as memtables, runs and the merges of them hand it on: its bytes may be views of the engine's memory. */
 
 import type { StoredBytes } from './block-file/block.ts';
+import { copyBytes, copyRange } from './bytes.ts';
+import type { MaybePromise } from './maybe-promise.ts';
 
 /** Where a block lies in its file; `storedLength` is without the block's header. */
 export interface BlockPointer {
@@ -56,6 +58,14 @@ export class BytesPart {
 /** What a lookup found. */
 export interface FoundEntry extends Omit<VersionedEntry, 'value'> {
   readonly value: VersionedEntry['value'] | BytesPart;
+}
+
+/** Copies what an entry of a run has in the cache, so that it outlasts other lookups. A promise brings such a copy already. */
+export function detached(entry: MaybePromise<FoundEntry | undefined>): MaybePromise<FoundEntry | undefined> {
+  if (entry === undefined || entry instanceof Promise) return entry;
+  const { key, meta, deadline, value } = entry;
+  const own = value instanceof BytesPart ? copyRange(value.bytes, value.start, value.end) : value;
+  return { key, meta: copyBytes(meta), deadline, value: own };
 }
 
 /** An entry of a run: values are inline, or in a value file. */

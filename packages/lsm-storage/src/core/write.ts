@@ -1,16 +1,13 @@
-/** What a writer may ask for: the operations, their limits, how they are judged, and how each goes into a memtable. */
+/** What a writer may ask for: the operations, their limits, and how each goes into a memtable. */
 
 import { copyBytes } from './bytes.ts';
 import { checkBytes } from './check-arguments.ts';
 import { MAX_BATCH_BYTES } from './commit-log/frame.ts';
-import { MAX_KEY_BYTES, MAX_META_BYTES, MAX_VALUE_BYTES, type Decide, type Offered } from './entry.ts';
+import { MAX_KEY_BYTES, MAX_META_BYTES, MAX_VALUE_BYTES, type Offered } from './entry.ts';
 import { StorageError } from './errors.ts';
 import { hashKey } from './key-hash.ts';
 import { KIND_PACKED_PUT, KIND_PUT, KIND_TOMBSTONE, MAX_DEADLINE, logEntryBytes } from './memtable/log-entry.ts';
 import type { Memtable } from './memtable/memtable.ts';
-import { findEntry } from './read/find-entry.ts';
-import { isTombstone, readValue } from './read/read-value.ts';
-import type { StoreVersion } from './store/store-version.ts';
 import type { ValuePacker } from './value-packer.ts';
 
 export interface PutOptions {
@@ -66,28 +63,13 @@ export function addVersion(
   memtable.add(kind, key, hash, meta, deadline, packed ?? value);
 }
 
-/**
- * Asks `decide` whether a version replaces what the engine holds of its key, which is the newest that was written, even if
- * that is not acknowledged yet. Reads the disk within the call if it must. `held`: the meta that the engine holds;
- * `undefined`: it holds nothing of the key.
- */
-export function judge(
-  version: StoreVersion,
-  key: Uint8Array,
-  hash: number,
-  offered: Offered,
-  decide: Decide,
-  now: number,
-): { readonly held: Uint8Array | undefined; readonly decision: ReturnType<Decide> } {
-  const found = findEntry(version, key, Number.POSITIVE_INFINITY, 'disk', hash);
-  const dead = found === undefined || isTombstone(found, now);
-  const held = found === undefined || (dead && found.meta.length === 0) ? undefined : copyBytes(found.meta);
-  // Found again: few callers ask for the value, and by then they may have read other keys into the same memory.
-  const value = (): Uint8Array | undefined =>
-    dead
-      ? undefined
-      : readValue(findEntry(version, key, Number.POSITIVE_INFINITY, 'disk', hash)?.value, version, 'disk');
-  return { held, decision: decide(held, offered.meta, value) };
+/** A copy that shares no memory with the caller's operation. */
+export function copyOperation(operation: BatchOperation): BatchOperation {
+  const fields = Object.entries(operation).map(([name, field]: [string, unknown]) => [
+    name,
+    field instanceof Uint8Array ? copyBytes(field) : field,
+  ]);
+  return Object.fromEntries(fields) as BatchOperation;
 }
 
 /** Whether each of the operations deletes something, or is marked as making room. */

@@ -15,6 +15,8 @@ export { openStorage, systemClock, type OpenStorageOptions } from './open-storag
 export { readLog, repairStorage, type ReadLogOptions, type RepairStorageOptions } from './care.ts';
 export { SqliteManifest } from './sqlite-manifest.ts';
 export type { SqliteDatabase, SqliteManifestOptions, SqliteStatement } from './sqlite-manifest.ts';
+export { allocateValue } from './value-memory.ts';
 export { WorkerJobs, type WorkerJobsOptions } from './worker-jobs.ts';
+export { openManifestOnWorker } from './worker-manifest.ts';
 export { ZstdCodec } from './zstd-codec.ts';
 export { diskSpaceOf } from './disk-space.ts';

@@ -134,7 +134,7 @@ const SOURCE = '.ts';
  * A thread that begins with TypeScript has to be told how to read it, whatever its starter was told; a build needs
  * nothing.
  */
-function loaderOptions(entry: URL): WorkerOptions {
+export function loaderOptions(entry: URL): WorkerOptions {
   if (!entry.pathname.endsWith(SOURCE)) return {};
   // Not `import.meta.resolve`, which bundlers would follow.
   const api = new URL('esm/api/index.mjs', pathToFileURL(requireOf(entry).resolve('tsx')));

@@ -15,7 +15,7 @@ import { nextTurn } from './timers.ts';
 const BUFFERS_PER_WRITE = 512;
 
 /** Of all files of this thread. */
-const quickReads = new QuickReads();
+const quickReads = new QuickReads(() => performance.now());
 /** Whether the next read was asked about by {@link NodeFile.isQuick}: only of those it matters how long they take. */
 let isTried = false;
 

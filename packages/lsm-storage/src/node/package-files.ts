@@ -20,17 +20,17 @@ const LOADING = runningFiles();
  * The path of the code that a worker thread begins with: TypeScript if this module is. Code of another version may not
  * know the jobs of this one, or may write other files.
  */
-export function workerEntry(): string {
+export function workerEntry(name: 'job-worker' | 'manifest-worker' = 'job-worker'): string {
   const [here = ''] = modulePaths();
   for (const extension of ['.js', '.ts']) {
     // A bundle has a name of its own, and a file beside it that is called as ours would be another's.
     const isInPlace = here.endsWith(join('node', `package-files${extension}`));
-    const beside = join(dirname(here), `job-worker${extension}`);
+    const beside = join(dirname(here), `${name}${extension}`);
     if (isInPlace && existsSync(beside)) return beside;
   }
   const installed = resolved(`${PACKAGE}/package.json`);
   const { version } = requireOf(installed)(installed) as { readonly version: string };
-  if (version === VERSION) return join(dirname(installed), 'dist', 'node', 'job-worker.js');
+  if (version === VERSION) return join(dirname(installed), 'dist', 'node', `${name}.js`);
   const mend = `run npm install ${PACKAGE}@${VERSION}, or make the bundle again`;
   throw new StorageError('IO_ERROR', `the bundle has ${PACKAGE} ${VERSION}, and beside it is ${version}: ${mend}`);
 }

@@ -1,23 +1,39 @@
 import { describe, expect, it } from 'vitest';
 import { QuickReads } from './quick-reads.ts';
 
-/** Of so many reads that take so long, those that were tried within the call. */
-function tried(reads: QuickReads, count: number, milliseconds: number): number {
-  let within = 0;
-  for (let i = 0; i < count; i++) {
-    if (!reads.mayTry()) continue;
-    within++;
-    reads.took(milliseconds);
-  }
-  return within;
+/** A thread that makes a read every 0.1 ms. */
+function thread() {
+  let now = 0;
+  const reads = new QuickReads(() => now);
+  return (count: number, takes: (read: number) => number) => {
+    const from = now;
+    let [tried, blockedMs] = [0, 0];
+    for (let i = 0; i < count; i++) {
+      now += 0.1;
+      if (!reads.mayTry()) continue;
+      tried++;
+      blockedMs += takes(i);
+      now += takes(i);
+      reads.took(takes(i));
+    }
+    return { tried, blockedShare: blockedMs / (now - from) };
+  };
 }
 
-describe('quick reads', () => {
-  it('are made within the call as long as they are quick, and seldom tried on a slow disk', () => {
-    const reads = new QuickReads();
-    expect(tried(reads, 1000, 0.01)).toBe(1000);
-    expect(tried(reads, 10_000, 5)).toBeLessThan(20);
-    expect(tried(reads, 10_000, 0.01)).toBeGreaterThan(8000);
-    expect(tried(reads, 1000, 0.01)).toBe(1000);
+describe('reads within the call', () => {
+  it('are made while they are quick, seldom on a slow disk, and again once the disk is quick', () => {
+    const read = thread();
+    expect(read(1000, () => 0.01).tried).toBe(1000);
+    expect(read(100_000, () => 5).blockedShare).toBeLessThan(0.015);
+    expect(read(100_000, () => 0.01).tried).toBeGreaterThan(90_000);
+    expect(read(1000, () => 0.01).tried).toBe(1000);
+  });
+
+  it('do not block the thread for long if only some of them come from the page cache', () => {
+    expect(thread()(100_000, (read) => (read % 5 === 0 ? 5 : 0.005)).blockedShare).toBeLessThan(0.015);
+  });
+
+  it('go on if the thread is interrupted now and then', () => {
+    expect(thread()(100_000, (read) => (read % 1000 === 999 ? 3 : 0.005)).tried).toBe(100_000);
   });
 });

@@ -1,33 +1,44 @@
 /**
- * Whether reads within a call are quick at the moment. One from the page cache takes some microseconds, the way through the
- * thread pool alone 30 to 50; one from a disk takes longer than both. Nobody says in advance which it will be, so it is
- * tried: after a slow one the next reads go through the pool, more of them each time.
+ * Decides whether a read is tried within the call. One from the page cache takes a few microseconds, the way through the
+ * thread pool 30 to 50; one from a disk stops the thread for far longer. Nobody says in advance which it will be. So slow
+ * reads are paid from a budget, which quick reads and the passing of time fill. While it is overdrawn, all reads go to the pool.
  */
 
-/** What is slower came from a disk, or the thread was not given a processor. */
+/** A slower read came from a disk, or the thread was not given a processor. */
 const SLOW_MS = 0.05;
-const LEAST_PAUSE = 8;
-const MOST_PAUSE = 1024;
+/** A quick read earns a part of the time that it saves. */
+const EARNED_MS = 0.01;
+/** The share of the time that may go to finding out whether reads are quick again. */
+const TRIAL_SHARE = 0.01;
+const MAX_BUDGET_MS = 10;
+/** Five seconds pay off the debt of even a very long read. */
+const MAX_DEBT_MS = 50;
 
 export class QuickReads {
-  /** Reads that will go through the pool before the next is tried. */
-  #pause = 0;
-  #nextPause = LEAST_PAUSE;
+  readonly #nowMs: () => number;
+  #budgetMs = 0;
+  #earnedUntil: number;
 
-  /** To be asked once for each read. */
+  constructor(nowMs: () => number) {
+    this.#nowMs = nowMs;
+    this.#earnedUntil = nowMs();
+  }
+
   mayTry(): boolean {
-    if (this.#pause === 0) return true;
-    this.#pause--;
-    return false;
+    if (this.#budgetMs >= 0) return true;
+    const now = this.#nowMs();
+    this.#earn((now - this.#earnedUntil) * TRIAL_SHARE);
+    this.#earnedUntil = now;
+    return this.#budgetMs >= 0;
   }
 
   /** A read within a call took so long. */
   took(milliseconds: number): void {
-    if (milliseconds < SLOW_MS) {
-      this.#nextPause = LEAST_PAUSE;
-    } else if (this.#pause === 0) {
-      this.#pause = this.#nextPause;
-      this.#nextPause = Math.min(2 * this.#nextPause, MOST_PAUSE);
-    }
+    if (milliseconds < SLOW_MS) this.#earn(EARNED_MS);
+    else this.#budgetMs = Math.max(-MAX_DEBT_MS, this.#budgetMs - milliseconds);
+  }
+
+  #earn(milliseconds: number): void {
+    this.#budgetMs = Math.min(MAX_BUDGET_MS, this.#budgetMs + milliseconds);
   }
 }

@@ -20,6 +20,11 @@ export class HeldReads {
     this.#holding = true;
   }
 
+  /** Later reads do not wait; those that wait go on waiting. */
+  pass(): void {
+    this.#holding = false;
+  }
+
   /** Lets go those that wait; later ones wait again. */
   releaseHeld(): void {
     for (const { resume } of this.#waiting.splice(0)) resume();

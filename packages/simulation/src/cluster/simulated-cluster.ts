@@ -195,8 +195,9 @@ function nodeOptions(options: ClusterOptions): SimulatedNode['config']['options'
     scaling,
   } = options;
   const { separateBytes, garbageRatio, cacheBytes, expiredKeptMs, purge, requestBytes, peerQueueBytes } = options;
+  const { readsInFlight = 32 } = options;
   const bounds = { requestBytes, requestBytesPerClient: requestBytes, peerQueueBytes };
-  const storage = { memtableBytes, blockBytes, scaling, separateBytes, garbageRatio, cacheBytes };
+  const storage = { memtableBytes, blockBytes, scaling, separateBytes, garbageRatio, cacheBytes, readsInFlight };
   const purging = { purgeAfterMs: purge.afterMs, purgeIntervalMs: purge.intervalMs, hintMaxAgeMs };
   const waits = { requestTimeoutMs, standInAfterMs, hintAfterMs, repairIntervalMs, ...purging };
   return { ...waits, ...bounds, repairTreeLevels: 1, expiredKeptMs, healAfterMs, storage };

@@ -15,7 +15,7 @@ import {
   type TopologyConfig,
 } from '@kv/cluster-node';
 import { openManifestImage } from '@kv/lsm-storage';
-import type { Codec, FileSystem, Manifest } from '@kv/lsm-storage/core';
+import type { Codec, FileSystem, Manifest, RunPage } from '@kv/lsm-storage/core';
 import { decodeFrame, type TopologyState } from '@kv/wire';
 import { type CrashLosses, type CrashOutcome, processCrash } from '../world/disk/crash.ts';
 import type { Incarnation } from '../world/incarnation.ts';
@@ -70,6 +70,7 @@ export class SimulatedNode {
     this.#world = world;
     this.machine = machine;
     this.config = config;
+    machine.onBlockingRead((path) => this.#blocked(path));
   }
 
   /** The node that runs; `undefined` while the machine is down or the node is still opening its folder. */
@@ -163,6 +164,12 @@ export class SimulatedNode {
     this.#node = undefined;
   }
 
+  /** A serving node never waits for the disk. It may when it counts its hints after damage, and so may strategies of others. */
+  #blocked(path: string): void {
+    if (!this.ready || this.isDamaged || this.config.replacements.strategies !== undefined) return;
+    this.config.ended(this, 'blocked in a read', new Error(`${path} was read within a call`));
+  }
+
   #listen(node: ClusterNode, greeting: Uint8Array): Endpoint {
     const { network } = this.#world;
     const doorman = new Doorman(node);
@@ -232,8 +239,11 @@ export class SimulatedNode {
       log: { info: nothing, warn: nothing, error: nothing },
       fileSystem,
       openManifest: async () => {
-        this.#manifest = await openManifestImage(fileSystem);
-        return this.#manifest;
+        const manifest = await openManifestImage(fileSystem);
+        // The image lies in memory. A call to the disk stands in for the way to the manifest's thread.
+        const loadPage = (run: number, page: number): Promise<RunPage> =>
+          fileSystem.exists('manifest.db').then(() => manifest.page(run, page));
+        return (this.#manifest = Object.assign(manifest, { loadPage }));
       },
       jobs: new VirtualJobs(incarnation, random.fork('jobs'), jobWaitMs),
       codec,

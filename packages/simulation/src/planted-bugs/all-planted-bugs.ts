@@ -4,12 +4,14 @@ import * as eventual from './eventual-bugs.ts';
 import * as membership from './membership-bugs.ts';
 import type { PlantedBug } from './planted-bug.ts';
 import * as siblings from './sibling-bugs.ts';
+import * as slowReads from './slow-read-bugs.ts';
 import * as storage from './storage-bugs.ts';
 import * as strong from './strong-bugs.ts';
 
 export const plantedBugs: readonly PlantedBug[] = [
   ...Object.values(storage),
   ...showing('eventual', eventual),
+  ...showing('eventual', slowReads),
   ...showing('siblings', siblings),
   ...showing('strong', strong),
   ...showing('membership', membership),

@@ -1,9 +1,7 @@
 /** Bugs that show in eventual keyspaces. */
 import {
   ClockOffsets,
-  type Hint,
-  type HintsOfRange,
-  HintStore,
+  type HintStore,
   Losses,
   PurgeRound,
   RangeTree,
@@ -113,17 +111,18 @@ export const forgetsHintsEarly: PlantedBug = {
   wrong: 'removes a hint before its owner has acknowledged it',
   strategies: (defaults) => ({
     ...defaults,
-    hintStore: (dependencies, limits) => new ForgetfulHintStore(dependencies, limits),
+    hintStore: (dependencies, limits) => forgetful(defaults.hintStore(dependencies, limits)),
   }),
 };
 
-class ForgetfulHintStore extends HintStore {
-  override *of(hints: HintsOfRange, after: Uint8Array | undefined, limit: number): Iterable<Hint> {
-    for (const hint of super.of(hints, after, limit)) {
-      this.remove(hint);
-      yield hint;
-    }
-  }
+function forgetful(hints: HintStore): HintStore {
+  const read = hints.reader.page.bind(hints.reader);
+  hints.reader.page = async (...given) => {
+    const page = await read(...given);
+    for (const hint of page) hints.remove(hint);
+    return page;
+  };
+  return hints;
 }
 
 /** A node's clock does not hear of the stamps that it receives, and so passes none of them on. */

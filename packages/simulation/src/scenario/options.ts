@@ -28,6 +28,8 @@ export interface ClusterOptions {
   readonly separateBytes: number;
   readonly garbageRatio: number;
   readonly cacheBytes: number;
+  /** Default: that of the storage engine. */
+  readonly readsInFlight?: number;
   /** Mean time until a flush or a compaction begins. */
   readonly jobWaitMs: number;
   /**
@@ -105,7 +107,7 @@ export function calmed(options: ScenarioOptions): ScenarioOptions {
     clockSpreadMs: 0,
     cluster: { ...options.cluster, requestBytes: ample, peerQueueBytes: ample },
     workload: { ...options.workload, ...patience },
-    disk: { ...options.disk, stallChance: 0 },
+    disk: { ...options.disk, stallChance: 0, slowReadChance: 0 },
   };
 }
 
@@ -124,6 +126,7 @@ function drawCluster(random: SeededRandom): ClusterOptions {
     scaling: random.integer(-2, 2),
     garbageRatio: random.fork('garbage').pick([0.2, 0.5, 0.8]),
     cacheBytes: random.fork('cache').pick([0, 4096, 1_000_000]),
+    readsInFlight: random.fork('reads').pick([2, 32]),
     jobWaitMs: random.pick([0.1, 5, 100]),
     repairIntervalMs: random.fork('repair').pick([5000, 60_000, never, never]),
     expiredKeptMs: random.fork('expired').pick([0, 0, 600_000]),
@@ -167,5 +170,7 @@ function drawDisk(random: SeededRandom): DiskOptions {
     syncMs: random.logBetween(0.2, 20),
     stallChance: random.pick([0, 0.01, 0.05]),
     stallMs: random.pick([50, 500]),
+    slowReadChance: random.pick([0, 0.05, 0.3]),
+    slowReadMs: random.pick([5, 50]),
   };
 }

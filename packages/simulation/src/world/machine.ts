@@ -31,6 +31,7 @@ export class Machine {
   readonly #random: SeededRandom;
   readonly #diskListeners: DiskCallListener[] = [];
   #endpoints: Endpoint[] = [];
+  #blockedListener: ((path: string) => void) | undefined;
   #incarnation: Incarnation | undefined;
   #lives = 0;
 
@@ -94,6 +95,7 @@ export class Machine {
       incarnation: this.#life(),
       owner: this.name,
       listener: (kind, path) => this.#diskListeners.forEach((listener) => listener(kind, path)),
+      blocked: (path) => this.#blockedListener?.(path),
     });
     return new SimulatedFileSystem(this.disk, calls);
   }
@@ -105,6 +107,11 @@ export class Machine {
 
   onDiskCall(listener: DiskCallListener): void {
     this.#diskListeners.push(listener);
+  }
+
+  /** The listener hears of each read that stops the machine's process until the disk has answered. */
+  onBlockingRead(listener: (path: string) => void): void {
+    this.#blockedListener = listener;
   }
 
   #life(): Incarnation {

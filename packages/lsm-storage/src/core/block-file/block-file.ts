@@ -3,6 +3,7 @@
 import { CorruptionError } from '../errors.ts';
 import { FILE_HEADER_BYTES, checkFileHeader, type FileKind } from '../file-header.ts';
 import type { FileSystem, StorageFile } from '../ports/file-system.ts';
+import { unqueued, type DiskReader } from '../read/read-queue.ts';
 import type { BlockPointer } from '../versioned-entry.ts';
 import type { BlockWindow } from './block-window.ts';
 import { BLOCK_HEADER_BYTES, checkBlock, kindOf, type BlockKind } from './block.ts';
@@ -101,9 +102,14 @@ export class BlockFile {
   }
 
   /** A whole block, checked; it may lie in `memory`, which has room for it. */
-  async read(kind: BlockKind, pointer: BlockPointer, memory?: Uint8Array): Promise<Uint8Array> {
+  async read(
+    kind: BlockKind,
+    pointer: BlockPointer,
+    memory?: Uint8Array,
+    reader: DiskReader = unqueued,
+  ): Promise<Uint8Array> {
     const bytes = this.bytesOf(pointer);
-    return this.check(kind, pointer, await this.file.read(pointer.position, bytes, memory));
+    return this.check(kind, pointer, await reader.read(this.file, pointer.position, bytes, memory));
   }
 
   /** As `read`, without leaving the call. */

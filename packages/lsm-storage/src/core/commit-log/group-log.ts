@@ -3,7 +3,7 @@
 import { isShortage } from '../errors.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { ResolvedOptions } from '../options.ts';
-import type { StorageClock } from '../ports/clock.ts';
+import { monotonicMsOf, type StorageClock } from '../ports/clock.ts';
 import type { CommitLog } from './commit-log.ts';
 import type { ClosedGroup, GroupCommit } from './group-commit.ts';
 
@@ -17,6 +17,8 @@ export interface GroupLogDependencies {
 const SYNC_AHEAD_BYTES = 8 * 1024 * 1024;
 
 export class GroupLog {
+  /** As the statistics have them, under the same names. */
+  readonly counts: { syncs: number; syncMs: number } = { syncs: 0, syncMs: 0 };
   readonly #use: GroupLogDependencies;
   readonly #options: ResolvedOptions;
   /** The memtable that the newest segment was begun for. */
@@ -80,8 +82,12 @@ export class GroupLog {
    * kernel may have dropped what it could not write.
    */
   async #sync(): Promise<void> {
+    const { log, clock } = this.#use;
+    const begunAt = monotonicMsOf(clock);
     try {
-      await this.#use.log.sync();
+      await log.sync();
+      this.counts.syncs++;
+      this.counts.syncMs += monotonicMsOf(clock) - begunAt;
     } catch (error) {
       this.#use.commits().poisonWith(error);
       throw error;

@@ -4,10 +4,11 @@
  */
 
 import type { RunDescription } from '../ports/manifest.ts';
+import type { DiskReader } from '../read/read-queue.ts';
 
 export interface ExpiringRun {
   readonly description: RunDescription;
-  expiredShare(now: number): Promise<number>;
+  expiredShare(now: number, reader: DiskReader): Promise<number>;
 }
 
 /** From this share on a run is worth rewriting. */
@@ -25,14 +26,14 @@ export class Expiry {
   }
 
   /** The number of the oldest run that is worth rewriting now. */
-  async find(runs: readonly ExpiringRun[], now: number): Promise<number | undefined> {
+  async find(runs: readonly ExpiringRun[], now: number, reader: DiskReader): Promise<number | undefined> {
     const next = new Map(runs.map(({ description }) => [description.number, this.#nextOf(description)]));
     this.#next = next;
     for (const run of runs.toReversed()) {
       const { number, earliestDeadline } = run.description;
       if ((next.get(number) as number) > now) continue;
       next.set(number, now + Math.max(LEAST_WAIT_MS, now - earliestDeadline));
-      if ((await run.expiredShare(now)) >= MUCH) return number;
+      if ((await run.expiredShare(now, reader)) >= MUCH) return number;
     }
     return undefined;
   }

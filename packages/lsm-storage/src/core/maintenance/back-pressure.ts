@@ -6,6 +6,7 @@
 import { isDiskFull } from '../errors.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { ResolvedOptions } from '../options.ts';
+import { monotonicMsOf } from '../ports/clock.ts';
 import type { ReclaimerDependencies } from './reclaimer.ts';
 
 /** Memtables that may wait to be flushed. */
@@ -52,7 +53,7 @@ export class BackPressure {
 
   #nowMs(): number {
     const { clock } = this.#use;
-    return clock.monotonicMs?.() ?? clock.now();
+    return monotonicMsOf(clock);
   }
 
   #mustStop(memtable: Memtable): boolean {

@@ -3,7 +3,7 @@
 import type { GroupCommit } from '../commit-log/group-commit.ts';
 import { outputBytes, planOf, type CompactionPlan } from '../compaction/compaction-plan.ts';
 import { Expiry } from '../compaction/expiry.ts';
-import { rangeDeletedOf, type RangeDeleted } from '../compaction/range-deleted.ts';
+import { rangeDeletedOf, whollyDeleted, type RangeDeleted } from '../compaction/range-deleted.ts';
 import { pickCompaction, planFull, planRange } from '../compaction/pick-compaction.ts';
 import { isMostlyTombstones } from '../compaction/plan-tombstones.ts';
 import { StorageError, isDiskFull } from '../errors.ts';
@@ -12,6 +12,7 @@ import type { ResolvedOptions } from '../options.ts';
 import type { StorageClock } from '../ports/clock.ts';
 import type { JobProgress } from '../ports/jobs.ts';
 import type { AddedRun } from '../ports/manifest.ts';
+import type { DiskReader } from '../read/read-queue.ts';
 import type { SortedRun } from '../sorted-run/sorted-run.ts';
 import type { Store } from '../store/store.ts';
 import type { KeyRange } from '../versioned-entry.ts';
@@ -21,6 +22,7 @@ export interface CompactorDependencies {
   readonly store: Store;
   readonly jobs: JobRunner;
   readonly clock: StorageClock;
+  readonly reader: DiskReader;
   readonly commits: () => GroupCommit;
   /** The disk is full: whether so many bytes were found, so that a compaction may be tried again. Never fails. */
   readonly findRoom: (bytes: number) => Promise<boolean>;
@@ -93,7 +95,8 @@ export class Compactor {
     if (this.#stopped || this.#use.store.isBroken || this.#running !== undefined) return;
     this.#mostBytes = Infinity;
     const mayExpire = idle && this.expiresAt <= this.#use.clock.now();
-    if (!mayExpire && this.#deletedRuns().length === 0 && this.#pick(idle) === undefined) return;
+    if (!mayExpire && !this.#lacksEstimate() && this.#deletedRuns().length === 0 && this.#pick(idle) === undefined)
+      return;
     void this.#start(() => this.#compactWhileNeeded(idle));
   }
 
@@ -173,17 +176,22 @@ export class Compactor {
     return this.#running;
   }
 
-  /** Of each run of the store, what newer range tombstones delete. */
-  #deletedByRange(): (RangeDeleted | undefined)[] {
+  /** True if range tombstones hide older runs, and it is not known yet how much of the present runs they delete. */
+  #lacksEstimate(): boolean {
     const { runs } = this.#use.store.current;
-    if (this.#rangeDeleted?.runs !== runs) this.#rangeDeleted = { runs, deleted: rangeDeletedOf(runs) };
-    return this.#rangeDeleted.deleted;
+    return this.#rangeDeleted?.runs !== runs && runs.slice(0, -1).some((run) => run.ranges.length > 0);
+  }
+
+  /** A flush may change the runs meanwhile. Then the next plan does without the estimate, so that compactions keep up. */
+  async #estimate(): Promise<void> {
+    const version = this.#use.store.current;
+    const { runs } = version;
+    this.#rangeDeleted = { runs, deleted: await version.heldDuring(rangeDeletedOf(runs, this.#use.reader)) };
   }
 
   /** The runs of which nothing is left: they need not be read to be rid of them. */
   #deletedRuns(): SortedRun[] {
-    const deleted = this.#deletedByRange();
-    return this.#use.store.current.runs.filter((_, i) => deleted[i]?.whole === true);
+    return whollyDeleted(this.#use.store.current.runs);
   }
 
   #pick(idle: boolean): CompactionPlan | undefined {
@@ -195,7 +203,7 @@ export class Compactor {
       garbageRatio,
       now: clock.now(),
       heldTombstones: this.#heldTombstones,
-      rangeDeleted: this.#deletedByRange(),
+      rangeDeleted: this.#rangeDeleted?.runs === store.current.runs ? this.#rangeDeleted.deleted : [],
       idle,
       mostBytes: this.#mostBytes,
     });
@@ -206,7 +214,10 @@ export class Compactor {
     await Promise.resolve();
     while (!this.#stopped) {
       if (!(await this.#dropDeleted())) return;
+      if (this.#lacksEstimate()) await this.#estimate();
+      if (this.#stopped) return;
       const plan = this.#pick(idle) ?? (idle ? await this.#planExpired() : undefined);
+      if (plan === undefined && this.#lacksEstimate()) continue;
       if (plan === undefined) return;
       if (!(await this.#attempt(plan)) && !(await this.#canDoLess(plan))) return;
     }
@@ -214,11 +225,11 @@ export class Compactor {
 
   /** Damage that is met here is for readers and compactions to report. */
   async #planExpired(): Promise<CompactionPlan | undefined> {
-    const { store, clock } = this.#use;
+    const { store, clock, reader } = this.#use;
     const version = store.current;
     version.retain();
     try {
-      const number = await this.#expiry.find(version.runs, clock.now());
+      const number = await this.#expiry.find(version.runs, clock.now(), reader);
       const at = store.runs.findIndex((run) => run.number === number);
       return at < 0 ? undefined : planOf(store.runs, at, at + 1, 'tombstones');
     } catch {

@@ -4,6 +4,7 @@ import type { CommitLog } from '../commit-log/commit-log.ts';
 import type { GroupCommit } from '../commit-log/group-commit.ts';
 import { StorageError } from '../errors.ts';
 import type { ResolvedOptions } from '../options.ts';
+import type { DiskReader } from '../read/read-queue.ts';
 import type { StoragePorts } from '../storage-ports.ts';
 import type { Store } from '../store/store.ts';
 import { BackPressure } from './back-pressure.ts';
@@ -20,6 +21,8 @@ const RESERVED_LOG_BYTES = 4 * 1024 * 1024;
 export interface MaintenanceDependencies extends Omit<StoragePorts, 'manifest'> {
   readonly store: Store;
   readonly log: CommitLog;
+  /** For the samples by which compactions are planned. */
+  readonly reader: DiskReader;
   /** Asked for only when something was written or is to be flushed. */
   readonly commits: () => GroupCommit;
 }
@@ -35,7 +38,7 @@ export class Maintenance {
   #logBytes = 0;
 
   constructor(dependencies: MaintenanceDependencies, options: ResolvedOptions, reserve: Reserve) {
-    const { store, log, clock, commits } = dependencies;
+    const { store, log, clock, commits, reader } = dependencies;
     this.#use = dependencies;
     this.reserve = reserve;
     const jobs = new JobRunner(dependencies, options);
@@ -49,14 +52,14 @@ export class Maintenance {
       },
     });
     const done = (): void => this.#changed();
-    this.compactor = new Compactor({ store, jobs, clock, commits, findRoom, done }, options);
+    this.compactor = new Compactor({ store, jobs, clock, commits, reader, findRoom, done }, options);
     const { flusher, compactor } = this;
     this.pressure = new BackPressure({ store, clock, flusher, compactor }, options);
     const setAside = (): void => {
       this.setAside();
       this.flusher.keepUp();
     };
-    this.#reclaimer = new Reclaimer({ store, clock, flusher, compactor, reserve, setAside });
+    this.#reclaimer = new Reclaimer({ store, clock, flusher, compactor, reserve, reader, setAside });
   }
 
   /** Begins what an opened store calls for. */
@@ -110,9 +113,10 @@ export class Maintenance {
 
   /** Finishes the flush under way, and gives up the compaction. */
   async stop(): Promise<void> {
-    this.#reclaimer.stop();
+    const reclaiming = this.#reclaimer.stop();
     await this.flusher.stop();
     await this.compactor.stop();
+    await reclaiming;
     await this.reserve.idle();
   }
 

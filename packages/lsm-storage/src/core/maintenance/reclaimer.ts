@@ -6,6 +6,7 @@
 import { bytesWithin } from '../compaction/range-deleted.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { StorageClock } from '../ports/clock.ts';
+import type { DiskReader } from '../read/read-queue.ts';
 import type { Store } from '../store/store.ts';
 import type { Compactor } from './compactor.ts';
 import type { Flusher } from './flusher.ts';
@@ -14,6 +15,7 @@ import type { Reserve } from './reserve.ts';
 export interface ReclaimerDependencies {
   readonly store: Store;
   readonly clock: StorageClock;
+  readonly reader: DiskReader;
   readonly flusher: Flusher;
   readonly compactor: Compactor;
   readonly reserve: Reserve;
@@ -50,6 +52,8 @@ export class Reclaimer {
   #delays = 0;
   /** How many flushes there were when it was looked at last. */
   #flushes = 0;
+  /** Settles when the runs have told what range deletions free in them. */
+  #estimating: Promise<unknown> = Promise.resolve();
 
   constructor(dependencies: ReclaimerDependencies) {
     this.#use = dependencies;
@@ -70,8 +74,9 @@ export class Reclaimer {
     this.#comeBack(this.#use.reserve.spent ? DELETIONS_MS : IDLE_MS);
   }
 
-  stop(): void {
+  async stop(): Promise<void> {
     this.#stopped = true;
+    await this.#estimating;
   }
 
   #comeBack(pause: number): void {
@@ -86,14 +91,31 @@ export class Reclaimer {
   }
 
   #look(pause: number): void {
-    const { store, clock, flusher, compactor, reserve, setAside } = this.#use;
+    const { store, clock, reserve, reader } = this.#use;
     const goesOn = clock.now() - this.#deletedAt < DELETIONS_MS && !reserve.spent;
     if (goesOn && this.#delays < MOST_DELAYS) {
       this.#delays++;
       return this.#comeBack(DELETIONS_MS);
     }
     this.#delays = 0;
-    if (this.#freesMuch(store.current.active)) setAside();
+    const version = store.current;
+    const ranges = version.active.ranges.fragments();
+    if (ranges.length === 0) return this.#reclaim(pause, 0);
+    const estimates = version.heldDuring(Promise.all(version.runs.map((run) => bytesWithin(run, ranges, reader))));
+    const reclaimed = estimates.then((bytes) => {
+      if (!this.#stopped)
+        this.#reclaim(
+          pause,
+          bytes.reduce((sum, each) => sum + each, 0),
+        );
+    });
+    this.#estimating = Promise.all([this.#estimating, reclaimed]).then(() => undefined);
+  }
+
+  /** `rangeBytes`: what the range deletions of the memtable free in runs. */
+  #reclaim(pause: number, rangeBytes: number): void {
+    const { store, flusher, compactor, reserve, setAside } = this.#use;
+    if (this.#freesMuch(store.current.active, rangeBytes)) setAside();
     const idle = reserve.spent || (pause >= IDLE_MS && flusher.counts.flushes === this.#flushes);
     this.#flushes = flusher.counts.flushes;
     compactor.keepUp(idle);
@@ -118,19 +140,16 @@ export class Reclaimer {
   }
 
   /** Whether it is worth a flush by itself: by what leaves the log with it, and what its deletions free in runs. */
-  #freesMuch(memtable: Memtable): boolean {
+  #freesMuch(memtable: Memtable, rangeBytes: number): boolean {
     const now = this.#use.clock.now();
     if (memtable.deletions === 0 && memtable.earliestDeadline > now) return false;
     const { runs } = this.#use.store.current;
-    const ranges = memtable.ranges.fragments();
     let entries = 0;
     let stored = 0;
-    let freed = memtable.deadShare(now) * memtable.bytes;
-    for (const run of runs) {
-      const { description } = run;
+    let freed = memtable.deadShare(now) * memtable.bytes + rangeBytes;
+    for (const { description } of runs) {
       entries += description.entries;
       stored += description.references.reduce((bytes, reference) => bytes + reference.bytes, description.bytes);
-      freed += bytesWithin(run, ranges);
     }
     // Which of the keys are there is not looked up: an entry for each deletion is the most that it can free.
     if (entries > 0) freed += Math.min(1, memtable.deletions / entries) * stored;

@@ -11,3 +11,7 @@ export interface StorageClock {
    */
   pause(milliseconds: number, idle?: boolean): Promise<void>;
 }
+
+export function monotonicMsOf(clock: StorageClock): number {
+  return clock.monotonicMs?.() ?? clock.now();
+}

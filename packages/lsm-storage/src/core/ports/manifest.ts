@@ -121,8 +121,10 @@ export interface Manifest {
   load(): Promise<ManifestState>;
   /** The `firstKey` of each page of a live run, in order. */
   pageKeys(run: number): readonly Uint8Array[];
-  /** One page of a run that is live or not yet forgotten, verified; on the reading thread, since a lookup may need it. */
+  /** One page of a run that is live or not yet forgotten, verified; within the call, since a lookup may need it. */
   page(run: number, page: number): RunPage;
+  /** As `page`, off the calling thread, and at any time. A manifest that leaves it out is read within the call by all lookups. */
+  loadPage?(run: number, page: number): Promise<RunPage>;
   /**
    * Resolves once the edit is durable. `DISK_FULL`, `TOO_MANY_FILES`: nothing was changed, and it may be tried again; after
    * any other failure the durable state is unknown until the next `load`.

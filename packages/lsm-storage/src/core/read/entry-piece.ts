@@ -10,9 +10,10 @@ import { MOST_BLOCK_BYTES } from '../scratch.ts';
 import type { StoreVersion } from '../store/store-version.ts';
 import type { ValueFile } from '../value-file/value-file.ts';
 import { BytesPart, PackedValue, type FoundEntry, type ValuePointer } from '../versioned-entry.ts';
+import type { DiskReader } from './read-queue.ts';
 import { readValue, valueFileOf } from './read-value.ts';
 
-const READS_AT_ONCE = 16;
+const READS_AT_ONCE = 32;
 
 /** Values that fill a value file from `start` to `end`, and the entries that they belong to. */
 interface MissingValues {
@@ -69,17 +70,17 @@ export class EntryPiece {
     } else if (!this.#values) {
       this.entries.push(ownedEntry(found, NO_BYTES));
     } else if (value instanceof BytesPart || value instanceof Uint8Array || value instanceof PackedValue) {
-      const owned = readValue(value, version, 'memory') as Uint8Array;
+      const owned = readValue(value, version, 'disk') as Uint8Array;
       this.#taken += owned.length;
       this.entries.push(ownedEntry(found, owned));
     } else this.#addApart(found, value, version);
   }
 
   /** Reads the values that are missing. The version must be held. */
-  async readMissing(): Promise<void> {
+  async readMissing(reader: DiskReader): Promise<void> {
     for (let start = 0; start < this.#missing.length; start += READS_AT_ONCE) {
       const reads = this.#missing.slice(start, start + READS_AT_ONCE).map(async ({ file, pointers, entries }) => {
-        const values = await file.loadPassing(pointers);
+        const values = await file.loadPassing(pointers, reader);
         entries.forEach((entry, i) => (entry.value = values[i]));
       });
       // None may go on when this ends, since what is read may be closed then.

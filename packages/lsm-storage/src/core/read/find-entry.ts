@@ -1,26 +1,40 @@
 /** A lookup in a version as of a sequence. */
 
+import { copyBytes } from '../bytes.ts';
 import { checkBytes } from '../check-arguments.ts';
 import { hashKey } from '../key-hash.ts';
+import type { MaybePromise } from '../maybe-promise.ts';
 import { RANGE_DELETED, UNKNOWN } from '../memtable/memtable.ts';
-import type { ReadFrom } from '../cache/cache-miss.ts';
+import type { SortedRun } from '../sorted-run/sorted-run.ts';
 import type { StoreVersion } from '../store/store-version.ts';
-import type { FoundEntry } from '../versioned-entry.ts';
+import { detached, type FoundEntry } from '../versioned-entry.ts';
+import type { ReadFrom } from './read-queue.ts';
+
+/** The memtables know nothing of the key, so the runs decide. */
+export const ASK_RUNS: unique symbol = Symbol('ask runs');
 
 /**
  * The newest entry of a key, tombstones included; `undefined`: nothing is known of it, or a range deleted it. Throws
- * `INVALID_ARGUMENT` for a key that is no byte string.
+ * `INVALID_ARGUMENT` for a key that is no byte string. The caller must hold the version until a promise has settled.
  */
 export function findEntry(
   version: StoreVersion,
   key: Uint8Array,
   upTo: number,
   from: ReadFrom,
-  knownHash?: number,
-): FoundEntry | undefined {
+): MaybePromise<FoundEntry | undefined> {
   checkBytes('key', key);
-  const hash = knownHash ?? hashKey(key);
-  const { memtables, runs } = version;
+  const hash = hashKey(key);
+  const entry = findInMemtables(version, key, hash, upTo);
+  return entry === ASK_RUNS ? findInRuns(version.runs, key, hash, from) : entry;
+}
+
+export function findInMemtables(
+  { memtables }: StoreVersion,
+  key: Uint8Array,
+  hash: number,
+  upTo: number,
+): FoundEntry | undefined | typeof ASK_RUNS {
   for (let i = 0; i < memtables.length; i++) {
     const memtable = memtables[i] as (typeof memtables)[number];
     const entry = memtable.find(key, hash, upTo);
@@ -30,11 +44,35 @@ export function findEntry(
       return { key, meta: entries.meta(entry), deadline: entries.deadline(entry), value: entries.value(entry) };
     }
   }
+  return ASK_RUNS;
+}
+
+/** An entry that is returned within the call lies in the cache, until the next lookup. One that a promise brings has its own memory. */
+export function findInRuns(
+  runs: readonly SortedRun[],
+  key: Uint8Array,
+  hash: number,
+  from: ReadFrom,
+): MaybePromise<FoundEntry | undefined> {
   for (let i = 0; i < runs.length; i++) {
-    const run = runs[i] as (typeof runs)[number];
+    const run = runs[i] as SortedRun;
     const entry = run.find(key, hash, from);
+    if (entry instanceof Promise) return findAfter(entry, runs.slice(i), copyBytes(key), hash, from);
     if (entry !== undefined) return entry;
     if (run.description.ranges > 0 && run.deletedByRange(key)) return undefined;
   }
   return undefined;
+}
+
+/** `finding`: the lookup in the first of the runs. */
+async function findAfter(
+  finding: Promise<FoundEntry | undefined>,
+  [run, ...older]: readonly SortedRun[],
+  key: Uint8Array,
+  hash: number,
+  from: ReadFrom,
+): Promise<FoundEntry | undefined> {
+  const entry = await finding;
+  if (entry !== undefined || run?.deletedByRange(key) === true) return entry;
+  return detached(findInRuns(older, key, hash, from));
 }

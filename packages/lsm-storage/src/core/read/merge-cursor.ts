@@ -11,6 +11,7 @@ import type { RunDescription } from '../ports/manifest.ts';
 import type { CursorStart, RunCursor } from '../sorted-run/run-cursor.ts';
 import type { StoreVersion } from '../store/store-version.ts';
 import type { FoundEntry, KeyRange } from '../versioned-entry.ts';
+import type { DiskReader } from './read-queue.ts';
 
 /** Tells in which keys around this one a source deletes all that older ones know; `undefined`: not of this key. */
 type Covers = ((key: Uint8Array) => KeyRange | undefined) | undefined;
@@ -56,9 +57,9 @@ export class MergeCursor {
   }
 
   /** Reads the blocks that are wanted, all at once. Nothing else may be asked of the cursor before it resolves. */
-  async supply(): Promise<void> {
+  async supply(reader: DiskReader): Promise<void> {
     const wanting = this.#runs.filter((cursor) => cursor.wanting);
-    const outcomes = await Promise.allSettled(wanting.map((cursor) => cursor.supply()));
+    const outcomes = await Promise.allSettled(wanting.map((cursor) => cursor.supply(reader)));
     for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
   }
 

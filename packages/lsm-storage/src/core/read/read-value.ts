@@ -1,13 +1,14 @@
 /** From an entry as the engine holds it to a value that belongs to the caller. */
 
-import type { BlockWindows } from '../block-file/block-window.ts';
+import { BlockWindows } from '../block-file/block-window.ts';
 import { openValue } from '../block-file/block.ts';
 import { ownedCopy } from '../bytes.ts';
 import type { Place } from '../byte-reader.ts';
-import type { ReadFrom } from '../cache/cache-miss.ts';
+import type { MaybePromise } from '../maybe-promise.ts';
 import type { StoreVersion } from '../store/store-version.ts';
 import type { ValueFile } from '../value-file/value-file.ts';
 import { BytesPart, PackedValue, type FoundEntry, type ValuePointer } from '../versioned-entry.ts';
+import type { ReadFrom } from './read-queue.ts';
 
 export function isTombstone({ value, deadline }: FoundEntry, now: number): boolean {
   return value === undefined || (deadline !== 0 && deadline <= now);
@@ -17,14 +18,24 @@ export function isTombstone({ value, deadline }: FoundEntry, now: number): boole
 export function readValue(
   value: FoundEntry['value'],
   version: StoreVersion,
+  from: 'disk' | BlockWindows,
+): Uint8Array | undefined;
+export function readValue(
+  value: FoundEntry['value'],
+  version: StoreVersion,
+  from: ReadFrom,
+): MaybePromise<Uint8Array | undefined>;
+export function readValue(
+  value: FoundEntry['value'],
+  version: StoreVersion,
   from: ReadFrom | BlockWindows,
-): Uint8Array | undefined {
+): MaybePromise<Uint8Array | undefined> {
   if (value === undefined) return undefined;
   if (value instanceof BytesPart) return ownedCopy(value.bytes, value.start, value.end);
   if (value instanceof Uint8Array) return ownedCopy(value);
   if (value instanceof PackedValue) return unpacked(value, version);
   const file = valueFileOf(value, version);
-  return typeof from === 'string' ? file.read(value, from) : file.readPassing(value, from.on(value.file));
+  return from instanceof BlockWindows ? file.readPassing(value, from.on(value.file)) : file.read(value, from);
 }
 
 /** The value file that a pointer of the version leads into. */

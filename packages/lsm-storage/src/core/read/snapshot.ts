@@ -6,12 +6,14 @@
 import { StorageError } from '../errors.ts';
 import type { StorageClock } from '../ports/clock.ts';
 import type { StoreVersion } from '../store/store-version.ts';
+import type { ReadQueue } from './read-queue.ts';
 import type { ReadsUnderWay } from './reads-under-way.ts';
 import type { IteratorSource } from './storage-iterator.ts';
 import { StoreReads } from './store-reads.ts';
 
-export interface SnapshotSource extends Omit<IteratorSource, 'now'> {
+export interface SnapshotSource extends Omit<IteratorSource, 'now' | 'reader'> {
   readonly clock: StorageClock;
+  readonly readQueue: ReadQueue;
 }
 
 export class Snapshot extends StoreReads {
@@ -19,16 +21,18 @@ export class Snapshot extends StoreReads {
   protected override readonly upTo: number;
   protected override readonly clock: StorageClock;
   protected override readonly underWay: ReadsUnderWay;
+  protected override readonly readQueue: ReadQueue;
   readonly #assertOpen: () => void;
   #released = false;
 
   /** Holds the version until it is released. */
-  constructor({ version, upTo, clock, underWay, assertOpen }: SnapshotSource) {
+  constructor({ version, upTo, clock, underWay, readQueue, assertOpen }: SnapshotSource) {
     super();
     this.version = version;
     this.upTo = upTo;
     this.clock = clock;
     this.underWay = underWay;
+    this.readQueue = readQueue;
     this.#assertOpen = assertOpen;
     version.retain();
   }

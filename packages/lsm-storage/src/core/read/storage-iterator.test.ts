@@ -114,6 +114,7 @@ describe('an iterator that steps asynchronously', () => {
 
   it('reads nothing within the call, and leaves nothing in the cache', async () => {
     const { engine, counted } = await cold();
+    await engine.settled();
     const expected = shown([...engine.scan()]);
     counted.sync = 0;
     const before = engine.stats().cacheBytes;

@@ -10,10 +10,10 @@
 
 import { BlockWindows } from '../block-file/block-window.ts';
 import { compareBytes, copyBytes } from '../bytes.ts';
-import type { MaybePromise } from '../cache/cache-miss.ts';
 import { checkBytes } from '../check-arguments.ts';
 import type { KeyedEntry } from '../entry.ts';
 import { StorageError } from '../errors.ts';
+import type { MaybePromise } from '../maybe-promise.ts';
 import type { RunDescription } from '../ports/manifest.ts';
 import type { CursorStart } from '../sorted-run/run-cursor.ts';
 import type { StoreVersion } from '../store/store-version.ts';
@@ -22,10 +22,11 @@ import { EntryPiece, ownedEntry } from './entry-piece.ts';
 import { MergeCursor } from './merge-cursor.ts';
 import { isTombstone, readValue } from './read-value.ts';
 import { Passage } from './passage.ts';
+import type { DiskReader, ReadOptions } from './read-queue.ts';
 import type { ReadsUnderWay } from './reads-under-way.ts';
 import { boundsOf, type PrefixedRange } from './scan-range.ts';
 
-export interface IteratorOptions extends PrefixedRange {
+export interface IteratorOptions extends PrefixedRange, ReadOptions {
   /** Default true; false: values are not read, and every entry's value is empty. */
   readonly values?: boolean;
   /** Default false; true: also tombstones that carry meta. */
@@ -48,6 +49,7 @@ export interface IteratorSource {
   readonly upTo: number;
   readonly now: number;
   readonly underWay: ReadsUnderWay;
+  readonly reader: DiskReader;
   /** Throws once nothing may be read any more. */
   readonly assertOpen: () => void;
 }
@@ -235,15 +237,15 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
 
   /** What it reads stays until it ends, even if the iterator is closed before. */
   async #complete(piece: EntryPiece): Promise<KeyedEntry[]> {
-    const { version } = this.#source;
+    const { version, reader } = this.#source;
     this.#stepping = true;
     version.retain();
     try {
       while (!this.#fill(piece)) {
-        await this.#cursor?.supply();
+        await this.#cursor?.supply(reader);
         this.#assertOpen();
       }
-      await piece.readMissing();
+      await piece.readMissing(reader);
       this.#assertOpen();
       return this.#done(piece);
     } finally {

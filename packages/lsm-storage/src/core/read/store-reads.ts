@@ -3,16 +3,31 @@
  * the memtables, then the runs from the newest to the oldest; what is in memory is answered inside the call.
  */
 
-import { CacheMiss, type MaybePromise, type ReadFrom } from '../cache/cache-miss.ts';
 import { copyBytes } from '../bytes.ts';
 import type { Entry, EntryMeta, KeyedEntry, KeyedMeta } from '../entry.ts';
+import { hashKey } from '../key-hash.ts';
+import type { MaybePromise } from '../maybe-promise.ts';
 import type { StorageClock } from '../ports/clock.ts';
 import type { StoreVersion } from '../store/store-version.ts';
 import type { FoundEntry } from '../versioned-entry.ts';
-import { findEntry } from './find-entry.ts';
+import { ASK_RUNS, findEntry, findInMemtables } from './find-entry.ts';
+import type { ReadFrom, ReadOptions, ReadQueue } from './read-queue.ts';
 import { isTombstone, readValue } from './read-value.ts';
 import type { ReadsUnderWay } from './reads-under-way.ts';
 import { StorageIterator, type IteratorOptions } from './storage-iterator.ts';
+
+export interface LookupOptions extends ReadOptions {
+  /** Default false: a lookup that waits for the disk answers as of its call. True: as of its end, with all writes acknowledged by then. */
+  readonly latest?: boolean | undefined;
+}
+
+/** Makes the answer of a lookup from the entry that it found. */
+type Answer<T> = (
+  entry: FoundEntry | undefined,
+  isLive: boolean,
+  version: StoreVersion,
+  from: ReadFrom,
+) => MaybePromise<T>;
 
 export abstract class StoreReads {
   /** Throws `CLOSED` once nothing may be read any more. */
@@ -23,61 +38,65 @@ export abstract class StoreReads {
   protected abstract get clock(): StorageClock;
   /** Has those that have begun; what they read is not closed before they end. */
   protected abstract get underWay(): ReadsUnderWay;
+  protected abstract get readQueue(): ReadQueue;
 
   /**
    * The value of a key in memory of its own; `undefined` if there is none. Reads from disk within the call if it must.
    * `now`: milliseconds since 1970 that deadlines are held against; default: the engine's clock.
    */
   getSync(key: Uint8Array, now?: number): Uint8Array | undefined {
-    this.assertOpen();
-    return this.#valueOf(key, 'disk', this.version, this.upTo, now);
+    return this.#lookUpSync(valueOf, key, now);
   }
 
   /**
    * As `getSync`, but what is not in memory is read off the calling thread, and comes as a promise: of the value as of
    * the call, whatever is written meanwhile.
    */
-  get(key: Uint8Array, now?: number): MaybePromise<Uint8Array | undefined> {
-    return this.#maybe((from, version, upTo) => this.#valueOf(key, from, version, upTo, now));
+  get(key: Uint8Array, now?: number, options?: LookupOptions): MaybePromise<Uint8Array | undefined> {
+    return this.#lookUp(valueOf, key, now, this.readQueue.reader(options), options?.latest);
   }
 
   /** What the store knows of a key, tombstones that carry meta included. */
   getEntrySync(key: Uint8Array, now?: number): Entry | undefined {
-    this.assertOpen();
-    return this.#entryOf(key, 'disk', this.version, this.upTo, now);
+    return this.#lookUpSync(entryOf, key, now);
   }
 
   /** As `getEntrySync`, but as `get` reads. */
-  getEntry(key: Uint8Array, now?: number): MaybePromise<Entry | undefined> {
-    return this.#maybe((from, version, upTo) => this.#entryOf(key, from, version, upTo, now));
+  getEntry(key: Uint8Array, now?: number, options?: LookupOptions): MaybePromise<Entry | undefined> {
+    return this.#lookUp(entryOf, key, now, this.readQueue.reader(options), options?.latest);
   }
 
   /** As `getEntrySync`, without reading the value. */
   getMeta(key: Uint8Array, now?: number): EntryMeta | undefined {
-    const entry = this.#find(key);
-    if (entry === undefined) return undefined;
-    const tombstone = this.#isTombstone(entry, now);
-    if (tombstone && entry.meta.length === 0) return undefined;
-    return { meta: copyBytes(entry.meta), deadline: entry.deadline, tombstone };
+    return this.#lookUpSync(metaOf, key, now);
+  }
+
+  /** As `getMeta`, but as `get` reads. */
+  readMeta(key: Uint8Array, now?: number, options?: LookupOptions): MaybePromise<EntryMeta | undefined> {
+    return this.#lookUp(metaOf, key, now, this.readQueue.reader(options), options?.latest);
   }
 
   /** Whether a key has a value. Reads no value. */
   hasSync(key: Uint8Array, now?: number): boolean {
-    return this.#isThere(this.#find(key), now);
+    return this.#lookUpSync(isThere, key, now);
   }
 
   /** As `hasSync`, but as `get` reads. */
-  has(key: Uint8Array, now?: number): MaybePromise<boolean> {
-    return this.#maybe((from, version, upTo) => this.#isThere(findEntry(version, key, upTo, from), now));
+  has(key: Uint8Array, now?: number, options?: LookupOptions): MaybePromise<boolean> {
+    return this.#lookUp(isThere, key, now, this.readQueue.reader(options), options?.latest);
   }
 
   /** The values of keys, in their order, all as of the call. */
-  getMany(keys: readonly Uint8Array[], now?: number): MaybePromise<(Uint8Array | undefined)[]> {
+  getMany(
+    keys: readonly Uint8Array[],
+    now?: number,
+    options?: LookupOptions,
+  ): MaybePromise<(Uint8Array | undefined)[]> {
     const values: (Uint8Array | undefined)[] = [];
     const waiting: Promise<void>[] = [];
     try {
       for (const [i, key] of keys.entries()) {
-        const value = this.get(key, now);
+        const value = this.get(key, now, options);
         if (value instanceof Promise) waiting.push(value.then((read) => void (values[i] = read)));
         else values[i] = value;
       }
@@ -94,7 +113,8 @@ export abstract class StoreReads {
     this.assertOpen();
     const { version, upTo, underWay } = this;
     const now = options.now ?? this.clock.now();
-    return new StorageIterator({ version, upTo, now, underWay, assertOpen: () => this.assertOpen() }, options);
+    const reader = this.readQueue.reader(options);
+    return new StorageIterator({ version, upTo, now, underWay, reader, assertOpen: () => this.assertOpen() }, options);
   }
 
   /**
@@ -123,65 +143,76 @@ export abstract class StoreReads {
     }
   }
 
-  #find(key: Uint8Array): FoundEntry | undefined {
+  #lookUpSync<T>(answer: Answer<T>, key: Uint8Array, now: number | undefined): T {
+    return this.#lookUp(answer, key, now, 'disk') as T;
+  }
+
+  #lookUp<T>(
+    answer: Answer<T>,
+    key: Uint8Array,
+    now: number | undefined,
+    from: ReadFrom,
+    latest = false,
+  ): MaybePromise<T> {
     this.assertOpen();
-    return findEntry(this.version, key, this.upTo, 'disk');
+    const { version } = this;
+    const entry = findEntry(version, key, this.upTo, from);
+    const found =
+      entry instanceof Promise
+        ? this.#answerLater(answer, entry, now, version, from)
+        : answer(entry, this.#isLive(entry, now), version, from);
+    if (!(found instanceof Promise)) return found;
+    const reading = this.underWay.during(() => version.heldDuring(found));
+    return latest ? this.#latest(reading, version, answer, copyBytes(key), now, from) : reading;
   }
 
-  #valueOf(key: Uint8Array, from: ReadFrom, version: StoreVersion, upTo: number, now?: number): Uint8Array | undefined {
-    const entry = findEntry(version, key, upTo, from);
-    if (entry === undefined || this.#isTombstone(entry, now)) return undefined;
-    return readValue(entry.value, version, from);
-  }
-
-  #entryOf(key: Uint8Array, from: ReadFrom, version: StoreVersion, upTo: number, now?: number): Entry | undefined {
-    const entry = findEntry(version, key, upTo, from);
-    if (entry === undefined) return undefined;
-    const tombstone = this.#isTombstone(entry, now);
-    if (tombstone && entry.meta.length === 0) return undefined;
-    // First, since to read the value may take the memory of the entry.
-    const meta = copyBytes(entry.meta);
-    return { meta, deadline: entry.deadline, value: tombstone ? undefined : readValue(entry.value, version, from) };
-  }
-
-  #isThere(entry: FoundEntry | undefined, now: number | undefined): boolean {
-    return entry !== undefined && !this.#isTombstone(entry, now);
-  }
-
-  #isTombstone(entry: FoundEntry, now: number | undefined): boolean {
-    return entry.value === undefined || (entry.deadline !== 0 && isTombstone(entry, now ?? this.clock.now()));
-  }
-
-  #maybe<T>(read: (from: ReadFrom, version: StoreVersion, upTo: number) => T): MaybePromise<T> {
+  /** Looks again if the key may have been written while `version` was read. */
+  async #latest<T>(
+    reading: Promise<T>,
+    { runs }: StoreVersion,
+    answer: Answer<T>,
+    key: Uint8Array,
+    now: number | undefined,
+    from: ReadFrom,
+  ): Promise<T> {
+    const read = await reading;
     this.assertOpen();
     const { version, upTo } = this;
-    try {
-      return read('memory', version, upTo);
-    } catch (missing) {
-      if (!(missing instanceof CacheMiss)) throw missing;
-      return this.underWay.during(() => afterLoading(missing, version, (from) => read(from, version, upTo)));
-    }
+    const isLatest = version.runs === runs && findInMemtables(version, key, hashKey(key), upTo) === ASK_RUNS;
+    return isLatest ? read : this.#lookUp(answer, key, now, from, true);
+  }
+
+  async #answerLater<T>(
+    answer: Answer<T>,
+    finding: Promise<FoundEntry | undefined>,
+    now: number | undefined,
+    version: StoreVersion,
+    from: ReadFrom,
+  ): Promise<T> {
+    const entry = await finding;
+    return answer(entry, this.#isLive(entry, now), version, from);
+  }
+
+  #isLive(entry: FoundEntry | undefined, now: number | undefined): boolean {
+    return entry?.value !== undefined && (entry.deadline === 0 || !isTombstone(entry, now ?? this.clock.now()));
   }
 }
 
-/** Each attempt brings a piece into the cache. What the cache does not keep is read within the call in the end. */
-async function afterLoading<T>(first: CacheMiss, version: StoreVersion, read: (from: ReadFrom) => T): Promise<T> {
-  let missing = first;
-  version.retain();
-  try {
-    for (let attempt = 1; ; attempt++) {
-      await missing.load();
-      try {
-        return read(attempt < MOST_LOADS ? 'memory' : 'disk');
-      } catch (next) {
-        if (!(next instanceof CacheMiss)) throw next;
-        missing = next;
-      }
-    }
-  } finally {
-    version.release();
-  }
-}
+const isThere: Answer<boolean> = (_, isLive) => isLive;
 
-/** A lookup in many runs may miss in each; more misses than this are of pieces that the cache lets go again. */
-const MOST_LOADS = 8;
+const valueOf: Answer<Uint8Array | undefined> = (entry, isLive, version, from) =>
+  isLive ? readValue(entry?.value, version, from) : undefined;
+
+const metaOf: Answer<EntryMeta | undefined> = (entry, isLive) => {
+  if (entry === undefined || (!isLive && entry.meta.length === 0)) return undefined;
+  return { meta: copyBytes(entry.meta), deadline: entry.deadline, tombstone: !isLive };
+};
+
+const entryOf: Answer<Entry | undefined> = (entry, isLive, version, from) => {
+  if (entry === undefined || (!isLive && entry.meta.length === 0)) return undefined;
+  // First, since to read the value may take the memory of the entry.
+  const meta = copyBytes(entry.meta);
+  const { deadline } = entry;
+  const value = isLive ? readValue(entry.value, version, from) : undefined;
+  return value instanceof Promise ? value.then((read) => ({ meta, deadline, value: read })) : { meta, deadline, value };
+};

@@ -5,9 +5,8 @@ import { PLAN, lookUp, openRun, valueOf, withValue, type RunContents } from '../
 import { text } from '../../testing/store.ts';
 import { BlockFile } from '../block-file/block-file.ts';
 import { BlockCache } from '../cache/block-cache.ts';
-import { CacheMiss } from '../cache/cache-miss.ts';
 import { noCodec } from '../ports/codec.ts';
-import type { BlockIndex } from './block-index.ts';
+import { unqueued } from '../read/read-queue.ts';
 import { RunBlocks } from './run-blocks.ts';
 import { runFile } from './run-footer.ts';
 
@@ -22,20 +21,12 @@ it('a block that was read through another copy of its page is found in the cache
   const { added, manifest } = await openRun(disk, { entries: [['key', 'value']] });
   const file = await BlockFile.open(disk, runFile(PLAN.run), added.run);
   const blocks = new RunBlocks(added.run, file, manifest, noCodec, new BlockCache(1 << 20));
-  const missOf = (index: BlockIndex): CacheMiss => {
-    try {
-      blocks.block(index, 0, 'memory');
-    } catch (missing) {
-      if (missing instanceof CacheMiss) return missing;
-      throw missing;
-    }
-    throw new Error('the block is in the cache');
-  };
-  const [first, second] = [blocks.passingPage(0).index, blocks.passingPage(0).index];
-  const miss = missOf(first);
-  await missOf(second).load();
-  await miss.load();
-  expect(blocks.block(first, 0, 'memory').count).toBe(1);
+  const first = (await blocks.passingPage(0, 'disk')).index;
+  const second = (await blocks.passingPage(0, 'disk')).index;
+  expect([blocks.block(first, 0, unqueued), blocks.block(second, 0, unqueued)]).toEqual([undefined, undefined]);
+  const counts = [second, first].map((index) => blocks.loadBlock(index, 0, unqueued, ({ count }) => count));
+  expect(await Promise.all(counts)).toEqual([1, 1]);
+  expect(blocks.block(first, 0, unqueued)?.count).toBe(1);
   await file.close();
 });
 
@@ -65,7 +56,7 @@ it('a block that a full cache holds as it is stored stays open once it is asked 
   const { added, manifest } = await openRun(disk, COMPRESSIBLE, codec, LONG_BLOCKS);
   const file = await BlockFile.open(disk, runFile(PLAN.run), added.run);
   const blocks = new RunBlocks(added.run, file, manifest, codec, new BlockCache(60_000));
-  const { index } = blocks.page(0);
+  const { index } = await blocks.page(0, 'disk');
   for (let number = 0; number < index.blocks; number++) blocks.block(index, number, 'disk');
   // Blocks that are opened for one lookup are the same object each time.
   const stayOpen = (): boolean => {

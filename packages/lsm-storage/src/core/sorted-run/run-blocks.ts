@@ -13,11 +13,12 @@ import type { BlockFile } from '../block-file/block-file.ts';
 import { equalBytes, viewOf } from '../bytes.ts';
 import type { BlockCache, CacheSpace, Note } from '../cache/block-cache.ts';
 import type { BlockMemory } from '../cache/block-memory.ts';
-import { CacheMiss, type ReadFrom } from '../cache/cache-miss.ts';
 import { FILE_HEADER_BYTES } from '../file-header.ts';
 import { MANIFEST_FILE } from '../file-names.ts';
+import { andThen, type MaybePromise } from '../maybe-promise.ts';
 import type { Codec } from '../ports/codec.ts';
-import type { Manifest, RunDescription } from '../ports/manifest.ts';
+import type { Manifest, RunDescription, RunPage } from '../ports/manifest.ts';
+import type { DiskReader, ReadFrom } from '../read/read-queue.ts';
 import { ReadAhead } from '../read-ahead.ts';
 import type { BlockPointer } from '../versioned-entry.ts';
 import type { BlockIndex } from './block-index.ts';
@@ -67,6 +68,8 @@ export class RunBlocks {
   readonly #bounds: KeySearch;
   readonly #openPages: CacheSpace<OpenPage>;
   readonly #notedPages: Note[];
+  /** The pages that are being read, by number: lookups that need the same one share its read. */
+  readonly #loadingPages: Map<number, Promise<OpenPage>> = new Map();
   readonly #cache: BlockCache;
   readonly #blocks: CacheSpace<CachedBlock>;
   readonly #memory: BlockMemory;
@@ -121,14 +124,17 @@ export class RunBlocks {
    * About how many bytes of blocks lie before a key: to a block, which leaves no trace in the cache, or with `within` to an
    * entry of the block that can hold the key, which is read for that.
    */
-  bytesBefore(key: Uint8Array, within: boolean): number {
+  bytesBefore(key: Uint8Array, within: boolean, from: ReadFrom): MaybePromise<number> {
     if (this.pages === 0) return 0;
-    const { index } = this.passingPage(this.pageFor(key));
-    const number = index.blockFor(key);
-    const start = index.position(number) - FILE_HEADER_BYTES;
-    if (!within) return start;
-    const block = this.block(index, number, 'disk');
-    return start + (block.lowerBound(key) / block.count) * wholeBytes(index.pointer(number));
+    return andThen(this.passingPage(this.pageFor(key), from), ({ index }) => {
+      const number = index.blockFor(key);
+      const start = index.position(number) - FILE_HEADER_BYTES;
+      if (!within) return start;
+      const place = (block: EntriesBlock): number =>
+        start + (block.lowerBound(key) / block.count) * wholeBytes(index.pointer(number));
+      const block = this.block(index, number, from);
+      return block === undefined ? this.loadBlock(index, number, from as DiskReader, place) : place(block);
+    });
   }
 
   /** Bytes of all blocks of entries. */
@@ -141,42 +147,57 @@ export class RunBlocks {
     return this.#bounds.keyAt(page);
   }
 
-  page(number: number): OpenPage {
-    const cached = this.#openPages.getNoted(number, this.#notedPages, number);
-    if (cached !== undefined) return cached;
-    const page = this.#readPage(number);
-    this.#openPages.putNoted(number, page, page.bytes, this.#notedPages, number);
-    return page;
+  page(number: number, from: ReadFrom): MaybePromise<OpenPage> {
+    return this.#openPages.getNoted(number, this.#notedPages, number) ?? this.#fetchPage(number, from);
   }
 
   /** As `page`, without leaving a trace in the cache. */
-  passingPage(number: number): OpenPage {
-    return this.#openPages.peek(number) ?? this.#readPage(number);
+  passingPage(number: number, from: ReadFrom): MaybePromise<OpenPage> {
+    return this.#openPages.peek(number) ?? this.#readPage(number, from);
+  }
+
+  /** A page if it is cached. */
+  cachedPage(number: number): OpenPage | undefined {
+    return this.#openPages.peek(number);
   }
 
   /**
-   * A block for a lookup, to be looked into before the next one is asked for: then its memory may have other bytes. With
-   * `'memory'` one that is not cached is a {@link CacheMiss}.
+   * A block for a lookup, to be looked into before the next one is asked for: then its memory may have other bytes.
+   * `undefined`: it is not in memory, and the caller does not want to wait within the call; see {@link RunBlocks.loadBlock}.
    */
-  block(index: BlockIndex, number: number, from: ReadFrom): EntriesBlock {
+  block(index: BlockIndex, number: number, from: ReadFrom): EntriesBlock | undefined {
     const cached = this.#blocks.getNoted(index.position(number), index.noted, number);
     if (cached instanceof EntriesBlock) return cached;
     const pointer = index.pointer(number);
-    if (lastSpace === this.#blocks && lastPosition === pointer.position) return last as EntriesBlock;
+    if (lastSpace === this.#blocks && lastPosition === pointer.position) return last;
     if (cached !== undefined) return this.#openCached(index, number, cached);
-    if (from === 'memory' && !this.#file.isQuick) throw new CacheMiss(() => this.#load(index, number));
+    if (from !== 'disk' && !this.#file.isQuick) return undefined;
     const memory = stored.of(wholeBytes(pointer));
     const block = this.#file.readSync('entries', pointer, memory);
     const bytes = block === memory ? stored.of(pointer.storedLength, BLOCK_HEADER_BYTES) : undefined;
-    const content = storedBytesOf(block, bytes);
-    const length = rawLengthOf(block);
-    const staysOpen = this.#staysOpen(block);
-    const cost = staysOpen ? length + OVERHEAD_BYTES : block.length + VIEW_BYTES;
-    const isWanted = this.#blocks.wantsNoted(pointer.position, cost, index.noted, number);
-    if (isWanted && staysOpen) return this.#admit(index, number, content, length);
-    const entries = this.#lookInto(pointer, content, length);
-    if (isWanted) this.#admitStored(index, number, block);
-    return entries;
+    return this.#openRead(index, number, block, storedBytesOf(block, bytes));
+  }
+
+  /** Reads a block off the calling thread, and resolves to what `look` finds in it. The block is valid only while `look` runs. */
+  async loadBlock<Found>(
+    index: BlockIndex,
+    number: number,
+    reader: DiskReader,
+    look: (block: EntriesBlock) => MaybePromise<Found>,
+  ): Promise<Found> {
+    const pointer = index.pointer(number);
+    const memory = this.#memory.take(this.#file.bytesOf(pointer));
+    const block = await this.#file.read('entries', pointer, memory, reader);
+    const content = storedBytesOf(block);
+    // Another lookup may have brought the block into the cache meanwhile.
+    const slot = this.#blocks.slotAt(pointer.position);
+    if (slot !== undefined) index.noted[number] = slot;
+    const entries =
+      slot === undefined
+        ? this.#openRead(index, number, block, content)
+        : this.#lookInto(pointer, content, rawLengthOf(block));
+    this.#memory.give(memory);
+    return look(entries);
   }
 
   /** A block as it is on the disk, past the cache. */
@@ -224,20 +245,39 @@ export class RunBlocks {
     if (lastSpace === this.#blocks) lastSpace = undefined;
   }
 
-  #readPage(number: number): OpenPage {
-    return new OpenPage(this.#manifest.page(this.#file.number, number), { file: MANIFEST_FILE, offset: 0 });
+  #fetchPage(number: number, from: ReadFrom): MaybePromise<OpenPage> {
+    const loading = from === 'disk' ? undefined : this.#loadingPages.get(number);
+    if (loading !== undefined) return loading;
+    const page = andThen(this.#readPage(number, from), (read) => {
+      this.#openPages.putNoted(number, read, read.bytes, this.#notedPages, number);
+      return read;
+    });
+    if (!(page instanceof Promise)) return page;
+    const shared = page.finally(() => this.#loadingPages.delete(number));
+    this.#loadingPages.set(number, shared);
+    return shared;
   }
 
-  async #load(index: BlockIndex, number: number): Promise<void> {
+  #readPage(number: number, from: ReadFrom): MaybePromise<OpenPage> {
+    const run = this.#file.number;
+    const loading = from === 'disk' ? undefined : this.#manifest.loadPage?.(run, number);
+    return andThen<RunPage, OpenPage>(
+      loading ?? this.#manifest.page(run, number),
+      (page) => new OpenPage(page, { file: MANIFEST_FILE, offset: 0 }),
+    );
+  }
+
+  /** Opens a checked block that a lookup has read, and keeps it if the cache wants it. The memory of `block` is not kept. */
+  #openRead(index: BlockIndex, number: number, block: Uint8Array, content: StoredBytes): EntriesBlock {
     const pointer = index.pointer(number);
-    const slot = this.#blocks.slotAt(pointer.position);
-    if (slot === undefined) {
-      const block = await this.#file.read('entries', pointer);
-      if (this.#staysOpen(block)) this.#admit(index, number, storedBytesOf(block), rawLengthOf(block));
-      else this.#admitStored(index, number, block);
-    } else {
-      index.noted[number] = slot;
-    }
+    const length = rawLengthOf(block);
+    const staysOpen = this.#staysOpen(block);
+    const cost = staysOpen ? length + OVERHEAD_BYTES : block.length + VIEW_BYTES;
+    const isWanted = this.#blocks.wantsNoted(pointer.position, cost, index.noted, number);
+    if (isWanted && staysOpen) return this.#admit(index, number, content, length);
+    const entries = this.#lookInto(pointer, content, length);
+    if (isWanted) this.#admitStored(index, number, block);
+    return entries;
   }
 
   /** Whether the cache keeps a checked block open: if it is not compressed, or while half of the cache is empty. */

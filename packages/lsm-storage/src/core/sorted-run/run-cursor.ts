@@ -6,12 +6,15 @@
 
 import { wholeBytes } from '../block-file/block.ts';
 import { compareBytes } from '../bytes.ts';
+import type { MaybePromise } from '../maybe-promise.ts';
+import type { DiskReader, ReadFrom } from '../read/read-queue.ts';
 import type { ReadAhead } from '../read-ahead.ts';
 import type { BlockPointer, FoundEntry } from '../versioned-entry.ts';
 import type { BlockIndex } from './block-index.ts';
 import { BlockRoom } from './block-room.ts';
 import type { EntriesBlock } from './entries-block.ts';
 import type { RunBlocks } from './run-blocks.ts';
+import type { OpenPage } from './run-pages.ts';
 
 /** Where a cursor begins: at the first key beyond `key` in its direction, or at `key` itself if `inclusive`. */
 export interface CursorStart {
@@ -27,7 +30,8 @@ export class RunCursor {
   /** Made when the disk is needed first. */
   #reader: ReadAhead | undefined;
   #page: number;
-  /** The index of that page; `undefined`: the run has ended. */
+  #hasEnded: boolean;
+  /** The index of that page; `undefined`: it is wanted, or the run has ended. */
   #index: BlockIndex | undefined;
   #blockNumber = 0;
   #block: EntriesBlock | undefined;
@@ -46,32 +50,39 @@ export class RunCursor {
     this.#reverse = start.reverse;
     this.#step = start.reverse ? -1 : 1;
     this.#page = start.reverse ? run.pages - 1 : 0;
-    if (run.pages === 0) return;
+    this.#hasEnded = run.pages === 0;
+    if (this.#hasEnded) return;
     if (start.key !== undefined) this.#goTo(start);
     else this.#enterPage();
   }
 
-  /** Whether a block must be supplied before `current` can be told. */
+  /** Whether a page of the index or a block must be supplied before `current` can be told. */
   get wanting(): boolean {
-    return this.#block === undefined && this.#index !== undefined;
+    return this.#block === undefined && !this.#hasEnded;
   }
 
-  /** Reads the block that is wanted, within the call. */
+  /** Reads what is wanted, within the call. */
   supplySync(): void {
     while (this.wanting) {
+      if (this.#index === undefined) {
+        this.#enterIndex(this.#wantedPage('disk') as OpenPage);
+        continue;
+      }
       const pointer = this.#wanted();
-      const reader = (this.#reader ??= this.#run.readAhead(this.#reverse));
-      const block = reader.readSync(pointer.position, wholeBytes(pointer));
+      const block = this.#readAhead().readSync(pointer.position, wholeBytes(pointer));
       this.#enterBlock(this.#run.open(pointer, block, this.#room));
     }
   }
 
-  /** Reads the block that is wanted. Nothing else may be asked of the cursor before it resolves. */
-  async supply(): Promise<void> {
+  /** Reads what is wanted. Nothing else may be asked of the cursor before it resolves. */
+  async supply(reader: DiskReader): Promise<void> {
     while (this.wanting) {
+      if (this.#index === undefined) {
+        this.#enterIndex(await this.#wantedPage(reader));
+        continue;
+      }
       const pointer = this.#wanted();
-      const reader = (this.#reader ??= this.#run.readAhead(this.#reverse));
-      const block = await reader.read(pointer.position, wholeBytes(pointer));
+      const block = await this.#readAhead().read(pointer.position, wholeBytes(pointer), reader);
       this.#enterBlock(this.#run.open(pointer, block, this.#room));
     }
   }
@@ -107,12 +118,12 @@ export class RunCursor {
    */
   seek(key: Uint8Array | undefined): void {
     if (key === undefined) {
-      this.#index = undefined;
+      this.#hasEnded = true;
       this.#enterBlock(undefined);
       return;
     }
     const reached = this.key ?? this.#start?.key;
-    if (this.#index === undefined || (reached !== undefined && this.#isBefore(key, reached))) return;
+    if (this.#hasEnded || (reached !== undefined && this.#isBefore(key, reached))) return;
     this.#goTo({ key, inclusive: true, reverse: this.#reverse });
   }
 
@@ -123,26 +134,43 @@ export class RunCursor {
   #goTo(start: CursorStart): void {
     const key = start.key as Uint8Array;
     const page = this.#run.pageFor(key);
-    const samePage = this.#index !== undefined && page === this.#page;
-    const index = samePage ? (this.#index as BlockIndex) : this.#run.page(page).index;
-    const number = index.blockFor(key);
-    const ahead = samePage ? number - this.#blockNumber : page - this.#page;
-    if (this.#index !== undefined && ahead * this.#step < 0) return;
-    const block = samePage && ahead === 0 ? this.#block : undefined;
-    this.#page = page;
-    this.#index = index;
+    if ((page - this.#page) * this.#step < 0) return;
+    if (this.#index === undefined || page !== this.#page) {
+      this.#page = page;
+      this.#start = start;
+      return this.#enterPage();
+    }
+    const number = this.#index.blockFor(key);
+    const ahead = number - this.#blockNumber;
+    if (ahead * this.#step < 0) return;
     this.#blockNumber = number;
     this.#start = start;
-    this.#enterBlock(block ?? this.#passingBlock());
+    this.#enterBlock((ahead === 0 ? this.#block : undefined) ?? this.#passingBlock());
   }
 
+  /** Stands in the page, or wants it if it is not cached. */
   #enterPage(): void {
     this.#index = undefined;
-    if (this.#page < 0 || this.#page >= this.#run.pages) return;
-    const { index } = this.#run.passingPage(this.#page);
+    this.#enterBlock(undefined);
+    this.#hasEnded = this.#page < 0 || this.#page >= this.#run.pages;
+    if (this.#hasEnded || this.#run.cachedPage(this.#page) === undefined) return;
+    this.#enterIndex(this.#wantedPage('disk') as OpenPage);
+  }
+
+  /** The cache keeps the page in which a cursor begins, but not those that it walks through. */
+  #wantedPage(from: ReadFrom): MaybePromise<OpenPage> {
+    return this.#start === undefined ? this.#run.passingPage(this.#page, from) : this.#run.page(this.#page, from);
+  }
+
+  #enterIndex({ index }: OpenPage): void {
+    const key = this.#start?.key;
     this.#index = index;
-    this.#blockNumber = this.#reverse ? index.blocks - 1 : 0;
+    this.#blockNumber = key !== undefined ? index.blockFor(key) : this.#reverse ? index.blocks - 1 : 0;
     this.#enterBlock(this.#passingBlock());
+  }
+
+  #readAhead(): ReadAhead {
+    return (this.#reader ??= this.#run.readAhead(this.#reverse));
   }
 
   #leaveBlock(): void {

@@ -12,6 +12,7 @@ import type { RunLoss } from '../jobs/job.ts';
 import { keyAfter, mergeRanges } from '../key-ranges.ts';
 import type { Pace } from '../maintenance/pacer.ts';
 import type { Codec } from '../ports/codec.ts';
+import { unqueued } from '../read/read-queue.ts';
 import type { RunDescription } from '../ports/manifest.ts';
 import type { KeyRange } from '../versioned-entry.ts';
 import type { BlockIndex } from './block-index.ts';
@@ -58,7 +59,7 @@ class LossSearch {
     /** The first of the pages just before that cannot be read. */
     let unread: number | undefined;
     for (let page = 0; page < blocks.pages; page++) {
-      const index = this.#indexOf(page);
+      const index = await this.#indexOf(page);
       if (index === undefined) {
         unread ??= page;
         continue;
@@ -81,9 +82,9 @@ class LossSearch {
     if (!whole) this.#damagedElsewhere = true;
   }
 
-  #indexOf(page: number): BlockIndex | undefined {
+  async #indexOf(page: number): Promise<BlockIndex | undefined> {
     try {
-      return this.#run.blocks.passingPage(page).index;
+      return (await this.#run.blocks.passingPage(page, unqueued)).index;
     } catch (error) {
       if (!isDamage(error)) throw error;
       this.#damagedElsewhere = true;

@@ -7,11 +7,11 @@ import { PLAN, entryOf, lookUp, openRun, rangeOf, valueOf, withValue, writeConte
 import type { OpenRun, RunContents } from '../../testing/runs.ts';
 import { bytes, codeOf, text } from '../../testing/store.ts';
 import { BlockCache } from '../cache/block-cache.ts';
-import { CacheMiss } from '../cache/cache-miss.ts';
 import { runFileName, valueFileName } from '../file-names.ts';
 import { hashKey } from '../key-hash.ts';
 import { noCodec } from '../ports/codec.ts';
 import type { Manifest } from '../ports/manifest.ts';
+import { unqueued } from '../read/read-queue.ts';
 import { ValueFile } from '../value-file/value-file.ts';
 import { describeRun } from './describe-run.ts';
 import type { CursorStart, RunCursor } from './run-cursor.ts';
@@ -48,7 +48,7 @@ async function walk(cursor: RunCursor, most = Infinity, sync = true): Promise<st
   const keys: string[] = [];
   while (keys.length < most) {
     if (sync) cursor.supplySync();
-    else if (cursor.wanting) await cursor.supply();
+    else if (cursor.wanting) await cursor.supply(unqueued);
     const { key, current } = cursor;
     if (key === undefined || current === undefined) break;
     if (current.key !== key || cursor.wanting) throw new Error('a cursor is of two minds');
@@ -265,19 +265,16 @@ describe('sorted run', () => {
   it('reads a block from disk once, and from the cache from then on', async () => {
     const disk = new CrashableFileSystem();
     const { run } = await openRun(disk, MANY);
-    const find = (from: 'memory' | 'disk'): unknown =>
-      withValue(run.find(bytes('key00012345'), hashKey(bytes('key00012345')), from));
+    const key = bytes('key00012345');
     let reads = 0;
     disk.observe(({ operation }) => void (operation === 'read' && reads++));
-    const miss = await codeOrMiss(() => find('memory'));
-    expect(miss).toBeInstanceOf(CacheMiss);
-    expect(reads).toBe(0);
-    await (miss as CacheMiss).load();
-    await (miss as CacheMiss).load();
-    expect(find('memory')).toMatchObject({ value: bytes('12345') });
-    expect(find('disk')).toMatchObject({ value: bytes('12345') });
+    const loading = run.find(key, hashKey(key), unqueued);
+    expect(loading).toBeInstanceOf(Promise);
+    expect(await loading).toMatchObject({ value: bytes('12345') });
+    expect(run.find(key, hashKey(key), unqueued)).not.toBeInstanceOf(Promise);
+    expect(withValue(run.find(key, hashKey(key), 'disk'))).toMatchObject({ value: bytes('12345') });
     expect(reads).toBe(1);
-    expect(run.find(bytes('absent'), hashKey(bytes('absent')), 'memory')).toBeUndefined();
+    expect(run.find(bytes('absent'), hashKey(bytes('absent')), unqueued)).toBeUndefined();
   });
 
   it('is walked without leaving its blocks in the cache, and with few reads', async () => {
@@ -453,11 +450,3 @@ describe('a damaged run', () => {
     }
   });
 });
-
-async function codeOrMiss(work: () => unknown): Promise<unknown> {
-  try {
-    return await work();
-  } catch (thrown) {
-    return thrown;
-  }
-}

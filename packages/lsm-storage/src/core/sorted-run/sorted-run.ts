@@ -1,23 +1,26 @@
 /** The reading side of a sorted run: an immutable file of entries, with its index and filters in the manifest. */
 
 import { BlockFile } from '../block-file/block-file.ts';
-import { compareBytes, equalBytes } from '../bytes.ts';
-import type { ReadFrom } from '../cache/cache-miss.ts';
+import { compareBytes, copyBytes, equalBytes } from '../bytes.ts';
 import { CorruptionError } from '../errors.ts';
 import { MANIFEST_FILE } from '../file-names.ts';
 import type { RunLoss } from '../jobs/job.ts';
 import { coversKey } from '../key-ranges.ts';
 import type { Pace } from '../maintenance/pacer.ts';
 import { checksumOfDescription } from '../manifest/manifest-checksum.ts';
+import { andThen, type MaybePromise } from '../maybe-promise.ts';
 import type { RunDescription, RunPage } from '../ports/manifest.ts';
+import type { DiskReader, ReadFrom } from '../read/read-queue.ts';
 import type { StoreDependencies } from '../store/store.ts';
-import type { FoundEntry, KeyRange } from '../versioned-entry.ts';
+import { detached, type FoundEntry, type KeyRange } from '../versioned-entry.ts';
 import { examineRun } from './describe-run.ts';
+import type { EntriesBlock } from './entries-block.ts';
 import { readRanges } from './ranges-block.ts';
 import { RunBlocks } from './run-blocks.ts';
 import { RunCursor, type CursorStart } from './run-cursor.ts';
 import { runFile, runFooterOf, type RunFooter } from './run-footer.ts';
 import { findLoss } from './run-loss.ts';
+import type { OpenPage } from './run-pages.ts';
 import { RunScanner } from './run-scanner.ts';
 
 /** Lookups that a filter lets pass, one after the other, until it is taken to be of no use at the moment. */
@@ -78,24 +81,16 @@ export class SortedRun {
 
   /**
    * The entry with this key, tombstones included; `undefined` if there is none, whatever ranges say. It has the key
-   * that is given; its meta and value lie in the cache. With `'memory'` it may end in a `CacheMiss`.
+   * that is given; its meta and value lie in the cache. An entry that a promise brings has its own memory.
    */
-  find(key: Uint8Array, hash: number, from: ReadFrom): FoundEntry | undefined {
+  find(key: Uint8Array, hash: number, from: 'disk'): FoundEntry | undefined;
+  find(key: Uint8Array, hash: number, from: ReadFrom): MaybePromise<FoundEntry | undefined>;
+  find(key: Uint8Array, hash: number, from: ReadFrom): MaybePromise<FoundEntry | undefined> {
     const number = this.#blocks.pageHolding(key);
     if (number < 0) return undefined;
-    const page = this.#blocks.page(number);
-    if (this.#passes < PASSES_BEFORE_SKIPPING) {
-      if (!page.filter.mayContain(hash)) {
-        this.#passes = 0;
-        return undefined;
-      }
-      this.#passes++;
-    }
-    const block = this.#blocks.block(page.index, page.index.blockFor(key), from);
-    const index = block.find(key, hash);
-    if (index >= 0) return block.foundAt(index, key);
-    this.#passes = 0;
-    return undefined;
+    const page = this.#blocks.page(number, from);
+    if (page instanceof Promise) return this.#findInLoadedPage(page, copyBytes(key), hash, from);
+    return this.#findInPage(page, key, hash, from);
   }
 
   /** Whether a range tombstone of this run deletes older entries of this key. */
@@ -107,28 +102,32 @@ export class SortedRun {
    * About how many bytes on disk the entries of a key range take, values kept apart by their average: to a block of the run,
    * but to an entry if there are such values, since one block may point to many megabytes of them.
    */
-  approximateBytes({ from, to }: KeyRange): number {
+  approximateBytes({ from, to }: KeyRange, source: ReadFrom): MaybePromise<number> {
     const { smallestKey, largestKey, references } = this.description;
     const { entriesBytes } = this.#blocks;
     if (entriesBytes === 0) return 0;
-    const within = references.length > 0;
-    const start = compareBytes(from, smallestKey) <= 0 ? 0 : this.#blocks.bytesBefore(from, within);
+    const before = (key: Uint8Array): MaybePromise<number> =>
+      this.#blocks.bytesBefore(key, references.length > 0, source);
     const endsBehind = to === undefined || (largestKey !== undefined && compareBytes(to, largestKey) > 0);
-    const bytes = Math.max(0, (endsBehind ? entriesBytes : this.#blocks.bytesBefore(to, within)) - start);
     const apart = references.reduce((sum, reference) => sum + reference.bytes, 0);
-    return bytes + Math.round((apart * bytes) / entriesBytes);
+    return andThen(compareBytes(from, smallestKey) <= 0 ? 0 : before(from), (start) =>
+      andThen(endsBehind ? entriesBytes : before(to), (end) => {
+        const bytes = Math.max(0, end - start);
+        return bytes + Math.round((apart * bytes) / entriesBytes);
+      }),
+    );
   }
 
   /** About what share of its entries are past their deadline, from 0 to 1, by the first ones of a few blocks. */
-  async expiredShare(now: number): Promise<number> {
+  async expiredShare(now: number, reader: DiskReader): Promise<number> {
     let seen = 0;
     let expired = 0;
     for (let sample = 0; sample < SAMPLED_BLOCKS; sample++) {
       const at = ((sample + 0.5) / SAMPLED_BLOCKS) * this.#blocks.pages;
-      const { index } = this.#blocks.passingPage(Math.floor(at));
+      const { index } = await this.#blocks.passingPage(Math.floor(at), reader);
       const key = index.separator(Math.floor((at % 1) * index.blocks));
       const cursor = this.cursor({ key, inclusive: true, reverse: false });
-      if (cursor.wanting) await cursor.supply();
+      if (cursor.wanting) await cursor.supply(reader);
       for (let entry = 0; entry < SAMPLED_ENTRIES && cursor.current !== undefined; entry++, seen++) {
         const { deadline, value } = cursor.current;
         if (value !== undefined && deadline !== 0 && deadline <= now) expired++;
@@ -174,6 +173,46 @@ export class SortedRun {
   async close(): Promise<void> {
     this.#blocks.clear();
     await this.#file.close();
+  }
+
+  async #findInLoadedPage(
+    page: Promise<OpenPage>,
+    key: Uint8Array,
+    hash: number,
+    from: ReadFrom,
+  ): Promise<FoundEntry | undefined> {
+    return detached(this.#findInPage(await page, key, hash, from));
+  }
+
+  #findInPage(page: OpenPage, key: Uint8Array, hash: number, from: ReadFrom): MaybePromise<FoundEntry | undefined> {
+    if (this.#passes < PASSES_BEFORE_SKIPPING) {
+      if (!page.filter.mayContain(hash)) {
+        this.#passes = 0;
+        return undefined;
+      }
+      this.#passes++;
+    }
+    const number = page.index.blockFor(key);
+    const block = this.#blocks.block(page.index, number, from);
+    if (block !== undefined) return this.#findInBlock(block, key, hash);
+    return this.#findInLoadedBlock(page, number, copyBytes(key), hash, from as DiskReader);
+  }
+
+  #findInLoadedBlock(
+    { index }: OpenPage,
+    number: number,
+    key: Uint8Array,
+    hash: number,
+    reader: DiskReader,
+  ): Promise<FoundEntry | undefined> {
+    return this.#blocks.loadBlock(index, number, reader, (block) => detached(this.#findInBlock(block, key, hash)));
+  }
+
+  #findInBlock(block: EntriesBlock, key: Uint8Array, hash: number): FoundEntry | undefined {
+    const index = block.find(key, hash);
+    if (index >= 0) return block.foundAt(index, key);
+    this.#passes = 0;
+    return undefined;
   }
 
   #comparePage(found: RunPage, number: number): void {

@@ -80,6 +80,16 @@ export class StoreVersion implements StoreParts {
     this.#holders++;
   }
 
+  /** Holds the version from the call until the work has ended. */
+  async heldDuring<T>(work: Promise<T>): Promise<T> {
+    this.retain();
+    try {
+      return await work;
+    } finally {
+      this.release();
+    }
+  }
+
   release(): void {
     if (--this.#holders > 0) return;
     for (const part of this.#parts()) this.#lifetimes.drop(part);

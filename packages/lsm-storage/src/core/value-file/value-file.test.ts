@@ -5,9 +5,9 @@ import { ZstdCodec } from '../../node/zstd-codec.ts';
 import { codeOf } from '../../testing/store.ts';
 import { BlockWindow, BlockWindows } from '../block-file/block-window.ts';
 import { BlockCache } from '../cache/block-cache.ts';
-import { CacheMiss } from '../cache/cache-miss.ts';
 import { valueFileName } from '../file-names.ts';
 import { noCodec, type Codec } from '../ports/codec.ts';
+import { unqueued } from '../read/read-queue.ts';
 import type { ValueFileDescription } from '../ports/manifest.ts';
 import { PackedValue, type ValuePointer } from '../versioned-entry.ts';
 import { ValueFile, describeValueFile } from './value-file.ts';
@@ -44,7 +44,7 @@ describe('value file', () => {
           const found = [
             file.readPassing(pointer, window),
             file.read(pointer, 'disk'),
-            ...(await file.loadPassing([pointer])),
+            ...(await file.loadPassing([pointer], unqueued)),
           ];
           for (const each of found) expect(Buffer.compare(each, value)).toBe(0);
         }
@@ -83,7 +83,7 @@ describe('value file', () => {
     expect(await disk.list('')).toEqual([]);
   });
 
-  it('is read once per value, and not at all on behalf of memory', async () => {
+  it('is read once per value, off the calling thread if the caller gives a reader', async () => {
     const { disk, pointers, description } = await write([zeros(500)]);
     const file = await ValueFile.open(
       { fileSystem: disk, codec: noCodec, cache: new BlockCache(1 << 20) },
@@ -92,11 +92,10 @@ describe('value file', () => {
     const pointer = pointers[0]!;
     let reads = 0;
     disk.observe(({ operation }) => void (operation === 'read' && reads++));
-    const miss = thrownBy(() => file.read(pointer, 'memory'));
-    expect(miss).toBeInstanceOf(CacheMiss);
-    expect(reads).toBe(0);
-    await (miss as CacheMiss).load();
-    for (const from of ['memory', 'disk'] as const) expect(file.read(pointer, from)).toEqual(zeros(500));
+    const loading = file.read(pointer, unqueued);
+    expect(loading).toBeInstanceOf(Promise);
+    expect(await loading).toEqual(zeros(500));
+    for (const from of [unqueued, 'disk'] as const) expect(file.read(pointer, from)).toEqual(zeros(500));
     expect(file.peek(pointer)).toEqual(zeros(500));
     expect(reads).toBe(1);
   });
@@ -229,11 +228,3 @@ describe('value file', () => {
     }
   });
 });
-
-function thrownBy(work: () => unknown): unknown {
-  try {
-    return work();
-  } catch (thrown) {
-    return thrown;
-  }
-}

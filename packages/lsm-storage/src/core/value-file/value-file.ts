@@ -20,13 +20,14 @@ import { BlockFile, type BlockFileName } from '../block-file/block-file.ts';
 import { BlockWalk } from '../block-file/block-walk.ts';
 import type { BlockWindow } from '../block-file/block-window.ts';
 import type { BlockCache, CacheSpace } from '../cache/block-cache.ts';
-import { CacheMiss, type ReadFrom } from '../cache/cache-miss.ts';
 import { CorruptionError, isDamage } from '../errors.ts';
 import { valueFileName } from '../file-names.ts';
 import type { Pace } from '../maintenance/pacer.ts';
+import type { MaybePromise } from '../maybe-promise.ts';
 import type { Codec } from '../ports/codec.ts';
 import type { FileSystem } from '../ports/file-system.ts';
 import type { ValueFileDescription } from '../ports/manifest.ts';
+import type { DiskReader, ReadFrom } from '../read/read-queue.ts';
 import { blockScratch } from '../scratch.ts';
 import type { FilePorts } from '../storage-ports.ts';
 import { PackedValue, type ValuePointer } from '../versioned-entry.ts';
@@ -89,11 +90,13 @@ export class ValueFile {
     return new ValueFile(description, file, use);
   }
 
-  /** In memory of its own, as all values that are read. With `'memory'` one that is not cached is a {@link CacheMiss}. */
-  read(pointer: ValuePointer, from: ReadFrom): Uint8Array {
+  /** In memory of its own, as all values that are read. */
+  read(pointer: ValuePointer, from: 'disk'): Uint8Array;
+  read(pointer: ValuePointer, from: ReadFrom): MaybePromise<Uint8Array>;
+  read(pointer: ValuePointer, from: ReadFrom): MaybePromise<Uint8Array> {
     const cached = this.#values.get(pointer.position);
     if (cached !== undefined) return this.#open(pointer, cached);
-    if (from === 'memory' && !this.#file.isQuick) throw new CacheMiss(() => this.#load(pointer));
+    if (from !== 'disk' && !this.#file.isQuick) return this.#load(pointer, from);
     const bytes = wholeBytes(pointer);
     if (!this.#values.wants(pointer.position, bytes)) {
       return this.#open(pointer, this.#file.readSync('value', pointer, blockScratch(bytes)));
@@ -113,7 +116,7 @@ export class ValueFile {
    * Reads values that lie next to each other, in one read that leaves no trace in the cache. It reads off the calling thread;
    * where that takes longer, only now and then.
    */
-  async loadPassing(pointers: readonly ValuePointer[]): Promise<Uint8Array[]> {
+  async loadPassing(pointers: readonly ValuePointer[], reader: DiskReader): Promise<Uint8Array[]> {
     const blocks = this.#file;
     let start = Infinity;
     let length = 0;
@@ -126,7 +129,7 @@ export class ValueFile {
       for (const { rawLength } of pointers) bytesWithin += rawLength;
       bytes = blocks.file.readSync(start, length, blockScratch(length));
     } else {
-      bytes = await blocks.file.read(start, length);
+      bytes = await reader.read(blocks.file, start, length);
       bytesWithin = 0;
     }
     return pointers.map((pointer) => {
@@ -172,11 +175,13 @@ export class ValueFile {
     await this.#file.close();
   }
 
-  async #load(pointer: ValuePointer): Promise<void> {
-    if (this.#values.peek(pointer.position) !== undefined) return;
-    const memory = this.#memory.take(wholeBytes(pointer));
-    await this.#file.read('value', pointer, memory);
-    this.#admit(pointer, this.#unpacked(memory, this.#open(pointer, memory)));
+  async #load(pointer: ValuePointer, reader: DiskReader): Promise<Uint8Array> {
+    const bytes = this.#file.bytesOf(pointer);
+    const memory = this.#memory.take(bytes);
+    const value = this.#open(pointer, await this.#file.read('value', pointer, memory, reader));
+    if (this.#values.wants(pointer.position, bytes)) this.#admit(pointer, this.#unpacked(memory, value));
+    else this.#memory.give(memory);
+    return value;
   }
 
   #admit({ position }: ValuePointer, memory: Uint8Array): void {

@@ -39,6 +39,8 @@ export interface DiskCallsDependencies {
   readonly owner: string;
   /** Hears of each call after it took effect and before it is answered: the moment to cut the power. */
   readonly listener: DiskCallListener;
+  /** Hears of each call that is answered within itself. */
+  readonly blocked?: (path: string) => void;
 }
 
 export class DiskCalls {
@@ -75,6 +77,7 @@ export class DiskCalls {
   /** A call that is answered within itself. */
   callSync<Result>(kind: DiskCallKind, path: string, effect: () => Result): Result {
     this.#record(kind, path);
+    this.#dependencies.blocked?.(path);
     return effect();
   }
 
@@ -89,6 +92,9 @@ export class DiskCalls {
     const syncs = kind === 'sync' || kind === 'sync-directory';
     const time = random.exponential(syncs ? options.syncMs : options.callMs);
     const stalls = random.chance(options.stallChance);
+    const { slowReadChance = 0, slowReadMs = 0 } = options;
+    if (kind === 'read' && slowReadChance > 0 && random.chance(slowReadChance))
+      return time + random.exponential(slowReadMs);
     return time + (syncs && stalls ? random.exponential(options.stallMs) : 0);
   }
 }

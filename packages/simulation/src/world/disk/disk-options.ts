@@ -9,6 +9,9 @@ export interface DiskOptions {
   /** Chance that a sync takes `stallMs` longer, as disks do when their own cache is full. */
   readonly stallChance: number;
   readonly stallMs: number;
+  /** Chance that a read misses the page cache and takes `slowReadMs` longer, so that reads end out of order. Default: none does. */
+  readonly slowReadChance?: number;
+  readonly slowReadMs?: number;
 }
 
 export const defaultDiskOptions: DiskOptions = {

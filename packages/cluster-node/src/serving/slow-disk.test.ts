@@ -1,0 +1,135 @@
+import { setImmediate as turn } from 'node:timers/promises';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import type { GetResult } from '../requests.ts';
+import { TestCluster, type TestMember } from '../testing/test-cluster.ts';
+
+const bytes = (text: string) => new TextEncoder().encode(text);
+const textIn = (result: GetResult) =>
+  result.outcome === 'found' ? new TextDecoder().decode(result.value).trim() : result.outcome;
+const keyspace = 'cold';
+
+/** The reads of a member's runs and value files. They wait from `hold` to `release`, except those that begin after `pass`. */
+function slowDisk({ disk }: TestMember) {
+  const waiting: (() => void)[] = [];
+  let isHolding = false;
+  const open = disk.open.bind(disk);
+  disk.open = async (path, mode) => {
+    const file = await open(path, mode);
+    const read = file.read.bind(file);
+    file.read = async (...given) => {
+      if (isHolding && /\.(run|values)$/.test(path)) await new Promise<void>((go) => waiting.push(go));
+      return read(...given);
+    };
+    return file;
+  };
+  const release = () => {
+    isHolding = false;
+    for (const go of waiting.splice(0)) go();
+  };
+  return { waiting, hold: () => (isHolding = true), pass: () => (isHolding = false), release };
+}
+
+/** The first of three members owns all `keys`, and `hot`. The `keys` have the value `old`. Members have them only on their disks, and cache nothing. */
+async function coldCluster(replicas: number, readsInFlight = 32) {
+  const options = {
+    storage: { cacheBytes: 0, blockBytes: 64, memtableBytes: 4096, readsInFlight },
+    requestTimeoutMs: 20_000,
+    // No hint may stand in for a write that the owner has lost.
+    hintAfterMs: 20_000,
+  };
+  const cluster = await TestCluster.start({
+    turn,
+    partitions: 16,
+    options,
+    keyspaces: [{ name: keyspace, replicas, sloppy: false }],
+  });
+  const member = cluster.members[0]!;
+  const disk = slowDisk(member);
+  onTestFinished(async () => {
+    disk.release();
+    await cluster.close();
+  });
+  await cluster.elapseUntil(() => member.node!.ready);
+  const partitionOf = (key: string) => member.node!.topology.partitionOf(bytes(key));
+  const owns = (key: string) => {
+    const { topology } = member.node!;
+    return topology.owners(topology.keyspace(keyspace)!, partitionOf(key)).includes(member.id);
+  };
+  const [hot = '', filler = '', ...keys] = Array.from({ length: 200 }, (_, n) => `key-${n}`)
+    .filter(owns)
+    .slice(0, 22);
+  for (const key of [...keys, filler]) await cluster.put(member, key, 'old'.padEnd(4096), { keyspace, level: 'all' });
+  await cluster.elapse(3000);
+  const get = (key: string, timeoutMs = 20_000) =>
+    new Promise<GetResult>((done) => member.node!.get({ keyspace, key: bytes(key), r: 1, timeoutMs }, done));
+  const moved = () =>
+    cluster.elapseUntil(() => !keys.every(owns) && member.node!.topology.state.elastic?.moving.length === 0);
+  return { cluster, member, disk, hot, keys, get, moved };
+}
+
+describe('a member whose disk is slow', () => {
+  it('reads cold keys side by side, each once, and answers from memory meanwhile', async () => {
+    const { cluster, member, disk, get, keys, hot } = await coldCluster(1);
+    await cluster.put(member, hot, 'new', { keyspace });
+    disk.hold();
+    const cold = keys.map((key) => get(key));
+    expect(textIn(await get(hot))).toBe('new');
+    await cluster.settle();
+    expect(disk.waiting).toHaveLength(keys.length);
+    disk.release();
+    expect((await Promise.all(cold)).map(textIn)).toEqual(keys.map(() => 'old'));
+  });
+
+  it('asks another owner while its own disk does not answer', async () => {
+    const { cluster, member, disk, keys } = await coldCluster(3);
+    disk.hold();
+    expect(textIn(await cluster.get(member, keys[0]!, { keyspace, r: 1 }))).toBe('old');
+    expect(disk.waiting).not.toEqual([]);
+  });
+
+  it('does not read for requests whose deadline has passed', async () => {
+    const { cluster, member, disk, get, keys } = await coldCluster(1, 1);
+    disk.hold();
+    const late = keys.map((key) => get(key, 100));
+    await cluster.elapse(200);
+    disk.release();
+    await Promise.all(late);
+    await cluster.settle();
+    const { storage, counters } = member.node!.status();
+    expect([storage.droppedReads, counters.damagedReads]).toEqual([keys.length, 0]);
+  });
+
+  it('does not call a key absent whose range it handed over and erased during the read', async () => {
+    const { cluster, disk, get, moved, keys } = await coldCluster(1);
+    disk.hold();
+    const reads = keys.map((key) => get(key));
+    await cluster.settle();
+    disk.pass();
+    await cluster.addMember();
+    await moved();
+    await cluster.elapse(200);
+    disk.release();
+    await cluster.elapse(500);
+    expect((await Promise.all(reads)).map(textIn)).toEqual(keys.map(() => 'old'));
+  });
+
+  it('hands over the writes that still wait for their reads', async () => {
+    const { cluster, member, disk, moved, keys } = await coldCluster(1);
+    await cluster.put(member, 'any', 'this stamp raises the stored ceiling, so the next writes need not');
+    disk.hold();
+    const value = { keyspace, value: bytes('new'), contentType: 'text/plain' };
+    const writes = keys.map(
+      (key) => new Promise((done, fail) => member.node!.put({ ...value, key: bytes(key) }, done, fail)),
+    );
+    await cluster.settle();
+    expect(disk.waiting).toHaveLength(keys.length);
+    disk.pass();
+    const joining = cluster.addMember();
+    await cluster.elapse(8000);
+    disk.release();
+    await joining;
+    await moved();
+    expect(await Promise.all(writes)).toMatchObject(keys.map(() => ({ outcome: 'applied' })));
+    for (const key of keys) expect(textIn(await cluster.get(member, key, { keyspace }))).toBe('new');
+  });
+});

@@ -1,0 +1,72 @@
+/** Finds the entry that a decision is made on: the newest one of its key, even if it is not acknowledged yet. */
+
+import { copyBytes } from '../bytes.ts';
+import { andThen, type MaybePromise } from '../maybe-promise.ts';
+import type { SortedRun } from '../sorted-run/sorted-run.ts';
+import type { StoreVersion } from '../store/store-version.ts';
+import type { FoundEntry } from '../versioned-entry.ts';
+import { ASK_RUNS, findEntry, findInMemtables, findInRuns } from './find-entry.ts';
+import type { ReadFrom } from './read-queue.ts';
+import { readValue } from './read-value.ts';
+
+export interface PresentEntry {
+  /** A copy. */
+  readonly meta: Uint8Array;
+  readonly deadline: number;
+  readonly isTombstone: boolean;
+  /** The value, if it was read ahead. */
+  readonly value: Uint8Array | undefined;
+}
+
+/** What some runs hold of a key. It stays true for as long as they are the runs of the store. */
+export interface RunsRead {
+  readonly runs: readonly SortedRun[];
+  readonly entry: PresentEntry | undefined;
+}
+
+export interface EntrySearch {
+  readonly key: Uint8Array;
+  readonly hash: number;
+  readonly needsValue: boolean;
+  readonly from: ReadFrom;
+}
+
+/**
+ * Returns the entry, or a promise of what the runs hold. Then the caller must ask again with that as `read`: the key may have been
+ * written meanwhile, and even flushed.
+ */
+export function presentEntry(
+  version: StoreVersion,
+  search: EntrySearch,
+  read?: RunsRead,
+): PresentEntry | undefined | Promise<RunsRead> {
+  const { runs } = version;
+  const newest = findInMemtables(version, search.key, search.hash, Infinity);
+  if (newest !== ASK_RUNS) return newest && presentOf(newest);
+  if (read?.runs === runs) return read.entry;
+  const found = findInRuns(runs, search.key, search.hash, search.from);
+  if (found === undefined) return undefined;
+  const entry = andThen(found, (each) => each && withValue(each, version, search));
+  return entry instanceof Promise ? version.heldDuring(entry).then((each) => ({ runs, entry: each })) : entry;
+}
+
+/** Reads the value of the entry within the call, unless it was read ahead. */
+export function presentValue(version: StoreVersion, key: Uint8Array, entry: PresentEntry): Uint8Array | undefined {
+  if (entry.value !== undefined) return entry.value;
+  // Found again: few callers ask for the value, and by then they may have read other keys into the same memory.
+  const found = findEntry(version, key, Infinity, 'disk') as FoundEntry | undefined;
+  return readValue(found?.value, version, 'disk');
+}
+
+function presentOf({ meta, deadline, value }: FoundEntry): PresentEntry {
+  return { meta: copyBytes(meta), deadline, isTombstone: value === undefined, value: undefined };
+}
+
+function withValue(
+  found: FoundEntry,
+  version: StoreVersion,
+  { needsValue, from }: EntrySearch,
+): MaybePromise<PresentEntry> {
+  const entry = presentOf(found);
+  return needsValue ? andThen(readValue(found.value, version, from), (value) => ({ ...entry, value })) : entry;
+}

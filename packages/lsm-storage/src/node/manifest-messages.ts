@@ -1,0 +1,24 @@
+/** The messages between a {@link WorkerManifest} and the thread that holds its database. */
+
+import type { MessagePort } from 'node:worker_threads';
+import type { Manifest } from '../core/index.ts';
+import type { ThreadError } from './thread-errors.ts';
+
+/** The first message for a manifest. Its calls and their replies then use the ports. */
+export interface OpenManifest {
+  readonly directory: string;
+  readonly port: MessagePort;
+  /** For calls whose caller blocks. It waits on `replied`, which the thread sets to 1 after each reply. */
+  readonly blockingPort: MessagePort;
+  readonly replied: Int32Array;
+}
+
+export type ManifestMethod = keyof Omit<Manifest, 'loadPage' | 'openCopy'>;
+
+export interface ManifestCall {
+  readonly id: number;
+  readonly method: ManifestMethod;
+  readonly given: readonly unknown[];
+}
+
+export type ManifestReply = { readonly id: number } & ({ readonly result: unknown } | { readonly error: ThreadError });

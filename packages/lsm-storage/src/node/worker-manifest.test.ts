@@ -1,0 +1,44 @@
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { manifestContract } from '../contract/index.ts';
+import { CorruptionError, inlineJobs, type Manifest, noCodec, StorageEngine } from '../core/index.ts';
+import { bytes, codeOf, text } from '../testing/store.ts';
+import { NodeFileSystem, openManifestOnWorker, systemClock } from './index.ts';
+import { temporaryDirectory } from './testing/temporary-directory.ts';
+
+manifestContract({ describe, it, expect }, async () => {
+  const directory = await temporaryDirectory();
+  let last: Manifest | undefined;
+  // The file is locked while it is open, so a successor has to wait for the end of its predecessor.
+  const open = async () => {
+    await last?.close();
+    return (last = openManifestOnWorker(directory.path));
+  };
+  const subject = { open, openCopy: (path: string) => last!.openCopy(path) };
+  return { subject, dispose: () => directory[Symbol.asyncDispose]() };
+});
+
+describe('a manifest on a worker thread', () => {
+  it('answers a miss of the index by a promise, and within the call to those who ask for that', async () => {
+    await using directory = await temporaryDirectory();
+    const manifest = openManifestOnWorker(directory.path);
+    const ports = { fileSystem: new NodeFileSystem(directory.path), jobs: inlineJobs, codec: noCodec };
+    const engine = await StorageEngine.open({ ...ports, manifest, clock: systemClock }, { cacheBytes: 0 });
+    await engine.put(bytes('key'), bytes('value'));
+    await engine.flush();
+    const loading = engine.get(bytes('key'));
+    expect(loading).toBeInstanceOf(Promise);
+    expect([engine.getSync(bytes('key')), await loading].map((value) => text(value!))).toEqual(['value', 'value']);
+    await engine.close();
+    expect(await codeOf(() => manifest.load())).toBe('CLOSED');
+  });
+
+  it('reports damage with its place', async () => {
+    await using directory = await temporaryDirectory();
+    await writeFile(join(directory.path, 'manifest.db'), 'no database'.repeat(100));
+    const manifest = openManifestOnWorker(directory.path);
+    await expect(manifest.load()).rejects.toBeInstanceOf(CorruptionError);
+    await manifest.close();
+  });
+});

@@ -1,0 +1,149 @@
+/**
+ * A manifest file whose database lives on a worker thread. SQLite blocks its thread in every read and sync, so a server uses this
+ * one: neither a commit nor a miss of the index then holds up requests. All manifests of a process share the thread.
+ */
+
+import { resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { MessageChannel, receiveMessageOnPort, Worker, type MessagePort } from 'node:worker_threads';
+import { StorageError } from '../core/errors.ts';
+import type { Manifest, ManifestEdit, ManifestState, Opening, RunPage } from '../core/index.ts';
+import { loaderOptions } from './job-pool.ts';
+import { copiesIn, openManifestFile } from './manifest-file.ts';
+import type { ManifestCall, ManifestMethod, ManifestReply, OpenManifest } from './manifest-messages.ts';
+import { workerEntry } from './package-files.ts';
+import { unpackError } from './thread-errors.ts';
+
+/** A blocked caller cannot hear that the thread has crashed, so it gives up after so long. */
+const BLOCKS_AT_MOST_MS = 120_000;
+
+let shared: Worker | undefined;
+
+/** As {@link openManifestFile}, on a worker thread; on the calling thread if no other can be started. */
+export function openManifestOnWorker(directory: string): Manifest {
+  const entry = pathToFileURL(workerEntry('manifest-worker'));
+  try {
+    shared ??= startThread(entry);
+  } catch {
+    return openManifestFile(directory);
+  }
+  return new WorkerManifest(resolve(directory), shared);
+}
+
+function startThread(entry: URL): Worker {
+  const resourceLimits = { maxYoungGenerationSizeMb: 3 };
+  const worker = new Worker(entry, { ...loaderOptions(entry), name: 'storage manifest', resourceLimits });
+  // Each open manifest listens for a crash, and reports it.
+  worker.setMaxListeners(0).once('error', () => (shared = undefined));
+  worker.unref();
+  return worker;
+}
+
+class WorkerManifest implements Manifest {
+  readonly #directory: string;
+  readonly #worker: Worker;
+  readonly #port: MessagePort;
+  readonly #blockingPort: MessagePort;
+  readonly #replied: Int32Array = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+  /** The calls that wait for their reply, by id. The port keeps the process alive while there are any. */
+  readonly #calls: Map<number, { resolve(result: unknown): void; reject(error: Error): void }> = new Map();
+  #nextId = 0;
+  /** Why no call can be made any more. */
+  #ended: StorageError | undefined;
+  readonly #crashed = (cause: unknown): void =>
+    void this.#end(new StorageError('IO_ERROR', 'the thread of the manifest crashed', { cause }));
+
+  constructor(directory: string, worker: Worker) {
+    const [calls, blocking] = [new MessageChannel(), new MessageChannel()];
+    this.#directory = directory;
+    this.#worker = worker;
+    this.#port = calls.port1;
+    this.#blockingPort = blocking.port1;
+    const open: OpenManifest = { directory, port: calls.port2, blockingPort: blocking.port2, replied: this.#replied };
+    worker.postMessage(open, [calls.port2, blocking.port2]);
+    worker.once('error', this.#crashed);
+    this.#port.on('message', (reply: ManifestReply) => this.#settle(reply));
+    this.#port.unref();
+  }
+
+  load(): Promise<ManifestState> {
+    return this.#call('load');
+  }
+
+  pageKeys(run: number): readonly Uint8Array[] {
+    return this.#callBlocking('pageKeys', run);
+  }
+
+  page(run: number, page: number): RunPage {
+    return this.#callBlocking('page', run, page);
+  }
+
+  loadPage(run: number, page: number): Promise<RunPage> {
+    return this.#call('page', run, page);
+  }
+
+  commit(edit: ManifestEdit): Promise<void> {
+    return this.#call('commit', edit);
+  }
+
+  copyTo(path: string, openings?: readonly Opening[]): Promise<void> {
+    return this.#call('copyTo', path, openings);
+  }
+
+  openCopy(path: string): Promise<Manifest> {
+    return copiesIn(this.#directory).openCopy(path);
+  }
+
+  async close(): Promise<void> {
+    if (this.#ended !== undefined) return;
+    try {
+      await this.#call('close');
+    } finally {
+      this.#end(new StorageError('CLOSED', 'the manifest was closed'));
+    }
+  }
+
+  #call<Result>(method: ManifestMethod, ...given: readonly unknown[]): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      const id = this.#send(this.#port, method, given);
+      this.#calls.set(id, { resolve, reject });
+      this.#port.ref();
+    });
+  }
+
+  #callBlocking<Result>(method: ManifestMethod, ...given: readonly unknown[]): Result {
+    Atomics.store(this.#replied, 0, 0);
+    this.#send(this.#blockingPort, method, given);
+    Atomics.wait(this.#replied, 0, 0, BLOCKS_AT_MOST_MS);
+    const reply = receiveMessageOnPort(this.#blockingPort)?.message as ManifestReply | undefined;
+    if (reply === undefined)
+      throw this.#end(new StorageError('IO_ERROR', 'the thread of the manifest does not answer'));
+    if ('error' in reply) throw unpackError(reply.error);
+    return reply.result as Result;
+  }
+
+  #send(port: MessagePort, method: ManifestMethod, given: readonly unknown[]): number {
+    if (this.#ended !== undefined) throw this.#ended;
+    const call: ManifestCall = { id: this.#nextId++, method, given };
+    port.postMessage(call);
+    return call.id;
+  }
+
+  #settle(reply: ManifestReply): void {
+    const call = this.#calls.get(reply.id);
+    this.#calls.delete(reply.id);
+    if (this.#calls.size === 0) this.#port.unref();
+    if ('error' in reply) call?.reject(unpackError(reply.error));
+    else call?.resolve(reply.result);
+  }
+
+  #end(reason: StorageError): StorageError {
+    this.#ended ??= reason;
+    this.#worker.off('error', this.#crashed);
+    this.#port.close();
+    this.#blockingPort.close();
+    for (const call of this.#calls.values()) call.reject(reason);
+    this.#calls.clear();
+    return reason;
+  }
+}
