@@ -10,7 +10,7 @@ export interface BugSearch {
   readonly name: string;
   /** Seeds run until it was found, `null` when it was not. */
   readonly seeds: number | null;
-  /** The seed that found it and the check that did. */
+  /** The seed that found it, which is clean without the bug, and the check that did. */
   readonly seed?: number;
   readonly check?: string;
 }
@@ -28,6 +28,7 @@ export interface FailedSeed {
 
 export interface Report {
   readonly scenario: string;
+  readonly firstSeed: number;
   readonly seeds: number;
   readonly violations: number;
   /** Seeds whose two runs, in two processes, were not the same. */
@@ -73,6 +74,7 @@ export function makeReport(campaign: CampaignResults): Report {
   const failures = results.filter(({ violations }) => violations.length > 0);
   return {
     scenario,
+    firstSeed: results[0]?.seed ?? 0,
     seeds: results.length,
     violations: sum(failures.map(({ violations }) => violations.length)),
     hashMismatches: mismatches.length,
@@ -123,7 +125,8 @@ export function median(values: readonly number[]): number | null {
 function addFaults(results: readonly SeedResult[]): Report['faults'] {
   const entries = faultKinds.map((kind) => {
     const counts = results.map(({ faults }) => faults[kind]);
-    const seeds = counts.filter(({ firedUnderLoad }) => firedUnderLoad > 0).length;
+    // A folder is set back after the operations, and the last reads judge it.
+    const seeds = counts.filter((count) => (kind === 'set-back' ? count.fired : count.firedUnderLoad) > 0).length;
     return [kind, { fired: sum(counts.map(({ fired }) => fired)), seeds }];
   });
   return Object.fromEntries(entries) as Report['faults'];

@@ -1,34 +1,25 @@
 /** Whole runs: real nodes through all faults. */
 import { describe, expect, it } from 'vitest';
 import { plantedBugs } from './planted-bugs/all-planted-bugs.ts';
-import { runSeed } from './run-seed.ts';
+import { promisingSeeds } from './planted-bugs/promising-seeds.ts';
+import { runSeed, type SeedResult } from './run-seed.ts';
+import type { ScenarioName } from './scenario/scenarios.ts';
 import { Simulation } from './scenario/simulation.ts';
 
-/** Seeds within which each planted bug is found; most take five. */
-const cap = 500;
+/** Runs within which each planted bug must be found; most take a few. */
+const mostRuns = 150;
 
-/** With small clusters, in which most bugs show at once; those of the seeds before it take three times as long. */
+/** With small clusters; those of the seeds before it take three times as long. */
 const firstSeed = 6;
 
-/** Where the rarer ones were found last: the search begins there, to be short as long as nothing changes what the seeds do. */
-const lastFoundAt: Readonly<Record<string, number>> = {
-  'answers-before-taken': 22,
-  'answers-what-it-lost': 219,
-  'context-not-kept': 77,
-  'erases-early': 7,
-  'forgets-hints-early': 358,
-  'forgets-seals': 19,
-  'giver-goes-on': 109,
-  'keeps-first-deadline': 41,
-  'no-last-look': 7,
-  'no-repair-before-answer': 109,
-  'old-voters-decide': 17,
-  'refusal-is-absent': 12,
-  'starts-on-emptied-folder': 13,
-  'swallows-disk-full': 17,
-  'tree-forgets-replaced': 167,
-  'trusts-own-clock': 12,
-};
+const cleanRuns = new Map<string, Promise<SeedResult>>();
+
+/** Runs a seed without a bug, once for all tests. */
+function runClean(scenario: ScenarioName, seed: number): Promise<SeedResult> {
+  const result = cleanRuns.get(`${scenario} ${seed}`) ?? runSeed({ scenario, seed });
+  cleanRuns.set(`${scenario} ${seed}`, result);
+  return result;
+}
 
 describe('runSeed', () => {
   it('finds no violation in the product', async () => {
@@ -49,13 +40,21 @@ describe('runSeed', () => {
       [16, 'kills'],
     ] as const) {
       expect(new Simulation({ scenario: 'membership', seed }).focus).toBe(focus);
-      const { violations, faults, availability } = await runSeed({ scenario: 'membership', seed });
+      const { violations, faults, availability } = await runClean('membership', seed);
       expect(violations, `seed ${seed}`).toEqual([]);
       expect(faults.wipe.fired > 0).toBe(focus === 'damage');
       expect((availability?.kills ?? 0) > 0).toBe(focus === 'kills');
       ambushes += faults.ambush.fired;
     }
     expect(ambushes).toBeGreaterThan(2);
+  });
+
+  it('sets a folder back wherever that is planned, also while servers join and leave', async () => {
+    for (const seed of [6, 69]) {
+      expect(new Simulation({ scenario: 'membership', seed }).plan.map(({ kind }) => kind)).toContain('set-back');
+      const { violations, faults } = await runClean('membership', seed);
+      expect([seed, violations, faults['set-back'].fired]).toEqual([seed, [], 1]);
+    }
   });
 
   it('finds no violation within data centres that are cut off from each other', async () => {
@@ -94,13 +93,19 @@ describe('runSeed', () => {
   });
 
   it.each(plantedBugs)('finds a node that $wrong', async (bug) => {
-    const scenario = bug.within ?? 'mixed';
-    const first = lastFoundAt[bug.name] ?? firstSeed;
-    for (let seed = first; seed < first + cap; seed += 1) {
-      const { violations } = await runSeed({ scenario, seed, bug });
-      if (violations.length > 0) return;
+    const scenario = bug.within ?? 'eventual';
+    const isSmall = ({ options: { cluster } }: Pick<Simulation, 'options'>): boolean =>
+      cluster.nodes <= 4 && cluster.partitions <= 16;
+    let runs = 0;
+    for (const seed of promisingSeeds(bug.name, scenario, firstSeed, isSmall)) {
+      if ((await runSeed({ scenario, seed, bug })).violations.length > 0) {
+        expect((await runClean(scenario, seed)).violations, `seed ${seed} without the bug`).toEqual([]);
+        return;
+      }
+      runs += 1;
+      if (runs === mostRuns) break;
     }
-    expect.fail(`${bug.name} was not found within ${cap} seeds`);
+    expect.fail(`${bug.name} was not found in ${runs} runs`);
   });
 
   it('leaves out the faults that it is told to', async () => {

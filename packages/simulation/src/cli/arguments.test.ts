@@ -2,9 +2,17 @@ import { describe, expect, it } from 'vitest';
 import { parseArguments, usage, UsageError } from './arguments.ts';
 
 describe('parseArguments', () => {
-  it('runs 50 seeds of the mixed scenario when nothing is asked for', () => {
-    const defaults = { scenario: 'mixed', seed: 1, count: 50, json: false, jobs: 2, without: [] };
+  it('runs 50 new seeds of the mixed scenario when nothing is asked for', () => {
+    const defaults = {
+      scenario: 'mixed',
+      seed: expect.any(Number) as number,
+      count: 50,
+      json: false,
+      jobs: 2,
+      without: [],
+    };
     expect(parseArguments([])).toEqual({ ...defaults, bug: undefined, trace: undefined, members: [] });
+    expect(new Set([1, 2, 3].map(() => parseArguments([])?.seed)).size).toBeGreaterThan(1);
   });
 
   it('takes what a replay command says', () => {

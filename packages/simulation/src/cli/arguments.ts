@@ -1,4 +1,5 @@
 /** The command line: what may be asked, and one sentence for everything that may not. */
+import { randomInt } from 'node:crypto';
 import { parseArgs } from 'node:util';
 import { plantedBug, plantedBugs } from '../planted-bugs/all-planted-bugs.ts';
 import { type PlannedKind, plannedKinds } from '../scenario/fault-plan.ts';
@@ -24,7 +25,7 @@ export interface SimulateArguments {
 export const usage: string = `npm run simulate -- [options]
 
   --scenario NAME   ${scenarioNames.join(', ')} (default mixed)
-  --seed N          the first seed (default 1)
+  --seed N          the first seed (default: a new one each time, which is printed)
   --count M         how many seeds, one after the other (default 50); with 1, planted bugs are not sought
   --json            print the report as JSON
   --jobs J          worker processes, at least 2: the two runs of a seed are two processes (default 2)
@@ -53,7 +54,7 @@ export function parseArguments(args: readonly string[]): SimulateArguments | und
   return {
     scenario,
     count,
-    seed: integer('--seed', values.seed ?? '1', 0, 2 ** 48),
+    seed: integer('--seed', values.seed ?? String(randomInt(2 ** 31)), 0, 2 ** 48),
     json: values.json === true,
     jobs: integer('--jobs', values.jobs ?? '2', 2, 256),
     without: (values.without ?? '')

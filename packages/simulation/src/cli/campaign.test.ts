@@ -4,6 +4,7 @@ import { isClean, makeReport, type Report } from '../report.ts';
 import type { SeedResult } from '../run-seed.ts';
 import { drawFaultPlan, type FaultEpisode, plannedKindOf } from '../scenario/fault-plan.ts';
 import { drawOptions } from '../scenario/options.ts';
+import { Simulation } from '../scenario/simulation.ts';
 import { FaultLog, type FaultKind } from '../world/fault-log.ts';
 import { SeededRandom } from '../world/seeded-random.ts';
 import type { SimulateArguments } from './arguments.ts';
@@ -24,6 +25,12 @@ const args: SimulateArguments = {
   members: [],
 };
 const silent = { seedDone: () => undefined, bugRunDone: () => undefined };
+
+function* everySeed(_bug: string, _scenario: string, first: number): Generator<number, void> {
+  for (let seed = first; ; seed += 1) yield seed;
+}
+
+const campaign = (asked: SimulateArguments, list: readonly TaskRunner[]) => runCampaign(asked, list, silent, everySeed);
 const violation = { check: 'no-lost-write', key: 'key-1', operations: ['c-1'], message: 'gone' };
 
 function resultOf({ seed }: SeedTask, change: Partial<SeedResult> = {}, fired: FaultKind[] = []): SeedResult {
@@ -63,9 +70,10 @@ const bugsFoundAt = (seed: number) => (task: SeedTask) =>
 describe('runCampaign', () => {
   it('runs every seed once in each of two processes', async () => {
     const { list, tasks } = runners(bugsFoundAt(10));
-    await runCampaign(args, list, silent);
+    await campaign(args, list);
     for (const noted of tasks) {
-      expect(noted.filter(({ bug }) => bug === undefined).map(({ seed }) => seed)).toEqual([10, 11, 12, 13]);
+      const seeds = noted.filter(({ bug }) => bug === undefined).map(({ seed }) => seed);
+      expect(seeds.filter((seed) => seed < args.seed + args.count)).toEqual([10, 11, 12, 13]);
     }
   });
 
@@ -73,20 +81,38 @@ describe('runCampaign', () => {
     const uneven = (task: SeedTask, runner: number) =>
       resultOf(task, { hash: task.seed === 12 ? `of runner ${runner}` : 'same', ...bugsFound(task) });
     const bugsFound = ({ bug }: SeedTask) => (bug === undefined ? {} : { violations: [violation] });
-    const report = makeReport(await runCampaign(args, runners(uneven).list, silent));
+    const report = makeReport(await campaign(args, runners(uneven).list));
     expect(report).toMatchObject({ hashMismatches: 1, mismatches: [12] });
     expect(isClean(report)).toBe(false);
   });
 
   it('seeks each planted bug seed by seed and counts what it needed', async () => {
-    const { bugs } = await runCampaign(args, runners(bugsFoundAt(15)).list, silent);
+    const { bugs } = await campaign(args, runners(bugsFoundAt(15)).list);
     expect(bugs.map(({ name }) => name)).toEqual(bugsWithin('mixed').map(({ name }) => name));
     for (const bug of bugs) expect(bug).toMatchObject({ seeds: 6, seed: 15, check: 'no-lost-write' });
   });
 
+  it('seeks a bug only in seeds that have the faults that it needs', async () => {
+    const { list, tasks } = runners(bugsFoundAt(40));
+    await runCampaign({ ...args, scenario: 'strong' }, list, silent);
+    const seeds = tasks.flat().flatMap(({ bug, seed }) => (bug === 'swallows-disk-full' ? [seed] : []));
+    expect(seeds.length).toBeGreaterThan(3);
+    for (const seed of seeds) {
+      expect(new Simulation({ scenario: 'strong', seed }).plan.map(({ kind }) => kind)).toContain('disk-full');
+    }
+  });
+
+  it('does not count a seed as finding a bug if it fails without the bug too, and reports that seed', async () => {
+    const fails = ({ seed, bug }: SeedTask): boolean => seed <= 14 || bug !== undefined;
+    const { list } = runners((task) => resultOf(task, { violations: fails(task) ? [violation] : [] }));
+    const report = makeReport(await campaign(args, list));
+    expect(report.plantedBugs.each).toContainEqual(expect.objectContaining({ name: 'last-arrival-wins', seed: 15 }));
+    expect(report.failures.map(({ seed }) => seed)).toEqual([10, 11, 12, 13, 14]);
+  });
+
   it('seeks the bugs of copies that move where members come and go, and only there', async () => {
     const membership = { ...args, scenario: 'membership' } as const;
-    const { bugs } = await runCampaign(membership, runners(bugsFoundAt(1)).list, silent);
+    const { bugs } = await campaign(membership, runners(bugsFoundAt(1)).list);
     expect(bugs.length).toBeGreaterThanOrEqual(8);
     expect(bugs.filter(({ name }) => bugsWithin('mixed').some((bug) => bug.name === name))).toEqual([]);
   });
@@ -104,7 +130,7 @@ describe('runCampaign', () => {
         return resultOf(task, { violations: [violation] });
       },
     }));
-    const { bugs } = await runCampaign(args, list, silent);
+    const { bugs } = await campaign(args, list);
     expect(bugs.map(({ seeds }) => seeds).filter((seeds) => seeds !== 1 && seeds !== 2)).toEqual([]);
   });
 
@@ -112,7 +138,7 @@ describe('runCampaign', () => {
     const { list, tasks } = runners((task) =>
       resultOf(task, { violations: task.bug !== undefined && task.bug !== 'counts-ack-twice' ? [violation] : [] }),
     );
-    const report = makeReport(await runCampaign(args, list, silent));
+    const report = makeReport(await campaign(args, list));
     expect(tasks.flat().filter(({ bug }) => bug === 'counts-ack-twice')).toHaveLength(bugSeedLimit);
     expect(report.plantedBugs).toMatchObject({
       planted: bugsWithin('mixed').length,
@@ -123,10 +149,8 @@ describe('runCampaign', () => {
   });
 
   it('seeks nothing when a single seed is replayed, or a bug is planted by hand', async () => {
-    expect((await runCampaign({ ...args, count: 1 }, runners(bugsFoundAt(1)).list, silent)).bugs).toEqual([]);
-    expect((await runCampaign({ ...args, bug: 'ignores-stamps' }, runners(bugsFoundAt(1)).list, silent)).bugs).toEqual(
-      [],
-    );
+    expect((await campaign({ ...args, count: 1 }, runners(bugsFoundAt(1)).list)).bugs).toEqual([]);
+    expect((await campaign({ ...args, bug: 'ignores-stamps' }, runners(bugsFoundAt(1)).list)).bugs).toEqual([]);
   });
 
   it('finds out which faults a failing seed needs', async () => {
@@ -142,13 +166,13 @@ describe('runCampaign', () => {
     const fails = ({ seed, without, bug }: SeedTask) =>
       bug !== undefined || (seed === 12 && needed.every((kind) => !without.includes(kind)));
     const { list } = runners((task) => resultOf(task, { plan, violations: fails(task) ? [violation] : [] }));
-    const { reductions } = await runCampaign(args, list, silent);
+    const { reductions } = await campaign(args, list);
     expect([...reductions.keys()]).toEqual([12]);
     expect(new Set(reductions.get(12))).toEqual(new Set([...kinds].filter((kind) => !needed.includes(kind))));
   });
 
   it('needs two processes', async () => {
-    await expect(runCampaign(args, runners(bugsFoundAt(1)).list.slice(1), silent)).rejects.toThrow('two runners');
+    await expect(campaign(args, runners(bugsFoundAt(1)).list.slice(1))).rejects.toThrow('two runners');
   });
 });
 

@@ -1,13 +1,15 @@
-/** Runs every seed twice, in two processes, and then seeks the planted bugs with the same seeds. */
+/** Runs every seed twice, in two processes, and then seeks the planted bugs from the same first seed. */
 import { bugsWithin } from '../planted-bugs/all-planted-bugs.ts';
+import { promisingSeeds } from '../planted-bugs/promising-seeds.ts';
 import type { BugSearch, CampaignResults } from '../report.ts';
 import type { SeedResult } from '../run-seed.ts';
 import type { PlannedKind } from '../scenario/fault-plan.ts';
+import type { ScenarioName } from '../scenario/scenarios.ts';
 import type { SimulateArguments } from './arguments.ts';
 import { reduceFaults } from './reduce.ts';
 import type { SeedTask } from './seed-task.ts';
 
-/** A bug that was not found within so many seeds, or all of the campaign's if those are more, is not found. */
+/** A bug that was not found in so many runs, or in as many as the campaign has seeds if those are more, is not found. */
 export const bugSeedLimit = 200;
 
 /** Failing seeds of which it is found out which faults they need. */
@@ -25,11 +27,15 @@ export interface CampaignEvents {
   bugRunDone(name: string, seedsSoFar: number): void;
 }
 
+/** The seeds, from `first` on, in which a bug is sought. */
+export type SeedsFor = (bug: string, scenario: ScenarioName, first: number) => Iterator<number, void>;
+
 /** @param runners at least two */
 export async function runCampaign(
   args: SimulateArguments,
   runners: readonly TaskRunner[],
   events: CampaignEvents,
+  seedsFor: SeedsFor = promisingSeeds,
 ): Promise<CampaignResults> {
   const { scenario } = args;
   const results: SeedResult[] = [];
@@ -49,8 +55,12 @@ export async function runCampaign(
   );
   results.sort((a, b) => a.seed - b.seed);
   mismatches.sort((a, b) => a - b);
+  const seeksBugs = args.count > 1 && args.bug === undefined;
+  const { bugs, failed } = seeksBugs
+    ? await seekBugs(args, { results, seedsFor }, runners, events)
+    : { bugs: [], failed: [] };
+  results.push(...failed);
   const reductions = await reduceFailures(args, results, runnerAt(runners, 0));
-  const bugs = args.count === 1 || args.bug !== undefined ? [] : await seekBugs(args, runners, events);
   return { scenario, without: args.without, bug: args.bug, results, mismatches, reductions, bugs };
 }
 
@@ -68,34 +78,49 @@ async function reduceFailures(
 
 /**
  * Seeks one bug after the other, each in ascending seeds until one shows it. A runner takes the next seed, or the next bug, as soon as it
- * is free: some seeds take ten times as long as others.
+ * is free: some seeds take ten times as long as others. A seed that fails without the bug too says nothing about the bug.
+ * @returns also the results of further seeds that failed without a bug
  */
 async function seekBugs(
   args: SimulateArguments,
+  { results, seedsFor }: { readonly results: readonly SeedResult[]; readonly seedsFor: SeedsFor },
   runners: readonly TaskRunner[],
   events: CampaignEvents,
-): Promise<BugSearch[]> {
+): Promise<{ readonly bugs: BugSearch[]; readonly failed: SeedResult[] }> {
   const limit = Math.max(bugSeedLimit, args.count);
-  const searches = bugsWithin(args.scenario).map(({ name }): { tried: number; found: BugSearch } => {
-    return { tried: 0, found: { name, seeds: null } };
+  const searches = bugsWithin(args.scenario).map(({ name }) => {
+    const found: BugSearch = { name, seeds: null };
+    return { tried: 0, found, left: seedsFor(name, args.scenario, args.seed) };
   });
+  const withoutBug = new Map(results.map((result) => [result.seed, Promise.resolve(result)]));
+  const isClean = async (seed: number, runner: TaskRunner): Promise<boolean> => {
+    const result = withoutBug.get(seed) ?? runner.run(taskOf(args, seed));
+    withoutBug.set(seed, result);
+    return (await result).violations.length === 0;
+  };
   const seekAll = async (runner: TaskRunner): Promise<void> => {
     for (const search of searches) {
       const { name } = search.found;
       while (search.tried < (search.found.seeds ?? limit)) {
+        const { value: seed, done } = search.left.next();
+        if (done === true) break;
         search.tried += 1;
         const seeds = search.tried;
-        const { seed, violations } = await runner.run({ ...taskOf(args, args.seed + seeds - 1), bug: name });
-        const [first] = violations;
+        const [first] = (await runner.run({ ...taskOf(args, seed), bug: name })).violations;
+        const isFound = first !== undefined && (await isClean(seed, runner));
         // Another runner may have found it in an earlier seed meanwhile.
-        if (first !== undefined && seeds < (search.found.seeds ?? Number.POSITIVE_INFINITY))
+        if (isFound && seeds < (search.found.seeds ?? Number.POSITIVE_INFINITY))
           search.found = { name, seeds, seed, check: first.check };
         events.bugRunDone(name, seeds);
       }
     }
   };
   await Promise.all(runners.map(seekAll));
-  return searches.map(({ found }) => found);
+  const further = (await Promise.all(withoutBug.values())).slice(results.length);
+  return {
+    bugs: searches.map(({ found }) => found),
+    failed: further.filter(({ violations }) => violations.length > 0),
+  };
 }
 
 function taskOf({ scenario, without, bug }: SimulateArguments, seed: number): SeedTask {

@@ -19,6 +19,8 @@ async function main(): Promise<number> {
     return 0;
   }
   if (args.members.length > 0) return measureSizes(args);
+  // Before the run, so that the seed is known if the campaign is interrupted.
+  if (!args.json) console.log(`${args.scenario}: the first seed is ${args.seed}`);
   if (args.trace !== undefined) await writeTrace(args, args.trace);
   const workers = Array.from({ length: args.jobs }, () => new Worker());
   const write = (text: string): void => void process.stderr.write(text);

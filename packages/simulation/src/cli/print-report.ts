@@ -14,7 +14,9 @@ export function printReport(report: Report, print: Print): void {
   for (const seed of report.mismatches) print(`seed ${seed}: two runs in two processes were not the same`);
   const { seeds, virtualHours, operations, succeeded, duringFaults, violations, hashMismatches } = report;
   const duringFaultsShare = share(duringFaults.succeeded, duringFaults.begun);
-  print(`${seeds} seeds of ${report.scenario}, ${virtualHours} virtual hours, ${operations} operations`);
+  print(
+    `${seeds} seeds of ${report.scenario} from ${report.firstSeed}, ${virtualHours} virtual hours, ${operations} operations`,
+  );
   print(`  succeeded        ${share(succeeded, operations)}, of those begun during faults ${duringFaultsShare}`);
   print(`  violations       ${violations}`);
   print(`  hash mismatches  ${hashMismatches}`);

@@ -61,6 +61,7 @@ export class SimulatedNode {
   /** Of a node that joined later: what was agreed on with it. */
   #joined: TopologyState | undefined;
   #manifest: Manifest | undefined;
+  #send: ((address: string, frame: Uint8Array) => void) | undefined;
   #hints: HintStore | undefined;
   #losses: Losses | undefined;
   /** What each client has asked this node for: operation ids by its address. */
@@ -126,9 +127,10 @@ export class SimulatedNode {
     const { topology, nodeId, options, replacements } = this.config;
     const strategies = this.#watched(replacements.strategies?.(defaultStrategies) ?? defaultStrategies);
     let line: { readonly endpoint: Endpoint; readonly greeting: Uint8Array } | undefined;
-    const ports = this.#ports(incarnation, (address, frame) => {
+    this.#send = (address, frame) => {
       if (line !== undefined) this.#world.network.send(line.endpoint, address, line.greeting, frame);
-    });
+    };
+    const ports = this.#ports(incarnation, this.#send);
     const isFirst = create || replacements.alwaysCreates === true;
     const config = { topology: this.#joined ?? topology, nodeId, create: isFirst, options };
     ClusterNode.open(ports, config, strategies).then(
@@ -142,6 +144,11 @@ export class SimulatedNode {
       },
       (error: unknown) => this.config.ended(this, 'could not start', error),
     );
+  }
+
+  /** Sends a frame in the node's name, if it runs. */
+  send(address: string, frame: Uint8Array): void {
+    this.#send?.(address, frame);
   }
 
   /** Ends the node at once, as a power cut does; what its disk had not synced is lost as `outcome` says. */

@@ -8,7 +8,7 @@ export interface PlantedBug extends Replacements {
   /** What the node does wrong. */
   readonly wrong: string;
   /**
-   * The kind of keyspace in which it shows, at least in a few hundred seeds; absent: any. Sought in scenarios that have it. Bugs of copies
+   * The kind of keyspace in which it shows, at least in the seeds that `promising-seeds.ts` selects; absent: any. Sought in scenarios that have it. Bugs of copies
    * that move are sought in `membership`, and there no others are.
    */
   readonly within?: KeyspaceKindName | 'membership';

@@ -32,9 +32,13 @@ export class Burials {
     this.#isOpen = random.chance(deathChance);
   }
 
-  begin(durationMs: number): void {
+  /** @returns in how many milliseconds a member dies; `undefined`: none does */
+  begin(durationMs: number): number | undefined {
     const { world, random } = this.#dependencies;
-    if (this.#isOpen) world.scheduler.after(random.between(0, durationMs), () => this.#choose());
+    if (!this.#isOpen) return undefined;
+    const deathAt = random.between(0, durationMs);
+    world.scheduler.after(deathAt, () => this.#choose());
+    return deathAt;
   }
 
   /** Until {@link stop}, a member that is left out because of its disk counts as dead: no move that needs it would end. */

@@ -1,7 +1,7 @@
 /** Carries out the faults of disks: they fill up, bits in them turn over, and one may be emptied while its node is down. */
 import type { Counters } from '@kv/cluster-node';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
-import { totalPowerLoss } from '../world/disk/crash.ts';
+import { processCrash, totalPowerLoss } from '../world/disk/crash.ts';
 import type { RotRules } from '../world/disk/bit-rot.ts';
 import type { SeededRandom } from '../world/seeded-random.ts';
 import type { World } from '../world/world.ts';
@@ -28,6 +28,7 @@ export class DiskFaults {
   /** How many episodes keep a disk full. */
   readonly #full = new Map<SimulatedNode, number>();
   #copy: Copy | undefined;
+  #isCopyWanted = false;
 
   constructor(world: World, nodes: ReadonlyMap<string, SimulatedNode>) {
     this.#world = world;
@@ -76,28 +77,52 @@ export class DiskFaults {
   }
 
   copy({ machine }: SetBackEpisode): void {
-    for (const node of this.#named([machine])) {
-      if (node.node === undefined) continue;
-      const { counters, topology } = node.node;
-      const members = topology.state.members.map(({ id }) => id);
-      this.#copy = { node, content: node.machine.disk.copy(), counters, writes: counters.replicaWrites, members };
-    }
+    this.#isCopyWanted = true;
+    // The other half are copies from before the last start.
+    if (this.#random.fork('set-back').chance(0.5)) for (const node of this.#named([machine])) this.#copyOf(node);
   }
 
-  /** Cuts all power and puts the copy back, unless its node has taken no write since, or is out. */
+  /**
+   * Makes sure of a copy that lacks something, if the plan asks for one. The planned copy does not if its node has taken no write since,
+   * or is gone. Then a node is stopped, and its folder is copied.
+   * @returns the node that was stopped: the copy lacks its next start
+   */
+  copyBeforeStart(): SimulatedNode | undefined {
+    if (!this.#isCopyWanted || (this.#copy !== undefined && this.#lacksWrites(this.#copy))) return undefined;
+    const sound = [...this.#nodes.values()].filter(({ ready, isDamaged }) => ready && !isDamaged);
+    this.#copy = undefined;
+    if (sound.length < 2) return undefined;
+    const node = this.#random.pick(sound);
+    this.#copyOf(node);
+    node.crash(processCrash);
+    return node;
+  }
+
+  /** Cuts all power and puts the copy back, if there is one. */
   setBack(): SimulatedNode | undefined {
     if (this.#copy === undefined) return undefined;
-    const { node, content, counters, writes, members } = this.#copy;
-    const now = node.node?.counters;
-    const since = now === counters ? writes : 0;
-    if (now === undefined || now.replicaWrites <= since || node.machine.disk.wiped) return undefined;
-    // A node talks only to members that its folder knows. If all of them are gone, nobody can tell it that the folder is old.
-    const isKnown = (other: SimulatedNode): boolean => other !== node && members.includes(other.config.nodeId);
-    if (![...this.#nodes.values()].some(isKnown)) return undefined;
+    const { node, content } = this.#copy;
     for (const each of this.#nodes.values()) if (each.machine.running) each.crash(totalPowerLoss);
     node.machine.disk.setBackTo(content);
     this.#world.faults.fired('set-back');
     return node;
+  }
+
+  #copyOf(node: SimulatedNode): void {
+    if (node.node === undefined) return;
+    const { counters, topology } = node.node;
+    const members = topology.state.members.map(({ id }) => id);
+    this.#copy = { node, content: node.machine.disk.copy(), counters, writes: counters.replicaWrites, members };
+  }
+
+  /** True if the copy lacks writes, and another member can tell that. */
+  #lacksWrites({ node, counters, writes, members }: Copy): boolean {
+    const now = node.node?.counters;
+    if (now === undefined || now.replicaWrites <= (now === counters ? writes : 0) || node.machine.disk.wiped)
+      return false;
+    // A node talks only to members that its folder knows.
+    const isKnown = (other: SimulatedNode): boolean => other !== node && members.includes(other.config.nodeId);
+    return [...this.#nodes.values()].some(isKnown);
   }
 
   /** All disks have room, and none rots any further. */

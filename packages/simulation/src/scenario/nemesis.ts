@@ -105,10 +105,14 @@ export class Nemesis {
     }
   }
 
-  /**
-   * Cuts all power once more and has one node come back on an earlier copy of its folder, if there is one from before its last
-   * writes. Returns that node.
-   */
+  /** Restarts one node, if the earlier copy of its folder is to be from before its last start. Returns that node. */
+  restartAfterCopy(): SimulatedNode | undefined {
+    const node = this.#disks.copyBeforeStart();
+    if (node !== undefined) this.#restart(node);
+    return node;
+  }
+
+  /** Cuts all power once more and has one node come back on the earlier copy of its folder, if there is one. Returns that node. */
   setBack(): SimulatedNode | undefined {
     const node = this.#disks.setBack();
     if (node !== undefined) for (const each of this.#nodes.values()) this.#restart(each);
@@ -144,8 +148,9 @@ export class Nemesis {
   }
 
   #begin(episode: Exclude<FaultEpisode, AmbushEpisode>): void {
-    // It may be yet to join.
-    if (this.#ended || ('machine' in episode && this.#machineNamed(episode.machine) === undefined)) return;
+    // The machine may be yet to join. Another node's folder is then set back.
+    const isMissing = 'machine' in episode && this.#machineNamed(episode.machine) === undefined;
+    if (this.#ended || (isMissing && episode.kind !== 'set-back')) return;
     this.#active.add(episode);
     switch (episode.kind) {
       case 'loss':

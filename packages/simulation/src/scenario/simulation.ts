@@ -25,6 +25,7 @@ import { calmed, drawOptions, type ScenarioOptions, toleratesLoss } from './opti
 import { Probes } from './probes.ts';
 import { forgets, needsLeaps } from './purge-options.ts';
 import { configOf, type KeyspaceOptions, keysOf } from './keyspaces/keyspace-options.ts';
+import { sendLateRequest } from './late-requests.ts';
 import { limits } from './limits.ts';
 import { type KeyspaceHistory, Recorder } from './recorder.ts';
 import { type ScenarioName, scenarios } from './scenarios.ts';
@@ -166,6 +167,8 @@ export class Simulation {
     const { world, recorder } = this;
     const nemesis = new Nemesis(world, this.#cluster.nodes, recorder, this.#probes);
     this.#witnesses.onSent((from, to, frame) => nemesis.heard(from, to, frame));
+    const late = { world, cluster: this.#cluster, keyspaces: this.options.keyspaces };
+    this.#witnesses.onSent((from, to, frame) => sendLateRequest(late, from, to, frame));
     const workload = new Workload(
       {
         world,
@@ -236,18 +239,31 @@ export class Simulation {
     const staff = this.#staff;
     const isStill = (): boolean => staff === undefined || (staff.ended && this.#cluster.isStill);
     do {
-      await this.#until('copies still moved', limits.moved, isStill);
+      await this.world.run(limits.moved, isStill);
+      if (!isStill())
+        throw new Error(`copies still moved after ${limits.moved / 1000} virtual seconds: ${this.#stall}`);
       await this.world.run(settleMs);
     } while (!isStill());
     staff?.stop();
   }
 
+  get #stall(): string {
+    const causes = [...this.#cluster.nodes.values()].flatMap(
+      ({ node }) => node?.plans.current().stalled?.because ?? [],
+    );
+    return [...new Set(causes)].join('; ') || 'no member names a cause';
+  }
+
   async #setBack(nemesis: Nemesis): Promise<void> {
+    const restarted = nemesis.restartAfterCopy();
+    // The power goes as soon as the node serves: from then on it could acknowledge writes.
+    if (restarted !== undefined) await this.#until('a node was not ready again', limits.healed, () => restarted.ready);
     const node = nemesis.setBack();
     if (node === undefined) return;
-    await this.#until('the nodes were not ready after all were down', limits.healed, () => this.#cluster.ready);
-    await this.world.run(settleMs);
+    const isOver = (): boolean => this.#cluster.ready || (node.ready && node.isBehind);
+    await this.#until('the nodes were not ready after all were down', limits.healed, isOver);
     if (node.isBehind) this.#violated('node-failed', `${node.machine.name} serves on an older folder`);
+    await this.world.run(settleMs);
   }
 
   /** Every member is back, so no hint may be left after a while. */

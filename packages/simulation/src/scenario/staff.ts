@@ -1,4 +1,4 @@
-/** All that changes who is a member: servers that join, leave or die, and moves that are paused or called off. */
+/** All that moves copies: servers that join, leave or die, other weights and numbers of copies, and moves that are paused or called off. */
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SeededRandom } from '../world/seeded-random.ts';
 import type { World } from '../world/world.ts';
@@ -7,6 +7,7 @@ import type { Focus } from './focus.ts';
 import { Leaves } from './leaves.ts';
 import { PlanChanges } from './plan-changes.ts';
 import { Recruiter } from './recruiter.ts';
+import { Reshapes } from './reshapes.ts';
 
 export interface StaffDependencies {
   readonly world: World;
@@ -43,7 +44,12 @@ export class Staff {
     const plans = new PlanChanges({ ...shared, random: random.fork('plans'), needsClocks: wrongClocks.size > 0 });
     const deathChance = focus === undefined ? (mayLoseOne ? 0.5 : 0) : Number(focus === 'death');
     const burials = new Burials({ ...shared, random: random.fork('burials'), deathChance });
-    for (const each of [this.#recruiter, leaves, plans, burials]) each.begin(durationMs);
+    for (const each of [this.#recruiter, leaves, plans]) each.begin(durationMs);
+    const deathAt = burials.begin(durationMs);
+    // With fewer than three copies, a kill or a damaged disk rightly makes keys unavailable.
+    if (focus === undefined || focus === 'death') {
+      new Reshapes({ ...shared, random: random.fork('reshapes') }).begin(durationMs, deathAt);
+    }
     if (focus === 'damage') burials.watchDisks();
     this.#leaves = leaves;
     this.#burials = burials;

@@ -2,7 +2,7 @@
  * Hears the frames that nodes send, and holds what they say against what was said before: what must hold at every moment of a run,
  * whatever clients are told.
  */
-import { clockSampleKeptMs, type PlacedTopology, sealedBallot } from '@kv/cluster-node';
+import { clockSampleKeptMs, sealedBallot } from '@kv/cluster-node';
 import { compareVersions, sameVersion, type Stamp, type Version } from '@kv/quorum';
 import type { Frame, Message } from '@kv/wire';
 import { AcceptorMemory } from '../checkers/acceptor-memory.ts';
@@ -131,11 +131,11 @@ export class Witnesses {
       case 'hand-over': {
         const { since, partition } = message;
         const taking = { member: from, range, since, at };
-        if (!this.#relieves(from, to, { partition, keyspaceId: header.keyspaceId })) {
-          return this.#succession.takes({ ...taking, from: undefined });
-        }
-        this.#succession.takes({ ...taking, from: to });
-        if (message.type === 'copy-range') return;
+        const { step } = this.#nodeAt(from)?.node?.topology.moveOf({ partition, keyspaceId: header.keyspaceId }) ?? {};
+        // Owners that help to fill a place keep their copies, and so do the owners that take records from a dropped copy.
+        const givesUp = step?.from === this.#idOf(to);
+        if (step?.kind !== 'drop') this.#succession.takes({ ...taking, from: givesUp ? to : undefined });
+        if (!givesUp || message.type === 'copy-range') return;
         ask(range);
         return this.#succession.relieves(to, range);
       }
@@ -163,12 +163,6 @@ export class Witnesses {
       default:
         return;
     }
-  }
-
-  /** Whether the giver gives its copy up. Owners that help to fill the place of a dead member keep their copies. */
-  #relieves(taker: string, giver: string, range: Parameters<PlacedTopology['moveOf']>[0]): boolean {
-    const step = this.#nodeAt(taker)?.node?.topology.moveOf(range)?.step;
-    return step?.from === this.#idOf(giver);
   }
 
   /** The member that takes the copy over refuses from then on what the member before it would refuse. */
