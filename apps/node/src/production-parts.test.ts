@@ -21,6 +21,7 @@ describe('a node', () => {
     expect(Object.keys(config ?? {}).sort()).toEqual([
       'address',
       'create',
+      'founding',
       'nodeId',
       'options',
       'restored',
