@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { connect } from '@kv/client-sdk';
 import { askNode, LocalCluster, type LocalNode } from '@kv/local-cluster';
+import { usualMemoryBudgetMib } from '../cluster/servers/servers.ts';
 import { ElasticLoad, type LoadOptions, type Phase } from './elastic-load.ts';
 import { type MovedCopies, PlanWatch } from './plan-watch.ts';
 
@@ -34,7 +35,14 @@ export interface Elastic {
 export async function runElastic(options: ElasticOptions): Promise<Elastic> {
   const { data, calmSeconds, say = () => undefined, signal } = options;
   const folder = join(data, 'cluster');
-  await using cluster = await LocalCluster.start({ nodes: 3, port: 'free', data: folder, ...(signal && { signal }) });
+  const environment = { KV_MEMORY_BUDGET: String(usualMemoryBudgetMib) };
+  await using cluster = await LocalCluster.start({
+    nodes: 3,
+    port: 'free',
+    data: folder,
+    environment,
+    ...(signal && { signal }),
+  });
   await cluster.waitReady();
   await using client = await connect({ nodes: cluster.nodes.map(({ address }) => address) });
   const load = new ElasticLoad(client.keyspace<Uint8Array>('default'), options);

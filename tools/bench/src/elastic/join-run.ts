@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { connect } from '@kv/client-sdk';
 import { LocalCluster, type LocalNode } from '@kv/local-cluster';
+import { usualMemoryBudgetMib } from '../cluster/servers/servers.ts';
 import { listFiles } from '../measurement/directory.ts';
 import { sumProcessorTimeUs } from '../measurement/process-io.ts';
 import { ElasticLoad } from './elastic-load.ts';
@@ -41,7 +42,14 @@ const quietSeconds = 7;
 const dataFile = /\.(run|values|log)$/;
 
 export async function runJoin({ values, valueBytes, data, say, signal }: JoinOptions): Promise<Join> {
-  await using cluster = await LocalCluster.start({ nodes: 3, port: 'free', data: join(data, 'cluster'), signal });
+  const environment = { KV_MEMORY_BUDGET: String(usualMemoryBudgetMib) };
+  await using cluster = await LocalCluster.start({
+    nodes: 3,
+    port: 'free',
+    data: join(data, 'cluster'),
+    environment,
+    signal,
+  });
   await cluster.waitReady();
   const givers = cluster.nodes;
   say(`writing ${values} values`);
