@@ -1,10 +1,10 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { CrashableFileSystem, seededRandom } from '../../contract/index.ts';
 import { LoggedMemtable, addTo } from '../../testing/log.ts';
 import { concatBytes } from '../bytes.ts';
 import { FILE_HEADER_BYTES } from '../file-header.ts';
 import { segmentFileName } from '../file-names.ts';
-import { readSegment, type SegmentEnd } from './segment-reader.ts';
+import { CHUNK_BYTES, readSegment, type SegmentEnd } from './segment-reader.ts';
 
 const SEGMENT = 1;
 const PATH = segmentFileName(SEGMENT);
@@ -46,6 +46,20 @@ describe('segment reader', () => {
     expect(await read(open.disk)).toMatchObject({ end: { kind: 'complete', sealed: false }, sequences: [1, 2, 3] });
     const sealed = await writeLog(3, true);
     expect(await read(sealed.disk)).toMatchObject({ end: { kind: 'complete', sealed: true }, sequences: [1, 2, 3] });
+  });
+
+  it('reads groups that are longer than a chunk only once', async () => {
+    const disk = new CrashableFileSystem();
+    const logged = new LoggedMemtable(disk, SEGMENT);
+    await logged.begin();
+    for (const key of 'abc') await logged.append((memtable) => addTo(memtable, key, new Uint8Array(CHUNK_BYTES)));
+    await logged.log.close();
+    const file = await disk.open(PATH, 'read');
+    const reads = vi.spyOn(file, 'read');
+    expect(await readSegment(file, SEGMENT, () => undefined)).toMatchObject({ kind: 'complete' });
+    // The first read is for the header of the file.
+    expect(reads).toHaveBeenCalledTimes(4);
+    await file.close();
   });
 
   it('cut anywhere, gives the groups before the cut and no later frame', async () => {

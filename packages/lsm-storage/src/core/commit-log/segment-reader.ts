@@ -127,7 +127,8 @@ class SegmentReader {
   }
 
   async #readChunk(position: number, length: number): Promise<void> {
-    const bytes = Math.min(Math.max(length, CHUNK_BYTES), this.#bytes - position);
+    // A long frame brings the next header along. Otherwise a whole chunk would be read for that header, and then read again.
+    const bytes = Math.min(Math.max(length + FRAME_HEADER_BYTES, CHUNK_BYTES), this.#bytes - position);
     const memory = this.#pool?.take(bytes);
     const read = await this.#file.read(position, bytes, memory);
     this.#chunk = memory ?? read;
