@@ -35,8 +35,8 @@ export interface Join {
 }
 
 const streamRuns = 3;
-/** Nodes are quiet when together they use less than this share of one processor. */
-const quietShare = 0.1;
+/** Nodes are quiet when each uses less than this share of a processor on average. An idle node needs about a third of that. */
+const quietShare = 0.08;
 /** Longer than a storage engine waits before it compacts in idle time. */
 const quietSeconds = 7;
 const dataFile = /\.(run|values|log)$/;
@@ -90,7 +90,7 @@ async function streamSeveralTimes(files: readonly string[], to: string, signal: 
 }
 
 async function untilQuiet(nodes: readonly LocalNode[], signal: AbortSignal): Promise<void> {
-  for (let used = Infinity; used >= quietShare * quietSeconds; ) {
+  for (let used = Infinity; used >= quietShare * quietSeconds * nodes.length; ) {
     const before = processorSeconds(nodes);
     await delay(quietSeconds * 1000, undefined, { signal });
     used = processorSeconds(nodes) - before;
