@@ -158,6 +158,7 @@ it.each(['nothing', 'a failure', 'a recount'])('a copied entry counts once, with
     if (event === 'a failure') failed();
     else void trees.recount(range).then(answer);
   };
+  const count = vi.spyOn(trees.of(range) as RangeTree, 'count');
   const takeover = takeoverFrom('a', ask, parts);
   for (let turn = 0; compared.length === 0 && turn < 1000; turn += 1) {
     takeover.tick('copying');
@@ -165,6 +166,8 @@ it.each(['nothing', 'a failure', 'a recount'])('a copied entry counts once, with
   }
   const counted = trees.of(range);
   expect([compared.length, counted?.complete, counted?.tree.entries]).toEqual([1, true, 3]);
+  // Only a recount reads copied entries back.
+  expect(count.mock.calls.some(([found]) => found.length > 0)).toBe(event === 'a recount');
   await engine.close();
 });
 
