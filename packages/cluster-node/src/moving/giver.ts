@@ -11,7 +11,7 @@ import {
 } from '@kv/wire';
 import { lostRefusal } from '../healing/losses.ts';
 import type { Uses } from '../parts.ts';
-import { type Range, type RangeRecords, recordsIn } from '../repair/range-records.ts';
+import { mayGiveWay, type Range, type RangeRecords, recordsIn } from '../repair/range-records.ts';
 import { refusal } from '../serving/checks.ts';
 import type { Reply } from '../serving/member-server.ts';
 
@@ -130,16 +130,17 @@ async function copied(parts: GiverParts, range: Range, records: RangeRecords, as
 
 /** Resolves to true if the page has all keys. */
 async function readNamed(
-  { engine }: GiverParts,
+  { engine, store }: GiverParts,
   range: Range,
   records: RangeRecords,
   { keys }: CopyRange,
   page: Page,
 ): Promise<boolean> {
+  const background = mayGiveWay(store.current, range);
   const snapshot = engine.snapshot();
   const read = async (key: Uint8Array) => ({
     key,
-    stored: await snapshot.getEntry(records.storageKey(range, key), anyDeadline),
+    stored: await snapshot.getEntry(records.storageKey(range, key), anyDeadline, { background }),
   });
   try {
     for (let at = 0; at < keys.length && !page.isFull; at += readsAtOnce) {
@@ -154,7 +155,7 @@ async function readNamed(
 
 /** Resolves to true if the page reaches the end of the range. */
 async function readNext(
-  { engine }: GiverParts,
+  { engine, store }: GiverParts,
   range: Range,
   records: RangeRecords,
   { after }: CopyRange,
@@ -162,7 +163,8 @@ async function readNext(
 ): Promise<boolean> {
   const { gte, lt } = records.rangeOf(range);
   const begin = after === undefined ? { gte } : { gt: records.storageKey(range, after) };
-  const iterator = engine.iterator({ ...begin, lt, tombstones: true, now: anyDeadline });
+  const background = mayGiveWay(store.current, range);
+  const iterator = engine.iterator({ ...begin, lt, tombstones: true, now: anyDeadline, background });
   try {
     while (!page.isFull) {
       const piece = await iterator.takeMany(pieceEntries, page.bytesLeft);

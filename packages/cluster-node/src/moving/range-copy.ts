@@ -21,14 +21,14 @@ import {
 import type { Uses } from '../parts.ts';
 import type { AnswerTo, Question } from '../peer-answers.ts';
 import { compareRange } from '../repair/exchange-driver.ts';
-import { type Range, type RangeRecords, sealedBallot } from '../repair/range-records.ts';
+import { mayGiveWay, type Range, type RangeRecords, sealedBallot } from '../repair/range-records.ts';
 import { nothing, writeRecord } from '../replica/write-record.ts';
 import { maxDeadlineMs } from '../time-to-live.ts';
 import { smallPageBytes } from './courtesy.ts';
 
 export type RangeCopyDependencies = Uses<'ceiling' | 'clock' | 'counters' | 'courtesy' | 'deletions' | 'engine'> &
   Uses<'failures' | 'options' | 'peers' | 'records' | 'repairer' | 'replica' | 'takings' | 'timers'> &
-  Uses<'trees' | 'watermarks'>;
+  Uses<'topology' | 'trees' | 'watermarks'>;
 
 export interface CopiedStep {
   readonly range: Range;
@@ -227,7 +227,7 @@ export class RangeCopy {
     // The copy may end, and the range may be erased, while the engine reads the stored record.
     const decide: Decide = (ours, theirs) =>
       !this.#isOver() && (ours === undefined || replaces(ours, theirs)) ? 'replace' : 'keep';
-    const read = { needs: 'meta', background: true } as const;
+    const read = { needs: 'meta', background: mayGiveWay(this.#dependencies.topology(), range) } as const;
     const write = (entry: CopiedEntry): Promise<boolean> =>
       new Promise((done) => {
         const offer = { ...nothing, meta: entry.meta, value: entry.value, deadline: deadlineOf(entry, records) };

@@ -114,7 +114,13 @@ async function partsWithDisk(partitions = 2) {
   const engine = await StorageEngine.open({ ...ports, jobs: inlineJobs, codec: noCodec, clock });
   const keyspace = { id: 1, mode: 'eventual' };
   const state = { partitions, keyspaces: [keyspace] };
-  const topology = { state, keyspaceById: () => keyspace, holds: () => true, owners: () => ['self'] };
+  const topology = {
+    state,
+    keyspaceById: () => keyspace,
+    holds: () => true,
+    moveOf: () => undefined,
+    owners: () => ['self'],
+  };
   const strategies = { rangeTree: (levels: number) => new RangeTree(levels) };
   const parts = { self: 'self', engine, strategies, topology: () => topology, options: { repairTreeLevels: 2 } };
   const trees = new RangeTrees({ ...parts, ...unsliced } as unknown as ConstructorParameters<typeof RangeTrees>[0]);

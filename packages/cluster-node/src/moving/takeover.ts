@@ -12,7 +12,7 @@ import { ownersIn } from '../repair/range-records.ts';
 import { isVacant } from '../topology/places.ts';
 import { type CopiedStep, Interrupted, RangeCopy, type RangeCopyDependencies } from './range-copy.ts';
 
-export type TakeoverDependencies = RangeCopyDependencies & Uses<'losses' | 'self' | 'stateOf' | 'topology'>;
+export type TakeoverDependencies = RangeCopyDependencies & Uses<'losses' | 'self' | 'stateOf'>;
 
 export interface TakeoverJob extends CopiedStep {
   /** The member that gives its place or its copy. Undefined: nobody does, and the records come from the other owners. */

@@ -25,6 +25,7 @@ import {
 import { ballotsPerMs } from '../clock/ballot-source.ts';
 import { type KeyspaceKind, kindOf } from '../keyspace-kind.ts';
 import { isDeletion, isRecordMeta, isRegisterMeta } from '../record.ts';
+import type { PlacedTopology } from '../topology/places.ts';
 import type { Topology } from '../topology/topology.ts';
 
 export interface Range {
@@ -41,6 +42,11 @@ export function ownersIn(topology: Topology, { partition, keyspaceId }: Range): 
 export function kindIn(topology: Topology, { keyspaceId }: Range): KeyspaceKind | undefined {
   const keyspace = topology.keyspaceById(keyspaceId);
   return keyspace && kindOf(keyspace);
+}
+
+/** Reads for repair and moves give way to requests, except during a handover: then the requests for the range wait for these reads. */
+export function mayGiveWay(topology: PlacedTopology, range: Range): boolean {
+  return topology.moveOf(range)?.step?.phase !== 'handing-over';
 }
 
 export function nameOfRange({ partition, keyspaceId }: Range): string {

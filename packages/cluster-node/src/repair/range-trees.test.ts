@@ -2,8 +2,8 @@ import { HashTree, type Listing } from '@kv/anti-entropy';
 import { CrashableFileSystem } from '@kv/lsm-storage/contract';
 import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
 import { zeroStamp } from '@kv/quorum';
-import { encodeRecordMeta, versionBytesOfMeta } from '@kv/wire';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { encodeRecordMeta, type MoveStep, versionBytesOfMeta } from '@kv/wire';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { Deletions } from '../purge/deletions.ts';
 import { defaultStrategies } from '../strategies.ts';
 import { MemoryManifest } from '../testing/memory-manifest.ts';
@@ -19,10 +19,12 @@ const numberOf = ([high = 0, low = 0]: Uint8Array): number => (high << 8) | low;
 const all = { includes: () => true, after: undefined, through: undefined, limit: 1024 };
 let engine: StorageEngine;
 let trees: RangeTrees;
+let phase: MoveStep['phase'];
 /** Each step of a read waits for this. */
 let beforeStep: () => Promise<void>;
 
 beforeEach(async () => {
+  phase = 'copying';
   beforeStep = () => Promise.resolve();
   const ports = { fileSystem: new CrashableFileSystem(), manifest: new MemoryManifest(), jobs: inlineJobs };
   engine = await StorageEngine.open({
@@ -33,7 +35,12 @@ beforeEach(async () => {
   const value = new Uint8Array(0);
   await engine.batch(keys.map((key) => ({ type: 'put', key: versionedRecords.storageKey(range, key), meta, value })));
   const keyspace = { id: 1, mode: 'eventual' };
-  const topology = { state: { partitions: 1, keyspaces: [keyspace] }, keyspaceById: () => keyspace, holds: () => true };
+  const topology = {
+    state: { partitions: 1, keyspaces: [keyspace] },
+    keyspaceById: () => keyspace,
+    holds: () => true,
+    moveOf: () => ({ step: { phase } }),
+  };
   trees = new RangeTrees({
     deletions: new Deletions(),
     ready: () => true,
@@ -83,4 +90,12 @@ it('a listing has the keys that were stored at the call, even if the range is er
   const erased = erase();
   beforeStep = () => erased;
   expect(summary(await listing)).toEqual({ entries: 1024, through: 1023 });
+});
+
+it('reads give way to requests, unless requests wait for the handover of the range', async () => {
+  const iterator = vi.spyOn(engine, 'iterator');
+  await trees.scanIn(range);
+  phase = 'handing-over';
+  await trees.list(range, all);
+  expect(iterator.mock.calls.map(([options]) => options?.background)).toEqual([true, false]);
 });

@@ -4,7 +4,7 @@ import type { ScannedEntry, TopologyKeyspace } from '@kv/wire';
 import type { Uses } from '../parts.ts';
 import type { PlacedTopology } from '../topology/places.ts';
 import type { Topology } from '../topology/topology.ts';
-import { numberOfRange, type Range, rangeNumbered, type RangeRecords, recordsIn } from './range-records.ts';
+import { mayGiveWay, numberOfRange, type Range, rangeNumbered, type RangeRecords, recordsIn } from './range-records.ts';
 import type { RangeTree } from './range-tree.ts';
 import type { SavedTree } from './trees-file.ts';
 
@@ -235,10 +235,11 @@ export class RangeTrees {
     after: Uint8Array | undefined,
     limit = Infinity,
   ): AsyncIterable<ScannedEntry[]> {
-    const { engine, slices } = this.#parts;
+    const { engine, slices, topology } = this.#parts;
     const { gte, lt } = records.rangeOf(range);
     const begin = after === undefined ? { gte } : { gt: records.storageKey(range, after) };
-    const iterator = engine.iterator({ ...begin, lt, limit, tombstones: true, values: false });
+    const background = mayGiveWay(topology(), range);
+    const iterator = engine.iterator({ ...begin, lt, limit, tombstones: true, values: false, background });
     try {
       for (;;) {
         const step = await slices.do(() => iterator.takeMany(stepEntries));
