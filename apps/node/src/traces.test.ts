@@ -97,6 +97,18 @@ async function tree(): Promise<string[]> {
   return [...new Set(below(undefined, 0))];
 }
 
+/** Nodes may still add spans to the trace of an earlier test, for a request that its client no longer waits for. */
+function spansOf(traceId: string | undefined): Recorded[] {
+  return spans.filter((span) => span.traceId === traceId);
+}
+
+/** The spans of an HTTP request and its three replicas, once all are over. */
+async function spansOfRequest(traceparent: string): Promise<Recorded[]> {
+  const own = (): Recorded[] => spansOf(traceparent.slice(3, 35));
+  await eventually(() => own().length >= 4 && own().every(({ isOver }) => isOver));
+  return own();
+}
+
 describe('a trace', () => {
   it('leads from the client through the node that it asks to all replicas', async () => {
     await kv.keyspace('default').set('a', 1, { w: 3 });
@@ -126,27 +138,28 @@ describe('a trace', () => {
     const url = `http://127.0.0.1:${cluster.ports[0]}/v1/keyspaces/default/keys/b?w=3`;
     const traceparent = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
     await fetch(url, { method: 'PUT', body: 'value', headers: { traceparent } });
-    await eventually(() => spans.length === 4 && spans.every(({ isOver }) => isOver));
-    expect(spans.map(({ name }) => name)).toEqual(['PUT', ...Array<string>(3).fill('replica-write')]);
-    expect(spans[0]).toMatchObject({ traceId: traceparent.slice(3, 35), parent: traceparent.slice(36, 52) });
+    const own = await spansOfRequest(traceparent);
+    expect(own.map(({ name }) => name)).toEqual(['PUT', ...Array<string>(3).fill('replica-write')]);
+    expect(own[0]).toMatchObject({ traceId: traceparent.slice(3, 35), parent: traceparent.slice(36, 52) });
   });
 
   it('keeps its tracestate up to the replicas, whose parents are remote', async () => {
     traceState = { serialize: () => 'ot=th:8,vendor=a b' };
     await kv.keyspace('default').set('a', 1, { w: 3 });
     await tree();
-    expect(new Set(spans.map(({ state }) => state))).toEqual(new Set(['ot=th:8,vendor=a b']));
-    expect(spans.slice(1).every(({ isParentRemote }) => isParentRemote)).toBe(true);
-    expect(spans[1]?.attributes).toEqual({ 'rpc.system': 'kv', 'rpc.method': 'put' });
+    const own = spansOf(spans.find(({ name }) => name === 'set default')?.traceId);
+    expect(new Set(own.map(({ state }) => state))).toEqual(new Set(['ot=th:8,vendor=a b']));
+    expect(own.slice(1).every(({ isParentRemote }) => isParentRemote)).toBe(true);
+    expect(own[1]?.attributes).toEqual({ 'rpc.system': 'kv', 'rpc.method': 'put' });
   });
 
   it('of an HTTP request has its tracestate and the usual attributes, but not its key', async () => {
     const port = cluster.ports[0];
-    const headers = { traceparent: '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01', tracestate: 'ot=th:8' };
+    const headers = { traceparent: '00-4bf92f3577b34da6a3ce929d0e0e4736-b7ad6b7169203331-01', tracestate: 'ot=th:8' };
     await fetch(`http://127.0.0.1:${port}/v1/keyspaces/default/keys/secret?r=3`, { headers });
-    await eventually(() => spans.length === 4 && spans.every(({ isOver }) => isOver));
-    expect(spans.map(({ state }) => state)).toEqual(Array(4).fill('ot=th:8'));
-    expect(spans[0]?.attributes).toMatchObject({
+    const own = await spansOfRequest(headers.traceparent);
+    expect(own.map(({ state }) => state)).toEqual(Array(4).fill('ot=th:8'));
+    expect(own[0]?.attributes).toMatchObject({
       'http.request.method': 'GET',
       'http.route': '/v1/keyspaces/:keyspace/keys/:key',
       'http.response.status_code': 404,
