@@ -123,7 +123,7 @@ export class KvError extends Error {
   readonly code: KvErrorCode;
   /** Trying the same again may succeed without anybody changing anything. */
   readonly retryable: boolean;
-  /** Of a write: `rejected` if nothing was stored, `unknown` if it may have been, `applied` with `SUM_UNKNOWN`. Other calls have none. */
+  /** Only writes have it: `rejected` if nothing was stored, `unknown` if it may have been, `applied` with `SUM_UNKNOWN`. */
   readonly outcome: 'rejected' | 'unknown' | 'applied' | undefined;
   /** What each replica answered, where a coordinator got so far. */
   readonly receipt: Receipt | undefined;
