@@ -26,7 +26,7 @@ const usage = [
   '       npm run e2e -- elastic [--quick]',
   '       npm run e2e -- centres [--quick]',
   '       npm run e2e -- autoscaling [--quick]',
-  '       npm run e2e -- sample --program <main.js of a release> --to <folder>',
+  '       npm run e2e -- sample --program <main.js of a release> [--backup <its kv.js>] --to <folder>',
 ].join('\n');
 
 async function main([name = '', ...args]: readonly string[]): Promise<number> {

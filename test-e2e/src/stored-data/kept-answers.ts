@@ -14,7 +14,7 @@ export interface KeptAnswer {
 const plain = ['text', 'json', 'compressed', 'empty', 'replaced', 'deleted', 'deleted-behind', 'mortal', 'expired'];
 
 /** All that a sample holds. */
-export const keysOf: readonly string[] = [
+const keysOf: readonly string[] = [
   ...[...plain, 'hinted', 'hinted-mortal', 'replaced-often', 'never-written'].map((key) => `default/keys/${key}`),
   ...plain.map((key) => `strong/keys/${key}`),
   ...['two', 'resolved', 'deleted', 'mortal'].map((key) => `siblings/keys/${key}`),
@@ -25,6 +25,12 @@ export const keysOf: readonly string[] = [
 
 /** Those that say what is stored. */
 const headerNames = ['content-type', 'etag', 'kv-version', 'kv-deadline', 'kv-context'];
+
+export async function readAnswers(keyspaces: string): Promise<KeptAnswer[]> {
+  const answers: KeptAnswer[] = [];
+  for (const key of keysOf) answers.push(await readAnswer(keyspaces, key));
+  return answers;
+}
 
 export async function readAnswer(keyspaces: string, path: string, query = ''): Promise<KeptAnswer> {
   const answer = await fetch(`${keyspaces}/${path}${query}`);

@@ -7,7 +7,7 @@ import { readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LocalCluster, type NodeLaunch } from '@kv/local-cluster';
-import { type KeptAnswer, keysOf, readAnswer, sampleFile } from './kept-answers.ts';
+import { type KeptAnswer, readAnswers, sampleFile } from './kept-answers.ts';
 
 /** Longer than any test runs after the sample was made. */
 const century = '36500d';
@@ -27,8 +27,7 @@ export async function writeSample(program: string, folder: string): Promise<read
     await ask('PUT', `${keyspaces}/default/keys/hinted`, 'while node 3 was away');
     await ask('PUT', `${keyspaces}/default/keys/hinted-mortal?ttl=${century}`, 'for a century, while node 3 was away');
     await ask('DELETE', `${keyspaces}/default/keys/deleted-behind`);
-    const answers: KeptAnswer[] = [];
-    for (const key of keysOf) answers.push(await readAnswer(keyspaces, key));
+    const answers = await readAnswers(keyspaces);
     await writeFile(join(folder, sampleFile), `${JSON.stringify(answers, undefined, 2)}\n`);
     // One member ends without closing its storage.
     cluster.node(2).kill('SIGKILL');
@@ -39,7 +38,7 @@ export async function writeSample(program: string, folder: string): Promise<read
   }
 }
 
-async function writeEverything(keyspaces: string): Promise<void> {
+export async function writeEverything(keyspaces: string): Promise<void> {
   await ask('PUT', `${keyspaces}/strong`, '{"mode":"strong"}', json);
   await ask('PUT', `${keyspaces}/siblings`, '{"conflict":"siblings"}', json);
   await ask('PUT', `${keyspaces}/mortal`, '{"ttlMs":3153600000000,"compressed":false}', json);
@@ -91,7 +90,12 @@ async function fillMemtables({ nodes, data }: LocalCluster, url: string): Promis
 
 const json = { 'content-type': 'application/json' };
 
-async function ask(method: string, url: string, body?: string, headers: Record<string, string> = {}): Promise<void> {
+export async function ask(
+  method: string,
+  url: string,
+  body?: string,
+  headers: Record<string, string> = {},
+): Promise<void> {
   const type = body === undefined ? {} : { 'content-type': 'text/plain' };
   const answer = await fetch(url, { method, headers: { ...type, ...headers }, ...(body !== undefined && { body }) });
   if (!answer.ok) throw new Error(`${method} ${url}: ${answer.status} ${await answer.text()}`);

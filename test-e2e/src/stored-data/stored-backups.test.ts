@@ -1,0 +1,52 @@
+/** Backups that earlier releases made restore whole: `testdata/backups/<commit>`. */
+import { execFile } from 'node:child_process';
+import { cp, readdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { beforeAll, expect, it } from 'vitest';
+import { bundleCommand, workspace } from '../bundled-command.ts';
+import { startCluster } from '../running-cluster.ts';
+import { makeTemporaryFolder } from '../temporary-folder.ts';
+import { type KeptAnswer, readAnswers, sampleFile } from './kept-answers.ts';
+import { type BackupAnswers, backupsFolder } from './write-backup-sample.ts';
+
+const samples = join(workspace, 'test-e2e/testdata/backups');
+
+beforeAll(bundleCommand, 120_000);
+
+it.each(await readdir(samples))('restores the backups that %s made', { timeout: 120_000 }, async (release) => {
+  await using folder = await makeTemporaryFolder();
+  await using running = await startCluster();
+  await cp(join(samples, release, backupsFolder), folder.path, { recursive: true });
+  const kept = JSON.parse(await readFile(join(samples, release, sampleFile), 'utf8')) as BackupAnswers;
+  const kv = async (...args: string[]): Promise<string> => {
+    const env = { ...process.env, KV_URL: running.connection };
+    return (await promisify(execFile)(process.execPath, [join(workspace, 'dist/cli/kv.js'), ...args], { env })).stdout;
+  };
+  expect((await kv('backup', '--to', folder.path, '--verify')).match(/ is good: /g)).toHaveLength(2);
+  const all = ['default', 'strong', 'siblings', 'mortal'].flatMap((name) => ['--keyspace', name]);
+  for (const [name, answers] of Object.entries(kept)) {
+    expect(await kv('restore', '--from', folder.path, '--name', name, ...all)).not.toContain('damaged');
+    const restored = await readAnswers(`${running.url(1)}/v1/keyspaces`);
+    expect(restored.map(contentOf)).toEqual(answers.map(contentOf));
+    // A restore writes the time that is left, so a deadline moves by the time that its write takes.
+    const moved = restored.map((answer, index) => Math.abs(deadlineOf(answer) - deadlineOf(answers[index])));
+    expect(Math.max(...moved)).toBeLessThan(60_000);
+  }
+});
+
+function deadlineOf(answer: KeptAnswer | undefined): number {
+  return new Date(answer?.headers['kv-deadline'] ?? 0).getTime();
+}
+
+/** Leaves out versions, ids and epochs, which a restore gives anew. */
+function contentOf({ path, status, headers, body }: KeptAnswer): unknown {
+  if (status === 300) {
+    const { siblings } = JSON.parse(body) as { siblings: { contentType: string; value: string }[] };
+    return { path, siblings: siblings.map(({ contentType, value }) => `${contentType} ${value}`).sort() };
+  }
+  if (path.includes('/') || status !== 200) return { path, status, body, type: headers['content-type'] };
+  const settings = JSON.parse(body) as Record<string, unknown>;
+  const known = ['name', 'replicas', 'mode', 'conflict', 'sloppy', 'readLevel', 'writeLevel', 'ttlMs', 'compressed'];
+  return { path, settings: known.map((name) => settings[name]) };
+}
