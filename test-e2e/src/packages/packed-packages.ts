@@ -41,15 +41,15 @@ export class PackedPackages {
     return found;
   }
 
-  /** Makes an empty project with these packages. @returns its folder */
-  async install(name: string, packages: readonly string[]): Promise<string> {
+  /** Makes an empty project with these packages. @param variables more of the environment of npm @returns its folder */
+  async install(name: string, packages: readonly string[], variables: NodeJS.ProcessEnv = {}): Promise<string> {
     const home = join(this.#folder, name);
     await mkdir(join(home, 'src'), { recursive: true });
     // npm 12 needs to be told that it may run install scripts, and install from git.
     const allowScripts = { 'better-sqlite3': true, 'zstd-napi': true };
     await writeFile(join(home, 'package.json'), JSON.stringify({ private: true, type: 'module', allowScripts }));
     const argv = ['install', '--prefer-offline', '--allow-git=all', ...packages];
-    await run('npm', argv, { cwd: home, env: this.environment });
+    await run('npm', argv, { cwd: home, env: { ...this.environment, ...variables } });
     return home;
   }
 }
