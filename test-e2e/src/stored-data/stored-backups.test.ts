@@ -26,7 +26,9 @@ it.each(await readdir(samples))('restores the backups that %s made', { timeout: 
   expect((await kv('backup', '--to', folder.path, '--verify')).match(/ is good: /g)).toHaveLength(2);
   const all = ['default', 'strong', 'siblings', 'mortal'].flatMap((name) => ['--keyspace', name]);
   for (const [name, answers] of Object.entries(kept)) {
-    expect(await kv('restore', '--from', folder.path, '--name', name, ...all)).not.toContain('damaged');
+    const said = await kv('restore', '--from', folder.path, '--name', name, ...all);
+    expect(said).not.toContain('damaged');
+    expect(said.includes('did not list its segments')).toBe(release === '7e47b67' && name !== 'plain');
     const restored = await readAnswers(`${running.url(1)}/v1/keyspaces`);
     expect(restored.map(contentOf)).toEqual(answers.map(contentOf));
     // A restore writes the time that is left, so a deadline moves by the time that its write takes.

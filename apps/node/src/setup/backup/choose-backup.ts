@@ -13,7 +13,7 @@ export interface ChosenBackup extends Backup {
 
 export interface Choice {
   readonly backup: ChosenBackup;
-  /** A sentence for each damaged file that may hide a later moment. */
+  /** Sentences about files that may hide a later moment, or end before the chosen one. */
   readonly warnings: readonly string[];
 }
 
@@ -34,7 +34,13 @@ export async function chooseBackup(target: Target, name: string | undefined, at:
   if (best === undefined) throw refuse(`${at?.toISOString()} is not in ${target.name}, which has ${timesIn(spans)}`);
   const newest = [...new Map(candidates.toReversed().map((span) => [originOf(span.document), span])).values()];
   if (newest.length > 1) throw refuse(askForName(target, newest));
-  return { backup: asOf(best, at ?? best.latest), warnings };
+  const backup = asOf(best, at ?? best.latest);
+  if (backup.log !== undefined && backup.log.marks === undefined) {
+    warnings.push(
+      'release 0.2.0 copied this log, and did not list its segments: if the last ones are lost, it ends earlier',
+    );
+  }
+  return { backup, warnings };
 }
 
 function asOf({ name, document, created, index }: BackupSpan, until: Date): ChosenBackup {
