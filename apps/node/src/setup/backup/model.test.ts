@@ -2,6 +2,7 @@
  * Random writes, backups, kills, removals and damage in one target. The model is the contents of the keyspace at each moment that a backup
  * has claimed. KV_MODEL_RUNS=200 runs more sequences, from a new seed.
  */
+import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -51,25 +52,23 @@ class MortalTarget extends FolderTarget {
 }
 
 const changes = fc.oneof({ arbitrary: fc.constant(Infinity), weight: 2 }, fc.nat(30));
-const harm = fc.constantFrom('flip', 'cut', 'empty', 'remove');
-const step = fc.oneof(
+const command = fc.oneof(
   {
     weight: 3,
     arbitrary: fc.record({ kind: fc.constant('backup'), keep: fc.constantFrom(1, 2, 3, Infinity), changes }),
   },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant('follow'), fetches: fc.nat(3), changes }) },
-  {
-    weight: 4,
-    arbitrary: fc.record({
-      kind: fc.constant('damage'),
-      pattern: fc.constantFrom(/\.json$/, /\.run-/, /manifest/, /\.log-/, /\.log$/, /until$/),
-      harm,
-      count: fc.integer({ min: 1, max: 4 }),
-      place: fc.nat(),
-    }),
-  },
 );
-type Step = typeof step extends fc.Arbitrary<infer Value> ? Value : never;
+const damage = fc.record({
+  pattern: fc.constantFrom(/\.json$/, /\.run-/, /\.values-/, /^files.*-\w{64}$/, /manifest/, /\.log$/, /until$/),
+  harm: fc.constantFrom('flip', 'cut', 'empty', 'remove'),
+  count: fc.integer({ min: 1, max: 4 }),
+  place: fc.nat(),
+});
+/** A command, and the damage that the next one finds. */
+const round = fc.tuple(command, fc.array(damage, { maxLength: 2 }));
+
+type Drawn<Arbitrary> = Arbitrary extends fc.Arbitrary<infer Value> ? Value : never;
 type Contents = Readonly<Record<string, unknown>>;
 
 class Trial {
@@ -78,8 +77,7 @@ class Trial {
   readonly #claimed = new Map<string, Contents>();
   #writes = 0;
 
-  async take(step: Step, name: string): Promise<void> {
-    if (step.kind === 'damage') return this.#damage(step);
+  async run(step: Drawn<typeof command>, name: string): Promise<void> {
     const before = await this.good();
     const target = new MortalTarget(this.folder, step.changes);
     const isKilled = await (step.kind === 'backup'
@@ -139,11 +137,13 @@ class Trial {
   /** Adds a key, replaces one and deletes one. */
   async #write(): Promise<Contents> {
     const [values, n] = [kv.keyspace('default'), (this.#writes += 1)];
-    await Promise.all([values.set(`${n}`, n), values.set('last', n), values.delete(`${n - 3}`)]);
+    // It does not compress, so it goes to a value file, which backups share for longer than a run.
+    const large = createHash('shake256', { outputLength: 8000 }).update(`${n}`).digest('base64');
+    await Promise.all([values.set(`${n}`, large), values.set('last', n), values.delete(`${n - 3}`)]);
     return contents();
   }
 
-  #damage({ pattern, harm, count, place }: Step & { kind: 'damage' }): void {
+  damage({ pattern, harm, count, place }: Drawn<typeof damage>): void {
     const all = readdirSync(this.folder, { recursive: true, encoding: 'utf8' });
     const paths = all
       .filter((file) => pattern.test(file))
@@ -176,10 +176,13 @@ async function contents(): Promise<Contents> {
 const runs = process.env['KV_MODEL_RUNS'];
 
 it('every backup that is listed as good restores exactly', { timeout: runs === undefined ? 180_000 : 0 }, async () => {
-  const property = fc.asyncProperty(fc.array(step, { minLength: 8, maxLength: 14 }), async (steps) => {
+  const property = fc.asyncProperty(fc.array(round, { minLength: 5, maxLength: 7 }), async (rounds) => {
     const trial = new Trial();
     try {
-      for (const [index, each] of steps.entries()) await trial.take(each, `${each.kind}-${index}`);
+      for (const [index, [step, damages]] of rounds.entries()) {
+        await trial.run(step, `${step.kind}-${index}`);
+        for (const each of damages) trial.damage(each);
+      }
       await trial.restoreAll();
     } finally {
       rmSync(trial.folder, { recursive: true, maxRetries: 3 });

@@ -1,4 +1,5 @@
 /** A backup that reports success is good, and `--keep` removes only what good backups make needless. */
+import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -48,8 +49,16 @@ const documentOf = (name: string): BackupDocument =>
 const change = (name: string, fields: Partial<BackupDocument>): void =>
   writeFileSync(join(folder, `${name}.json`), JSON.stringify({ ...documentOf(name), ...fields }));
 const fileOf = (name: string, kind: string): string =>
-  join(folder, filesOf(documentOf(name)).find((file) => file.includes(kind)) ?? '');
+  join(
+    folder,
+    filesOf(documentOf(name))
+      .sort()
+      .findLast((file) => file.includes(kind)) ?? '',
+  );
 const daysAgo = (days: number): string => new Date(Date.now() - days * 86_400_000).toISOString();
+
+/** A large value gets a value file, which later backups share. A compaction may replace a run at any time. */
+const writeLargeValue = (): Promise<unknown> => kv.keyspace('default').set('0', randomBytes(8000));
 
 async function ageMetric(): Promise<number | undefined> {
   const metrics = await (await fetch(`http://127.0.0.1:${cluster.ports[0]}/metrics`)).text();
@@ -74,10 +83,11 @@ it.each([
   ['cut to no bytes', (file: string) => truncateSync(file)],
   ['changed', (file: string) => writeFileSync(file, readFileSync(file).fill(1, 40, 41))],
 ])('a file that was %s is copied again', async (_, damage) => {
+  await writeLargeValue();
   await backUp('monday');
-  damage(fileOf('monday', '.run-'));
+  damage(fileOf('monday', '.values-'));
   await expect(verify()).rejects.toThrow(
-    /backup monday is damaged: files.*\.run-.* does not match its checksum\n1 of 1/,
+    /backup monday is damaged: files.*\.values-.* does not match its checksum\n1 of 1/,
   );
   expect(await backUp('tuesday', '--keep', '1')).toMatch(/and was copied again\n.*\nbackup monday is removed$/);
   expect(await verify()).toContain('backup tuesday is good');
@@ -146,9 +156,12 @@ it('with --follow, the last days stay however many backups they have, and one go
 });
 
 it('a backup fails and removes nothing if the only copy of some keys is damaged on its node', async () => {
+  await writeLargeValue();
   await backUp('good');
-  const run = readdirSync(cluster.dataFolder(0)).find((file) => file.endsWith('.run')) ?? '';
-  const path = join(cluster.dataFolder(0), run);
+  const newest = readdirSync(cluster.dataFolder(0))
+    .sort()
+    .findLast((file) => file.endsWith('.values'));
+  const path = join(cluster.dataFolder(0), newest ?? '');
   writeFileSync(path, readFileSync(path).fill(1, 80, 90));
   await expect(backUp('bad', '--keep', '1')).rejects.toThrow(/^the disk of node-1 is damaged: .*\nno backup is made/);
   expect(names()).toEqual(['good']);
