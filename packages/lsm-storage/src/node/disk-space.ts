@@ -7,8 +7,10 @@ const usualBlockBytes = 4096;
 const blockBytesByFolder = new Map<string, number>();
 
 /** Returns the size of the disk on which the folder lies, and the bytes that this user may still fill. */
-export function diskSpaceOf(folder: string): { readonly free: number; readonly total: number } {
-  const stats = statfsSync(folder);
+export function diskSpaceOf(
+  folder: string,
+  stats: StatsFs = statfsSync(folder),
+): { readonly free: number; readonly total: number } {
   const blockBytes = blockBytesOf(resolve(folder), stats);
   return { free: stats.bavail * blockBytes, total: stats.blocks * blockBytes };
 }
