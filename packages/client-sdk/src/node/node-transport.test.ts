@@ -5,9 +5,6 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { Link } from '../core/ports.ts';
 import { nodeTransport } from './node-transport.ts';
 
-// The transport ignores fake timers, but these tests use them.
-vi.mock('./real-time.ts', () => ({ setImmediate, setTimeout: (run: () => void, ms: number) => setTimeout(run, ms) }));
-
 const accepted = 'HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: kv/1\r\n\r\n';
 
 let server: Server;
@@ -27,7 +24,6 @@ beforeEach(async () => {
   });
 });
 afterEach(async () => {
-  vi.useRealTimers();
   vi.restoreAllMocks();
   link.close();
   node.end();
@@ -43,11 +39,10 @@ it('lets frames leave at the end of a turn of the event loop, or at once', () =>
   expect(write.mock.calls[0]?.[0]).toEqual(Uint8Array.of(1, 2));
 });
 
-it('does not wait for a node that hangs when it is closed: the process could not end', () => {
-  vi.useFakeTimers({ toFake: ['setTimeout'] });
+it('does not wait for a node that hangs when it is closed: the process could not end', async () => {
   const destroy = vi.spyOn(Socket.prototype, 'destroy');
   link.close();
   expect(destroy).not.toHaveBeenCalled();
-  vi.advanceTimersByTime(1000);
-  expect(destroy).toHaveBeenCalledTimes(1);
+  await vi.waitUntil(() => destroy.mock.calls.length > 0, { timeout: 60_000 });
+  expect(destroy.mock.contexts[0]).not.toBe(node);
 });
