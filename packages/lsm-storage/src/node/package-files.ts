@@ -11,7 +11,7 @@ import { StorageError } from '../core/errors.ts';
 
 const PACKAGE = '@kv/lsm-storage';
 /** The version in package.json, which a bundle does not contain. */
-export const VERSION = '0.2.0';
+export const VERSION = '0.3.0';
 
 /** What runs while this module is loaded. */
 const LOADING = runningFiles();
