@@ -6,6 +6,7 @@ import { startNode, type RunningNode } from './compose.ts';
 import { type Config, helpText, readConfig } from './config.ts';
 import type { ProcessLog } from './system/log.ts';
 import { withoutEcho } from './system/signals.ts';
+import { spaceOutCollections } from './system/space-out-collections.ts';
 import { advisedThreads, threadPool } from './system/thread-pool.ts';
 
 /** What a starter hears over IPC. */
@@ -23,6 +24,7 @@ const tellWithinMs = 500;
 type Host = Pick<NodeJS.Process, 'argv' | 'env' | 'on' | 'send' | 'exit' | 'stdout' | 'stderr'>;
 
 export function runProcess(host: Host): void {
+  spaceOutCollections();
   const lifecycle = new Lifecycle(host);
   lifecycle.start().catch((error: unknown) => lifecycle.fail(error));
 }
