@@ -135,6 +135,7 @@ class Node implements RunningNode {
     const faults = new RecurringFaults({ clock: systemClock, log });
     this.#ticking = setInterval(() => {
       faults.tick();
+      framePool.clear();
       // If it fails, it is tried again soon.
       this.#makeRoom().catch(() => undefined);
     }, faultTickMs).unref();

@@ -4,8 +4,6 @@
  */
 
 const minBytes = 256;
-/** Spare memory beyond this is left to the garbage collector. */
-const maxSpareBytes = 16 * 1024 * 1024;
 
 /** A class of its own tells the pool's memory from all other memory. */
 class PooledBuffer extends ArrayBuffer {
@@ -15,7 +13,13 @@ class PooledBuffer extends ArrayBuffer {
 export class FramePool {
   /** By their size. */
   readonly #spares = new Map<number, PooledBuffer[]>();
+  readonly #maxSpareBytes: number;
   #spareBytes = 0;
+
+  /** @param maxSpareBytes spare memory beyond this is left to the garbage collector */
+  constructor(maxSpareBytes: number = 16 * 1024 * 1024) {
+    this.#maxSpareBytes = maxSpareBytes;
+  }
 
   /** `length` bytes, which still hold what their last use wrote. Memory that is never given back is collected as garbage. */
   take(length: number): Uint8Array<ArrayBuffer> {
@@ -32,15 +36,18 @@ export class FramePool {
     if (!(buffer instanceof PooledBuffer) || !buffer.isTaken) return;
     buffer.isTaken = false;
     const size = buffer.byteLength;
-    if (this.#spareBytes + size > maxSpareBytes) {
-      // Also drops the sizes that are no longer asked for.
-      this.#spares.clear();
-      this.#spareBytes = 0;
-    }
+    // This also drops the sizes that are no longer asked for.
+    if (this.#spareBytes + size > this.#maxSpareBytes) this.clear();
     this.#spareBytes += size;
     const spares = this.#spares.get(size);
     if (spares === undefined) this.#spares.set(size, [buffer]);
     else spares.push(buffer);
+  }
+
+  /** Leaves all spare memory to the garbage collector. */
+  clear(): void {
+    this.#spares.clear();
+    this.#spareBytes = 0;
   }
 }
 
