@@ -13,6 +13,7 @@ import {
   type FramePool,
   isEmptySetMeta,
   isTombstoneMeta,
+  packingOfMeta,
   plainMeta,
   type ReplicaReadReply,
   type SiblingValue,
@@ -119,7 +120,7 @@ export function plainRecord(
   const { meta } = record;
   const told = plainMeta(meta);
   if (told === meta) return record;
-  const { codec: used, rawLength } = decodeRecordMeta(meta) as ValueMeta;
+  const { codec: used, rawLength } = packingOfMeta(meta);
   return { meta: told, value: unpackValue({ codec: used, rawLength, bytes: record.value }, codec, pool) };
 }
 

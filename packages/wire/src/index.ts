@@ -57,6 +57,7 @@ export {
   isEmptySetMeta,
   isSiblingSetMeta,
   isTombstoneMeta,
+  packingOfMeta,
   plainMeta,
   type RecordMeta,
   type SiblingSetMeta,

@@ -12,6 +12,7 @@ import {
   isSiblingSetMeta,
   isTombstoneMeta,
   maxMetaBytes,
+  packingOfMeta,
   plainMeta,
   type RecordMeta,
   valueCodecs,
@@ -33,6 +34,7 @@ describe('record meta', () => {
         expect(deadlineOfMeta(bytes)).toBe(record.kind === 'tombstone' ? undefined : record.deadline);
         const plain = record.kind === 'value' ? { ...record, codec: valueCodecs.plain } : record;
         expect(decodeRecordMeta(plainMeta(bytes))).toStrictEqual(plain);
+        if (record.kind === 'value') expect(record).toMatchObject(packingOfMeta(bytes));
         expect(decodeRecordMeta(bytes)).toStrictEqual(record);
       }),
       { numRuns: 1000 },

@@ -195,11 +195,22 @@ export function deadlineOfMeta(meta: Uint8Array): number | undefined {
 /** The meta that a value has once it is decompressed: the very same where it is plain. @throws WireError */
 export function plainMeta(meta: Uint8Array): Uint8Array {
   checkLayout(meta);
-  const codecAt = versionEnd + (meta[versionEnd] === 1 ? 1 + u64.minSize : 1);
+  const codecAt = codecPositionIn(meta);
   if (meta[1] !== valueKind || meta[codecAt] === valueCodecs.plain) return meta;
   const plain = copyBytes(meta);
   plain[codecAt] = valueCodecs.plain;
   return plain;
+}
+
+/** How the bytes of a value are stored, without decoding the rest. The meta must be that of a value. @throws WireError */
+export function packingOfMeta(meta: Uint8Array): Pick<ValueMeta, 'codec' | 'rawLength'> {
+  checkLayout(meta);
+  const codecAt = codecPositionIn(meta);
+  return { codec: meta[codecAt] ?? valueCodecs.plain, rawLength: wordAt(meta, codecAt + 1) >>> 0 };
+}
+
+function codecPositionIn(meta: Uint8Array): number {
+  return versionEnd + (meta[versionEnd] === 1 ? 1 + u64.minSize : 1);
 }
 
 /** Whether the record is a set of siblings, without decoding the rest. @throws WireError */
