@@ -2,8 +2,16 @@
  * The hints that this member keeps: records for owners that were away when they were written, durable like any other
  * record, and counted. Of the records for one key and one owner the highest version stays, as it would at the owner.
  */
-import type { Decide, IteratorOptions, KeyedMeta } from '@kv/lsm-storage/core';
-import { compareStamps, HintLedger, type HintLimits, type Stamp, type Version, zeroStamp } from '@kv/quorum';
+import type { Decide, IteratorOptions, KeyedMeta, ReadOptions } from '@kv/lsm-storage/core';
+import {
+  compareStamps,
+  type HintAdmission,
+  HintLedger,
+  type HintLimits,
+  type Stamp,
+  type Version,
+  zeroStamp,
+} from '@kv/quorum';
 import {
   compareMetas,
   decodeHintKey,
@@ -80,11 +88,14 @@ export class HintStore {
     this.recount(this.#uncounted);
   }
 
-  keep(hint: HintKey, record: StoredRecord, { kept, failed }: KeepCallbacks): void {
+  keep(hint: HintKey & ReadOptions, record: StoredRecord, { kept, failed }: KeepCallbacks): void {
     const { engine, clock, counters, hlc, failures, watermarks, sealedUpTo } = this.#dependencies;
     const [bytes, version] = [bytesOf(hint.key, record.meta), versionOfMeta(record.meta)];
-    const isClosed = this.#dependencies.isClosed?.() === true;
-    const admission = isClosed ? 'full' : this.ledger.admit(hint.intendedOwner, bytes, version.ms, clock.wallMs());
+    const admit = (): HintAdmission =>
+      this.#dependencies.isClosed?.() === true
+        ? 'full'
+        : this.ledger.admit(hint.intendedOwner, bytes, version.ms, clock.wallMs());
+    let admission = admit();
     const refuse = (cause: 'full' | 'too-old'): void => {
       this.tellDropped(hint, 1, cause);
       failed(cause === 'full' ? 'HINTS_FULL' : 'HINT_TOO_OLD');
@@ -92,16 +103,15 @@ export class HintStore {
     if (admission !== 'admitted') return refuse(admission);
     let undo: (() => void) | undefined;
     let isBelow = false;
-    let isTooLate = false;
     const decide: Decide = (current, incoming, currentValue) => {
       const decision = this.#dependencies.decide(current, incoming, currentValue);
       if (decision === 'keep') return decision;
       // The write may have been deleted, and its tombstone purged since.
       const seals = [watermarks.of(hint).hintsSealed, sealedUpTo?.() ?? zeroStamp];
       isBelow = seals.some((sealed) => compareStamps(version, sealed) <= 0);
-      // The store may have been closed while this write waited for the disk.
-      isTooLate = this.#dependencies.isClosed?.() === true;
-      if (isBelow || isTooLate) return 'keep';
+      // The store may have been closed or filled while this write waited for the disk.
+      admission = admit();
+      if (isBelow || admission !== 'admitted') return 'keep';
       const meta = decision === 'replace' ? incoming : decision.meta;
       const missing = isTombstoneMeta(meta) ? undefined : failures.room.missing;
       if (missing !== undefined) throw missing;
@@ -113,17 +123,18 @@ export class HintStore {
         counters.writesBelowWatermark += 1;
         return failed('BELOW_WATERMARK');
       }
-      if (isTooLate) return refuse('full');
+      if (admission !== 'admitted') return refuse(admission);
       counters.hintsKept += 1;
       const held = versionOfMeta(meta);
       hlc.merge(held);
       kept(held);
     };
     const offer = { ...nothing, meta: record.meta, value: record.value };
-    const write = engine.apply(encodeHintKey(hint), offer, decide, { needs: 'meta' });
+    const write = engine.apply(encodeHintKey(hint), offer, decide, { needs: 'meta', deadlineMs: hint.deadlineMs });
     failures.follow(this.#written(write), isKept, (failure) => {
       undo?.();
-      failed(failure);
+      if (failure === 'BUSY') refuse('full');
+      else failed(failure);
     });
   }
 

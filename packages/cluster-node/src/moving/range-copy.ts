@@ -199,7 +199,7 @@ export class RangeCopy {
     const add = ({ key, meta, value = noBytes }: CopiedEntry): Promise<unknown> =>
       new Promise((done, rejected) => {
         const failed = (): void => rejected(new Interrupted());
-        replica.write({ ...range, key }, { meta, value }, done, failed, readUnder);
+        replica.write({ ...range, key, background: true }, { meta, value }, done, failed, readUnder);
       });
     await Promise.all(there.map(add));
   }

@@ -162,7 +162,11 @@ export class AcceptorStore {
       if (gone !== undefined) return failed(gone);
       const offer = { ...nothing, makesRoom };
       // A promise is stored together with the present value, and its reply carries this value.
-      const read = { needs: offered === undefined ? 'value' : 'meta', deadlineMs: place.deadlineMs } as const;
+      const read = {
+        needs: offered === undefined ? 'value' : 'meta',
+        deadlineMs: place.deadlineMs,
+        background: place.background,
+      } as const;
       writeRecord(this.#dependencies, registers, place, { offer, decide, read, written: () => done(reply), failed });
     };
     ceiling.cover(ballot, serve, failed, makesRoom);

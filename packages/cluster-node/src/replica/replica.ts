@@ -92,7 +92,7 @@ export class Replica {
    * @param makesRoom it is a deletion: on a full disk it may use what is held back for these
    */
   writeSibling(
-    place: RecordPlace,
+    place: ReadPlace,
     { id, makesRoom }: { readonly id: Version; readonly makesRoom: boolean },
     change: (set: SiblingSet<SiblingValue>) => SiblingSet<SiblingValue>,
     done: (made: GivenWrite | Refusal) => void,

@@ -150,7 +150,7 @@ export class StorageEngine extends StoreReads {
    * the key is durable. Everything is copied before the call returns.
    *
    * Without `options` it reads what is there within the call. With them it reads as `get` does, and decides when it has read.
-   * Writes keep the order of their calls even so; only an `apply` of another key may overtake it.
+   * Writes keep the order of their calls even so; only a write of one other key may overtake it.
    *
    * Fails with `INVALID_ARGUMENT`, `CLOSED`, `POISONED`, `DISK_FULL`, or with what went wrong in reading what is there.
    */

@@ -18,7 +18,7 @@ import type { Store } from './store/store.ts';
 import type { ValuePacker } from './value-packer.ts';
 import { addTo, addVersion, checkBatch, checkEntry, checkVersion, copyOperation, makesRoom } from './write.ts';
 import type { BatchOperation, PutOptions } from './write.ts';
-import { WaitingWrites } from './waiting-writes.ts';
+import { WaitingWrites, type Turn } from './waiting-writes.ts';
 
 export interface ApplyOptions extends ReadOptions {
   /** What is read ahead for the decision. If it asks for a value after `meta`, that is read within the call. */
@@ -68,20 +68,26 @@ export class StoreWriter {
   put(key: Uint8Array, value: Uint8Array, options: PutOptions): Promise<void> {
     const { meta = NO_BYTES, deadline = 0 } = options;
     checkEntry(key, meta, value, deadline);
-    if (!this.#waiting.isEmpty) return this.batch([{ ...options, type: 'put', key, value }]);
-    return this.#write(key, hashKey(key), meta, deadline, value, options.makesRoom);
+    const hash = hashKey(key);
+    if (this.#waiting.holdsBack(hash))
+      return this.#writeLater([{ ...options, type: 'put', key, value }], this.#waiting.ofKey(hash));
+    return this.#write(key, hash, meta, deadline, value, options.makesRoom);
   }
 
   delete(key: Uint8Array): Promise<void> {
     checkEntry(key, NO_BYTES, NO_BYTES, 0);
-    if (!this.#waiting.isEmpty) return this.batch([{ type: 'delete', key }]);
-    return this.#write(key, hashKey(key), NO_BYTES, 0, undefined);
+    const hash = hashKey(key);
+    if (this.#waiting.holdsBack(hash)) return this.#writeLater([{ type: 'delete', key }], this.#waiting.ofKey(hash));
+    return this.#write(key, hash, NO_BYTES, 0, undefined);
   }
 
   batch(operations: readonly BatchOperation[]): Promise<void> {
     const bytes = checkBatch(operations);
     if (this.#waiting.isEmpty) return this.#writeBatch(operations, bytes);
-    return this.#batchLater(operations.map(copyOperation), bytes);
+    const fence = this.#waiting.fence();
+    // Requests wait behind the fence, so the reads before it must not give way to them.
+    this.#use.readQueue.hurryUntil(fence.earlier);
+    return this.#writeLater(operations, fence);
   }
 
   /** Resolves when the writes that wait for the disk now have their place, or have failed; `undefined`: none waits. */
@@ -116,7 +122,7 @@ export class StoreWriter {
     reading: Promise<RunsRead> | undefined,
     decideOn: (entry: PresentEntry | undefined) => void,
   ): Promise<void> {
-    const turn = this.#waiting.decision(search.hash);
+    const turn = this.#waiting.ofKey(search.hash);
     try {
       // The turn must not end before the earlier ones, not even by a failed read.
       if (turn.earlier !== undefined) await Promise.allSettled([turn.earlier, reading]);
@@ -131,13 +137,13 @@ export class StoreWriter {
     }
   }
 
-  async #batchLater(operations: readonly BatchOperation[], bytes: number): Promise<void> {
-    const turn = this.#waiting.fence();
+  async #writeLater(given: readonly BatchOperation[], turn: Turn): Promise<void> {
+    const operations = given.map(copyOperation);
     try {
       await turn.earlier;
       this.#assertNotPoisoned();
       // Not awaited: the turn ends when the batch has its place, long before it is durable.
-      return this.#writeBatch(operations, bytes);
+      return this.#writeBatch(operations, checkBatch(operations));
     } finally {
       turn.end();
     }

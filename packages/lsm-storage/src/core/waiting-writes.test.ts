@@ -29,10 +29,11 @@ describe('a decision that waits for the disk', () => {
     const { engine, reads } = await storeOnDisk(['a', 'b']);
     const cold = [append(engine, 'a', 'x'), append(engine, 'b', 'y')];
     await append(engine, 'new', 'z');
+    await engine.put(bytes('other'), bytes('p'));
     expect([reads.held, await isSettled(Promise.race(cold))]).toEqual([2, false]);
     reads.release();
     await Promise.all(cold);
-    expect(Object.fromEntries(contentsOf(engine))).toEqual({ a: '-x', b: '-y', new: 'z' });
+    expect(Object.fromEntries(contentsOf(engine))).toEqual({ a: '-x', b: '-y', new: 'z', other: 'p' });
   });
 
   it('is not overtaken by an empty batch, which callers use to wait for all earlier writes', async () => {
@@ -45,12 +46,25 @@ describe('a decision that waits for the disk', () => {
     expect(valueAt(engine, 'a')).toBe('-x');
   });
 
+  it('stops giving way once a batch waits for it, because all later writes wait for the batch', async () => {
+    const keys = Array.from({ length: 20 }, (_, n) => `key${n}`);
+    const { engine, reads } = await storeOnDisk(keys);
+    const [offered, options] = [{ meta: NO_META, value: NO_META }, { needs: 'meta', background: true } as const];
+    const writes = keys.map((key) => engine.apply(bytes(key), offered, () => 'keep', options));
+    await turns();
+    expect(reads.held).toBe(8);
+    const barrier = engine.batch([]);
+    expect(reads.held).toBe(20);
+    reads.release();
+    await Promise.all([...writes, barrier]);
+  });
+
   it('has copied its arguments, as have the writes behind it', async () => {
     const { engine, reads } = await storeOnDisk(['a']);
     const [key, value, other] = [bytes('a'), bytes('v'), bytes('b')];
     const writes = [
       engine.apply(key, { meta: NO_META, value }, () => 'replace', { needs: 'meta' }),
-      engine.put(other, value),
+      engine.batch([{ type: 'put', key: other, value }]),
     ];
     for (const each of [key, value, other]) each.fill(0);
     reads.release();

@@ -1,7 +1,7 @@
 /**
- * Keeps writes in the order of their calls while some of them wait for the disk. A decision about one key may overtake
- * decisions about other keys. Every other write is a fence: it overtakes nothing, and nothing overtakes it. So an empty batch
- * still waits for all earlier writes, and a range deletion still removes them.
+ * Keeps writes in the order of their calls while some of them wait for the disk. A write of one key may overtake writes of other
+ * keys. A batch is a fence: it overtakes nothing, and nothing overtakes it. So an empty batch still waits for all earlier writes, and a
+ * range deletion still removes them.
  */
 
 /** A write that waits. */
@@ -15,29 +15,29 @@ export interface Turn {
 export class WaitingWrites {
   /** The last fence, until it ends. */
   #fence: Promise<void> | undefined;
-  /** The last decision behind that fence for each hash of a key, until it ends. Keys that share a hash merely wait longer. */
-  readonly #decisions: Map<number, Promise<void>> = new Map();
+  /** The last write behind that fence for each hash of a key, until it ends. Keys that share a hash merely wait longer. */
+  readonly #ofKeys: Map<number, Promise<void>> = new Map();
 
   get isEmpty(): boolean {
-    return this.#fence === undefined && this.#decisions.size === 0;
+    return this.#fence === undefined && this.#ofKeys.size === 0;
   }
 
-  /** Whether a decision about a key with this hash must wait for earlier writes. */
+  /** Whether a write of a key with this hash must wait for earlier writes. */
   holdsBack(hash: number): boolean {
-    return this.#fence !== undefined || (this.#decisions.size > 0 && this.#decisions.has(hash));
+    return this.#fence !== undefined || (this.#ofKeys.size > 0 && this.#ofKeys.has(hash));
   }
 
   /** Resolves when all writes that wait now have their place; `undefined`: none waits. */
   all(): Promise<unknown> | undefined {
-    return this.isEmpty ? undefined : Promise.all([this.#fence, ...this.#decisions.values()]);
+    return this.isEmpty ? undefined : Promise.all([this.#fence, ...this.#ofKeys.values()]);
   }
 
-  decision(hash: number): Turn {
-    const earlier = this.#decisions.get(hash) ?? this.#fence;
+  ofKey(hash: number): Turn {
+    const earlier = this.#ofKeys.get(hash) ?? this.#fence;
     const { ended, end } = ending(() => {
-      if (this.#decisions.get(hash) === ended) this.#decisions.delete(hash);
+      if (this.#ofKeys.get(hash) === ended) this.#ofKeys.delete(hash);
     });
-    this.#decisions.set(hash, ended);
+    this.#ofKeys.set(hash, ended);
     return { earlier, end };
   }
 
@@ -46,7 +46,7 @@ export class WaitingWrites {
     const { ended, end } = ending(() => {
       if (this.#fence === ended) this.#fence = undefined;
     });
-    this.#decisions.clear();
+    this.#ofKeys.clear();
     this.#fence = ended;
     return { earlier, end };
   }

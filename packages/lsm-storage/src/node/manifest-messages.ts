@@ -7,13 +7,15 @@ import type { ThreadError } from './thread-errors.ts';
 /** The first message for a manifest. Its calls and their replies then use the ports. */
 export interface OpenManifest {
   readonly directory: string;
+  /** The path of a copy in the directory, which is opened instead. */
+  readonly copy: string | undefined;
   readonly port: MessagePort;
   /** For calls whose caller blocks. It waits on `replied`, which the thread sets to 1 after each reply. */
   readonly blockingPort: MessagePort;
   readonly replied: Int32Array;
 }
 
-export type ManifestMethod = keyof Omit<Manifest, 'loadPage' | 'openCopy'>;
+export type ManifestMethod = keyof Omit<Manifest, 'loadPage' | 'loadPageKeys' | 'openCopy'>;
 
 export interface ManifestCall {
   readonly id: number;

@@ -2,20 +2,24 @@
 
 import { parentPort } from 'node:worker_threads';
 import type { Manifest } from '../core/index.ts';
-import { openManifestFile } from './manifest-file.ts';
+import { copiesIn, openManifestFile } from './manifest-file.ts';
 import type { ManifestCall, ManifestReply, OpenManifest } from './manifest-messages.ts';
 import { packError } from './thread-errors.ts';
 
-async function replyTo(manifest: Manifest, { id, method, given }: ManifestCall): Promise<ManifestReply> {
+async function replyTo(opening: Promise<Manifest>, { id, method, given }: ManifestCall): Promise<ManifestReply> {
   try {
+    const manifest = await opening;
     return { id, result: await (manifest[method] as (...given: readonly unknown[]) => unknown)(...given) };
   } catch (error) {
     return { id, error: packError(error) };
   }
 }
 
-parentPort?.on('message', ({ directory, port, blockingPort, replied }: OpenManifest) => {
-  const manifest = openManifestFile(directory);
+parentPort?.on('message', ({ directory, copy, port, blockingPort, replied }: OpenManifest) => {
+  const manifest =
+    copy === undefined ? Promise.resolve(openManifestFile(directory)) : copiesIn(directory).openCopy(copy);
+  // The first call reports the failure.
+  manifest.catch(() => undefined);
   port.on('message', (call: ManifestCall) => void replyTo(manifest, call).then((reply) => port.postMessage(reply)));
   blockingPort.on('message', (call: ManifestCall) => {
     void replyTo(manifest, call).then((reply) => {

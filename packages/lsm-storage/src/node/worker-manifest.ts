@@ -9,7 +9,7 @@ import { MessageChannel, receiveMessageOnPort, Worker, type MessagePort } from '
 import { StorageError } from '../core/errors.ts';
 import type { Manifest, ManifestEdit, ManifestState, Opening, RunPage } from '../core/index.ts';
 import { loaderOptions } from './job-pool.ts';
-import { copiesIn, openManifestFile } from './manifest-file.ts';
+import { openManifestFile } from './manifest-file.ts';
 import type { ManifestCall, ManifestMethod, ManifestReply, OpenManifest } from './manifest-messages.ts';
 import { workerEntry } from './package-files.ts';
 import { unpackError } from './thread-errors.ts';
@@ -53,13 +53,19 @@ class WorkerManifest implements Manifest {
   readonly #crashed = (cause: unknown): void =>
     void this.#end(new StorageError('IO_ERROR', 'the thread of the manifest crashed', { cause }));
 
-  constructor(directory: string, worker: Worker) {
+  constructor(directory: string, worker: Worker, copy?: string) {
     const [calls, blocking] = [new MessageChannel(), new MessageChannel()];
     this.#directory = directory;
     this.#worker = worker;
     this.#port = calls.port1;
     this.#blockingPort = blocking.port1;
-    const open: OpenManifest = { directory, port: calls.port2, blockingPort: blocking.port2, replied: this.#replied };
+    const open: OpenManifest = {
+      directory,
+      copy,
+      port: calls.port2,
+      blockingPort: blocking.port2,
+      replied: this.#replied,
+    };
     worker.postMessage(open, [calls.port2, blocking.port2]);
     worker.once('error', this.#crashed);
     this.#port.on('message', (reply: ManifestReply) => this.#settle(reply));
@@ -72,6 +78,10 @@ class WorkerManifest implements Manifest {
 
   pageKeys(run: number): readonly Uint8Array[] {
     return this.#callBlocking('pageKeys', run);
+  }
+
+  loadPageKeys(run: number): Promise<readonly Uint8Array[]> {
+    return this.#call('pageKeys', run);
   }
 
   page(run: number, page: number): RunPage {
@@ -90,8 +100,8 @@ class WorkerManifest implements Manifest {
     return this.#call('copyTo', path, openings);
   }
 
-  openCopy(path: string): Promise<Manifest> {
-    return copiesIn(this.#directory).openCopy(path);
+  async openCopy(path: string): Promise<Manifest> {
+    return new WorkerManifest(this.#directory, this.#worker, path);
   }
 
   async close(): Promise<void> {
@@ -114,7 +124,8 @@ class WorkerManifest implements Manifest {
   #callBlocking<Result>(method: ManifestMethod, ...given: readonly unknown[]): Result {
     Atomics.store(this.#replied, 0, 0);
     this.#send(this.#blockingPort, method, given);
-    Atomics.wait(this.#replied, 0, 0, BLOCKS_AT_MOST_MS);
+    // The notice of the reply before may come late, and wake this wait too.
+    while (Atomics.wait(this.#replied, 0, 0, BLOCKS_AT_MOST_MS) === 'ok');
     const reply = receiveMessageOnPort(this.#blockingPort)?.message as ManifestReply | undefined;
     if (reply === undefined)
       throw this.#end(new StorageError('IO_ERROR', 'the thread of the manifest does not answer'));

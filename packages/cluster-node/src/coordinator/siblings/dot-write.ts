@@ -75,7 +75,8 @@ export function writeWithDot(
       if (value !== undefined && after !== set) checkSize(after, plan.keyspace.replicas);
       return after;
     };
-    replica.writeSibling(plan.place, { id: version, makesRoom: value === undefined }, change, handOn, notMade);
+    const place = { ...plan.place, deadlineMs: driven.deadline };
+    replica.writeSibling(place, { id: version, makesRoom: value === undefined }, change, handOn, notMade);
   };
   stamps.issue(make, ({ code }) => notMade(code), value === undefined);
 }

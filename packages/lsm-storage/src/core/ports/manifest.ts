@@ -121,6 +121,8 @@ export interface Manifest {
   load(): Promise<ManifestState>;
   /** The `firstKey` of each page of a live run, in order. */
   pageKeys(run: number): readonly Uint8Array[];
+  /** As `pageKeys`, off the calling thread. */
+  loadPageKeys?(run: number): Promise<readonly Uint8Array[]>;
   /** One page of a run that is live or not yet forgotten, verified; within the call, since a lookup may need it. */
   page(run: number, page: number): RunPage;
   /** As `page`, off the calling thread, and at any time. A manifest that leaves it out is read within the call by all lookups. */

@@ -73,6 +73,8 @@ export class ReadQueue {
   readonly #monotonicMs: () => number;
   readonly #requests: Lane = new Lane();
   readonly #background: Lane = new Lane();
+  /** While it is above 0, background reads go first. */
+  #hurried = 0;
 
   /** `limit`: how many reads may be in flight. */
   constructor(limit: number, monotonicMs: () => number) {
@@ -105,6 +107,13 @@ export class ReadQueue {
     });
   }
 
+  /** Lets background reads go first until the promise resolves, because requests wait for them. */
+  hurryUntil(done: Promise<unknown> | undefined): void {
+    this.#hurried++;
+    void Promise.resolve(done).then(() => this.#hurried--);
+    this.#beginWaiting();
+  }
+
   #beginWaiting(): void {
     for (let lane = this.#nextLane(); lane !== undefined; lane = this.#nextLane()) {
       const read = lane.shift();
@@ -118,6 +127,7 @@ export class ReadQueue {
   #nextLane(): Lane | undefined {
     if (this.inFlight >= this.#limit) return undefined;
     const { waiting, inFlight } = this.#background;
+    if (this.#hurried > 0 && waiting > 0) return this.#background;
     if (this.#requests.waiting > 0 && (waiting === 0 || inFlight > 0 || this.#limit === 1)) return this.#requests;
     return waiting > 0 && inFlight < this.#limit * BACKGROUND_SHARE ? this.#background : undefined;
   }

@@ -1,13 +1,13 @@
 /** The reading side of a sorted run: an immutable file of entries, with its index and filters in the manifest. */
 
 import { BlockFile } from '../block-file/block-file.ts';
-import { compareBytes, copyBytes, equalBytes } from '../bytes.ts';
+import { compareBytes, copyBytes } from '../bytes.ts';
 import { CorruptionError } from '../errors.ts';
 import { MANIFEST_FILE } from '../file-names.ts';
 import type { RunLoss } from '../jobs/job.ts';
 import { coversKey } from '../key-ranges.ts';
 import type { Pace } from '../maintenance/pacer.ts';
-import { checksumOfDescription } from '../manifest/manifest-checksum.ts';
+import { checksumOfDescription, checksumOfPage } from '../manifest/manifest-checksum.ts';
 import { andThen, type MaybePromise } from '../maybe-promise.ts';
 import type { RunDescription, RunPage } from '../ports/manifest.ts';
 import type { DiskReader, ReadFrom } from '../read/read-queue.ts';
@@ -49,13 +49,12 @@ export class SortedRun {
     description: RunDescription,
     ranges: readonly KeyRange[],
     file: BlockFile,
-    pages: readonly RunPage[] | undefined,
+    keys: readonly Uint8Array[] | undefined,
   ) {
     this.#use = use;
     this.description = description;
     this.ranges = ranges;
     this.#file = file;
-    const keys = pages?.map(({ firstKey }) => firstKey);
     this.#blocks = new RunBlocks(description, file, use.manifest, use.codec, use.cache, keys);
   }
 
@@ -67,7 +66,8 @@ export class SortedRun {
   static async open(use: RunDependencies, description: RunDescription, pages?: readonly RunPage[]): Promise<SortedRun> {
     const file = await BlockFile.open(use.fileSystem, runFile(description.number), description);
     try {
-      return new SortedRun(use, description, await readRanges(file, use.codec), file, pages);
+      const keys = pages?.map(({ firstKey }) => firstKey) ?? (await use.manifest.loadPageKeys?.(description.number));
+      return new SortedRun(use, description, await readRanges(file, use.codec), file, keys);
     } catch (error) {
       await file.close();
       throw error;
@@ -146,9 +146,16 @@ export class SortedRun {
    * `CorruptionError`.
    */
   async verify(pace?: Pace): Promise<void> {
-    let pages = 0;
+    const checksums: number[] = [];
     const scanner = await RunScanner.over(this.#file, this.#use.codec, pace);
-    const found = await examineRun(scanner, (page) => this.#comparePage(page, pages++));
+    const found = await examineRun(scanner, (page) => checksums.push(this.#checksumOf(page, checksums.length)));
+    const pages = checksums.length;
+    const { manifest } = this.#use;
+    const { number: run } = this.description;
+    for (let number = 0; number < Math.min(pages, this.#blocks.pages); number++) {
+      const page = await (manifest.loadPage?.(run, number) ?? manifest.page(run, number));
+      if (this.#checksumOf(page, number) !== checksums[number]) this.#mismatch(`another page ${number}`);
+    }
     if (pages !== this.#blocks.pages) this.#mismatch(`${this.#blocks.pages} pages instead of ${pages}`);
     if (checksumOfDescription(found) !== checksumOfDescription(this.description)) this.#mismatch('another description');
   }
@@ -215,12 +222,8 @@ export class SortedRun {
     return undefined;
   }
 
-  #comparePage(found: RunPage, number: number): void {
-    if (number >= this.#blocks.pages) return;
-    const { firstKey, index, filter } = this.#use.manifest.page(this.description.number, number);
-    const same =
-      equalBytes(firstKey, found.firstKey) && equalBytes(index, found.index) && equalBytes(filter, found.filter);
-    if (!same) this.#mismatch(`another page ${number}`);
+  #checksumOf(page: RunPage, number: number): number {
+    return checksumOfPage(this.description.number, number, page);
   }
 
   #mismatch(what: string): never {
