@@ -1,6 +1,6 @@
 /** The systems that are compared. `plain` is ours too, beside which ours with TLS and tokens is measured. */
 
-export const engineNames = ['ours', 'plain', 'etcd', 'redis', 'ceiling', 'hono'] as const;
+export const engineNames = ['ours', 'plain', 'etcd', 'redis', 'mongodb', 'ceiling', 'hono'] as const;
 
 export type EngineName = (typeof engineNames)[number];
 
@@ -13,7 +13,7 @@ export const peerNames: readonly PeerName[] = engineNames.filter((name) => name 
 export const securedEngines: readonly EngineName[] = ['ours', 'plain'];
 
 /** Stores whose reads the slow disk can delay. etcd maps its file into memory, and Redis keeps all data there. */
-export const diskEngines: readonly EngineName[] = ['ours'];
+export const diskEngines: readonly EngineName[] = ['ours', 'mongodb'];
 
 /** Those that have linearizable changes and ordered scans. */
 export const orderedEngines: readonly EngineName[] = ['ours', 'etcd'];

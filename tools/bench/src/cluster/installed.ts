@@ -28,6 +28,7 @@ const peers: Readonly<
 > = {
   etcd: { program: 'etcd', client: 'etcd3', install: 'apt-get install etcd-server' },
   redis: { program: 'redis-server', client: 'ioredis', install: 'apt-get install redis-server' },
+  mongodb: { program: 'mongod', client: 'mongodb', install: 'conda install --channel conda-forge mongodb' },
 };
 
 const installs = { cc: 'apt-get install gcc (on Linux only)', wrk: 'apt-get install wrk' } as const;

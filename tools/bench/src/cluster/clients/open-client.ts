@@ -3,6 +3,7 @@ import { CeilingClient } from './ceiling.ts';
 import type { Client, OrderedClient } from './client.ts';
 import { EtcdClient } from './etcd.ts';
 import { HttpClient } from './http.ts';
+import { MongodbClient } from './mongodb.ts';
 import { OurClient } from './ours.ts';
 import { RedisClient } from './redis.ts';
 
@@ -13,6 +14,7 @@ export async function openClient(target: Target): Promise<Client> {
   const { engine, addresses, access } = target;
   if (engine === 'ceiling') return new CeilingClient(addresses);
   if (engine === 'redis') return new RedisClient(addresses);
+  if (engine === 'mongodb') return new MongodbClient(addresses);
   if (engine === 'hono') return new HttpClient(addresses);
   if (engine === 'ours' || engine === 'plain') return OurClient.open(addresses, access);
   return openOrderedClient(target);

@@ -24,6 +24,7 @@ export const targets: readonly ClusterTarget[] = [
   { workload: 'get-one', valueBytes: 100, against: 'redis', must: 1, aim: 2, unit: '×' },
   { workload: 'get-one', valueBytes: 100, against: 'ceiling', must: 0.2, aim: 0.4, unit: '×' },
   { workload: 'get-one', valueBytes: 10_000, against: 'redis', must: 0.75, aim: 0.9, unit: '×' },
+  { workload: 'get-cold', valueBytes: 10_000, against: 'mongodb', must: 2.5, aim: 5, unit: '×' },
   { workload: 'scan-page', valueBytes: 10_000, against: 'etcd', must: 1.5, aim: 3, unit: '×' },
   { workload: 'http-get', valueBytes: 100, against: 'hono', must: 0.6, aim: 0.85, unit: '×' },
   { workload: 'strong-put', valueBytes: 100, against: 'etcd', must: 2, aim: 4, unit: '×' },

@@ -4,6 +4,7 @@ import type { EngineName } from '../engines.ts';
 import { startCeiling } from './ceiling.ts';
 import { startEtcd } from './etcd.ts';
 import { startHono } from './hono.ts';
+import { startMongodb } from './mongodb.ts';
 import { startOurs } from './ours.ts';
 import { startRedis } from './redis.ts';
 
@@ -46,6 +47,7 @@ const starts: Readonly<Record<EngineName, (options: ServerOptions) => Promise<Se
   plain: startOurs,
   etcd: startEtcd,
   redis: startRedis,
+  mongodb: startMongodb,
   ceiling: startCeiling,
   hono: startHono,
 };

@@ -15,7 +15,7 @@ function withOneToo(workload: Omit<Workload, 'callers'>): Workload[] {
   ];
 }
 
-const differentEngines: readonly EngineName[] = ['ours', 'etcd', 'redis', 'ceiling'];
+const differentEngines: readonly EngineName[] = ['ours', 'etcd', 'redis', 'mongodb', 'ceiling'];
 
 const put: Omit<Workload, 'callers'> = {
   name: 'put',
@@ -93,7 +93,7 @@ function cold(name: string, workload: Omit<Workload, 'callers'>): Workload {
 }
 
 /** Redis and MongoDB read one copy, and compare nothing. */
-const quorumEngines = differentEngines.filter((name) => name !== 'redis');
+const quorumEngines = differentEngines.filter((name) => name !== 'redis' && name !== 'mongodb');
 
 export const workloads: readonly Workload[] = [
   ...withOneToo(put),
