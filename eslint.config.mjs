@@ -201,8 +201,12 @@ export default tseslint.config(
         {
           ignoredFiles: ['{projectRoot}/**/*.test.ts', '{projectRoot}/vitest.config.mts'],
           checkVersionMismatches: false,
-          // Its binary is loaded by its path, which no bundler follows and this rule does not see.
-          ignoredDependencies: ['fs-native-extensions'],
+          ignoredDependencies: [
+            // Its binary is loaded by its path, which no bundler follows and this rule does not see.
+            'fs-native-extensions',
+            // A peer that calls our store. The store imports nothing from it, since its types differ by version.
+            'keyv',
+          ],
         },
       ],
     },

@@ -87,7 +87,7 @@ describe('a run, with real processes', () => {
     expect(samples.map(({ workload }) => workload)).toEqual(names);
     for (const { measurement } of samples) {
       expect(measurement.opsPerSecond).toBeGreaterThan(0);
-      expect(measurement.p999Us).toBeGreaterThanOrEqual(measurement.p50Us!);
+      expect(measurement.p999Us).toBeGreaterThanOrEqual(measurement.p50Us);
       expect(measurement.clientCpuUs).toBeGreaterThan(0);
     }
     expect(readdirSync(data)).toEqual([]);
@@ -105,7 +105,8 @@ describe('a run, with real processes', () => {
     onTestFinished(() => void vi.unstubAllEnvs());
     const asked = request(['put'], { engines: ['redis', 'ceiling'] });
     const { samples, failures } = await runCampaign(asked, silent, new AbortController().signal);
-    expect(failures).toMatchObject([{ engine: 'redis', message: expect.stringContaining('redis-server') }]);
+    expect(failures).toMatchObject([{ engine: 'redis' }]);
+    expect(failures[0]?.message).toContain('redis-server');
     expect(samples).toMatchObject([{ engine: 'ceiling' }]);
   });
 
