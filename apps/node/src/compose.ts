@@ -116,6 +116,7 @@ class Node implements RunningNode {
   readonly #keptLog: KeptLog;
   readonly #tracer = openTracer();
   #member: ClusterNode | undefined;
+  #fatal: (error: Error) => void = () => undefined;
   #stopWaiting: () => void = () => undefined;
   #closing: Promise<void> | undefined;
   #draining = false;
@@ -160,6 +161,7 @@ class Node implements RunningNode {
       member: () => this.#member,
       heard: (member) => this.#links.heard(member),
       connected: (member) => this.#links.connected(member),
+      met: (hello) => void founder.meet(origin.self, hello, this.member).catch((error: Error) => this.#fatal(error)),
       admit: gate && ((socket, hello) => gate.greet(socket, hello)),
       nameOf,
       faults,
@@ -217,6 +219,10 @@ class Node implements RunningNode {
 
   async open(config: Config, events: NodeEvents): Promise<void> {
     const { self, members, topology, create, founding } = this.#origin;
+    this.#fatal = (error) => {
+      this.#fatal = () => undefined;
+      events.fatal(error);
+    };
     await this.#founder.found(self, members);
     const { record } = this.#founder;
     accelerateAllocation(allocateValue);
@@ -235,7 +241,9 @@ class Node implements RunningNode {
       jobs: new WorkerJobs({ directory: config.data, compression: 'zstd' }),
       codec: new ZstdCodec(),
       autoscaler: scalingPorts(config),
-      fatal: (error: Error) => events.fatal(error),
+      // If the write fails, the member learns the id again at its next start.
+      storeFounding: (learned: string) => void this.#founder.learned(learned).catch(() => undefined),
+      fatal: (error: Error) => this.#fatal(error),
     };
     const options = optionsOf(config);
     const { restored } = config;

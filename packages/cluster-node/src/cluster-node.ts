@@ -125,6 +125,11 @@ export class ClusterNode {
     return this.#parts.topology();
   }
 
+  /** The cluster's founding id. Undefined while this member does not know it; its status then shows the all-zero one. */
+  get founding(): string | undefined {
+    return this.#parts.handshake.founding;
+  }
+
   /** What to say first on every connection. */
   hello(role: Hello['role']): Hello {
     return this.#parts.handshake.hello(role);
@@ -141,7 +146,10 @@ export class ClusterNode {
 
   /** Takes in a complete frame from a member. A frame that is malformed or not expected changes nothing. */
   receive(from: string, bytes: Uint8Array): void {
-    if (this.#takesFrames) receiveFrame(this.#parts, from, bytes, this.#state === 'left');
+    if (!this.#takesFrames) return;
+    const learned = this.#parts.handshake.learnFounding(from);
+    if (learned !== undefined) this.#ports.storeFounding?.(learned);
+    receiveFrame(this.#parts, from, bytes, this.#state === 'left');
   }
 
   /** No frame reaches the member at the moment, and those sent last may be lost. */

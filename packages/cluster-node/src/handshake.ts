@@ -23,17 +23,23 @@ const known = Object.values(features).reduce((bits, feature) => bits | feature, 
 
 export class Handshake {
   readonly identity: Identity;
-  /** Undefined if this member was not told the founding id. */
-  readonly founding: string | undefined;
+  #founding: string | undefined;
+  /** The founding id that each member named last. */
+  readonly #named = new Map<string, string | undefined>();
   readonly #codec: Codec;
   /** The features that each member named last. This member is included. */
   readonly #features = new Map<string, number>();
 
   constructor(identity: Identity, codec: Codec, founding?: string) {
     this.identity = identity;
-    this.founding = founding;
+    this.#founding = founding;
     this.#codec = codec;
     this.#features.set(identity.nodeId, known);
+  }
+
+  /** Undefined while this member does not know the founding id. */
+  get founding(): string | undefined {
+    return this.#founding;
   }
 
   hello(role: Hello['role']): Hello {
@@ -75,6 +81,18 @@ export class Handshake {
       throw new WireError('UNSUPPORTED_VERSION', `${found}: install the version that the other members run`);
     }
     this.#features.set(nodeId, theirs.features);
+    this.#named.set(nodeId, foundingIn(theirs));
+  }
+
+  /**
+   * Adopts the founding id of a member that has let this one in. Its hello alone is not enough: a founder that began again on an empty
+   * folder also says hello, but then refuses the members that joined later.
+   * @returns the id if this call has adopted it
+   */
+  learnFounding(member: string): string | undefined {
+    if (this.#founding !== undefined) return undefined;
+    this.#founding = this.#named.get(member);
+    return this.#founding;
   }
 
   /**
@@ -103,13 +121,17 @@ export class Handshake {
   }
 
   /** A folder from before the cluster was founded anew has the id of a member, but the data and epochs of another cluster. */
-  #checkFounding({ features: known, authentication }: Hello): void {
-    if (this.founding === undefined || (known & features.founding) === 0 || authentication.length !== 16) return;
-    const theirs = uuidFromBytes(authentication);
-    if (theirs === this.founding) return;
+  #checkFounding(hello: Hello): void {
+    const theirs = foundingIn(hello);
+    if (this.founding === undefined || theirs === undefined || theirs === this.founding) return;
     const found = `the cluster was founded twice: this node belongs to founding ${this.founding}, the other to ${theirs}`;
     throw new ClusterNodeError('IDENTITY_MISMATCH', found);
   }
+}
+
+/** Returns the founding id in the hello of a node, or undefined if it names none. */
+export function foundingIn({ features: known, authentication }: Hello): string | undefined {
+  return (known & features.founding) !== 0 && authentication.length === 16 ? uuidFromBytes(authentication) : undefined;
 }
 
 /** The `features` that a member must have to read it. */

@@ -18,6 +18,7 @@ export { maxKeyBytes, maxTimeoutMs } from './coordinator/request-checks.ts';
 export { countRequest, createDurations, type Durations, durationBoundsMs } from './count-requests.ts';
 export { countedBy, type Counters, createCounters } from './counters.ts';
 export { ClusterNodeError, type ClusterNodeErrorCode, RequestError, type RequestErrorCode } from './errors.ts';
+export { foundingIn } from './handshake.ts';
 export { Losses } from './healing/losses.ts';
 export { type Hint, type HintsOfRange, HintStore, type HintStoreDependencies } from './hints/hint-store.ts';
 export type { HintStatus } from './hints/hinted-handoff.ts';

@@ -74,6 +74,8 @@ export interface DiskSpace {
 export type LogFields = Readonly<Record<string, unknown>>;
 
 export interface ClusterNodePorts {
+  /** Called once if the member was opened without a founding id and has learned it from another member. */
+  readonly storeFounding?: (founding: string) => void;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;

@@ -17,6 +17,8 @@ import { acceptUpgrade, writeProblem } from './upgrade.ts';
 export type ServedMember = Pick<ClusterNode, 'hello' | 'checkHello' | 'receive' | 'serve' | 'admission'>;
 
 export interface FrameServerDependencies {
+  /** Gets the hello of each caller that `admit` has let in, before the member checks it. */
+  readonly met?: (hello: Hello) => void;
   /** Undefined until the member is open. */
   member(): ServedMember | undefined;
   /** Connections that broke are told here. */
@@ -136,6 +138,7 @@ export class FrameServer {
     const handlers: ConnectionHandlers = {
       check: (hello) => {
         caller = this.#dependencies.admit?.(socket, hello);
+        this.#dependencies.met?.(hello);
         member.checkHello(hello);
       },
       opened: (hello) => {

@@ -1,5 +1,6 @@
 /** Keeps a founder with an empty folder from serving until all founders agree that the cluster is new (see founding-round.ts). */
-import type { Log, MemberConfig } from '@kv/cluster-node';
+import { type ClusterNode, foundingIn, type Log, type MemberConfig } from '@kv/cluster-node';
+import type { Hello } from '@kv/wire';
 import { StartError } from '../start-error.ts';
 import type { FoundingRecord } from './founding-file.ts';
 import { type Heard, judgeRound } from './founding-round.ts';
@@ -17,10 +18,16 @@ export interface FounderPorts {
   readonly log: Pick<Log, 'info' | 'warn'>;
 }
 
+type FoundedMember = Pick<ClusterNode, 'counters' | 'founding' | 'topology'>;
+
+const toBeginAgain = '. To begin a new cluster instead, stop all nodes of the old one, and empty this folder again';
+
 export class Founder {
   readonly #ports: FounderPorts;
   #record: FoundingRecord;
   #waiting: string | undefined;
+  /** True if this process took part in the founding, and has not taken it back. */
+  #hasJustFounded = false;
 
   constructor(record: FoundingRecord, ports: FounderPorts) {
     this.#record = record;
@@ -44,7 +51,8 @@ export class Founder {
    */
   async found(self: FoundingMember, founders: readonly FoundingMember[]): Promise<void> {
     const { drawId, pause, log } = this.#ports;
-    const { ticket, founding } = this.#record;
+    const { ticket, founding, refusedFor } = this.#record;
+    if (refusedFor !== undefined) throw alreadyFounded(self.name, `node ${refusedFor}`, toBeginAgain);
     if (ticket === undefined || founding !== undefined) return;
     const others = founders.filter(({ id }) => id !== self.id);
     const isFirst = founders[0]?.id === self.id;
@@ -55,6 +63,7 @@ export class Founder {
         const agreed = verdict.type === 'adopt' ? verdict.founding : drawId();
         await this.#store({ ticket, founding: agreed, tickets: verdict.tickets });
         this.#waiting = undefined;
+        this.#hasJustFounded = true;
         log.info('founded', { founding: agreed });
         return;
       }
@@ -72,6 +81,25 @@ export class Founder {
     if (ticket !== undefined) await this.#store(rest);
   }
 
+  /** Stores the founding id that a member that joined has learned from another member. */
+  learned(founding: string): Promise<void> {
+    return this.#store({ ...this.#record, founding });
+  }
+
+  /**
+   * Founders do not know the servers that joined later, so they can found a cluster that still exists. Such a server shows the mistake when
+   * it connects. The founder then takes its founding back, but only before its first write: a stale node must not stop a restored cluster.
+   * @param hello of a caller that is authenticated
+   * @throws StartError ALREADY_FOUNDED: the node must stop, and does not start again on this folder
+   */
+  async meet(self: FoundingMember, hello: Hello, member: FoundedMember): Promise<void> {
+    if (!this.#hasJustFounded || hasWritten(member) || !isOfEarlierFounding(hello, member)) return;
+    this.#hasJustFounded = false;
+    const refusal = alreadyFounded(self.name, `node ${hello.nodeId}`, toBeginAgain);
+    await this.#store({ ...this.#record, refusedFor: hello.nodeId });
+    throw refusal;
+  }
+
   async #store(record: FoundingRecord): Promise<void> {
     await this.#ports.store(record);
     this.#record = record;
@@ -86,10 +114,24 @@ export class Founder {
   }
 }
 
-function alreadyFounded(self: string, member: string): StartError {
+function hasWritten({ counters }: FoundedMember): boolean {
+  const { writesApplied, changesApplied, replicaWrites, acceptorAccepts, exchangeRepairsFetched } = counters;
+  return writesApplied + changesApplied + replicaWrites + acceptorAccepts + exchangeRepairsFetched > 0;
+}
+
+function isOfEarlierFounding(hello: Hello, { founding, topology }: FoundedMember): boolean {
+  const { clusterId, members } = topology.state;
+  if (hello.role !== 'node' || hello.clusterId !== clusterId) return false;
+  const theirs = foundingIn(hello);
+  if (theirs !== undefined) return theirs !== founding;
+  // A node that names none may have just joined through another member. Only a sole founder in its first epoch can rule that out.
+  return topology.epoch === 1 && members.length === 1 && topology.member(hello.nodeId) === undefined;
+}
+
+function alreadyFounded(self: string, member: string, more = ''): StartError {
   return new StartError(
     'ALREADY_FOUNDED',
     `the data folder is empty, but ${member} belongs to a cluster that is founded already. Put the original folder back. If it is ` +
-      `lost, run kv invite --replace ${self}, and join with that invitation in a new folder`,
+      `lost, run kv invite --replace ${self}, and join with that invitation in a new folder${more}`,
   );
 }

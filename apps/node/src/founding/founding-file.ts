@@ -12,6 +12,10 @@ export const foundingSchema = z.object({
   ticket: z.guid().optional().meta({ description: 'Drawn for an empty folder. Absent once the member has started.' }),
   founding: z.guid().optional().meta({ description: 'The founding id. Absent while the founder waits.' }),
   tickets: z.array(z.guid()).optional().meta({ description: 'The tickets with which the cluster was founded.' }),
+  refusedFor: z
+    .string()
+    .optional()
+    .meta({ description: 'Id of a node of an earlier founding. This node does not start.' }),
 });
 export type FoundingRecord = z.output<typeof foundingSchema>;
 

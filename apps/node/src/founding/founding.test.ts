@@ -1,8 +1,8 @@
 /** Founding with the folders that `kv join` writes, over real sockets. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, expect, it, vi } from 'vitest';
+import { afterAll, afterEach, expect, it, vi } from 'vitest';
 import { askNode } from '../ask-node.ts';
 import { type RunningNode, startNode } from '../compose.ts';
 import { type Config, readConfig } from '../config.ts';
@@ -11,22 +11,30 @@ import { run as runInvite } from '../setup/invite.ts';
 import { run as runJoin } from '../setup/join.ts';
 import { credentialsOf, findWay } from '../setup/way.ts';
 import { freePorts } from '../testing/test-cluster.ts';
+import { foundingFile, readFounding } from './founding-file.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'kv-founding-'));
 const made = join(folder, 'kv-cluster');
+const stopped: Error[] = [];
 const running: RunningNode[] = [];
 const stopAll = (): Promise<unknown> => Promise.all(running.splice(0).map((node) => node.close()));
-afterAll(async () => {
+afterEach(async () => {
   await stopAll();
-  rmSync(folder, { recursive: true });
+  stopped.length = 0;
+  for (const name of readdirSync(folder)) rmSync(join(folder, name), { recursive: true });
 });
+afterAll(() => rmSync(folder, { recursive: true }));
 
 /** Joins and starts, as a service does at every start. */
 async function start(name: string): Promise<RunningNode> {
   await runJoin([join(made, `${name}.invitation`), '--only-write', '--data', join(folder, name)], 'kv');
   const args = ['--config', join(folder, name, 'node.yaml'), '--log-level', 'silent', '--memory-budget', '16'];
   const ignore = (): void => undefined;
-  const node = await startNode(readConfig(args, {}) as Config, { listening: ignore, ready: ignore, fatal: ignore });
+  const node = await startNode(readConfig(args, {}) as Config, {
+    listening: ignore,
+    ready: ignore,
+    fatal: (error) => stopped.push(error),
+  });
   running.push(node);
   return node;
 }
@@ -67,4 +75,66 @@ it('a cluster that lost its folders is not the old cluster', async () => {
 
   await runInvite(['--new', `node-3=${third}`, '--ca', made], 'kv');
   expect(foundingOf(await start('node-3'))).toBe(foundingOf(a));
+}, 60_000);
+
+/** Makes a cluster with one founder, and lets a second server join. */
+async function grow(): Promise<{ founding: string; first: string; second: string }> {
+  const [first = '', second = ''] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  await runInit([first, '--out', made], 'kv');
+  const founding = foundingOf(await start('node-1'));
+  await runInvite(['--new', `node-2=${second}`, '--ca', made], 'kv');
+  const { member } = await start('node-2');
+  await vi.waitFor(() => expect(member.ready).toBe(true), 10_000);
+  await stopAll();
+  return { founding, first, second };
+}
+
+const forgetFounding = (name: string): void => rmSync(join(folder, name, 'store', foundingFile));
+const storedFounding = (name: string): string | undefined => readFounding(join(folder, name, 'store')).founding;
+
+it.each(['names', 'does not know'])(
+  'a founder that lost its folder stops for good when it meets a later member that %s the founding',
+  async (kind) => {
+    await grow();
+    rmSync(join(folder, 'node-1'), { recursive: true });
+    if (kind === 'does not know') forgetFounding('node-2');
+    const before = storedFounding('node-2');
+    await start('node-1');
+    const { member } = await start('node-2');
+    await vi.waitFor(() => expect(stopped).toMatchObject([{ code: 'ALREADY_FOUNDED' }]), 10_000);
+    expect(member.founding).toBe(before);
+    await stopAll();
+    await expect(start('node-1')).rejects.toThrow('kv invite --replace node-1');
+  },
+  60_000,
+);
+
+it('a node of the old founding does not stop a new cluster that has data', async () => {
+  const { first } = await grow();
+  rmSync(join(folder, 'node-1'), { recursive: true });
+  const { member } = await start('node-1');
+  await vi.waitFor(() => expect(member.ready).toBe(true), 10_000);
+  const put = { method: 'PUT', path: '/v1/keyspaces/default/keys/key', body: {}, ...credentialsOf(findWay(made)) };
+  expect((await askNode(first, put)).status).toBeLessThan(300);
+  const checkHello = vi.spyOn(member, 'checkHello');
+  await start('node-2');
+  await vi.waitFor(() => expect(checkHello.mock.calls.length).toBeGreaterThan(1), 10_000);
+  expect(stopped).toEqual([]);
+}, 60_000);
+
+it('a member that does not know the founding id hands on none, and learns it from the others', async () => {
+  const { founding, second } = await grow();
+  forgetFounding('node-2');
+  const { member } = await start('node-2');
+  expect(member.founding).toBeUndefined();
+  await start('node-1');
+  await vi.waitFor(() => expect(storedFounding('node-2')).toBe(founding), 10_000);
+  expect(member.status().founding).toBe(founding);
+  await vi.waitFor(() => expect(member.ready).toBe(true), 10_000);
+
+  vi.spyOn(member, 'founding', 'get').mockReturnValue(undefined);
+  const again = { method: 'PUT', path: `/v1/cluster/members/${member.id}`, body: { name: 'node-2', address: second } };
+  const { status, body } = await askNode(second, { ...again, ...credentialsOf(findWay(made)) });
+  expect(status).toBe(200);
+  expect(body).not.toHaveProperty('founding');
 }, 60_000);

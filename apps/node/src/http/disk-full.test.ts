@@ -47,6 +47,7 @@ function askFor(method: string, write: CoordinatingMember['delete']): Promise<Re
     scan: nothing,
     change: nothing,
     changeKeyspace: nothing,
+    founding: undefined,
     changeMembers: nothing,
     status: nothing as never,
     plans: {} as ClusterNode['plans'],

@@ -21,7 +21,7 @@ import { decidedIn } from './topology-answers.ts';
 
 export interface MemberRoutesDependencies {
   /** @throws RequestError NOT_READY while there is no member */
-  readonly member: () => Pick<ClusterNode, 'topology' | 'changeMembers' | 'plans' | 'status'>;
+  readonly member: () => Pick<ClusterNode, 'topology' | 'changeMembers' | 'plans' | 'status' | 'founding'>;
 }
 
 type MemberChange = Parameters<ClusterNode['changeMembers']>[0];
@@ -48,7 +48,7 @@ const joinSchema = z.strictObject({
 const joinedSchema = z.object({
   name: z.string(),
   topology: z.string().meta({ description: 'What the member starts with, in Base64.' }),
-  founding: z.string().meta({ description: 'The founding id of the cluster.' }),
+  founding: z.string().optional().meta({ description: 'The founding id of the cluster, if this node knows it.' }),
 });
 
 export const dryParameter = {
@@ -144,7 +144,7 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
     return context.json({
       name: topology.members.find((each) => each.id === id)?.name,
       topology: Buffer.from(encodeTopologyRecord(topology)).toString('base64'),
-      founding: here.status().founding,
+      founding: here.founding,
     });
   });
 
