@@ -40,7 +40,7 @@ export type BackedUpKeyspace = BackupDocument['keyspaces'][number];
 
 const format: JsonFormat<BackupDocument> = {
   schema: documentSchema,
-  checked: ['partitions', 'keyspaces', 'absent', 'members'],
+  checked: ['created', 'clusterId', 'founding', 'follows', 'partitions', 'keyspaces', 'absent', 'members'],
 };
 
 export interface Backup {

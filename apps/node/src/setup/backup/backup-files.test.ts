@@ -72,10 +72,10 @@ describe('of a running node', () => {
   it('only older backups of the same cluster and kind are removed, and no file that another one has', async () => {
     await fill('a');
     await backUp('--name', 'first');
-    const first = readFileSync(join(folder, 'first.json'), 'utf8');
-    const other = first.replace(/"clusterId": "\w{8}/, '"clusterId": "ffffffff');
-    writeFileSync(join(folder, 'other.json'), other);
-    writeFileSync(join(folder, 'followed.json'), first.replace('"follows": false', '"follows": true'));
+    const first = JSON.parse(readFileSync(join(folder, 'first.json'), 'utf8')) as BackupDocument;
+    const target = new FolderTarget(folder);
+    await writeDocument(target, 'other', { ...first, clusterId: `ffffffff${first.clusterId.slice(8)}` });
+    await writeDocument(target, 'followed', { ...first, follows: true });
     await fill('b');
     await backUp('--name', 'second', '--keep', '1');
     expect(filesIn().filter((name) => name.endsWith('.json'))).toEqual([

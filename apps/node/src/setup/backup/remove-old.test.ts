@@ -9,7 +9,7 @@ import { memberId, TestCluster } from '../../testing/test-cluster.ts';
 import { run as backup } from '../backup.ts';
 import { run as restore } from '../restore.ts';
 import { findWay } from '../way.ts';
-import { type BackupDocument, filesOf } from './backup-document.ts';
+import { type BackupDocument, filesOf, writeDocument } from './backup-document.ts';
 import { copyCluster } from './copy-cluster.ts';
 import { FolderTarget } from './folder-target.ts';
 import { removeOld } from './remove-old.ts';
@@ -46,8 +46,8 @@ const restoreFrom = (...more: string[]): Promise<string> =>
 const names = (): string[] => readdirSync(folder).flatMap((file) => /^(.*)\.json$/.exec(file)?.[1] ?? []);
 const documentOf = (name: string): BackupDocument =>
   JSON.parse(readFileSync(join(folder, `${name}.json`), 'utf8')) as BackupDocument;
-const change = (name: string, fields: Partial<BackupDocument>): void =>
-  writeFileSync(join(folder, `${name}.json`), JSON.stringify({ ...documentOf(name), ...fields }));
+const change = (name: string, fields: Partial<BackupDocument>): Promise<void> =>
+  writeDocument(new FolderTarget(folder), name, { ...documentOf(name), ...fields });
 const fileOf = (name: string, kind: string): string =>
   join(
     folder,
@@ -105,7 +105,7 @@ it('damaged backups do not count, and stay until enough newer ones are good', as
 
 it('the new backup stays although another one is dated later', async () => {
   await backUp('future');
-  change('future', { created: daysAgo(-365) });
+  await change('future', { created: daysAgo(-365) });
   await backUp('present', '--keep', '1');
   expect(names()).toEqual(['present']);
 });
@@ -121,9 +121,21 @@ it('a damaged description stays with its files, and other backups are removed be
   expect(await verify()).toMatch(/new is good.*\n.*damaged is good/);
 });
 
+it('a description is damaged if a field has changed that decides which backup is restored or removed', async () => {
+  for (const name of ['older', 'newer']) await backUp(name);
+  const intact = documentOf('older');
+  const damages = [{ clusterId: memberId(7) }, { founding: memberId(7) }, { follows: true }, { created: daysAgo(-1) }];
+  for (const damage of damages) {
+    writeFileSync(join(folder, 'older.json'), JSON.stringify({ ...intact, ...damage }));
+    expect(await restoreFrom()).toMatch(/^older\.json .* checksum.*\nbackup newer, /);
+  }
+  await backUp('newest', '--keep', '2');
+  expect(names()).toEqual(['newer', 'newest', 'older']);
+});
+
 it('backups of another founding are not removed, and a restore does not pass them over', async () => {
   await backUp('before');
-  change('before', { founding: memberId(7) });
+  await change('before', { founding: memberId(7) });
   await backUp('after', '--keep', '1');
   expect(await verify()).toMatch(/^cluster .*:\n.*after is good.*\ncluster .*:\n.*before is good/);
   await expect(restoreFrom()).rejects.toThrow(
@@ -134,7 +146,7 @@ it('backups of another founding are not removed, and a restore does not pass the
 
 it('a description without a founding belongs to a cluster that drew none', async () => {
   await backUp('released');
-  const { founding: _, ...released } = documentOf('released');
+  const released = { ...documentOf('released'), founding: undefined, checksum: undefined };
   writeFileSync(join(folder, 'released.json'), JSON.stringify(released));
   expect(await backUp('new', '--keep', '1')).toContain('backup released is removed');
 });
@@ -144,7 +156,7 @@ it('with --follow, the last days stay however many backups they have, and one go
   const ages = { a: 9, b: 5, c: 4, d: 2, e: 0.002, f: 0.001, g: 0 };
   for (const [name, days] of Object.entries(ages)) {
     await copyCluster(way, target, { name, follows: true });
-    change(name, { created: daysAgo(days) });
+    await change(name, { created: daysAgo(days) });
   }
   rmSync(fileOf('c', 'manifest.db'));
   const made = await copyCluster(way, target, { name: 'h', follows: true });
