@@ -116,13 +116,15 @@ describe('a write in a strong keyspace', () => {
     }
     cluster.everywhere(reply({ outcome: 'conflict' }));
     const absent = await cluster.failure(locks.set('a', 1, { ifAbsent: true }));
-    expect([absent.code, absent.version, absent.message]).toEqual([
-      'CONFLICT',
-      undefined,
-      'the key has no value; nothing was changed',
-    ]);
+    expect([absent.code, absent.message]).toEqual(['CONFLICT', 'the key has no value; nothing was changed']);
+    await cluster.failure(locks.set('a', 1, { ifMatch: absent.version }));
     const matching = { type: 'version', version: version(5) };
-    expect(changes().map(({ condition }) => condition)).toEqual([matching, matching, { type: 'absent' }]);
+    expect(changes().map(({ condition }) => condition)).toEqual([
+      matching,
+      matching,
+      { type: 'absent' },
+      { type: 'absent' },
+    ]);
   });
 
   it('is the same operation at the next node when the first does not answer', async () => {
@@ -243,11 +245,11 @@ describe('an update', () => {
     register.put('1');
     expect(await cluster.settle(locks.update('n', () => undefined))).toMatchObject({ outcome: 'applied' });
     expect(register.text).toBeUndefined();
-    expect(await cluster.settle(locks.update('n', () => undefined))).toMatchObject({
-      outcome: 'unchanged',
-      version: undefined,
-    });
+    const unchanged = await cluster.settle(locks.update('n', () => undefined));
+    expect(unchanged.outcome).toBe('unchanged');
     expect(changes()).toHaveLength(1);
+    await cluster.settle(locks.set('n', 2, { ifMatch: unchanged.version }));
+    expect(changes().at(-1)?.condition).toEqual({ type: 'absent' });
   });
 
   it('gives up at its deadline when others always come first, and changed nothing', async () => {

@@ -61,7 +61,7 @@ export function refuseCondition(keyspace: string, options: Conditions): void {
 
 /** @param version the version of the key's value; undefined if it has none */
 export function conflictError({ version, receipt }: { version: Version | undefined; receipt: Receipt }): KvError {
-  const current = version && formatVersion(version);
-  const found = current === undefined ? 'the key has no value' : `the key has the version ${current}`;
+  const current = formatVersion(version ?? absentVersion());
+  const found = version === undefined ? 'the key has no value' : `the key has the version ${current}`;
   return new KvError('CONFLICT', `${found}; nothing was changed`, { outcome: 'rejected', receipt, version: current });
 }

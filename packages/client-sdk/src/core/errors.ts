@@ -36,7 +36,7 @@ import type { Sibling } from './siblings.ts';
  * - `TIMEOUT`: a read was not answered by its deadline, an update found other writers in its way until then, or a call
  *   of any kind was not begun by then.
  * - `INVALID_CONDITION`: the condition of a change is not a version, or there are two of them.
- * - `CONFLICT`: the condition of a change did not hold; nothing was changed. `version` names what the key has, if anything.
+ * - `CONFLICT`: the condition of a change did not hold; nothing was changed. `version` is the key's current version.
  * - `BUSY`: the nodes, or what this client sends them, had too much to do: it was not begun.
  * - `QUEUE_FULL`: this client holds as much as it may of calls that could not be sent yet; it was not begun.
  * - `OPERATION_FORGOTTEN`: so many changes of the key, or of keyspaces, came after this one that nobody knows of it any more;
@@ -131,7 +131,7 @@ export class KvError extends Error {
   readonly key: Key | undefined;
   /** The stored bytes that could not be read as a value. */
   declare readonly raw: Uint8Array | undefined;
-  /** Of a conflict: the version of the value that the key has, absent if it has none. */
+  /** After a failed condition: the key's current version. For a key without a value, it means "still has no value". */
   readonly version: string | undefined;
   /** The values that nothing resolves, in the order of their versions. */
   declare readonly siblings: readonly Sibling<unknown>[] | undefined;

@@ -45,7 +45,7 @@ export interface UpdateOptions extends Pick<CallOptions, 'timeoutMs' | 'signal'>
 export interface UpdateResult {
   /** `unchanged`: the key had no value, and was to have none. */
   readonly outcome: 'applied' | 'unchanged';
-  /** Of what was written. */
+  /** The version that was written. If `unchanged`: the version that means "still has no value", or undefined with siblings. */
   readonly version: string | undefined;
   readonly receipt: Receipt;
 }

@@ -5,7 +5,7 @@
 import { formatVersion } from '@kv/quorum';
 import { abortError, type Call, within } from './call.ts';
 import { type ChangeAnswer, writtenBy } from './change.ts';
-import { conditionOf, conflictError, holds } from './conditions.ts';
+import { absentVersion, conditionOf, conflictError, holds } from './conditions.ts';
 import { KvError } from './errors.ts';
 import type { KeyspaceCall } from './keyspace-call.ts';
 import type { UpdateResult } from './keyspace.ts';
@@ -50,7 +50,9 @@ export async function update(
   for (let conflicts = 0; ; conflicts += 1) {
     if (!holds(required, current?.version)) throw conflictError({ version: current?.version, receipt });
     const value = await inTime(ports, call, next(current));
-    if (value === undefined && current === undefined) return { outcome: 'unchanged', version: undefined, receipt };
+    if (value === undefined && current === undefined) {
+      return { outcome: 'unchanged', version: formatVersion(absentVersion()), receipt };
+    }
     const condition = current === undefined ? absent : ({ type: 'version', version: current.version } as const);
     const living = value && { ...value, ...lifeOf(current, options) };
     const answer = await inside.change(key, living, { condition, wantCurrent: true }, options);

@@ -106,6 +106,9 @@ function written({ outcome, version, winner, receipt }: WriteResult): Answer {
   return { outcome, version: parseVersion(version), winner: won, ...toldBy(receipt) };
 }
 
+/** The end of the version that the SDK gives a key without a value. */
+const absentMark = 'fffffffffffffff0';
+
 function failed({ kind }: Intent, error: unknown): Answer {
   const isRead = kind === 'get';
   if (!(error instanceof KvError)) {
@@ -113,8 +116,10 @@ function failed({ kind }: Intent, error: unknown): Answer {
     return { outcome: isRead ? 'failed' : 'unknown', error: 'NO_KV_ERROR', message, retryable: false };
   }
   const { code, message, retryable, receipt, outcome, version } = error;
-  if (code === 'CONFLICT')
-    return { outcome: 'conflict', version: version === undefined ? undefined : parseVersion(version) };
+  if (code === 'CONFLICT') {
+    const hasValue = version !== undefined && !version.endsWith(absentMark);
+    return { outcome: 'conflict', version: hasValue ? parseVersion(version) : undefined };
+  }
   const told = { error: code, message, retryable, ...(receipt !== undefined && toldBy(receipt)) };
   if (isRead) return { outcome: 'failed', ...told };
   // The SDK promises to say of every write what is known of it.
