@@ -106,6 +106,38 @@ describe.each([
   });
 });
 
+describe.each([
+  { name: 'Keyv 5 without key prefix', Version: Keyv, options: { useKeyPrefix: false }, keyspace: 'bare-5' },
+  { name: 'Keyv 6 without a namespace', Version: Keyv6, options: {}, keyspace: 'bare-6' },
+])('$name, beside the keys of others', ({ Version, options, keyspace }) => {
+  const open = (): Keyv => new Version({ store: new KeyvKv(kv.keyspace(keyspace)), ...options });
+  beforeAll(() => kv.keyspaces.create(keyspace, {}));
+
+  it.each([{ value: 5 }, '{"value":5,"unit":"s"}', 'the "value": 5'])("leaves the application's %j", async (own) => {
+    const keyv = open();
+    await kv.keyspace(keyspace).set('settings', own);
+    expect(await keyv.has('settings')).toBe(false);
+    await keyv.set('settings', 1);
+    await keyv.delete('settings');
+    expect(await kv.keyspace(keyspace).get('settings')).toEqual(own);
+  });
+
+  it('hides a value of release 0.2.0 that may belong to another namespace, and does not delete it', async () => {
+    const keyv = open();
+    await kv.keyspace(keyspace).set('sessions:1', '{"value":"ada"}');
+    expect([await keyv.get('sessions:1'), await keyv.delete('sessions:1')]).toEqual(['ada', true]);
+    expect(await keyv.get('sessions:1')).toBeUndefined();
+    expect(await new Keyv({ store: new KeyvKv(kv.keyspace(keyspace)), namespace: 'sessions' }).get('1')).toBe('ada');
+  });
+
+  it('clears the values of release 0.2.0 too', async () => {
+    await kv.keyspace(keyspace).set('former', `{"value":1,"expires":${Date.now() + 600_000}}`);
+    expect(await open().get('former')).toBe(1);
+    await open().clear();
+    expect(await open().get('former')).toBeUndefined();
+  });
+});
+
 it('Keyv 6 reads what Keyv 5 stored', async () => {
   await new Keyv({ store: store() }).set('upgraded', 5);
   expect(await new Keyv6({ store: store() }).get('upgraded')).toBe(5);

@@ -9,7 +9,11 @@ export interface Place {
   readonly key: string;
   /** The key under which release 0.2.0 stored the value, if that is another one. */
   readonly former?: string | undefined;
+  /** Set if the former value may belong to somebody else. It is then never deleted: a note under this key hides it. */
+  readonly note?: string | undefined;
 }
+
+type IsOwn = (entry: { readonly value: unknown; readonly contentType: string }) => boolean | Promise<boolean>;
 
 /** Adapters add this to the content type, so that the value of one is never taken for a former value of another. */
 const mark = '; kv-adapter=1';
@@ -20,38 +24,43 @@ export function isMarked({ contentType }: { readonly contentType: string }): boo
 
 export class AdapterKeys {
   readonly #keyspace: Keyspace;
-  readonly #isOwn: (value: unknown) => boolean | Promise<boolean>;
+  readonly #isOwn: IsOwn;
 
   /** @param isOwn says whether an unmarked value at a former key belongs to this adapter */
-  constructor(keyspace: Keyspace, isOwn: (value: unknown) => boolean | Promise<boolean>) {
+  constructor(keyspace: Keyspace, isOwn: IsOwn) {
     this.#keyspace = keyspace;
     this.#isOwn = isOwn;
   }
 
-  async get({ key, former }: Place): Promise<unknown> {
-    const value = await this.#keyspace.get(key);
-    return value === undefined && former !== undefined ? await this.#formerValue(former) : value;
+  async get(place: Place): Promise<unknown> {
+    const value = await this.#keyspace.get(place.key);
+    return value === undefined ? await this.#formerValue(place) : value;
   }
 
   async getMany(places: readonly Place[]): Promise<unknown[]> {
     const keys = places.map(({ key }) => key);
     const values = await this.#keyspace.getMany(keys, { values: true });
-    const orFormer = async ({ former }: Place, index: number): Promise<unknown> =>
-      values[index] === undefined && former !== undefined ? await this.#formerValue(former) : values[index];
+    const orFormer = async (place: Place, index: number): Promise<unknown> =>
+      values[index] === undefined ? await this.#formerValue(place) : values[index];
     return await Promise.all(places.map(orFormer));
   }
 
-  async has({ key, former }: Place): Promise<boolean> {
-    if (await this.#keyspace.has(key)) return true;
-    return former !== undefined && (await this.#formerValue(former)) !== undefined;
+  async has(place: Place): Promise<boolean> {
+    return (await this.#keyspace.has(place.key)) || (await this.#formerValue(place)) !== undefined;
   }
 
-  async set({ key, former }: Place, value: unknown, ttlMs: number | undefined): Promise<void> {
-    await this.#inPlaceOf(former, this.#keyspace.set(key, value, { ttlMs, contentType: contentTypeOf(value) + mark }));
+  async set(place: Place, value: unknown, ttlMs: number | undefined): Promise<void> {
+    const contentType = contentTypeOf(value) + mark;
+    await this.#inPlaceOf(place, this.#keyspace.set(place.key, value, { ttlMs, contentType }));
   }
 
-  async delete({ key, former }: Place): Promise<void> {
-    await this.#inPlaceOf(former, this.#keyspace.delete(key));
+  async delete(place: Place): Promise<void> {
+    await this.#inPlaceOf(place, this.#keyspace.delete(place.key));
+  }
+
+  /** Stores a note that hides former values. It never expires. */
+  async setNote(key: string): Promise<void> {
+    await this.set({ key }, 'cleared', 0);
   }
 
   /** Removes the keys that begin with the prefix, a page at a time. */
@@ -65,16 +74,19 @@ export class AdapterKeys {
   }
 
   /** Removes the former value once the write is made: else it would show again when the new one is gone. */
-  async #inPlaceOf(former: string | undefined, write: Promise<unknown>): Promise<void> {
+  async #inPlaceOf(place: Place, write: Promise<unknown>): Promise<void> {
+    const { former, note } = place;
     if (former === undefined) return void (await write);
-    const [value] = await Promise.all([this.#formerValue(former), write]);
-    if (value !== undefined) await this.#keyspace.delete(former);
+    const [value] = await Promise.all([this.#formerValue(place), write]);
+    if (value !== undefined) await (note === undefined ? this.#keyspace.delete(former) : this.setNote(note));
   }
 
-  async #formerValue(key: string): Promise<unknown> {
+  async #formerValue({ former, note }: Place): Promise<unknown> {
+    if (former === undefined) return undefined;
     try {
-      const entry = await this.#keyspace.getEntry(key);
-      return entry.found && !isMarked(entry) && (await this.#isOwn(entry.value)) ? entry.value : undefined;
+      const entry = await this.#keyspace.getEntry(former);
+      if (!entry.found || isMarked(entry) || !(await this.#isOwn(entry))) return undefined;
+      return note !== undefined && (await this.#keyspace.has(note)) ? undefined : entry.value;
     } catch (error) {
       // Another program has a value there.
       if (error instanceof KvError && error.code === 'UNDECODABLE_VALUE') return undefined;

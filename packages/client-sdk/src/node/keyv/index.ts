@@ -18,6 +18,9 @@ export interface KeyvKvEntry {
 /** The default namespace of Keyv 5. Keyv 6 has none, and its `clear()` would then take the whole keyspace. */
 const defaultNamespace = 'keyv';
 
+/** The prefix of notes that hide values of release 0.2.0. It is outside the namespaces, so that notes outlast `clear()`. */
+const notePrefix = 'kv-cleared/';
+
 /** It imports no types of Keyv, because the two versions have different ones. Overloads fit the types of both. */
 export class KeyvKv extends EventEmitter {
   /** Keyv 5 iterates over stores of the dialects that it knows only, and uses the name for nothing else. */
@@ -42,7 +45,7 @@ export class KeyvKv extends EventEmitter {
   constructor(keyspace: Keyspace) {
     super();
     this.#keyspace = keyspace;
-    this.#keys = new AdapterKeys(keyspace, isOfKeyv);
+    this.#keys = new AdapterKeys(keyspace, async (entry) => isOfKeyv(entry) && !(await this.#isCleared()));
   }
 
   /** Only Keyv 6 reads this, once when it takes the store. As it finds none, it passes times to live as Keyv 5 does. */
@@ -127,6 +130,7 @@ export class KeyvKv extends EventEmitter {
     const prefix = this.#prefixOf(this.#namespace);
     await this.#asLongAsSet();
     await this.#order.settled();
+    if (this.#mayHaveFormerKeysOutside() && prefix !== '') await this.#keys.setNote(notePrefix + prefix);
     await this.#keys.clear(prefix);
   }
 
@@ -134,7 +138,7 @@ export class KeyvKv extends EventEmitter {
     const prefix = this.#prefixOf(namespace ?? this.#namespace);
     for await (const entry of this.#keyspace.scan({ prefix })) {
       const { key, value } = entry;
-      if (typeof key !== 'string') continue;
+      if (typeof key !== 'string' || (prefix === '' && key.startsWith(notePrefix))) continue;
       const isFormer = this.#version === 6 && !isMarked(entry) && key.startsWith(`${prefix}:`);
       yield [this.#getsBareKeys ? key.slice(prefix.length + (isFormer ? 1 : 0)) : key, value as Awaited<Value>];
     }
@@ -145,21 +149,37 @@ export class KeyvKv extends EventEmitter {
     return this.#version === 5 ? Promise.resolve() : Promise.resolve().then(() => undefined);
   }
 
+  /** True if release 0.2.0 may have stored keys without the namespace. Keyv 5 shows this only by the keys that it passes. */
+  #mayHaveFormerKeysOutside(): boolean {
+    return this.#version === 6 ? !this.#namespace : this.#getsBareKeys || !this.#isInUse;
+  }
+
+  async #isCleared(): Promise<boolean> {
+    return this.#mayHaveFormerKeysOutside() && (await this.#keyspace.has(notePrefix + this.#prefixOf(this.#namespace)));
+  }
+
   #placeOf(key: string): Place {
     const namespace = this.#namespace;
     const prefix = this.#prefixOf(namespace);
     this.#isInUse = true;
-    if (this.#version === 6) return { key: prefix + key, former: namespace ? `${namespace}::${key}` : key };
+    if (this.#version === 6) {
+      return namespace ? { key: prefix + key, former: `${namespace}::${key}` } : barePlace(prefix, key);
+    }
     if (key.startsWith(prefix) || this.#otherPrefixes.some((other) => key.startsWith(other))) return { key };
     if (this.#otherPrefixes.length > 0) throw sharedStore();
     this.#getsBareKeys = true;
-    return { key: prefix + key, former: key };
+    return barePlace(prefix, key);
   }
 
   #prefixOf(namespace: string | undefined): string {
     if (namespace) return `${namespace}:`;
     return this.#version === 6 ? `${defaultNamespace}:` : '';
   }
+}
+
+/** Release 0.2.0 stored this key without a namespace. If it has a `:`, it may as well be a key of another namespace. */
+function barePlace(prefix: string, key: string): Place {
+  return { key: prefix + key, former: key, note: key.includes(':') ? notePrefix + prefix + key : undefined };
 }
 
 function sharedStore(): KvError {
@@ -169,7 +189,14 @@ function sharedStore(): KvError {
   );
 }
 
-/** Keyv stores `{ value, expires }`, serialized or as it is. */
-function isOfKeyv(value: unknown): boolean {
-  return typeof value === 'string' ? /"(value|expires)"\s*:/.test(value) : 'value' in Object(value);
+/** Release 0.2.0 stored Keyv's `{ value, expires }` as text. A JSON value with these fields belongs to the application. */
+function isOfKeyv({ value, contentType }: { readonly value: unknown; readonly contentType: string }): boolean {
+  if (contentType !== 'text/plain; charset=utf-8' || typeof value !== 'string') return false;
+  if (!/^\{"(value|expires)":/.test(value)) return false;
+  try {
+    const { value: _, expires, ...others } = JSON.parse(value) as Record<string, unknown>;
+    return typeof (expires ?? 0) === 'number' && Object.keys(others).length === 0;
+  } catch {
+    return false;
+  }
 }

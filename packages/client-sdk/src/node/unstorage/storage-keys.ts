@@ -39,7 +39,7 @@ export class StorageKeys {
     await this.values.clear(this.#prefix + ended(base), ({ key }) => former === undefined || key !== this.#prefix);
     if (former === undefined) return;
     for await (const key of this.#formerKeys(base)) {
-      if (base === '') return await this.values.set({ key: this.#prefix }, 'cleared', 0);
+      if (base === '') return await this.values.setNote(this.#prefix);
       await this.values.delete(this.placeOf(key));
     }
   }
