@@ -98,7 +98,7 @@ export class StorageEngine extends StoreReads {
         memtable: (nextSequence) => this.#memtableFor(nextSequence),
         admit: (memtable, makesRoom) => this.#maintenance.pressure.admit(memtable, makesRoom),
         append: (group) => logging.append(group),
-        findRoom: () => this.#maintenance.findRoom(0),
+        findRoom: () => this.#maintenance.findRoomForLog(),
         publish: () => this.#maintenance.acknowledged(),
         forget: (sequence) => this.#maintenance.refused(sequence),
       },

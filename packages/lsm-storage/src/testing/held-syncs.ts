@@ -1,11 +1,16 @@
-/** A file system whose syncs of log segments wait until the test lets them go. */
+/** A file system whose syncs of one kind of file wait until the test lets them go. */
 
 import type { FileSystem } from '../core/index.ts';
 import { wrapFileSystem } from './wrapped-file-system.ts';
 
 export class HeldSyncs {
+  readonly #extension: string;
   #holding = false;
   #waiting: (() => void)[] = [];
+
+  constructor(extension: string = '.log') {
+    this.#extension = extension;
+  }
 
   /** From now on, syncs wait. */
   hold(): void {
@@ -30,7 +35,7 @@ export class HeldSyncs {
   wrap(fileSystem: FileSystem): FileSystem {
     return wrapFileSystem(fileSystem, (file) => ({
       sync: async () => {
-        if (this.#holding && file.path.endsWith('.log')) {
+        if (this.#holding && file.path.endsWith(this.#extension)) {
           await new Promise<void>((resume) => this.#waiting.push(resume));
         }
         await file.sync();

@@ -38,6 +38,7 @@ export class Flusher {
   readonly counts: { flushes: number; flushedBytes: number } = { flushes: 0, flushedBytes: 0 };
   readonly #use: FlusherDependencies;
   #running: Promise<void> | undefined;
+  #attempt: Promise<void> | undefined;
   #failure: Error | undefined;
   #diskFull: StorageError | undefined;
   /** Whether the next attempt takes all memtables that wait. */
@@ -66,6 +67,11 @@ export class Flusher {
 
   get isRunning(): boolean {
     return this.#running !== undefined;
+  }
+
+  /** The flush that is writing its files now. It rejects if that fails, and never includes the wait for space. */
+  get attempt(): Promise<void> | undefined {
+    return this.#attempt;
   }
 
   /** Resolves when the flush under way, or the wait before the next attempt, has ended. */
@@ -135,7 +141,8 @@ export class Flusher {
     const memtables = this.#together ? waiting : waiting.slice(-1);
     if (memtables.length === 0) return;
     try {
-      await this.#flush(memtables);
+      this.#attempt = this.#flush(memtables);
+      await this.#attempt.finally(() => (this.#attempt = undefined));
       this.#diskFull = undefined;
       this.#together = false;
       this.counts.flushes++;

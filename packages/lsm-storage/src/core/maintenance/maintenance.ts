@@ -36,6 +36,8 @@ export class Maintenance {
   readonly #reclaimer: Reclaimer;
   /** Of the log, when the reserve was looked at last. */
   #logBytes = 0;
+  /** Finished flushes and compactions, when the log last found the disk full. */
+  #jobsDone = 0;
 
   constructor(dependencies: MaintenanceDependencies, options: ResolvedOptions, reserve: Reserve) {
     const { store, log, clock, commits, reader } = dependencies;
@@ -109,6 +111,20 @@ export class Maintenance {
     // Also where there is none now: whoever else fills the disk may make some.
     this.#reclaimer.changed();
     return found;
+  }
+
+  /**
+   * As {@link findRoom}, for the log. A flush or a compaction may have taken the room of the reserve, and gives room back when it ends.
+   * So the log waits for one that is running, and tries again after one that has just ended.
+   */
+  async findRoomForLog(): Promise<boolean> {
+    if (await this.findRoom(0)) return true;
+    const { flusher, compactor } = this;
+    const job = flusher.attempt ?? compactor.running;
+    await job?.catch(() => undefined);
+    const before = this.#jobsDone;
+    this.#jobsDone = flusher.counts.flushes + compactor.counts.compactions;
+    return job !== undefined || this.#jobsDone > before;
   }
 
   /** Finishes the flush under way, and gives up the compaction. */

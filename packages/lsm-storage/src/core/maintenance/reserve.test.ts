@@ -1,6 +1,8 @@
+import { setImmediate as turn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
 import { Fault } from '../../testing/fault.ts';
+import { HeldSyncs } from '../../testing/held-syncs.ts';
 import { openOn } from '../../testing/store.ts';
 import { StorageError } from '../errors.ts';
 import { EARLIER_RESERVE_FILE, RESERVE_FILE } from '../file-names.ts';
@@ -60,6 +62,27 @@ describe('the reserve', () => {
     fault.lift();
     await reserve.keepUp();
     expect([reserve.bytes, reserve.spent]).toEqual([4 * MIB, false]);
+  });
+
+  it('serves a deletion also if a flush has taken its room: the deletion waits for the flush', async () => {
+    const picks = (call: string, path: string): boolean => call === 'write' && path.endsWith('.log');
+    const full = new Fault({ code: 'DISK_FULL', picks, from: 1, count: Infinity });
+    const syncs = new HeldSyncs('.run');
+    full.lift();
+    const wrapFileSystem = (disk: FileSystem): FileSystem => full.wrap(syncs.wrap(disk));
+    const engine = await openOn(new CrashableFileSystem(), { memtableBytes: MIB }, { wrapFileSystem });
+    syncs.hold();
+    for (let i = 0; syncs.held === 0; i++)
+      await engine.put(Uint8Array.of(i), new Uint8Array(MIB / 8)).then(() => turn());
+    full.begin();
+    const deleting = engine.delete(Uint8Array.of(0));
+    while (full.failed === 0) await turn();
+    for (let turns = 0; turns < 10; turns++) await turn();
+    full.lift();
+    syncs.release();
+    await deleting;
+    expect(await engine.get(Uint8Array.of(0))).toBeUndefined();
+    await engine.close();
   });
 
   it('is found again by an opening, and given up for one that finds no space', async () => {
