@@ -115,11 +115,21 @@ describe.each([
 
   it.each([{ value: 5 }, '{"value":5,"unit":"s"}', 'the "value": 5'])("leaves the application's %j", async (own) => {
     const keyv = open();
-    await kv.keyspace(keyspace).set('settings', own);
-    expect(await keyv.has('settings')).toBe(false);
-    await keyv.set('settings', 1);
-    await keyv.delete('settings');
-    expect(await kv.keyspace(keyspace).get('settings')).toEqual(own);
+    const key = `settings ${JSON.stringify(own).length}`;
+    await kv.keyspace(keyspace).set(key, own);
+    await keyv.set(key, 1);
+    await keyv.delete(key);
+    expect(await keyv.has(key)).toBe(false);
+    expect(await kv.keyspace(keyspace).get(key)).toEqual(own);
+  });
+
+  it.each([
+    ['none', { value: 5 }],
+    ['text', 'value=5'],
+    ['bytes', Buffer.of(5)],
+  ])('finds what release 0.2.0 stored with another serializer: %s', async (key, stored) => {
+    await kv.keyspace(keyspace).set(key, stored);
+    expect(await open().store.has(key)).toBe(true);
   });
 
   it('hides a value of release 0.2.0 that may belong to another namespace, and does not delete it', async () => {

@@ -9,11 +9,17 @@ export interface Place {
   readonly key: string;
   /** The key under which release 0.2.0 stored the value, if that is another one. */
   readonly former?: string | undefined;
-  /** Set if the former value may belong to somebody else. It is then never deleted: a note under this key hides it. */
+  /** Set if the former value may belong to somebody else. A note under this key then hides it, unless it may be deleted. */
   readonly note?: string | undefined;
 }
 
-type IsOwn = (entry: { readonly value: unknown; readonly contentType: string }) => boolean | Promise<boolean>;
+export interface FormerEntry {
+  readonly value: unknown;
+  readonly contentType: string;
+}
+
+type IsOwn = (entry: FormerEntry) => boolean | Promise<boolean>;
+type MayDelete = (key: string, entry: FormerEntry) => boolean;
 
 /** Adapters add this to the content type, so that the value of one is never taken for a former value of another. */
 const mark = '; kv-adapter=1';
@@ -25,9 +31,14 @@ export function isMarked({ contentType }: { readonly contentType: string }): boo
 export class AdapterKeys {
   readonly #keyspace: Keyspace;
   readonly #isOwn: IsOwn;
+  readonly #mayDelete: MayDelete;
 
-  /** @param isOwn says whether an unmarked value at a former key belongs to this adapter */
-  constructor(keyspace: Keyspace, isOwn: IsOwn) {
+  /**
+   * @param isOwn says whether an unmarked value at a former key may belong to this adapter
+   * @param mayDelete says whether it surely does; asked only for places with a note
+   */
+  constructor(keyspace: Keyspace, isOwn: IsOwn, mayDelete: MayDelete = () => false) {
+    this.#mayDelete = mayDelete;
     this.#keyspace = keyspace;
     this.#isOwn = isOwn;
   }
@@ -77,16 +88,21 @@ export class AdapterKeys {
   async #inPlaceOf(place: Place, write: Promise<unknown>): Promise<void> {
     const { former, note } = place;
     if (former === undefined) return void (await write);
-    const [value] = await Promise.all([this.#formerValue(place), write]);
-    if (value !== undefined) await (note === undefined ? this.#keyspace.delete(former) : this.setNote(note));
+    const [entry] = await Promise.all([this.#formerEntry(place), write]);
+    if (entry === undefined) return;
+    await (note === undefined || this.#mayDelete(former, entry) ? this.#keyspace.delete(former) : this.setNote(note));
   }
 
-  async #formerValue({ former, note }: Place): Promise<unknown> {
+  async #formerValue(place: Place): Promise<unknown> {
+    return (await this.#formerEntry(place))?.value;
+  }
+
+  async #formerEntry({ former, note }: Place): Promise<FormerEntry | undefined> {
     if (former === undefined) return undefined;
     try {
       const entry = await this.#keyspace.getEntry(former);
       if (!entry.found || isMarked(entry) || !(await this.#isOwn(entry))) return undefined;
-      return note !== undefined && (await this.#keyspace.has(note)) ? undefined : entry.value;
+      return note !== undefined && (await this.#keyspace.has(note)) ? undefined : entry;
     } catch (error) {
       // Another program has a value there.
       if (error instanceof KvError && error.code === 'UNDECODABLE_VALUE') return undefined;

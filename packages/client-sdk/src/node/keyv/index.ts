@@ -5,7 +5,7 @@
  */
 import { EventEmitter } from 'node:events';
 import { type Keyspace, KvError } from '../../core/index.ts';
-import { AdapterKeys, isMarked, type Place } from '../adapter-keys.ts';
+import { AdapterKeys, type FormerEntry, isMarked, type Place } from '../adapter-keys.ts';
 import { WriteOrder } from './write-order.ts';
 
 export interface KeyvKvEntry {
@@ -45,7 +45,12 @@ export class KeyvKv extends EventEmitter {
   constructor(keyspace: Keyspace) {
     super();
     this.#keyspace = keyspace;
-    this.#keys = new AdapterKeys(keyspace, async (entry) => isOfKeyv(entry) && !(await this.#isCleared()));
+    this.#keys = new AdapterKeys(
+      keyspace,
+      async ({ value }) => mayBeOfKeyv(value) && !(await this.#isCleared()),
+      // A key with a `:` may belong to another namespace.
+      (key, entry) => !key.includes(':') && isOfDefaultSerializer(entry),
+    );
   }
 
   /** Only Keyv 6 reads this, once when it takes the store. As it finds none, it passes times to live as Keyv 5 does. */
@@ -177,9 +182,9 @@ export class KeyvKv extends EventEmitter {
   }
 }
 
-/** Release 0.2.0 stored this key without a namespace. If it has a `:`, it may as well be a key of another namespace. */
+/** Release 0.2.0 stored this key without a namespace, among the keys of the application. */
 function barePlace(prefix: string, key: string): Place {
-  return { key: prefix + key, former: key, note: key.includes(':') ? notePrefix + prefix + key : undefined };
+  return { key: prefix + key, former: key, note: notePrefix + prefix + key };
 }
 
 function sharedStore(): KvError {
@@ -189,8 +194,12 @@ function sharedStore(): KvError {
   );
 }
 
-/** Release 0.2.0 stored Keyv's `{ value, expires }` as text. A JSON value with these fields belongs to the application. */
-function isOfKeyv({ value, contentType }: { readonly value: unknown; readonly contentType: string }): boolean {
+/** Keyv stores `{ value, expires }` as it is, or as the text or bytes of whichever serializer it was given. */
+function mayBeOfKeyv(value: unknown): boolean {
+  return typeof value === 'string' || value instanceof Uint8Array || 'value' in Object(value);
+}
+
+function isOfDefaultSerializer({ value, contentType }: FormerEntry): boolean {
   if (contentType !== 'text/plain; charset=utf-8' || typeof value !== 'string') return false;
   if (!/^\{"(value|expires)":/.test(value)) return false;
   try {
