@@ -168,7 +168,7 @@ describe('anti-entropy', () => {
     await a.node!.close();
     await cluster.elapse(12_000);
     for (const other of [b, c]) cluster.cut(a, other);
-    (await cluster.open(a, { options: { confirmationMs: 0 } })).start();
+    (await cluster.open(a, { options: { ...options, confirmationMs: 0 } })).start();
     await cluster.elapse(500);
     expect(a.node!.status()).toMatchObject({ ready: true, caughtUp: false });
     if (isHealed) cluster.heal();
