@@ -129,7 +129,7 @@ describe.each([
     ['bytes', Buffer.of(5)],
   ])('finds what release 0.2.0 stored with another serializer: %s', async (key, stored) => {
     await kv.keyspace(keyspace).set(key, stored);
-    expect(await open().store.has(key)).toBe(true);
+    expect(await (open().store as KeyvKv).has(key)).toBe(true);
   });
 
   it('hides a value of release 0.2.0 that may belong to another namespace, and does not delete it', async () => {

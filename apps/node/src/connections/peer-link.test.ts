@@ -235,7 +235,8 @@ describe('a link to a peer', () => {
       socket.write(helloFrame(helloOf(peer.id)));
       socket.pause();
     });
-    for (let number = 1; number <= 70 && losses === 0; number += 1) {
+    // The buffers of the kernel take some megabytes too, and their size differs by machine.
+    for (let number = 1; number <= 140 && losses === 0; number += 1) {
       send(number, 1_000_000);
       await turn();
     }
