@@ -9,7 +9,7 @@ export class Progress {
   #text = '';
 
   /**
-   * @param write to the terminal; `undefined` when there is none
+   * @param write writes to the terminal; `undefined` without a terminal
    * @param print takes the lines that stay
    */
   constructor(write: ((text: string) => void) | undefined, print: (line: string) => void) {

@@ -7,7 +7,7 @@
  */
 import type { FoundingRecord } from './founding-file.ts';
 
-/** The answer of another founder, or the reason why there is none. */
+/** The answer of another founder, or the reason why it did not answer. */
 export type Heard = { readonly name: string } & ({ readonly record: FoundingRecord } | { readonly silence: string });
 
 export type Verdict =

@@ -11,7 +11,7 @@ import type { Random } from './ports.ts';
 export interface Candidates {
   /** Addresses as they are known at the moment, the best first. */
   candidates(): readonly string[];
-  /** True for an address that is to be tried only while all others are being tried. Default: there is none. */
+  /** True for an address that the client tries only while it is already trying all others. Default: always false. */
   isLastResort?(candidate: string): boolean;
 }
 

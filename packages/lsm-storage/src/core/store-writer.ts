@@ -21,7 +21,7 @@ import type { BatchOperation, PutOptions } from './write.ts';
 import { WaitingWrites, type Turn } from './waiting-writes.ts';
 
 export interface ApplyOptions extends ReadOptions {
-  /** What is read ahead for the decision. If it asks for a value after `meta`, that is read within the call. */
+  /** The part of the entry to read before `decide` runs. With `meta`, a `decide` that asks for the value blocks on the disk. */
   readonly needs: 'meta' | 'value';
 }
 

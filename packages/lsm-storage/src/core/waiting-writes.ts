@@ -6,7 +6,7 @@
 
 /** A write that waits. */
 export interface Turn {
-  /** Resolves when the writes that it must follow have their place; `undefined`: there are none. Never rejects. */
+  /** Resolves when the earlier writes have their place in the log; `undefined` if no write is ahead. Never rejects. */
   readonly earlier: Promise<unknown> | undefined;
   /** To be called once, after `earlier`, when the write has its place or has failed. */
   readonly end: () => void;

@@ -1,4 +1,4 @@
-/** What a writer may ask for: the operations, their limits, and how each goes into a memtable. */
+/** Defines the write operations, checks their limits, and adds them to a memtable. */
 
 import { copyBytes } from './bytes.ts';
 import { checkBytes } from './check-arguments.ts';

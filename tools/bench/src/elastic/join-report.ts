@@ -1,4 +1,4 @@
-/** What a join costs, as `--json` prints it, and as text. */
+/** Reports the cost of a join, as JSON and as text. */
 import { describeRun, type Run } from '../report/describe.ts';
 import { alignColumns, formatMiB, formatNumber, formatSize } from '../report/formatting.ts';
 import { describeTargets, judge, type Target, type TargetResult } from '../report/targets.ts';

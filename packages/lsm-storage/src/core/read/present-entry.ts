@@ -18,7 +18,7 @@ export interface PresentEntry {
   readonly value: Uint8Array | undefined;
 }
 
-/** What some runs hold of a key. It stays true for as long as they are the runs of the store. */
+/** The result of reading a key from a list of runs. It is valid until the runs of the store change. */
 export interface RunsRead {
   readonly runs: readonly SortedRun[];
   readonly entry: PresentEntry | undefined;
