@@ -17,12 +17,10 @@ import {
   type TopologyState,
 } from '@kv/wire';
 import type { Uses } from '../parts.ts';
-import { nothing } from '../replica/write-record.ts';
 
 export type TopologyAcceptorParts = Uses<'agree' | 'clock' | 'engine' | 'random' | 'store'>;
 
 const acceptorKey = systemKey('topology-acceptor');
-const noMeta = new Uint8Array(0);
 /** By this time the member that proposed a change has usually told all others of it. */
 const settleAfterMs = 1000;
 /** How long the voters may take: several rounds, also where answers are slow. */
@@ -87,19 +85,12 @@ export class TopologyAcceptor {
     done: (reply: TopologyReply) => void,
     failed: (error: unknown) => void,
   ): void {
-    let reply: TopologyReply | undefined;
-    const decide = (_: unknown, __: unknown, currentValue: () => Uint8Array | undefined) => {
-      const state = stateIn(currentValue());
-      const { ballot } = request;
-      const step = 'topology' in request ? accept(state, ballot, request.topology) : prepare(state, ballot);
-      reply = { type: 'topology-reply', reply: step.reply };
-      if (step.state === state) return 'keep';
-      this.#state = step.state;
-      return { meta: noMeta, value: encodeTopologyAcceptor(step.state) };
-    };
-    this.#parts.engine.apply(acceptorKey, { ...nothing, makesRoom: true }, decide, { needs: 'value' }).then(() => {
-      if (reply !== undefined) done(reply);
-    }, failed);
+    const { ballot } = request;
+    const step = 'topology' in request ? accept(this.#state, ballot, request.topology) : prepare(this.#state, ballot);
+    this.#state = step.state;
+    // Also if it has not changed: the write that was to store it may have been refused.
+    const stored = this.#parts.engine.put(acceptorKey, encodeTopologyAcceptor(step.state), { makesRoom: true });
+    stored.then(() => done({ type: 'topology-reply', reply: step.reply }), failed);
   }
 }
 
