@@ -37,6 +37,8 @@ export interface DeleteRequest extends RequestOptions {
    * and stands beside all else. Default: nothing was read, and nothing is replaced.
    */
   readonly context?: Uint8Array | undefined;
+  /** In a keyspace with siblings: true if this member may have received the write before. It then asks no other owner to make it. */
+  readonly retry?: boolean | undefined;
 }
 
 export interface PutRequest extends DeleteRequest, Expiry {

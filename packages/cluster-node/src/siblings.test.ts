@@ -185,6 +185,16 @@ describe('a write that is tried again', () => {
     expect(valuesOf(await get(c, 3))).toEqual(['newer']);
   });
 
+  it('is not forwarded by a member that is no owner, since it might pick another owner than before', async () => {
+    const id = version();
+    expect(await put(stranger, 'value', { version: id })).toMatchObject({ outcome: 'applied' });
+    await put(a, 'newer', { context: contextOf(await get(a)), w: 3 });
+    const retried = await put(stranger, 'value', { version: id, retry: true });
+    expect(retried).toMatchObject({ outcome: 'rejected', reason: 'refused', receipt: { replicas: [] } });
+    expect(await put(a, 'value', { version: id, retry: true })).toMatchObject({ outcome: 'applied' });
+    expect(valuesOf(await get(b, 3))).toEqual(['newer']);
+  });
+
   it('at another owner shows once, while nothing replaced it', async () => {
     const id = version();
     await put(a, 'value', { version: id });

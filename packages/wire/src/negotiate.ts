@@ -21,6 +21,7 @@ export const highestProtocol = 1;
  * `traces`: a node takes requests that belong to a trace.
  * `centres`: a node knows levels and copies by data centre, and hands a write on to other members.
  * `allSparseScans`: a node takes `deadBy` also in strong keyspaces and in those with siblings.
+ * `siblingRetries`: a node takes `retry` in a `put-sibling`.
  * `founding`: a node names the founding id of its cluster in the `authentication` of its hello, if it knows it.
  */
 export const features = {
@@ -34,6 +35,7 @@ export const features = {
   sums: 65_536,
   spreads: 131_072,
   traceStates: 262_144,
+  siblingRetries: 524_288,
   traces: 1024,
   centres: 2048,
   allSparseScans: 4096,

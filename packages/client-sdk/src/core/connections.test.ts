@@ -107,7 +107,12 @@ describe.each(['dropped', undefined] as const)('a tunnel, beside which dials are
   it('never carries a write beside siblings twice', async () => {
     cluster.node(0).behaviour = () => 'break';
     expect((await cluster.failure(kv.keyspace('carts').set('a', 1))).code).toBe('WRITE_UNKNOWN');
-    expect(cluster.node(0).got('put-sibling')).toHaveLength(1);
+    expect(
+      cluster
+        .node(0)
+        .got('put-sibling')
+        .map(({ version }) => version),
+    ).toEqual([undefined]);
   });
 
   it('is left once the members can be reached', async () => {

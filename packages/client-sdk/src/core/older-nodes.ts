@@ -1,5 +1,5 @@
 /** Messages for older nodes. A node refuses a message that has a field it does not know, so that field is left out. */
-import { features, type Message, splitTrace, unpackQuorum } from '@kv/wire';
+import { features, type Message, type PutSibling, splitTrace, unpackQuorum } from '@kv/wire';
 
 /**
  * The message as a node with these features takes it.
@@ -12,7 +12,8 @@ export function understoodWith(known: number, message: Message): Message {
       throw new CannotCount('the node runs an earlier version, which cannot make this addition');
   }
   if (message.type === 'topology-request' && (known & features.spreads) === 0) return { type: message.type };
-  const asked = (known & features.centres) === 0 ? withoutCentres(message) : message;
+  const sent = message.type === 'put-sibling' && message.retry === true ? asRetry(known, message) : message;
+  const asked = (known & features.centres) === 0 ? withoutCentres(sent) : sent;
   const understood = (known & features.mortalSiblings) === 0 ? withoutMortalSiblings(asked) : asked;
   if ((known & features.deadlines) !== 0 || !('deadline' in understood)) return understood;
   // It counts the time to live from when it is asked.
@@ -28,6 +29,10 @@ export function traceWith(known: number, trace: string): string | undefined {
 
 /** What was to be added is to be written as a sum. */
 export class CannotCount extends Error {}
+
+function asRetry(known: number, { retry: _, ...write }: PutSibling): PutSibling {
+  return (known & features.siblingRetries) === 0 ? write : { expiry: {}, ...write, retry: true };
+}
 
 /** It counts all copies together, wherever they are. */
 function withoutCentres(message: Message): Message {

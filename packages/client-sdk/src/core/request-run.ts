@@ -248,7 +248,11 @@ class RequestRun<Result> implements Queued, Sleeper, Waiter, Candidates {
     this.#unsent = undefined;
     this.#uncertain += 1;
     if (this.request.onlyThere === true) this.#attempts.stayAt(asked.session.address);
-    return this.#message;
+    if (this.#message.type !== 'put-sibling') return this.#message;
+    if (this.#uncertain > 1) return { ...this.#message, retry: true };
+    // A write that will not be retried needs no stamp, and without one the node may forward it to any replica.
+    const { version: _, ...unstamped } = this.#message;
+    return this.#canRetryAt(asked.session.address) ? this.#message : unstamped;
   }
 
   header(operationId: number): AskedHeader {

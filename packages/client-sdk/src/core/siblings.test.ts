@@ -3,6 +3,7 @@ import {
   encodeContext,
   encodeFoundSiblings,
   encodeRecordMeta,
+  features,
   type Message,
   type PutSibling,
   type ScannedEntry,
@@ -290,6 +291,18 @@ describe('a write beside others', () => {
     const [only, ...others] = writes();
     expect(others).toEqual([]);
     expect(new Set(only!.messages.map(({ version }) => formatVersion(version!))).size).toBe(1);
+  });
+
+  it.each([
+    ['a current node', features.siblingRetries, true],
+    ['a node of 0.2.0', 0, undefined],
+  ])('is marked as a retry only if the node knows the mark: %s', async (_, feature, mark) => {
+    for (const node of cluster.nodes) node.features |= feature;
+    let tries = 0;
+    cluster.everywhere((message) => ((tries += 1) < 3 ? 'break' : taken(message)));
+    await cluster.settle(carts.set('ada', ['milk']));
+    expect(writes()[0]!.messages.at(0)!.retry).toBeUndefined();
+    expect(writes()[0]!.messages.at(-1)!.retry).toBe(mark);
   });
 
   it('is unknown when that node does not come back, though others are there', async () => {

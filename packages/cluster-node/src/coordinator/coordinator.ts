@@ -153,7 +153,7 @@ export class Coordinator {
   /** @param value `undefined`: a deletion */
   #write(
     driven: Driven<RequestPlan>,
-    { version, context }: DeleteRequest,
+    { version, context, retry }: DeleteRequest,
     value: WrittenValue | undefined,
     done: (result: PutResult) => void,
     refused: Refused,
@@ -168,9 +168,9 @@ export class Coordinator {
     if (version !== undefined) this.#admit(version);
     let start: (stamp: Version) => void;
     if (isBeside) {
-      const isNew = version === undefined;
+      const stamped = version === undefined ? 'here' : retry === true ? 'by client, retried' : 'by client';
       const write = newSibling(this.#dependencies, driven.plan, context, value);
-      start = (stamp) => new SiblingWrite(this.#dependencies, driven, write, { version: stamp, isNew }, done).start();
+      start = (stamp) => new SiblingWrite(this.#dependencies, driven, write, { version: stamp, stamped }, done).start();
     } else {
       const record = value === undefined ? tombstoneRecord : valueRecords(value, keyspace.compressed ? codec : noCodec);
       start = (stamp) => {

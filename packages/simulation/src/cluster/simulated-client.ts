@@ -189,7 +189,9 @@ export class SimulatedClient {
       deadlineMs: Math.ceil(this.#config.tryTimeoutMs * 0.8),
       stamp: this.#clock.latest,
     };
-    const frame = encodeFrame(header, requestOf(running.intent, running.version, running.deadline));
+    const request = requestOf(running.intent, running.version, running.deadline);
+    const isRetry = request.type === 'put-sibling' && running.inDoubt;
+    const frame = encodeFrame(header, isRetry ? { expiry: {}, ...request, retry: true } : request);
     this.#world.network.send(this.#endpoint, node, this.#greeting, frame);
   }
 

@@ -91,6 +91,11 @@ export interface PutSibling {
   readonly w?: number;
   /** How long the value lives; the keyspace's default if absent. Only to nodes with the feature `mortalSiblings`. */
   readonly expiry?: SiblingExpiry;
+  /**
+   * True if this node may have received the write before. The node then makes the write itself or refuses it. Needs `expiry`, which may be
+   * empty. Only to nodes with the feature `siblingRetries`.
+   */
+  readonly retry?: boolean;
 }
 
 /** As `ttlMs` and `deadline` of `put`. */
@@ -121,11 +126,12 @@ export function decodeFoundSiblings(bytes: Uint8Array): FoundSiblings {
 const outcome = choice<SiblingWriteReply['outcome']>({ applied: 1, rejected: 3, unknown: 4 });
 const reason = optional(text(64));
 const expiry = trailing(struct<SiblingExpiry>({ ttlMs: optional(u48), deadline: optional(u48) }));
+const retry = trailing(boolean);
 
 export const siblingMessages: MessageLayouts<SiblingMessage> = {
   'sibling-write': [60, { partition: u16, key, version, context, content: given, w: u8, deadline: trailing(u48) }],
   'sibling-write-reply': [61, { outcome, version, siblings: optional(u16), reason, receipt }],
   'get-siblings': [62, { key, r: optional(u8), deadlines: trailing(boolean) }],
   siblings: [63, { version: optional(version), siblings: found, context, receipt, deadlines }],
-  'put-sibling': [64, { key, version: optional(version), context, content: given, w: optional(u8), expiry }],
+  'put-sibling': [64, { key, version: optional(version), context, content: given, w: optional(u8), expiry, retry }],
 };

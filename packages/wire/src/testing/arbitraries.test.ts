@@ -555,8 +555,15 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
   ),
   'put-sibling': record(
     { type: fc.constant('put-sibling'), key },
-    { version, context: contextBytes, content, w: u8, expiry: record({}, { ttlMs: u48, deadline: u48 }) },
-  ),
+    {
+      version,
+      context: contextBytes,
+      content,
+      w: u8,
+      expiry: record({}, { ttlMs: u48, deadline: u48 }),
+      retry: fc.boolean(),
+    },
+  ).map((put) => ('retry' in put ? { expiry: {}, ...put } : put)),
 };
 
 export const message: Arbitrary<Message> = fc.oneof(...(Object.values(messages) as Arbitrary<Message>[]));

@@ -20,6 +20,9 @@ import { nearestFirst, type RequestPlan } from '../request-plan.ts';
 /** The fields of the request to the owner that makes the write, without the id of the write. */
 type NewSibling = Pick<SiblingWriteRequest, 'context' | 'content' | 'deadline'>;
 
+/** Who gave the write its id. A write that this member stamped was tried nowhere else. */
+type Stamped = 'by client' | 'by client, retried' | 'here' | 'here again';
+
 /** The owner's deadline is this much earlier than this member's, so that its answer still arrives in time. */
 const headStartMs = 50;
 
@@ -29,24 +32,23 @@ export class SiblingWrite extends Drive<string, PutResult> {
   readonly #write: NewSibling;
   /** Under which it is the same write, however often it is tried. */
   #version: Version;
-  /** What was stamped here was tried nowhere else; a client may try his here again. */
-  #stamped: 'by client' | 'here' | 'here again';
+  #stamped: Stamped;
   /** The owners that are still to be asked. The first is the one that is asked now. */
   #owners: string[] = [];
   #ledger!: RequestLedger;
 
-  /** @param version the id of the write; `isNew`: this member has just stamped it */
+  /** @param version the id of the write */
   constructor(
     dependencies: CoordinatorDependencies,
     driven: Driven<RequestPlan>,
     write: NewSibling,
-    { version, isNew }: { readonly version: Version; readonly isNew: boolean },
+    { version, stamped }: { readonly version: Version; readonly stamped: Stamped },
     done: (result: PutResult) => void,
   ) {
     super(dependencies, driven, done);
     this.#write = write;
     this.#version = version;
-    this.#stamped = isNew ? 'here' : 'by client';
+    this.#stamped = stamped;
   }
 
   protected begin(now: number): readonly string[] {
@@ -55,7 +57,13 @@ export class SiblingWrite extends Drive<string, PutResult> {
     const { replicas, down = [], place, needed } = this.plan;
     const reachable = reachableServers(this.plan);
     this.#ledger = new RequestLedger(this.plan, now);
-    this.#owners = replicas.filter((owner) => !down.includes(owner) && !(owner === self && losses.covers(place)));
+    // Only the owner that made a write recognises its retry. Any other owner would make it a second time, and the second copy would
+    // come back after a client had replaced the first. So this member forwards a client's write only once, and only if it is no owner.
+    const staysHere =
+      this.#stamped === 'by client, retried' || (this.#stamped === 'by client' && replicas.includes(self));
+    const canMake = (owner: string): boolean =>
+      owner === self ? !losses.covers(place) : !staysHere && !down.includes(owner);
+    this.#owners = replicas.filter(canMake);
     return reachable < needed ? this.#end('rejected', 'too-few-replicas', reachable) : this.#next();
   }
 
@@ -94,9 +102,6 @@ export class SiblingWrite extends Drive<string, PutResult> {
   #refused(owner: string, reason: string, now: number): readonly string[] {
     this.#ledger.answered(primary(owner), { answer: 'refused', reason }, now);
     this.#owners.shift();
-    // If another owner made the write now and the client sent it here again, this member would make it a second time.
-    // So this member asks no other owner: the client has to.
-    if (owner === this.dependencies.self && this.#stamped === 'by client') this.#owners = [];
     return this.#next();
   }
 
