@@ -72,6 +72,8 @@ export class HintStore {
   readonly #uncounted = new Set<number>();
   /** Hints that were dropped, by the owner that they were for. */
   readonly #dropped = new Map<string, number>();
+  /** Names of the groups that {@link dropAll} is erasing. They take no hints meanwhile. */
+  readonly #erasing = new Set<string>();
   /** Writes under way: what they come to is counted, and cannot be read yet. */
   #writing = 0;
   readonly #count = ({ key, meta }: KeyedMeta): void => void this.#replace(decodeHintKey(key), undefined, meta);
@@ -92,7 +94,7 @@ export class HintStore {
     const { engine, clock, counters, hlc, failures, watermarks, sealedUpTo } = this.#dependencies;
     const [bytes, version] = [bytesOf(hint.key, record.meta), versionOfMeta(record.meta)];
     const admit = (): HintAdmission =>
-      this.#dependencies.isClosed?.() === true
+      this.#dependencies.isClosed?.() === true || this.#erasing.has(nameOfGroup(hint))
         ? 'full'
         : this.ledger.admit(hint.intendedOwner, bytes, version.ms, clock.wallMs());
     let admission = admit();
@@ -192,7 +194,7 @@ export class HintStore {
 
   /**
    * Has the ledger count the hint with the meta `after` in place of the one with `before`; `undefined`: there is none. What it returns
-   * undoes that.
+   * undoes exactly that: writes that fail together are undone in any order, so a count may be too low in between.
    */
   #replace(hint: HintKey, before: Uint8Array | undefined, after: Uint8Array | undefined): () => void {
     const group = groupOf(hint);
@@ -200,12 +202,13 @@ export class HintStore {
       (meta) => meta && { bytes: bytesOf(hint.key, meta), ms: versionOfMeta(meta).ms },
     );
     const change = (from: typeof old, to: typeof old): void => {
-      // The whole group may have been dropped while this write waited for the disk.
-      if (from !== undefined && this.ledger.has(group)) this.ledger.removed(group, from.bytes);
+      if (from !== undefined) this.ledger.removed(group, from.bytes);
       if (to !== undefined) this.ledger.added(group, to.bytes, to.ms);
     };
-    change(old, next);
-    return () => change(next, old);
+    // Damage may have hidden the old hint from the count.
+    const counted = this.#uncounted.has(hint.partition) && !this.ledger.has(group) ? undefined : old;
+    change(counted, next);
+    return () => change(next, counted);
   }
 
   /** Whether a hint of the range up to the stamp is kept for anybody, or may be. Writes that were acknowledged before count. */
@@ -248,11 +251,17 @@ export class HintStore {
     this.drop({ ...hint, meta: record.meta });
   }
 
-  /** All hints of the group go, for nobody waits for them any more. */
+  /** Erases all hints of the group. They count until they are gone: earlier writes may still change them, and the erasure may fail. */
   dropAll(hints: HintsOfRange, cause: 'unknown-owner' | 'unknown-keyspace'): void {
     const { gte, lt } = hintRange(hints);
-    this.tellDropped(hints, this.ledger.cleared(groupOf(hints)), cause);
-    void this.#written(this.#dependencies.engine.deleteRange(gte, lt).catch(() => undefined));
+    const name = nameOfGroup(hints);
+    if (this.#erasing.has(name)) return;
+    this.#erasing.add(name);
+    const erased = this.#dependencies.engine
+      .deleteRange(gte, lt)
+      .then(() => this.tellDropped(hints, this.ledger.cleared(groupOf(hints)), cause))
+      .finally(() => this.#erasing.delete(name));
+    void this.#written(erased.catch(() => undefined));
   }
 
   #written<Result>(write: Promise<Result>): Promise<Result> {
@@ -329,6 +338,10 @@ export function hintReply(record: StoredRecord | undefined): ReplicaReadReply {
 
 function groupOf(hint: HintsOfRange): { owner: string; range: string } {
   return { owner: hint.intendedOwner, range: nameOfRange(hint) };
+}
+
+function nameOfGroup(hints: HintsOfRange): string {
+  return `${nameOfRange(hints)} ${hints.intendedOwner}`;
 }
 
 /** As an account of the room that a hint takes: known from its meta alone, so that starting reads no values. */
