@@ -10,10 +10,14 @@ import type { StampedChange, StrongCoordinator, StrongDependencies } from './str
 const doubtMs = 10_000;
 
 /**
- * How long the first owner may be silent before this member makes the change itself. The change has the same stamp at both, so it is
- * made only once. But the two outbid each other: an owner that answers other changes has much to do, and would have more.
+ * The first owner may be silent at least so long before this member makes the change itself. The change has the same stamp at both, so it
+ * is made only once. But the two outbid each other: an owner that answers other changes has much to do, and would have more.
  */
-const patienceMs = 300;
+const leastPatienceMs = 300;
+/** Over a slow network or disk every change takes longer than that. So an owner gets this multiple of the time that it usually takes. */
+const patienceFactor = 2;
+/** The usual time rises to that of a slower answer at once, and falls by this share of the difference with a quicker one. */
+const fallRate = 0.2;
 
 /** Of other members, in monotonic milliseconds. */
 export interface LinkTimes {
@@ -21,6 +25,8 @@ export interface LinkTimes {
   readonly lostAt: Map<string, number>;
   /** When they last settled a change that was handed on to them, or had too much to do for it. */
   readonly answeredAt: Map<string, number>;
+  /** How long they usually take to settle such a change. */
+  readonly usualMs: Map<string, number>;
 }
 
 /**
@@ -29,7 +35,7 @@ export interface LinkTimes {
  */
 export function handOn(
   dependencies: StrongDependencies,
-  { lostAt, answeredAt }: LinkTimes,
+  { lostAt, answeredAt, usualMs }: LinkTimes,
   stamped: StampedChange,
   here: Pick<StrongCoordinator, 'change' | 'make'>,
 ): boolean {
@@ -44,6 +50,9 @@ export function handOn(
   const first = plan.replicas.find((owner) => owner === self || isUp(owner));
   if (change.message === undefined || first === undefined || first === self) return false;
   const message: Change = { operation, ...change.message() };
+  // If the owner has died, this member needs the other half of the time.
+  const slowMs = Math.min(patienceFactor * (usualMs.get(first) ?? 0), (deadline - now) / 2);
+  const patienceMs = Math.max(leastPatienceMs, slowMs);
   // The next tick would find out too that there is no answer, but perhaps long after the deadline.
   const patience: Sleeper = {
     operationId: 0,
@@ -78,11 +87,17 @@ export function handOn(
     answered: (reply) => {
       // An owner that reaches too few others answers too, but makes no changes.
       if (!('reason' in reply) || reply.reason === 'busy') answeredAt.set(first, clock.monotonicMs());
+      // Late answers count too: they show that this member gave up too early.
+      if (!('reason' in reply)) usualMs.set(first, nextUsualMs(usualMs.get(first), clock.monotonicMs() - now));
       end(() => take(reply));
     },
     failed: (failure) => end(() => here.make(stamped, failure === 'unreachable')),
   });
   return true;
+}
+
+function nextUsualMs(usualMs: number | undefined, tookMs: number): number {
+  return usualMs === undefined || tookMs > usualMs ? tookMs : usualMs - fallRate * (usualMs - tookMs);
 }
 
 function resultIn({ type: _, ...reply }: ChangeReply, { deadline }: Change): ChangeResult {

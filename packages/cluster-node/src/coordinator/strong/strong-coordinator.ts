@@ -36,7 +36,7 @@ export interface StampedChange {
 export class StrongCoordinator {
   readonly #dependencies: StrongDependencies;
   readonly #lines: KeyLines;
-  readonly #links: LinkTimes = { lostAt: new Map(), answeredAt: new Map() };
+  readonly #links: LinkTimes = { lostAt: new Map(), answeredAt: new Map(), usualMs: new Map() };
   /**
    * No sum is stored while a member runs an older release, so that an upgrade that is under way can be taken back. A member that was not
    * heard yet does not count: else one member that is down would cost the sums just when clients retry.
