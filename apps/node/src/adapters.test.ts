@@ -30,15 +30,68 @@ const store = (): KeyvStoreAdapter => new KeyvKv(kv.keyspace());
 describe('Keyv 5', () => {
   keyvTestSuite(vitest, Keyv, store);
   keyvIteratorTests(vitest, Keyv, store);
+});
 
-  it('clears nothing if a second namespace took a store that was in use', async () => {
-    const shared = store();
-    const first = new Keyv({ store: shared, namespace: 'first', throwOnErrors: true });
+describe('one store for several namespaces', () => {
+  const advice = 'give each namespace its own';
+  const share = (options = {}, shared = store()): [Keyv, Keyv] =>
+    ['first', 'second'].map((namespace) => new Keyv({ store: shared, namespace, throwOnErrors: true, ...options })) as [
+      Keyv,
+      Keyv,
+    ];
+  async function entriesOf(keyv: Keyv): Promise<unknown[]> {
+    const entries: unknown[] = [];
+    for await (const entry of keyv.iterator?.(undefined) ?? []) entries.push(entry);
+    return entries;
+  }
+
+  it('serves each Keyv 5 in its own namespace', async () => {
+    const [first, second] = share();
+    await Promise.all([first.set('k', 1), second.set('k', 2), first.set('gone', 3)]);
+    expect([await second.delete('gone'), await first.delete('gone')]).toEqual([false, true]);
+    expect([await first.get('k'), await second.get('k'), await first.has('gone')]).toEqual([1, 2, false]);
+    expect([await entriesOf(first), await entriesOf(second)]).toEqual([[['k', 1]], [['k', 2]]]);
+    await first.clear();
+    expect([await first.has('k'), await second.has('k')]).toEqual([false, true]);
+    await first.set('k', 1);
+    await second.clear();
+    expect([await first.has('k'), await second.has('k')]).toEqual([true, false]);
+  });
+
+  it('calls no listener of the application, and leaves Map as it was', async () => {
+    const [shared, listener, before] = [store(), vitest.vi.fn(), Object.getOwnPropertyDescriptor(Map.prototype, 'get')];
+    const first = new Keyv({ store: shared, namespace: 'former', throwOnErrors: true }).on('error', listener);
+    shared.on('error', listener);
+    first.namespace = 'first';
     await first.set('k', 1);
     const second = new Keyv({ store: shared, namespace: 'second' });
     await second.set('k', 2);
-    await expect(first.clear()).rejects.toThrow('give each namespace its own');
+    await first.clear();
+    expect([await first.get('k'), await second.get('k')]).toEqual([undefined, 2]);
+    expect(listener).not.toHaveBeenCalled();
+    expect(Object.getOwnPropertyDescriptor(Map.prototype, 'get')).toEqual(before);
+  });
+
+  it('refuses, with one warning, the calls whose namespace it cannot know', async () => {
+    const warn = vitest.vi.spyOn(process, 'emitWarning').mockReturnValue();
+    vitest.onTestFinished(() => warn.mockRestore());
+    const shared = store();
+    const [first, second] = share({}, shared);
+    await expect(shared.clear()).rejects.toThrow(advice);
+    first.namespace = 'third';
+    await Promise.all([first.set('k', 1), second.set('k', 2)]);
+    await expect(first.clear()).rejects.toThrow(advice);
+    await expect(entriesOf(first)).rejects.toThrow(advice);
     expect([await first.get('k'), await second.get('k')]).toEqual([1, 2]);
+    expect(warn).toHaveBeenCalledOnce();
+    await expect(share({ useKeyPrefix: false })[0].set('k', 1)).rejects.toThrow(advice);
+  });
+
+  it('is refused by Keyv 6, whose calls name no namespace', () => {
+    const shared = store();
+    const open = (namespace: string): Keyv => new Keyv6({ store: shared, namespace });
+    expect([open('a').namespace, open('a').namespace]).toEqual(['a', 'a']);
+    expect(() => open('b')).toThrow(advice);
   });
 });
 
@@ -47,8 +100,8 @@ describe.each([
   { name: 'Keyv 5 without key prefix', Version: Keyv, options: { useKeyPrefix: false }, formerKey: 'k' },
   { name: 'Keyv 6', Version: Keyv6, options: {}, formerKey: 'old::k' },
 ])('$name', ({ Version, options, formerKey }) => {
-  const open = (namespace?: string, its = store()): Keyv =>
-    new Version({ store: its, ...(namespace !== undefined && { namespace }), ...options });
+  const open = (namespace?: string): Keyv =>
+    new Version({ store: store(), ...(namespace !== undefined && { namespace }), ...options });
 
   it('says of each of many values whether it was set, and lets them expire', async () => {
     const entries = ['a', 'b'].map((key) => ({ key, value: key, ttl: 60_000 }));
@@ -85,13 +138,13 @@ describe.each([
     expect(await kv.keyspace().get('shared')).toBe('of the application');
   });
 
-  it('refuses one store for two namespaces, but lets one Keyv change its own', () => {
-    const [shared, own] = [store(), store()];
-    open('a', shared);
-    open('a', shared);
-    expect(() => open('b', shared)).toThrow('give each namespace its own');
-    open('a', own).namespace = 'b';
-    expect(own.namespace).toBe('b');
+  it('lets one Keyv change its namespace', async () => {
+    const keyv = open('before');
+    await keyv.set('k', 1);
+    keyv.namespace = 'after';
+    await keyv.set('k', 2);
+    await keyv.clear();
+    expect([await open('before').get('k'), await open('after').get('k')]).toEqual([1, undefined]);
   });
 
   it('reads what release 0.2.0 stored, until it is replaced or deleted', async () => {

@@ -6,6 +6,7 @@
 import { EventEmitter } from 'node:events';
 import { type Keyspace, KvError } from '../../core/index.ts';
 import { AdapterKeys, type FormerEntry, isMarked, type Place } from '../adapter-keys.ts';
+import { Users } from './users.ts';
 import { WriteOrder } from './write-order.ts';
 
 export interface KeyvKvEntry {
@@ -24,7 +25,7 @@ const notePrefix = 'kv-cleared/';
 /** It imports no types of Keyv, because the two versions have different ones. Overloads fit the types of both. */
 export class KeyvKv extends EventEmitter {
   /** Keyv 5 iterates over stores of the dialects that it knows only, and uses the name for nothing else. */
-  readonly opts: { dialect: string; deserialize?: unknown } = { dialect: 'etcd' };
+  readonly #opts = { dialect: 'etcd' };
   readonly #keyspace: Keyspace;
   readonly #keys: AdapterKeys;
   readonly #order = new WriteOrder();
@@ -32,14 +33,12 @@ export class KeyvKv extends EventEmitter {
   #version: 5 | 6 = 5;
   /** True once a key came without the namespace in front: from Keyv 6, or from Keyv 5 with `useKeyPrefix: false`. */
   #getsBareKeys = false;
-  /** The number of Keyv objects that use this store. */
-  #users = 0;
-  /** The number of listeners for `error` when the namespace was set last. Keyv 5 adds one, and then sets the namespace. */
-  #listeners = 0;
+  readonly #usersOf5 = new Users();
+  /** The number of Keyv 6 objects that use this store. */
+  #usersOf6 = 0;
   /** True once Keyv has passed a key. */
   #isInUse = false;
-  /** The prefixes of other Keyv objects that shared this store before the last one took it. */
-  readonly #otherPrefixes: string[] = [];
+  #hasWarned = false;
 
   /** The client stays yours: close it when Keyv is done with it. */
   constructor(keyspace: Keyspace) {
@@ -57,27 +56,36 @@ export class KeyvKv extends EventEmitter {
   get capabilities(): undefined {
     this.#version = 6;
     this.#getsBareKeys = true;
-    this.#users += 1;
+    this.#usersOf6 += 1;
     return undefined;
   }
 
+  /** Keyv 5 reads this when it takes the store, and then binds `iterator`. So each Keyv gets an iterator over its own namespace. */
+  get opts(): { dialect: string; deserialize?: unknown } {
+    const user = this.#usersOf5.optsWereRead();
+    if (user !== undefined) {
+      const { iterator } = Object.getPrototypeOf(this) as { iterator: KeyvKv['iterator'] };
+      this.iterator = ((namespace?: string) => {
+        if (namespace !== undefined || !this.#usersOf5.isShared) return iterator.call(this, namespace);
+        if (!this.#usersOf5.areKnown) throw this.#refusal('iterator()');
+        return iterator.call(this, user.namespace ?? '');
+      }) as KeyvKv['iterator'];
+    }
+    return this.#opts;
+  }
+
+  /** Undefined if the store serves several namespaces. Otherwise the iterators of Keyv 5 would skip the keys of all but the last. */
   get namespace(): string | undefined {
-    return this.#namespace;
+    return this.#usersOf5.isShared ? undefined : this.#namespace;
   }
 
   /**
-   * Set by Keyv. Its `clear()` does not say from which Keyv it comes, so a second Keyv with another namespace is refused. There is one
-   * exception, on which Keyv's own tests rely: a store that is in use with prefixed keys goes on, and refuses only what it cannot assign.
-   * @throws KvError NOT_SUPPORTED
+   * Set by Keyv.
+   * @throws KvError NOT_SUPPORTED for a second namespace of Keyv 6, which names its namespace in none of its calls
    */
   set namespace(namespace: string | undefined) {
-    const listeners = this.listenerCount('error');
-    if (this.#version === 5 && listeners > this.#listeners) this.#users += 1;
-    this.#listeners = listeners;
-    if (this.#users > 1 && namespace !== this.#namespace) {
-      if (!this.#isInUse || this.#getsBareKeys) throw sharedStore();
-      this.#otherPrefixes.push(this.#prefixOf(this.#namespace));
-    }
+    if (this.#usersOf6 > 1 && namespace !== this.#namespace) throw sharedStore('a second Keyv 6');
+    if (this.#version === 5) this.#usersOf5.namespaceWasSet(namespace, this.listeners('error') as (() => void)[]);
     this.#namespace = namespace;
   }
 
@@ -131,8 +139,9 @@ export class KeyvKv extends EventEmitter {
 
   /** Removes what is in the namespace. If Keyv 5 was told to use none, that is all that is in the keyspace. */
   async clear(): Promise<void> {
-    if (this.#otherPrefixes.length > 0) throw sharedStore();
-    const prefix = this.#prefixOf(this.#namespace);
+    const caller = this.#usersOf5.isShared ? this.#usersOf5.takeClearing() : { namespace: this.#namespace };
+    if (caller === undefined) throw this.#refusal('clear()');
+    const prefix = this.#prefixOf(caller.namespace);
     await this.#asLongAsSet();
     await this.#order.settled();
     if (this.#mayHaveFormerKeysOutside() && prefix !== '') await this.#keys.setNote(notePrefix + prefix);
@@ -170,10 +179,21 @@ export class KeyvKv extends EventEmitter {
     if (this.#version === 6) {
       return namespace ? { key: prefix + key, former: `${namespace}::${key}` } : barePlace(prefix, key);
     }
-    if (key.startsWith(prefix) || this.#otherPrefixes.some((other) => key.startsWith(other))) return { key };
-    if (this.#otherPrefixes.length > 0) throw sharedStore();
+    if (key.startsWith(prefix)) return { key };
+    if (this.#usersOf5.isShared) {
+      if ([...this.#usersOf5.namespaces].some((other) => key.startsWith(this.#prefixOf(other)))) return { key };
+      throw this.#refusal('a key without a prefix');
+    }
     this.#getsBareKeys = true;
     return barePlace(prefix, key);
+  }
+
+  /** Also warns once, because Keyv 5 by default hides the errors of its store. */
+  #refusal(call: string): KvError {
+    const error = sharedStore(call);
+    if (!this.#hasWarned) process.emitWarning(error.message, { code: 'KV_SHARED_KEYV_STORE' });
+    this.#hasWarned = true;
+    return error;
   }
 
   #prefixOf(namespace: string | undefined): string {
@@ -187,10 +207,10 @@ function barePlace(prefix: string, key: string): Place {
   return { key: prefix + key, former: key, note: notePrefix + prefix + key };
 }
 
-function sharedStore(): KvError {
+function sharedStore(call: string): KvError {
   return new KvError(
     'NOT_SUPPORTED',
-    'one store cannot keep two namespaces apart: give each namespace its own new KeyvKv(keyspace)',
+    `a store with several namespaces cannot serve ${call}: give each namespace its own new KeyvKv(keyspace)`,
   );
 }
 

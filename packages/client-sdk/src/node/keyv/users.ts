@@ -1,0 +1,99 @@
+/**
+ * The Keyv 5 objects that use one store. Keyv 5 does not tell a store which of them calls. It takes a store in three steps: it adds a
+ * listener for `error`, sets `namespace`, and reads `opts`. This file derives the rest from these steps.
+ */
+
+type Listener = (...values: unknown[]) => void;
+
+export interface User {
+  namespace: string | undefined;
+  /** The listener through which this Keyv takes over the errors of the store. */
+  readonly listener: Listener;
+  isWatched: boolean;
+}
+
+export class Users {
+  readonly #users: User[] = [];
+  readonly #namespaces = new Set<string | undefined>();
+  #listeners = 0;
+  /** A Keyv that has made the first two steps. */
+  #arriving: User | undefined;
+  #clearing: User | undefined;
+  #areKnown = true;
+
+  get namespaces(): ReadonlySet<string | undefined> {
+    return this.#namespaces;
+  }
+
+  /** True if the store serves more than one namespace. */
+  get isShared(): boolean {
+    return this.#namespaces.size > 1;
+  }
+
+  /** False once one of several users has changed its namespace: the store cannot see which one did. */
+  get areKnown(): boolean {
+    return this.#areKnown;
+  }
+
+  namespaceWasSet(namespace: string | undefined, listeners: readonly Listener[]): void {
+    const listener = listeners.length > this.#listeners ? listeners.at(-1) : undefined;
+    this.#listeners = listeners.length;
+    this.#arriving = listener && { namespace, listener, isWatched: false };
+    if (listener !== undefined) return;
+    const [first, second] = this.#users;
+    if (first !== undefined && second === undefined) {
+      first.namespace = namespace;
+      this.#namespaces.clear();
+    }
+    if (first !== undefined) this.#namespaces.add(namespace);
+    if (this.isShared) this.#areKnown = false;
+  }
+
+  /** Returns the Keyv that has just taken the store, if one has. */
+  optsWereRead(): User | undefined {
+    const user = this.#arriving;
+    if (user === undefined) return undefined;
+    this.#arriving = undefined;
+    this.#users.push(user);
+    this.#namespaces.add(user.namespace);
+    if (this.isShared) for (const each of this.#users) this.#watch(each);
+    return user;
+  }
+
+  /** Returns the Keyv whose `clear()` is calling the store, if that is known. */
+  takeClearing(): User | undefined {
+    const user = this.#clearing;
+    this.#clearing = undefined;
+    return this.#areKnown ? user : undefined;
+  }
+
+  /** Keyv emits `clear` on itself, and calls the store in the same tick. */
+  #watch(user: User): void {
+    if (user.isWatched) return;
+    user.isWatched = true;
+    const listeners = listenersOfKeyv(user.listener);
+    const onClear = (): void => void (this.#clearing = user);
+    listeners?.set('clear', [...(listeners.get('clear') ?? []), onClear]);
+  }
+}
+
+/**
+ * Finds the listeners of a Keyv, by event. The store has no reference to the Keyv, only a function that emits `error` on it, and that
+ * looks the event up in a Map. So `Map.prototype.get` is replaced for this one synchronous call. It finds nothing, so no listener runs.
+ * @returns undefined if built-in objects are frozen, or Keyv keeps its listeners in another way
+ */
+function listenersOfKeyv(emitError: Listener): Map<string, Listener[]> | undefined {
+  const original: unknown = Reflect.get(Map.prototype, 'get');
+  const asked: Map<string, Listener[]>[] = [];
+  function get(this: Map<string, Listener[]>, event: unknown): void {
+    if (event === 'error') asked.push(this);
+  }
+  try {
+    if (Reflect.set(Map.prototype, 'get', get)) emitError();
+    return asked[0];
+  } catch {
+    return undefined;
+  } finally {
+    Reflect.set(Map.prototype, 'get', original);
+  }
+}
