@@ -235,11 +235,26 @@ describe('a link to a peer', () => {
       socket.write(helloFrame(helloOf(peer.id)));
       socket.pause();
     });
-    // The buffers of the kernel take some megabytes too, and their size differs by machine.
-    for (let number = 1; number <= 140 && losses === 0; number += 1) {
-      send(number, 1_000_000);
+    send(0);
+    await eventually(() => links.queuedBytes(peer.id) === 0);
+    // Frames that fit into the buffers of the kernel leave the queue. So the test goes by the queue, and not by what it has sent.
+    const [limit, size] = [64 * 1024 * 1024, 1_000_000];
+    let queued = 0;
+    for (let number = 1; losses === 0; number += 1) {
+      queued = links.queuedBytes(peer.id);
+      expect(queued).toBeLessThanOrEqual(limit);
+      send(number, size);
       await turn();
     }
+    expect(queued + frameNumber(0, size).length).toBeGreaterThan(limit);
+    expect(links.queuedBytes(peer.id)).toBe(0);
+    expect(reasons[0]).toMatch(/bytes wait for the peer/);
+  });
+
+  it('has the same limit while it connects', async () => {
+    await peer.listen();
+    for (let number = 1; number <= 64; number += 1) send(number, 1024 * 1024);
+    expect(links.queuedBytes(peer.id)).toBe(0);
     await eventually(() => losses > 0);
     expect(reasons[0]).toMatch(/bytes wait for the peer/);
   });
