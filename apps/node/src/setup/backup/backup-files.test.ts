@@ -1,25 +1,15 @@
 /** What `kv backup` keeps, and what it refuses. */
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { connect, type KvClient } from '@kv/client-sdk';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
-import { eventually, TestCluster } from '../../testing/test-cluster.ts';
+import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { useFolder, useSource } from '../../testing/backup-setup.ts';
+import { eventually } from '../../testing/test-cluster.ts';
 import { run as backup } from '../backup.ts';
 import { run as restore } from '../restore.ts';
 import { findWay } from '../way.ts';
@@ -28,11 +18,7 @@ import { copyCluster } from './copy-cluster.ts';
 import { fetchFile } from './fetch-file.ts';
 import { FolderTarget } from './folder-target.ts';
 
-let folder: string;
-beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'kv-backup-'));
-});
-afterEach(() => rmSync(folder, { recursive: true }));
+const folder = useFolder();
 afterAll(() => vi.unstubAllEnvs());
 
 const backUp = (...more: string[]): Promise<string> => backup(['--to', folder, ...more], 'kv');
@@ -40,21 +26,10 @@ const restoreFrom = (...more: string[]): Promise<string> => restore(['--from', f
 const filesIn = (): string[] => readdirSync(folder, { recursive: true, encoding: 'utf8' });
 
 describe('of a running node', () => {
-  let cluster: TestCluster;
-  let kv: KvClient;
-  beforeAll(async () => {
-    cluster = await TestCluster.start({ nodes: 1 });
-    const url = `kv://127.0.0.1:${cluster.ports[0]}`;
-    vi.stubEnv('KV_URL', url);
-    kv = await connect(url);
-  });
-  afterAll(async () => {
-    await kv.close();
-    await cluster.close();
-  });
+  const source = useSource({ nodes: 1 });
 
   const fill = (from: string): Promise<unknown> =>
-    kv.keyspace('default').setMany(Array.from({ length: 100 }, (_, index) => [`${from}${index}`, index]));
+    source.kv.keyspace('default').setMany(Array.from({ length: 100 }, (_, index) => [`${from}${index}`, index]));
 
   it('files that an earlier backup has are not copied again, and go when no backup needs them', async () => {
     await fill('a');
@@ -66,7 +41,7 @@ describe('of a running node', () => {
     expect(await backUp('--name', 'third', '--keep', '2')).toContain('backup first is removed');
     expect(filesIn().filter((file) => ofFirst.includes(file) && file.includes('.log-'))).toEqual([]);
     expect(await restoreFrom('--name', 'second', '--keyspace', 'default')).toContain('200 values');
-    expect(existsSync(join(cluster.folder, 'node-1/checkpoints'))).toBe(false);
+    expect(existsSync(join(source.cluster.folder, 'node-1/checkpoints'))).toBe(false);
   });
 
   it('only older backups of the same cluster and kind are removed, and no file that another one has', async () => {
@@ -105,9 +80,9 @@ describe('of a running node', () => {
   });
 
   it('a node whose disk is full gives up what it keeps for backups', async () => {
-    const { member } = cluster.node(0);
+    const { member } = source.cluster.node(0);
     await copyCluster(findWay(undefined), new FolderTarget(folder), { name: 'followed', follows: true });
-    const kept = (): string[] => readdirSync(join(cluster.folder, 'node-1/kept'));
+    const kept = (): string[] => readdirSync(join(source.cluster.folder, 'node-1/kept'));
     expect(kept()).toHaveLength(1);
     const status = member.status();
     vi.spyOn(member, 'status').mockReturnValue({ ...status, diskFullForMs: 1 });
@@ -116,7 +91,7 @@ describe('of a running node', () => {
   });
 
   it('copies of the storage that somebody made by hand stay where they are', async () => {
-    const own = join(cluster.folder, 'node-1/checkpoints/tonight');
+    const own = join(source.cluster.folder, 'node-1/checkpoints/tonight');
     mkdirSync(own, { recursive: true });
     writeFileSync(join(own, 'manifest.db'), '');
     await backUp();
@@ -210,8 +185,8 @@ describe('of a running node', () => {
       writeFileSync(join(folder, file), bytes.fill(1, 40, 60));
     }
     await expect(restoreFrom('--keyspace', 'default')).rejects.toThrow('keyspace default is not restored');
-    expect(await kv.keyspace('default').get('a1')).toBe(1);
-    expect(await kv.keyspaces.list()).toHaveLength(1);
+    expect(await source.kv.keyspace('default').get('a1')).toBe(1);
+    expect(await source.kv.keyspaces.list()).toHaveLength(1);
   });
 
   it('names lead out of no folder, be they typed or in a backup that somebody else made', async () => {

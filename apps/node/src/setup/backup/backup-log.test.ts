@@ -1,12 +1,11 @@
 /** What is written after a backup can be restored as well, as of any moment. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { connect, type KvClient } from '@kv/client-sdk';
 import { AccessControl } from '@kv/cluster-node';
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { eventually, memberId, TestCluster } from '../../testing/test-cluster.ts';
+import { afterEach, expect, it, vi } from 'vitest';
+import { useFolder, useSource } from '../../testing/backup-setup.ts';
+import { eventually, memberId } from '../../testing/test-cluster.ts';
 import { run as backUp, stepsToFollow } from '../backup.ts';
 import { run as restore } from '../restore.ts';
 import { findWay } from '../way.ts';
@@ -14,24 +13,9 @@ import { copyCluster } from './copy-cluster.ts';
 import { FolderTarget } from './folder-target.ts';
 import { LogFollower } from './log-follower.ts';
 
-let folder: string;
-let cluster: TestCluster;
-let kv: KvClient;
-
-beforeEach(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'kv-backup-'));
-  cluster = await TestCluster.start({ nodes: 3 });
-  const url = `kv://127.0.0.1:${cluster.ports[0]}`;
-  vi.stubEnv('KV_URL', url);
-  kv = await connect(url);
-});
-afterEach(async () => {
-  await kv.close();
-  await cluster.close();
-  vi.restoreAllMocks();
-  vi.unstubAllEnvs();
-  rmSync(folder, { recursive: true });
-});
+const source = useSource({ nodes: 3 }, 'each');
+const folder = useFolder();
+afterEach(() => vi.restoreAllMocks());
 
 const follow = async (name: string, last?: LogFollower): Promise<LogFollower> => {
   const [target, beside] = [new FolderTarget(folder), last?.path.split('/').at(-1)];
@@ -41,9 +25,13 @@ const fetchNow = (backup: LogFollower): Promise<Date> => backup.fetch(findWay(un
 const restoreFrom = (...more: string[]): Promise<string> => restore(['--from', folder, ...more], 'kv');
 
 it('brings back what there was at a moment between two fetches, in every kind of keyspace', async () => {
-  await kv.keyspaces.create('counters', { mode: 'strong' });
-  await kv.keyspaces.create('carts', { conflict: 'siblings' });
-  const [values, counters, carts] = [kv.keyspace('default'), kv.keyspace('counters'), kv.keyspace<string>('carts')];
+  await source.kv.keyspaces.create('counters', { mode: 'strong' });
+  await source.kv.keyspaces.create('carts', { conflict: 'siblings' });
+  const [values, counters, carts] = [
+    source.kv.keyspace('default'),
+    source.kv.keyspace('counters'),
+    source.kv.keyspace<string>('carts'),
+  ];
   await values.setMany([
     ['changed', 'old'],
     ['deleted', 'old'],
@@ -78,24 +66,24 @@ it('brings back what there was at a moment between two fetches, in every kind of
 }, 60_000);
 
 it('brings back the keyspaces that there were at the moment', async () => {
-  const values = kv.keyspace('default');
+  const values = source.kv.keyspace('default');
   await values.set('key', 'before');
   const backup = await follow('followed');
   const before = await fetchNow(backup);
-  await kv.keyspaces.create('orders');
-  await kv.keyspace('orders').set('key', 'order');
-  await kv.keyspaces.create('next');
-  await kv.keyspace('next').set('key', 'after');
-  await kv.keyspaces.rename('next', 'default', { replace: true });
+  await source.kv.keyspaces.create('orders');
+  await source.kv.keyspace('orders').set('key', 'order');
+  await source.kv.keyspaces.create('next');
+  await source.kv.keyspace('next').set('key', 'after');
+  await source.kv.keyspaces.rename('next', 'default', { replace: true });
   const after = await fetchNow(backup);
   await restoreFrom('--at', after.toISOString(), '--keyspace', 'default', '--keyspace', 'orders');
-  expect([await values.get('key'), await kv.keyspace('orders').get('key')]).toEqual(['after', 'order']);
+  expect([await values.get('key'), await source.kv.keyspace('orders').get('key')]).toEqual(['after', 'order']);
   await restoreFrom('--at', before.toISOString(), '--keyspace', 'default');
   expect(await values.get('key')).toBe('before');
 }, 60_000);
 
 it('is read to its end where no moment is named, and not needed for the moment of the backup', async () => {
-  const values = kv.keyspace('default');
+  const values = source.kv.keyspace('default');
   await values.set('key', 'old');
   const backup = await follow('followed');
   await follow('next', backup);
@@ -114,7 +102,7 @@ it('is read to its end where no moment is named, and not needed for the moment o
 
 it('is read whole although stamps are ahead of the clocks, as they can be for long after a wrong one', async () => {
   vi.spyOn(AccessControl.prototype, 'nowMs', 'get').mockImplementation(() => Date.now() - 3_600_000);
-  const values = kv.keyspace('default');
+  const values = source.kv.keyspace('default');
   const backup = await follow('followed');
   await values.set('key', 'new', { level: 'all' });
   await fetchNow(backup);
@@ -124,7 +112,7 @@ it('is read whole although stamps are ahead of the clocks, as they can be for lo
 
 it('is kept by the members for one backup at a time, and no longer than it is wanted', async () => {
   const first = await follow('first');
-  writeFileSync(join(cluster.folder, 'node-1/kept/.DS_Store'), '');
+  writeFileSync(join(source.cluster.folder, 'node-1/kept/.DS_Store'), '');
   const next = await follow('next', first);
   await fetchNow(next);
   await fetchNow(first);
@@ -135,12 +123,12 @@ it('is kept by the members for one backup at a time, and no longer than it is wa
   await expect(fetchNow(second)).rejects.toMatchObject({ code: 'UNKNOWN_BACKUP' });
   rmSync(join(folder, 'second.json'));
   await expect(fetchNow(second)).rejects.toThrow('backup second is not in');
-  expect(readdirSync(join(cluster.folder, 'node-1')).filter((name) => name === 'checkpoints')).toEqual([]);
+  expect(readdirSync(join(source.cluster.folder, 'node-1')).filter((name) => name === 'checkpoints')).toEqual([]);
 }, 60_000);
 
 it('is fetched also while the files of the next backup are copied, for both of them', async () => {
   const first = await follow('first');
-  await kv.keyspace('default').set('key', 'value');
+  await source.kv.keyspace('default').set('key', 'value');
   const keep = Object.getOwnPropertyDescriptor(FolderTarget.prototype, 'keep')?.value as FolderTarget['keep'];
   const fetched = (): string[] =>
     readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((file) => file.endsWith('/until'));
@@ -178,7 +166,7 @@ const segmentsOf = (member: number): string[] => {
 };
 
 it('names the latest moment that it has if its last segments are missing or cut', async () => {
-  const values = kv.keyspace('default');
+  const values = source.kv.keyspace('default');
   const backup = await follow('followed');
   await values.set('key', 'early', { level: 'all' });
   const early = (await fetchNow(backup)).toISOString();
@@ -198,16 +186,16 @@ it('names the latest moment that it has if its last segments are missing or cut'
 
 it('cannot do without the log of one member while another one was down', async () => {
   const backup = await follow('followed');
-  await cluster.stopNode(2);
-  await eventually(() => cluster.node(0).member.status().members[2]?.state === 'down', 30_000);
-  await kv.keyspace('default').set('key', 'value');
+  await source.cluster.stopNode(2);
+  await eventually(() => source.cluster.node(0).member.status().members[2]?.state === 'down', 30_000);
+  await source.kv.keyspace('default').set('key', 'value');
   await fetchNow(backup);
   for (const segment of segmentsOf(0)) rmSync(segment);
   await expect(restoreFrom('--keyspace', 'default')).rejects.toThrow('too few copies of it can be read');
 }, 60_000);
 
 it('stays whole if a member restarts, or if its index is damaged while it is followed', async () => {
-  const values = kv.keyspace('default');
+  const values = source.kv.keyspace('default');
   const backup = await follow('followed');
   await values.set('first', 1, { level: 'all' });
   await fetchNow(backup);
@@ -215,9 +203,9 @@ it('stays whole if a member restarts, or if its index is damaged while it is fol
   expect(await restoreFrom('--keyspace', 'default')).toMatch(
     /^logs.followed.until is damaged.*\nbackup followed, made \S+\n/,
   );
-  await cluster.stopNode(1);
-  await cluster.startNode(1);
-  await eventually(() => cluster.node(0).member.status().canLose.availability === 1);
+  await source.cluster.stopNode(1);
+  await source.cluster.startNode(1);
+  await eventually(() => source.cluster.node(0).member.status().canLose.availability === 1);
   await values.set('second', 2);
   const until = await fetchNow(backup);
   expect(await backUp(['--to', folder, '--verify'], 'kv')).toContain(`written until ${until.toISOString()}`);

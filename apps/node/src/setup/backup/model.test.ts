@@ -6,10 +6,9 @@ import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { connect, type KvClient } from '@kv/client-sdk';
 import fc from 'fast-check';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { TestCluster } from '../../testing/test-cluster.ts';
+import { expect, it } from 'vitest';
+import { useSource } from '../../testing/backup-setup.ts';
 import { run as restore } from '../restore.ts';
 import { findWay } from '../way.ts';
 import { copyCluster } from './copy-cluster.ts';
@@ -18,20 +17,7 @@ import { LogFollower } from './log-follower.ts';
 import { removeOld } from './remove-old.ts';
 import { verifyBackups } from './verify-backups.ts';
 
-let cluster: TestCluster;
-let kv: KvClient;
-
-beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 3 });
-  const url = `kv://127.0.0.1:${cluster.ports[0]}`;
-  vi.stubEnv('KV_URL', url);
-  kv = await connect(url);
-});
-afterAll(async () => {
-  await kv.close();
-  await cluster.close();
-  vi.unstubAllEnvs();
-});
+const source = useSource({ nodes: 3 });
 
 /** The command dies before its nth change of the target: neither this change nor any clean-up is made. */
 class MortalTarget extends FolderTarget {
@@ -136,7 +122,7 @@ class Trial {
 
   /** Adds a key, replaces one and deletes one. */
   async #write(): Promise<Contents> {
-    const [values, n] = [kv.keyspace('default'), (this.#writes += 1)];
+    const [values, n] = [source.kv.keyspace('default'), (this.#writes += 1)];
     // It does not compress, so it goes to a value file, which backups share for longer than a run.
     const large = createHash('shake256', { outputLength: 8000 }).update(`${n}`).digest('base64');
     await Promise.all([values.set(`${n}`, large), values.set('last', n), values.delete(`${n - 3}`)]);
@@ -169,7 +155,7 @@ class Trial {
 
 async function contents(): Promise<Contents> {
   const found: Record<string, unknown> = {};
-  for await (const { key, value } of kv.keyspace('default').scan()) found[String(key)] = value;
+  for await (const { key, value } of source.kv.keyspace('default').scan()) found[String(key)] = value;
   return found;
 }
 

@@ -1,11 +1,10 @@
 /** A backup that reports success is good, and `--keep` removes only what good backups make needless. */
 import { randomBytes } from 'node:crypto';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { connect, type KvClient } from '@kv/client-sdk';
-import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest';
-import { memberId, TestCluster } from '../../testing/test-cluster.ts';
+import { afterEach, beforeAll, expect, it, vi } from 'vitest';
+import { useFolder, useSource } from '../../testing/backup-setup.ts';
+import { memberId } from '../../testing/test-cluster.ts';
 import { run as backup } from '../backup.ts';
 import { run as restore } from '../restore.ts';
 import { findWay } from '../way.ts';
@@ -14,29 +13,13 @@ import { copyCluster } from './copy-cluster.ts';
 import { FolderTarget } from './folder-target.ts';
 import { removeOld } from './remove-old.ts';
 
-let folder: string;
-let cluster: TestCluster;
-let kv: KvClient;
+const source = useSource({ nodes: 1 });
+const folder = useFolder();
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 1 });
-  const url = `kv://127.0.0.1:${cluster.ports[0]}`;
-  vi.stubEnv('KV_URL', url);
-  kv = await connect(url);
-  await kv.keyspace('default').setMany(Array.from({ length: 100 }, (_, index) => [`${index}`, index]));
+  await source.kv.keyspace('default').setMany(Array.from({ length: 100 }, (_, index) => [`${index}`, index]));
 });
-beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'kv-backup-'));
-});
-afterEach(() => {
-  vi.restoreAllMocks();
-  rmSync(folder, { recursive: true });
-});
-afterAll(async () => {
-  await kv.close();
-  await cluster.close();
-  vi.unstubAllEnvs();
-});
+afterEach(() => vi.restoreAllMocks());
 
 const backUp = (name: string, ...more: string[]): Promise<string> =>
   backup(['--to', folder, '--name', name, ...more], 'kv');
@@ -58,10 +41,10 @@ const fileOf = (name: string, kind: string): string =>
 const daysAgo = (days: number): string => new Date(Date.now() - days * 86_400_000).toISOString();
 
 /** A large value gets a value file, which later backups share. A compaction may replace a run at any time. */
-const writeLargeValue = (): Promise<unknown> => kv.keyspace('default').set('0', randomBytes(8000));
+const writeLargeValue = (): Promise<unknown> => source.kv.keyspace('default').set('0', randomBytes(8000));
 
 async function ageMetric(): Promise<number | undefined> {
-  const metrics = await (await fetch(`http://127.0.0.1:${cluster.ports[0]}/metrics`)).text();
+  const metrics = await (await fetch(`http://127.0.0.1:${source.cluster.ports[0]}/metrics`)).text();
   const age = /^kv_backup_age_seconds (.*)$/m.exec(metrics)?.[1];
   return age === undefined ? undefined : Number(age);
 }
@@ -170,10 +153,10 @@ it('with --follow, the last days stay however many backups they have, and one go
 it('a backup fails and removes nothing if the only copy of some keys is damaged on its node', async () => {
   await writeLargeValue();
   await backUp('good');
-  const newest = readdirSync(cluster.dataFolder(0))
+  const newest = readdirSync(source.cluster.dataFolder(0))
     .sort()
     .findLast((file) => file.endsWith('.values'));
-  const path = join(cluster.dataFolder(0), newest ?? '');
+  const path = join(source.cluster.dataFolder(0), newest ?? '');
   writeFileSync(path, readFileSync(path).fill(1, 80, 90));
   await expect(backUp('bad', '--keep', '1')).rejects.toThrow(/^the disk of node-1 is damaged: .*\nno backup is made/);
   expect(names()).toEqual(['good']);
