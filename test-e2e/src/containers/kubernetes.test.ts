@@ -24,7 +24,7 @@ const api = `https://${address}:6443`;
 
 interface Pod {
   readonly metadata: { readonly name: string };
-  readonly spec: object;
+  readonly spec: { readonly nodeName?: string; readonly topologySpreadConstraints?: unknown };
 }
 
 const isChanged = ({ spec }: Pod): boolean => JSON.stringify(spec).includes('"11s"');
@@ -77,6 +77,23 @@ describe.skipIf(whyNot !== undefined)(`deploy/kubernetes ${whyNot ?? ''}`.trim()
     const curl = ['curl', '--silent', '--insecure', '--header', 'Authorization: Bearer test', ...options, api + path];
     const [program = '', ...args] = [...host.on(address), ...curl];
     return JSON.parse((await run(program, args)).stdout);
+  }
+
+  async function writeKubeconfig(namespace: string): Promise<string> {
+    const configuration = join(folder.path, `kubeconfig-${namespace}`);
+    const cluster = { server: api, 'certificate-authority': join(folder.path, 'certificates/apiserver.crt') };
+    const context = { cluster: 'test', user: 'test', namespace };
+    const named = (part: object) => [{ name: 'test', ...part }];
+    const parts = {
+      clusters: named({ cluster }),
+      users: named({ user: { token: 'test' } }),
+      contexts: named({ context }),
+    };
+    await writeFile(
+      configuration,
+      JSON.stringify({ apiVersion: 'v1', kind: 'Config', 'current-context': 'test', ...parts }),
+    );
+    return configuration;
   }
 
   /** @param options of the request: by default the objects are only checked */
@@ -140,22 +157,41 @@ describe.skipIf(whyNot !== undefined)(`deploy/kubernetes ${whyNot ?? ''}`.trim()
     expect(await ask(`${volumes}/data-kv-0`, '--request', 'DELETE', ...asAutoscaler)).toMatchObject({ code: 403 });
   });
 
+  const hasScheduler = !isMissing('kube-scheduler');
+  it.skipIf(!hasScheduler)('four pods fit on three machines beside a tainted one', { timeout: 120_000 }, async () => {
+    const post = (path: string, object: object) =>
+      ask(`/api/v1/${path}`, '-HContent-Type: application/json', '--data', JSON.stringify(object));
+    for (const name of ['a', 'b', 'c', 'control']) {
+      const labels = { 'kubernetes.io/hostname': name };
+      await post('nodes', { metadata: { name, labels }, status: { allocatable: { pods: '10' } } });
+      // This also removes the taint of a machine that is not ready.
+      const taints = name === 'control' ? [{ key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' }] : [];
+      const patch = JSON.stringify({ spec: { taints } });
+      await ask(`/api/v1/nodes/${name}`, '-XPATCH', '-HContent-Type: application/merge-patch+json', '--data', patch);
+    }
+    await post('namespaces', { metadata: { name: 'spread' } });
+    await post('namespaces/spread/serviceaccounts', { metadata: { name: 'default' } });
+    const manifest = await readFile(join(workspace, 'deploy/kubernetes/node/stateful-set.yaml'), 'utf8');
+    const { template } = (parse(manifest) as { spec: { template: Pod } }).spec;
+    const { topologySpreadConstraints } = template.spec;
+    for (const name of ['kv-0', 'kv-1', 'kv-2', 'kv-3']) {
+      const spec = { topologySpreadConstraints, containers: [{ name: 'kv', image: 'kv' }] };
+      await post('namespaces/spread/pods', { metadata: { name, labels: { app: 'kv' } }, spec });
+    }
+    start('kube-scheduler', '--kubeconfig', await writeKubeconfig('spread'), '--leader-elect=false', '--secure-port=0');
+
+    const machines = async () => {
+      const { items } = (await ask('/api/v1/namespaces/spread/pods')) as { items: Pod[] };
+      return items.flatMap(({ spec }) => spec.nodeName ?? []);
+    };
+    await vi.waitFor(async () => expect(await machines()).toHaveLength(4), { timeout: 60_000, interval: 250 });
+    expect(new Set(await machines())).toEqual(new Set(['a', 'b', 'c']));
+  });
+
   const lacking = ['kubectl', 'kube-controller-manager'].filter(isMissing);
   const title = `a change of the pods waits for one that is not ready${lacking.map((name) => `: needs ${name}`).join('')}`;
   it.skipIf(lacking.length > 0)(title, { timeout: 180_000 }, async () => {
-    const configuration = join(folder.path, 'kubeconfig');
-    const cluster = { server: api, 'certificate-authority': join(folder.path, 'certificates/apiserver.crt') };
-    const context = { cluster: 'test', user: 'test', namespace: 'rolled' };
-    const named = (part: object) => [{ name: 'test', ...part }];
-    const parts = {
-      clusters: named({ cluster }),
-      users: named({ user: { token: 'test' } }),
-      contexts: named({ context }),
-    };
-    await writeFile(
-      configuration,
-      JSON.stringify({ apiVersion: 'v1', kind: 'Config', 'current-context': 'test', ...parts }),
-    );
+    const configuration = await writeKubeconfig('rolled');
     const env = { PATH: process.env['PATH'], HOME: folder.path, KUBECONFIG: configuration };
     const type = (...command: readonly string[]) => {
       const [program = '', ...args] = [...host.on(address), ...command];
