@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { CorruptionError } from '@kv/lsm-storage/core';
-import { dataRange } from '@kv/wire';
-import { expect, it } from 'vitest';
+import { dataRange, hintsOfRange } from '@kv/wire';
+import { expect, it, vi } from 'vitest';
 import { createCounters } from '../counters.ts';
 import type { Parts } from '../parts.ts';
 import type { Range } from '../repair/range-records.ts';
@@ -101,6 +101,30 @@ it('a range that is given up while damage is cut out of it does not count as los
   new Healer(partsWithDamage(2, { losses, trees })).tick();
   await setImmediate();
   expect(added).toEqual([1, 0]);
+});
+
+it('counts hints again only after the cut: before it, those with damaged values would still count', async () => {
+  const { gte: from, lt: to } = hintsOfRange(5, 1);
+  let endCut = (): void => undefined;
+  const engine = {
+    stats: () => ({}),
+    lossOf: async () => ({ runs: [1], ranges: [{ from, to }] }),
+    cutOut: () => new Promise<void>((resolve) => (endCut = resolve)),
+  };
+  const hints = { lost: () => undefined, countAgain: vi.fn(async () => true) };
+  const healer = new Healer(partsWithDamage(2, { engine, hints, losses: { add: async () => undefined, ranges: [] } }));
+  const tickTwice = async (): Promise<void> => {
+    for (let tick = 0; tick < 2; tick += 1) {
+      healer.tick();
+      await setImmediate();
+    }
+  };
+  await tickTwice();
+  expect(hints.countAgain).not.toHaveBeenCalled();
+  endCut();
+  await setImmediate();
+  await tickTwice();
+  expect(hints.countAgain.mock.calls).toEqual([[5]]);
 });
 
 it.each([

@@ -60,6 +60,7 @@ export class Healer {
   /** Members of whom it was told that a range does not come back by them: once each, until all have come back. */
   readonly #accused = new Set<string>();
   #cutting = false;
+  #counting = false;
   #healing = false;
   #cutAt = 0;
   #lookAt = 0;
@@ -71,7 +72,7 @@ export class Healer {
   tick(): void {
     this.#lookAtCompactions();
     void this.#cutNext();
-    if (this.#hints.size > 0 && this.#parts.hints.recount(this.#hints)) this.#hints.clear();
+    if (!this.#counting) void this.#countHints();
     if (!this.#cutting) void this.#healAll();
   }
 
@@ -82,6 +83,17 @@ export class Healer {
     this.#lookAt = clock.monotonicMs() + retryCutMs;
     const { compactionFailure } = engine.stats();
     if (compactionFailure instanceof CorruptionError) failures.ofRead(compactionFailure);
+  }
+
+  async #countHints(): Promise<void> {
+    this.#counting = true;
+    for (const partition of [...this.#hints]) {
+      // Hints whose values are damaged can still be counted, but the cut is about to remove them.
+      if (this.#cutting || !this.#parts.ready()) break;
+      this.#hints.delete(partition);
+      if (!(await this.#parts.hints.countAgain(partition))) this.#hints.add(partition);
+    }
+    this.#counting = false;
   }
 
   async #cutNext(): Promise<void> {

@@ -78,6 +78,13 @@ export class HintReader {
     return page;
   }
 
+  /** All hints under these storage keys, without values; `undefined` if one cannot be read. */
+  async allIn(range: IteratorOptions): Promise<HintMeta[] | undefined> {
+    const all: HintMeta[] = [];
+    const add = ({ key, meta }: KeyedEntry): unknown => all.push({ ...decodeHintKey(key), meta });
+    return (await this.#scan({ ...range, values: false }, add)) ? all : undefined;
+  }
+
   /** True if all hints of the range can be read, and are newer than the stamp. */
   async areAbove(range: Range, stamp: Stamp): Promise<boolean> {
     if (!this.#ledger.owners.some((owner) => this.#ledger.has({ owner, range: nameOfRange(range) }))) return true;

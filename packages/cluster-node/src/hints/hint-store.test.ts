@@ -1,5 +1,5 @@
 import { encodeHintKey, encodeRecordMeta } from '@kv/wire';
-import { expect, it, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { HintStore, type HintStoreDependencies } from './hint-store.ts';
 
 const limits = { bytesPerOwner: 1, maxAgeMs: 1 };
@@ -28,4 +28,47 @@ it('the search for old hints of a range ends at the first one that it finds', ()
   read.length = 0;
   expect([hints.holdsUpTo(range, { ms: 15, counter: 0 }), read]).toEqual([true, [30, 10]]);
   expect(hints.holdsUpTo(range, { ms: 5, counter: 0 })).toBe(false);
+});
+
+describe('counting the hints of a partition again', () => {
+  const range = { partition: 1, keyspaceId: 1 };
+  const intendedOwner = '00000000-0000-4000-8000-000000000001';
+  const meta = encodeRecordMeta({ kind: 'tombstone', version: { ms: 1, counter: 0, actor: 'ab'.repeat(16) } });
+  const hint = (n: number) => ({ ...range, intendedOwner, key: Uint8Array.of(n), meta });
+
+  /** It counted three hints at its start. The disk has two now, and gives them after `endRead`. */
+  function afterLoss() {
+    const stored = [1, 2, 3].map((n) => ({ key: encodeHintKey(hint(n)), meta }));
+    let endRead = (): void => undefined;
+    const read = new Promise<void>((resolve) => (endRead = resolve));
+    async function* iterator() {
+      await read;
+      yield* stored.slice(1);
+    }
+    const scanMeta = vi.fn(() => stored);
+    const engine = { scanMeta, iterator, apply: async () => undefined };
+    const hints = new HintStore({ engine } as unknown as HintStoreDependencies, limits);
+    hints.lost([range], () => []);
+    return { hints, endRead, scanMeta, count: () => hints.ledger.totals()[0]?.count };
+  }
+
+  it('does not block, and keeps the old count until it has read them all', async () => {
+    const { hints, endRead, scanMeta, count } = afterLoss();
+    const keeps = hints.keepsUpTo(range, { ms: 0, counter: 0 });
+    expect(count()).toBe(3);
+    endRead();
+    expect([await keeps, count(), scanMeta.mock.calls.length]).toEqual([false, 2, 1]);
+  });
+
+  it.each([
+    ['one is written', (hints: HintStore) => hints.drop(hint(2))],
+    ['more are lost', (hints: HintStore) => hints.lost([range], () => [])],
+  ])('is given up if %s meanwhile', async (_, change) => {
+    const { hints, endRead, count } = afterLoss();
+    const counting = hints.countAgain(range.partition);
+    change(hints);
+    endRead();
+    expect([await counting, count()]).toEqual([false, 3]);
+    expect([await hints.countAgain(range.partition), count()]).toEqual([true, 2]);
+  });
 });

@@ -74,8 +74,10 @@ export class HintStore {
   readonly #dropped = new Map<string, number>();
   /** Names of the groups that {@link dropAll} is erasing. They take no hints meanwhile. */
   readonly #erasing = new Set<string>();
-  /** Writes under way: what they come to is counted, and cannot be read yet. */
-  #writing = 0;
+  /** Writes under way, by partition. The ledger counts them already, but no read finds them yet. */
+  readonly #writing = new Map<number, number>();
+  /** Writes, losses and counts so far, by partition. A count is valid only if this number did not change during its reads. */
+  readonly #changes = new Map<number, number>();
   readonly #count = ({ key, meta }: KeyedMeta): void => void this.#replace(decodeHintKey(key), undefined, meta);
 
   /** Counts what is there, by the metas alone. To be made before the first write. */
@@ -133,7 +135,7 @@ export class HintStore {
     };
     const offer = { ...nothing, meta: record.meta, value: record.value };
     const write = engine.apply(encodeHintKey(hint), offer, decide, { needs: 'meta', deadlineMs: hint.deadlineMs });
-    failures.follow(this.#written(write), isKept, (failure) => {
+    failures.follow(this.#written(hint, write), isKept, (failure) => {
       undo?.();
       if (failure === 'BUSY') refuse('full');
       else failed(failure);
@@ -142,27 +144,39 @@ export class HintStore {
 
   /**
    * Hints of these ranges may have rotted, nobody knows for whom they were. The ranges are told of, and nobody takes their
-   * hints for counted until {@link HintStore.recount}.
+   * hints for counted until {@link HintStore.countAgain}.
    */
   lost(ranges: readonly Range[], ownersOf: (range: Range) => readonly string[]): void {
     for (const range of ranges) {
       this.#uncounted.add(range.partition);
+      add(this.#changes, range.partition, 1);
       for (const owner of ownersOf(range)) this.#dependencies.dropped(range, owner, 'rotten');
     }
   }
 
   /**
-   * Counts the hints of partitions anew, for there may be fewer of them; false: not while some are being written, nor where
-   * something still cannot be read.
+   * Counts the hints of a partition again, since damage may have taken some. Resolves to false, and leaves the ledger as it is, if a
+   * hint cannot be read or the partition's hints change meanwhile.
    */
+  async countAgain(partition: number): Promise<boolean> {
+    if (this.#isWritten(partition)) return false;
+    const changes = this.#changes.get(partition);
+    const found = await this.reader.allIn(hintsOfPartition(partition));
+    if (found === undefined || this.#changes.get(partition) !== changes) return false;
+    for (const group of this.groups) if (group.partition === partition) this.ledger.cleared(groupOf(group));
+    for (const hint of found) this.#replace(hint, undefined, hint.meta);
+    this.#uncounted.delete(partition);
+    add(this.#changes, partition, 1);
+    return true;
+  }
+
+  /** As {@link countAgain}, for the start of a member: it blocks, and counts the hints before any damage too. */
   recount(partitions: ReadonlySet<number>): boolean {
-    if (this.#writing > 0) return false;
+    if ([...partitions].some((partition) => this.#isWritten(partition))) return false;
     for (const group of this.groups) if (partitions.has(group.partition)) this.ledger.cleared(groupOf(group));
     let isWhole = true;
     for (const partition of partitions) {
-      const { gte, lt: end } = hintsFrom(partition);
-      const lt = partition + 1 < mostPartitions ? hintsFrom(partition + 1).gte : end;
-      if (this.#look({ gte, lt }, this.#count)) this.#uncounted.delete(partition);
+      if (this.#look(hintsOfPartition(partition), this.#count)) this.#uncounted.delete(partition);
       else isWhole = false;
     }
     return isWhole;
@@ -213,12 +227,9 @@ export class HintStore {
 
   /** Whether a hint of the range up to the stamp is kept for anybody, or may be. Writes that were acknowledged before count. */
   async keepsUpTo(range: Range, upTo: Stamp): Promise<boolean> {
-    return !this.#isCounted(range) || !(await this.reader.areAbove(range, upTo));
-  }
-
-  /** The partition may be readable by now. If not, its damage is met once more. */
-  #isCounted({ partition }: Range): boolean {
-    return !this.#uncounted.has(partition) || this.recount(new Set([partition]));
+    // The partition may be readable by now. If not, the healer hears of its damage once more.
+    const isCounted = !this.#uncounted.has(range.partition) || (await this.countAgain(range.partition));
+    return !isCounted || !(await this.reader.areAbove(range, upTo));
   }
 
   /**
@@ -237,7 +248,8 @@ export class HintStore {
       needs: 'meta',
       background: true,
     });
-    void this.#written(write.catch(() => undo?.()));
+    const ended = write.catch(() => undo?.());
+    void this.#written(hint, ended);
     return true;
   }
 
@@ -261,12 +273,17 @@ export class HintStore {
       .deleteRange(gte, lt)
       .then(() => this.tellDropped(hints, this.ledger.cleared(groupOf(hints)), cause))
       .finally(() => this.#erasing.delete(name));
-    void this.#written(erased.catch(() => undefined));
+    this.#written(hints, erased).catch(() => undefined);
   }
 
-  #written<Result>(write: Promise<Result>): Promise<Result> {
-    this.#writing += 1;
-    return write.finally(() => (this.#writing -= 1));
+  #written<Result>({ partition }: Range, write: Promise<Result>): Promise<Result> {
+    add(this.#changes, partition, 1);
+    add(this.#writing, partition, 1);
+    return write.finally(() => add(this.#writing, partition, -1));
+  }
+
+  #isWritten(partition: number): boolean {
+    return (this.#writing.get(partition) ?? 0) > 0;
   }
 
   /** So many hints of the group were not kept, or are not any more, though their owner has not got them. */
@@ -325,11 +342,21 @@ export class HintStore {
   /** @deprecated It blocks: use {@link keepsUpTo}. */
   holdsUpTo(range: Range, upTo: Stamp): boolean {
     const isAbove = ({ meta }: KeyedMeta): boolean => compareStamps(versionOfMeta(meta), upTo) > 0;
-    return !this.#isCounted(range) || !this.#look(hintsOfRange(range.partition, range.keyspaceId), isAbove);
+    const isCounted = !this.#uncounted.has(range.partition) || this.recount(new Set([range.partition]));
+    return !isCounted || !this.#look(hintsOfRange(range.partition, range.keyspaceId), isAbove);
   }
 }
 
 const mostPartitions = 65_536;
+
+function hintsOfPartition(partition: number): IteratorOptions {
+  const { gte, lt } = hintsFrom(partition);
+  return { gte, lt: partition + 1 < mostPartitions ? hintsFrom(partition + 1).gte : lt };
+}
+
+function add(counts: Map<number, number>, partition: number, more: number): void {
+  counts.set(partition, (counts.get(partition) ?? 0) + more);
+}
 
 export function hintReply(record: StoredRecord | undefined): ReplicaReadReply {
   const type = 'replica-read-reply';

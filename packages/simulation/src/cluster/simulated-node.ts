@@ -171,9 +171,9 @@ export class SimulatedNode {
     this.#node = undefined;
   }
 
-  /** A serving node never waits for the disk. It may when it counts its hints after damage, and so may strategies of others. */
+  /** A serving node never waits for the disk. Replaced strategies may, since they can use the blocking calls of earlier releases. */
   #blocked(path: string): void {
-    if (!this.ready || this.isDamaged || this.config.replacements.strategies !== undefined) return;
+    if (!this.ready || this.config.replacements.strategies !== undefined) return;
     this.config.ended(this, 'blocked in a read', new Error(`${path} was read within a call`));
   }
 
@@ -248,9 +248,14 @@ export class SimulatedNode {
       openManifest: async () => {
         const manifest = await openManifestImage(fileSystem);
         // The image lies in memory. A call to the disk stands in for the way to the manifest's thread.
-        const loadPage = (run: number, page: number): Promise<RunPage> =>
-          fileSystem.exists('manifest.db').then(() => manifest.page(run, page));
-        return (this.#manifest = Object.assign(manifest, { loadPage }));
+        const read = manifest.page.bind(manifest);
+        const loadPage = (run: number, number: number): Promise<RunPage> =>
+          fileSystem.exists('manifest.db').then(() => read(run, number));
+        const page = (run: number, number: number): RunPage => {
+          this.#blocked('manifest.db');
+          return read(run, number);
+        };
+        return (this.#manifest = Object.assign(manifest, { page, loadPage }));
       },
       jobs: new VirtualJobs(incarnation, random.fork('jobs'), jobWaitMs),
       codec,
