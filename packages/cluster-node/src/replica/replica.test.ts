@@ -1,8 +1,8 @@
 import { CrashableFileSystem } from '@kv/lsm-storage/contract';
-import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
+import { inlineJobs, noCodec, StorageEngine, StorageError } from '@kv/lsm-storage/core';
 import { HybridLogicalClock, noSiblings, writeSibling } from '@kv/quorum';
-import { encodeSiblings } from '@kv/wire';
-import { describe, expect, it } from 'vitest';
+import { encodeRecordMeta, encodeSiblings } from '@kv/wire';
+import { describe, expect, it, vi } from 'vitest';
 import { createCounters } from '../counters.ts';
 import { defaultOptions } from '../options.ts';
 import { Deletions } from '../purge/deletions.ts';
@@ -34,6 +34,7 @@ interface Opened {
   readonly engine: StorageEngine;
   readonly replica: Replica;
   readonly deletions: Deletions;
+  readonly failures: StorageFailures;
 }
 
 async function open(): Promise<Opened> {
@@ -56,7 +57,7 @@ async function open(): Promise<Opened> {
   });
   const hlc = new HybridLogicalClock();
   const replica = new Replica({ ...stored, counters, hlc, trees, failures });
-  return { engine, replica, deletions };
+  return { engine, replica, deletions, failures };
 }
 
 function write(replica: Replica, record: StoredRecord): Promise<unknown> {
@@ -71,6 +72,30 @@ describe('a replica', () => {
     deletions.forget(place);
     await written;
     expect(deletions.ranges).toEqual([{ partition: place.partition, keyspaceId: place.keyspaceId }]);
+    await engine.close();
+  });
+
+  it('does not block for the present value if the disk fills up while it reads the version', async () => {
+    const { engine, replica, failures } = await open();
+    const recordAt = (ms: number): StoredRecord => ({
+      meta: encodeRecordMeta({
+        kind: 'value',
+        version: { ...version, ms },
+        contentType: 'a/b',
+        codec: 0,
+        rawLength: 1,
+      }),
+      value: Uint8Array.of(1),
+    });
+    await write(replica, recordAt(1));
+    await engine.flush();
+    const currentValue = vi.fn(() => Uint8Array.of(1));
+    const apply = engine.apply.bind(engine);
+    engine.apply = (key, offered, decide, options) =>
+      apply(key, offered, (current, incoming) => decide(current, incoming, currentValue), options);
+    const failure = new Promise((failed) => replica.write(place, recordAt(2), refuse, failed));
+    vi.spyOn(failures.room, 'missing', 'get').mockReturnValue(new StorageError('DISK_FULL', 'no room'));
+    expect([await failure, currentValue.mock.calls]).toEqual(['DISK_FULL', []]);
     await engine.close();
   });
 

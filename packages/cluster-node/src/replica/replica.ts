@@ -120,6 +120,7 @@ export class Replica {
     { written, failed, declined }: Required<Omit<RecordWrite, 'offer' | 'decide' | 'read'>>,
   ): void {
     const { counters, failures, watermarks } = this.#parts;
+    const needs = judgesValue || failures.room.missing !== undefined ? 'value' : 'meta';
     const decide: Decide = (current, incoming, currentValue) => {
       const decision = judge(current, incoming, currentValue);
       if (decision === 'keep') return decision;
@@ -134,10 +135,10 @@ export class Replica {
       const missing = value && failures.room.missing;
       // A deletion frees room, and so does a value that replaces a larger one.
       if (missing === undefined || isDeletion(meta)) return decision;
-      if ((value?.length ?? 0) >= (currentValue()?.length ?? 0)) throw missing;
+      // If the disk filled up during the read, the present value is not at hand, and to read it now would block.
+      if (needs === 'meta' || (value?.length ?? 0) >= (currentValue()?.length ?? 0)) throw missing;
       return decision;
     };
-    const needs = judgesValue || failures.room.missing !== undefined ? 'value' : 'meta';
     const read = { needs, deadlineMs: place.deadlineMs, background: place.background } as const;
     writeRecord(this.#parts, versionedRecords, place, { offer, decide, read, written, failed, declined });
   }
