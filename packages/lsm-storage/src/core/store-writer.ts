@@ -46,7 +46,7 @@ const NO_BYTES: Uint8Array = new Uint8Array(0);
 /** Its methods throw or reject, and resolve when the write is acknowledged. */
 export class StoreWriter {
   readonly #use: StoreWriterDependencies;
-  readonly #waiting: WaitingWrites = new WaitingWrites();
+  readonly #waiting: WaitingWrites = new WaitingWrites((done) => this.#use.readQueue.hurryUntil(done));
 
   constructor(dependencies: StoreWriterDependencies) {
     this.#use = dependencies;
@@ -59,8 +59,9 @@ export class StoreWriter {
     const search = { key, hash: hashKey(key), needsValue: options?.needs === 'value', from } as const;
     // Also if it is held back: so the reads of all waiting writes run side by side.
     const entry = presentEntry(store.current, search);
-    if (entry instanceof Promise) return this.#applyLater(search, offered, decide, entry);
-    if (this.#waiting.holdsBack(search.hash)) return this.#applyLater(search, offered, decide, undefined);
+    const isBackground = options?.background === true;
+    if (entry instanceof Promise) return this.#applyLater(search, offered, decide, isBackground, entry);
+    if (this.#waiting.holdsBack(search.hash)) return this.#applyLater(search, offered, decide, isBackground);
     const { applied, acknowledged } = this.#decide(search, offered, decide, entry);
     return acknowledged.then(() => applied);
   }
@@ -84,10 +85,7 @@ export class StoreWriter {
   batch(operations: readonly BatchOperation[]): Promise<void> {
     const bytes = checkBatch(operations);
     if (this.#waiting.isEmpty) return this.#writeBatch(operations, bytes);
-    const fence = this.#waiting.fence();
-    // Requests wait behind the fence, so the reads before it must not give way to them.
-    this.#use.readQueue.hurryUntil(fence.earlier);
-    return this.#writeLater(operations, fence);
+    return this.#writeLater(operations, this.#waiting.fence());
   }
 
   /** Resolves when the writes that wait for the disk now have their place, or have failed; `undefined`: none waits. */
@@ -103,7 +101,8 @@ export class StoreWriter {
     search: EntrySearch,
     { meta, value, deadline, makesRoom }: Offered,
     decide: Decide,
-    reading: Promise<RunsRead> | undefined,
+    isBackground: boolean,
+    reading?: Promise<RunsRead>,
   ): Promise<Applied> {
     const own = { ...search, key: copyBytes(search.key) };
     const offered = { meta: copyBytes(meta), value: value && copyBytes(value), deadline, makesRoom };
@@ -112,17 +111,17 @@ export class StoreWriter {
         const { applied, acknowledged } = this.#decide(own, offered, decide, entry);
         acknowledged.then(() => resolve(applied), reject);
       };
-      this.#inTurn(own, reading, decideOn).catch(reject);
+      this.#inTurn(this.#waiting.ofKey(own.hash, isBackground), own, reading, decideOn).catch(reject);
     });
   }
 
   /** Calls `decideOn` with the present entry, once that is read and the earlier writes have their place. */
   async #inTurn(
+    turn: Turn,
     search: EntrySearch,
     reading: Promise<RunsRead> | undefined,
     decideOn: (entry: PresentEntry | undefined) => void,
   ): Promise<void> {
-    const turn = this.#waiting.ofKey(search.hash);
     try {
       // The turn must not end before the earlier ones, not even by a failed read.
       if (turn.earlier !== undefined) await Promise.allSettled([turn.earlier, reading]);

@@ -59,6 +59,20 @@ describe('a decision that waits for the disk', () => {
     await Promise.all([...writes, barrier]);
   });
 
+  it('stops giving way once a request waits for it to write the same key', async () => {
+    const keys = Array.from({ length: 20 }, (_, n) => `key${n}`);
+    const { engine, reads } = await storeOnDisk(keys);
+    const [offered, options] = [{ meta: NO_META, value: NO_META }, { needs: 'meta', background: true } as const];
+    const writes = [...keys, 'key19'].map((key) => engine.apply(bytes(key), offered, () => 'keep', options));
+    await turns();
+    expect(reads.held).toBe(8);
+    const request = append(engine, 'key19', 'x');
+    await turns();
+    expect(reads.held).toBe(22);
+    reads.release();
+    await Promise.all([...writes, request]);
+  });
+
   it('has copied its arguments, as have the writes behind it', async () => {
     const { engine, reads } = await storeOnDisk(['a']);
     const [key, value, other] = [bytes('a'), bytes('v'), bytes('b')];

@@ -17,6 +17,14 @@ export class WaitingWrites {
   #fence: Promise<void> | undefined;
   /** The last write behind that fence for each hash of a key, until it ends. Keys that share a hash merely wait longer. */
   readonly #ofKeys: Map<number, Promise<void>> = new Map();
+  /** The writes of keys whose reads give way to requests. */
+  readonly #background: WeakSet<Promise<void>> = new WeakSet();
+  readonly #hurryUntil: (done: Promise<unknown> | undefined) => void;
+
+  /** `hurryUntil` is called when requests wait for writes whose reads may give way to them. */
+  constructor(hurryUntil: (done: Promise<unknown> | undefined) => void) {
+    this.#hurryUntil = hurryUntil;
+  }
 
   get isEmpty(): boolean {
     return this.#fence === undefined && this.#ofKeys.size === 0;
@@ -32,12 +40,14 @@ export class WaitingWrites {
     return this.isEmpty ? undefined : Promise.all([this.#fence, ...this.#ofKeys.values()]);
   }
 
-  ofKey(hash: number): Turn {
+  ofKey(hash: number, isBackground = false): Turn {
     const earlier = this.#ofKeys.get(hash) ?? this.#fence;
     const { ended, end } = ending(() => {
       if (this.#ofKeys.get(hash) === ended) this.#ofKeys.delete(hash);
     });
     this.#ofKeys.set(hash, ended);
+    if (isBackground) this.#background.add(ended);
+    else if (earlier !== undefined && this.#background.has(earlier)) this.#hurryUntil(earlier);
     return { earlier, end };
   }
 
@@ -48,6 +58,7 @@ export class WaitingWrites {
     });
     this.#ofKeys.clear();
     this.#fence = ended;
+    this.#hurryUntil(earlier);
     return { earlier, end };
   }
 }
