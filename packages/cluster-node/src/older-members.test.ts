@@ -56,6 +56,14 @@ describe('members of earlier releases', () => {
     }
   });
 
+  it('are not told that a request is background work', () => {
+    const plain = { type: 'replica-read', partition: 0, key: Uint8Array.of(1), want: 'value' } as const;
+    const message = { ...plain, background: true };
+    const older = { knowsFeature: (_: string, feature: number) => (feature & features.backgroundRequests) === 0 };
+    expect(inWordsOf('old', older, message)).toStrictEqual(plain);
+    expect(inWordsOf('new', { knowsFeature: () => true }, message)).toBe(message);
+  });
+
   it('are told as much of a trace as they take', () => {
     const told = [features.traces | features.traceStates, features.traces, 0].map((known) =>
       traceFor('member', { knowsFeature: (_, feature) => (known & feature) === feature }, '00-1-2-01 a=b'),

@@ -14,9 +14,17 @@ import type { Handshake } from './handshake.ts';
 
 /** The message as that member understands it: mostly the very same. */
 export function inWordsOf(member: string, handshake: Pick<Handshake, 'knowsFeature'>, message: Message): Message {
+  if ('background' in message)
+    return handshake.knowsFeature(member, features.backgroundRequests, false) ? message : inForeground(message);
   if (handshake.knowsFeature(member, features.shortRegisters | features.sums, false)) return message;
   const plain = forgettingSums(message);
   return handshake.knowsFeature(member, features.shortRegisters, false) ? plain : inLongForm(plain);
+}
+
+function inForeground(message: Message & { readonly background?: boolean }): Message {
+  const plain = { ...message };
+  delete plain.background;
+  return plain;
 }
 
 /** As much of a trace as that member takes; undefined if it takes none. */

@@ -22,6 +22,7 @@ export const highestProtocol = 1;
  * `centres`: a node knows levels and copies by data centre, and hands a write on to other members.
  * `allSparseScans`: a node takes `deadBy` also in strong keyspaces and in those with siblings.
  * `siblingRetries`: a node takes `retry` in a `put-sibling`.
+ * `backgroundRequests`: a node takes `background` in `replica-write`, `replica-read` and `register-query`.
  * `founding`: a node names the founding id of its cluster in the `authentication` of its hello, if it knows it.
  */
 export const features = {
@@ -39,6 +40,7 @@ export const features = {
   traces: 1024,
   centres: 2048,
   allSparseScans: 4096,
+  backgroundRequests: 8192,
   founding: 1_048_576,
 } as const;
 

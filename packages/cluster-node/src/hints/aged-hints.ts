@@ -94,13 +94,13 @@ export class AgedHints {
   async #holds(owner: string, hint: HintMeta): Promise<boolean> {
     const { hints, peers } = this.#parts;
     const { partition, keyspaceId, key, meta } = hint;
-    const query = { type: 'replica-read', partition, key, want: 'version' } as const;
+    const query = { type: 'replica-read', partition, key, want: 'version', background: true } as const;
     const held = await peers.answerOf({ to: owner, keyspaceId, message: query });
     if (held.type === 'error') return false;
     if (held.found !== 'absent' && compareVersions(versionOfMeta(held.meta), versionOfMeta(meta)) >= 0) return true;
     const record = await hints.reader.recordOf(hint);
     if (record === undefined) return false;
-    const message = { type: 'replica-write', partition, key, ...record } as const;
+    const message = { type: 'replica-write', partition, key, ...record, background: true } as const;
     const written = await peers.answerOf({ to: owner, keyspaceId, message });
     // What it wrote may have been deleted and forgotten since: nobody will ever miss it.
     return written.type !== 'error' || written.code === belowWatermark.code;

@@ -82,7 +82,7 @@ export class HintReplayer {
     const startedAt = clock.monotonicMs();
     const bytes = sizeOf(hint);
     window.started(bytes);
-    const message = { type: 'replica-write', partition, key, ...record } as const;
+    const message = { type: 'replica-write', partition, key, ...record, background: true } as const;
     const answer = await peers.answerOf({ to: owner, keyspaceId, message });
     if (answer.type === 'error') {
       window.failed(bytes, clock.monotonicMs());

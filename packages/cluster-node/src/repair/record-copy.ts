@@ -27,7 +27,13 @@ export class RecordCopy {
   async copy(place: PlannedPlace, from: string, to: string, readUnder: Stamp): Promise<boolean> {
     if (kindIn(this.#parts.topology(), place) === 'strong') return this.#copyRegister(place, from, to);
     const { partition, key } = place;
-    const held = await this.#ask(from, place, { type: 'replica-read', partition, key, want: 'value' });
+    const held = await this.#ask(from, place, {
+      type: 'replica-read',
+      partition,
+      key,
+      want: 'value',
+      background: true,
+    });
     if (held.type === 'error') return false;
     // Nothing there any more: then there is nothing to repair either.
     if (held.found !== 'value') return true;
@@ -41,21 +47,39 @@ export class RecordCopy {
 
   async #copyRegister(place: PlannedPlace, from: string, to: string): Promise<boolean> {
     const { partition, key } = place;
-    const held = await this.#ask(from, place, { type: 'register-query', partition, key, want: 'value' });
+    const held = await this.#ask(from, place, {
+      type: 'register-query',
+      partition,
+      key,
+      want: 'value',
+      background: true,
+    });
     if (held.type === 'error') return false;
     if (held.accepted?.value === undefined) return held.accepted === undefined;
     const { ballot, value } = held.accepted;
     const taken = await this.#ask(to, place, { type: 'accept', partition, key, ballot, value });
     if (taken.type === 'error' || taken.outcome === 'accepted') return taken.type !== 'error';
     await this.#confirm(place);
-    const after = await this.#ask(to, place, { type: 'register-query', partition, key, want: 'ballot' });
+    const after = await this.#ask(to, place, {
+      type: 'register-query',
+      partition,
+      key,
+      want: 'ballot',
+      background: true,
+    });
     return after.type !== 'error' && after.accepted !== undefined && compareBallots(after.accepted.ballot, ballot) >= 0;
   }
 
   /** Whether the owner's record of the key has exactly this version, as hash trees count it; false also if the owner does not answer. */
   async holds(owner: string, place: PlannedPlace, version: Uint8Array): Promise<boolean> {
     const { partition, key } = place;
-    const held = await this.#ask(owner, place, { type: 'replica-read', partition, key, want: 'version' });
+    const held = await this.#ask(owner, place, {
+      type: 'replica-read',
+      partition,
+      key,
+      want: 'version',
+      background: true,
+    });
     if (held.type === 'error' || held.found === 'absent') return false;
     return compareKeys(versionBytesOfMeta(held.meta), version) === 0;
   }

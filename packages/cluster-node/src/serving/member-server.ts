@@ -195,7 +195,7 @@ export class MemberServer {
 /** Only of messages that have one: the fields that a message lacks are not looked at. */
 function placeOf({ keyspaceId, epoch, message, deadline, mends }: Asked): AskedPlace {
   const { partition, key } = message as Message & Pick<RecordPlace, 'partition' | 'key'>;
-  const background = mends || message.type === 'repair-write';
+  const background = mends || message.type === 'repair-write' || ('background' in message && message.background);
   return { partition, keyspaceId, key, epoch, deadlineMs: deadline, background, latest: true };
 }
 

@@ -44,7 +44,7 @@ export interface PurgeWanted {
 }
 
 /** A record on its way from one owner to another, by the owners' own repair. Answered by `replica-write-reply`. */
-export interface RepairWrite extends Omit<ReplicaWrite, 'type'> {
+export interface RepairWrite extends Omit<ReplicaWrite, 'type' | 'background'> {
   readonly type: 'repair-write';
   /** The sender's purge watermark when it read the record. */
   readonly watermark: Stamp;

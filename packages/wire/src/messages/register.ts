@@ -73,6 +73,8 @@ export interface RegisterQuery {
   readonly partition: number;
   readonly key: Uint8Array;
   readonly want: RegisterWant;
+  /** No client waits for it, so its reads of the disk give way. Only to nodes with the feature `backgroundRequests`. */
+  readonly background?: boolean;
 }
 
 /** Durable when it was sent. */
@@ -236,6 +238,9 @@ export const registerMessages: MessageLayouts<RegisterMessage> = {
   'prepare-reply': [51, prepareReply],
   accept: [52, accept],
   'accept-reply': [53, acceptReply],
-  'register-query': [54, { partition: u16, key, want: choice<RegisterWant>({ value: 1, ballot: 2 }) }],
+  'register-query': [
+    54,
+    { partition: u16, key, want: choice<RegisterWant>({ value: 1, ballot: 2 }), background: trailing(boolean) },
+  ],
   'register-query-reply': [55, { promised: optional(ballot), accepted: optional(acceptedState) }],
 };

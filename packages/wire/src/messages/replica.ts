@@ -4,11 +4,11 @@
  */
 import type { Version } from '@kv/quorum';
 import { longBytes } from '../layout/byte-strings.ts';
-import { list, type MessageLayouts, oneOf, struct } from '../layout/composites.ts';
+import { list, type MessageLayouts, oneOf, struct, trailing } from '../layout/composites.ts';
 import { key, meta, readVersion, uuid, version, writeVersion } from '../layout/fields.ts';
 import type { Layout } from '../layout/layout.ts';
-import { choice, constant, u16, u32 } from '../layout/scalars.ts';
-import { straight } from '../layout/straight.ts';
+import { boolean, choice, constant, u16, u32 } from '../layout/scalars.ts';
+import { type Draft, straight } from '../layout/straight.ts';
 
 /** How much of a record a read asks for: all of it, or what tells its version. */
 export type Want = 'value' | 'version';
@@ -22,6 +22,8 @@ export interface ReplicaWrite {
   readonly meta: Uint8Array;
   /** As compressed as the meta says; empty for a tombstone. */
   readonly value: Uint8Array;
+  /** No client waits for it, so its reads of the disk give way. Only to nodes with the feature `backgroundRequests`. */
+  readonly background?: boolean;
 }
 
 /** Sent once what the replica holds is durable. */
@@ -37,6 +39,8 @@ export interface ReplicaRead {
   readonly partition: number;
   readonly key: Uint8Array;
   readonly want: Want;
+  /** No client waits for it, so its reads of the disk give way. Only to nodes with the feature `backgroundRequests`. */
+  readonly background?: boolean;
 }
 
 /** A tombstone is held like a value: `absent` means that nothing at all is known of the key. */
@@ -54,7 +58,7 @@ export type ReplicaReadReply =
  * One write for several owners in another data centre: one of them gets it, and hands it on to the others. Each owner answers the
  * coordinator as if it had got a `replica-write` from it.
  */
-export interface RelayedWrite extends Omit<ReplicaWrite, 'type'> {
+export interface RelayedWrite extends Omit<ReplicaWrite, 'type' | 'background'> {
   readonly type: 'relayed-write';
   /** Id of the member that the answer is for. */
   readonly coordinator: string;
@@ -69,7 +73,7 @@ export interface RelayedTo {
 }
 
 /** Keep a record until its owner is back. Answered by `replica-write-reply`. */
-export interface HintWrite extends Omit<ReplicaWrite, 'type'> {
+export interface HintWrite extends Omit<ReplicaWrite, 'type' | 'background'> {
   readonly type: 'hint-write';
   readonly intendedOwner: string;
 }
@@ -100,21 +104,28 @@ export type ReplicaMessage =
 
 export const want: Layout<Want> = choice<Want>({ value: 1, version: 2 });
 
+const background = trailing(boolean);
+
 const replicaWrite = straight<ReplicaWrite>(
-  struct<ReplicaWrite>({ type: constant('replica-write'), partition: u16, key, meta, value: longBytes }),
+  struct<ReplicaWrite>({ type: constant('replica-write'), partition: u16, key, meta, value: longBytes, background }),
   {
-    read: (from) => ({
-      type: 'replica-write',
-      partition: from.u16(),
-      key: key.read(from),
-      meta: meta.read(from),
-      value: longBytes.read(from),
-    }),
+    read(from) {
+      const message: Draft<ReplicaWrite> = {
+        type: 'replica-write',
+        partition: from.u16(),
+        key: key.read(from),
+        meta: meta.read(from),
+        value: longBytes.read(from),
+      };
+      if (from.remaining > 0) message.background = boolean.read(from);
+      return message;
+    },
     write(to, message) {
       to.u16(message.partition);
       key.write(to, message.key);
       meta.write(to, message.meta);
       longBytes.write(to, message.value);
+      background.write(to, message.background);
     },
   },
 );
@@ -133,13 +144,23 @@ const replicaWriteReply = straight<ReplicaWriteReply>(
 );
 
 const replicaRead = straight<ReplicaRead>(
-  struct<ReplicaRead>({ type: constant('replica-read'), partition: u16, key, want }),
+  struct<ReplicaRead>({ type: constant('replica-read'), partition: u16, key, want, background }),
   {
-    read: (from) => ({ type: 'replica-read', partition: from.u16(), key: key.read(from), want: want.read(from) }),
+    read(from) {
+      const message: Draft<ReplicaRead> = {
+        type: 'replica-read',
+        partition: from.u16(),
+        key: key.read(from),
+        want: want.read(from),
+      };
+      if (from.remaining > 0) message.background = boolean.read(from);
+      return message;
+    },
     write(to, message) {
       to.u16(message.partition);
       key.write(to, message.key);
       want.write(to, message.want);
+      background.write(to, message.background);
     },
   },
 );

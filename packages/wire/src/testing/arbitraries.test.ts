@@ -90,6 +90,8 @@ export const receipt: Arbitrary<Receipt> = record({
   repairs: record({ sent: u8, acknowledged: u8, needed: u8, held: u8 }),
 });
 
+const background = { background: fc.boolean() };
+const registerWant = fc.constantFrom('value' as const, 'ballot' as const);
 const want = fc.constantFrom('value' as const, 'version' as const);
 const digest = record({ id: uuid, generation: safe, heartbeat: safe });
 const state = record({
@@ -304,7 +306,7 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
     states: fc.array(state, few),
     suspects: fc.array(uuid, few),
   }),
-  'replica-write': record({ type: fc.constant('replica-write'), partition: u16, key, meta, value }),
+  'replica-write': record({ type: fc.constant('replica-write'), partition: u16, key, meta, value }, background),
   'relayed-write': record({
     ...{ type: fc.constant('relayed-write'), partition: u16, key, meta, value, coordinator: uuid },
     others: fc.array(record({ member: uuid, operationId: u32 }), few),
@@ -314,7 +316,7 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
     outcome: fc.constantFrom('applied', 'superseded'),
     version,
   }),
-  'replica-read': record({ type: fc.constant('replica-read'), partition: u16, key, want }),
+  'replica-read': record({ type: fc.constant('replica-read'), partition: u16, key, want }, background),
   'replica-read-reply': fc.oneof(
     record({ type: fc.constant('replica-read-reply' as const), found: fc.constant('absent' as const) }),
     record({ type: fc.constant('replica-read-reply' as const), found: fc.constant('version' as const), meta }),
@@ -438,11 +440,7 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
     record({ type: fc.constant('accept-reply' as const), outcome: fc.constant('accepted' as const) }),
     record({ type: fc.constant('accept-reply' as const), outcome: fc.constant('outbid' as const), promised: ballot }),
   ),
-  'register-query': record({
-    type: fc.constant('register-query'),
-    ...register,
-    want: fc.constantFrom('value' as const, 'ballot' as const),
-  }),
+  'register-query': record({ type: fc.constant('register-query'), ...register, want: registerWant }, background),
   'register-query-reply': record(
     { type: fc.constant('register-query-reply') },
     { promised: ballot, accepted: record({ ballot, version }, { value: registerValue }) },
