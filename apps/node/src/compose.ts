@@ -223,7 +223,7 @@ class Node implements RunningNode {
       this.#fatal = () => undefined;
       events.fatal(error);
     };
-    await this.#founder.found(self, members);
+    await this.#founder.found(self, members, config.create);
     const { record } = this.#founder;
     accelerateAllocation(allocateValue);
     const fileSystem = new NodeFileSystem(config.data);

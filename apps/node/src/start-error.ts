@@ -16,7 +16,7 @@
  * - `CERTIFICATE_UNFIT`: its usages do not let it be shown to clients and to members.
  * - `CERTIFICATE_OF_ANOTHER`: it is not that of this member.
  * - `CANNOT_JOIN`: the cluster did not take it in.
- * - `ALREADY_FOUNDED`: it is a founder with an empty folder, and the cluster is not new.
+ * - `ALREADY_FOUNDED`: it is a founder that began on an empty folder, and the cluster is not new.
  */
 export type StartErrorCode =
   | 'ADDRESS_REFUSED'

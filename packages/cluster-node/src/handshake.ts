@@ -70,9 +70,11 @@ export class Handshake {
     }
     if (role !== 'node') return;
     this.#checkFounding(theirs);
-    const { epoch, state } = topology;
+    const { state } = topology;
     const member = topology.member(nodeId);
     if (member === undefined) {
+      // A later epoch tells the node that it has left, and may delete its folder. If nobody ever left, it may be of another founding.
+      const epoch = (state.elastic?.former.length ?? 0) > 0 ? topology.epoch : 0;
       throw new ClusterNodeError('NOT_A_MEMBER', `${nodeId} is not a member of cluster ${clusterId}`, { epoch });
     }
     const needed = neededFor(state);

@@ -1,7 +1,9 @@
 import { setImmediate } from 'node:timers/promises';
+import type { ClusterNode } from '@kv/cluster-node';
+import { features, type Hello, uuidToBytes } from '@kv/wire';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Founder } from './founder.ts';
+import { Founder, type FounderPorts } from './founder.ts';
 import type { FoundingRecord } from './founding-file.ts';
 
 /** Founders whose disks and network are in memory. Each call to a port takes one turn, and never returns to a killed process. */
@@ -118,5 +120,31 @@ describe('founders with empty folders', () => {
     servers.start(kept);
     await servers.turns();
     for (const at of emptied) expect(servers.outcomes[at]).toContain(`kv invite --replace node-${at + 1}`);
+  });
+});
+
+describe('a founder that has taken writes, and meets a node of another founding', () => {
+  const [ours, theirs] = ['00000000-0000-4000-8000-000000000001', '00000000-0000-4000-8000-000000000002'];
+
+  it.each([
+    { stops: true, when: 'it is alone', founders: 1, members: ['a'] },
+    { stops: true, when: 'no server has joined the founders', founders: 3, members: ['a', 'b', 'c'] },
+    { stops: false, when: 'its cluster has grown', founders: 1, members: ['a', 'b'] },
+    { stops: false, when: 'its cluster has grown and shrunk', founders: 1, members: ['a'], former: ['b'] },
+    { stops: false, when: 'the node is a founder too', founders: 2, members: ['a', 'caller'] },
+    { stops: false, when: 'it drew no founding id', founders: 0, members: ['a'] },
+  ])('stops: $stops, if $when', async ({ stops, founders, members, former = [] }) => {
+    const record = founders === 0 ? {} : { founding: ours, tickets: members.slice(0, founders) };
+    const founder = new Founder(record, { store: () => Promise.resolve() } as unknown as FounderPorts);
+    const topology = {
+      state: { clusterId: 'cluster', members, elastic: { former } },
+      member: (id: string) => members.find((member) => member === id),
+    };
+    const caller = { role: 'node', clusterId: 'cluster', nodeId: 'caller', features: features.founding };
+    const hello = { ...caller, authentication: uuidToBytes(theirs) } as Hello;
+    const member = { founding: ours, topology } as unknown as ClusterNode;
+    const meeting = founder.meet({ id: 'a', name: 'node-1', address: '' }, hello, member);
+    await (stops ? expect(meeting).rejects.toThrow('kv invite --replace node-1') : meeting);
+    expect(founder.record.refusedFor).toBe(stops ? 'caller' : undefined);
   });
 });

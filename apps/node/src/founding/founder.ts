@@ -1,6 +1,6 @@
 /** Keeps a founder with an empty folder from serving until all founders agree that the cluster is new (see founding-round.ts). */
 import { type ClusterNode, foundingIn, type Log, type MemberConfig } from '@kv/cluster-node';
-import type { Hello } from '@kv/wire';
+import type { Hello, TopologyState } from '@kv/wire';
 import { StartError } from '../start-error.ts';
 import type { FoundingRecord } from './founding-file.ts';
 import { type Heard, judgeRound } from './founding-round.ts';
@@ -20,14 +20,14 @@ export interface FounderPorts {
 
 type FoundedMember = Pick<ClusterNode, 'counters' | 'founding' | 'topology'>;
 
-const toBeginAgain = '. To begin a new cluster instead, stop all nodes of the old one, and empty this folder again';
-
 export class Founder {
   readonly #ports: FounderPorts;
   #record: FoundingRecord;
   #waiting: string | undefined;
-  /** True if this process took part in the founding, and has not taken it back. */
+  /** True if this process took part in the founding. */
   #hasJustFounded = false;
+  /** False with `--create`, and once this founder has begun to stop. */
+  #mayStop = true;
 
   constructor(record: FoundingRecord, ports: FounderPorts) {
     this.#record = record;
@@ -47,12 +47,18 @@ export class Founder {
   /**
    * Resolves when the founding id is durable: at once if the folder has one, or has no ticket.
    * @param founders in the order of the topology
+   * @param create true if the operator wants this founding, whatever nodes of another one exist
    * @throws StartError ALREADY_FOUNDED
    */
-  async found(self: FoundingMember, founders: readonly FoundingMember[]): Promise<void> {
+  async found(self: FoundingMember, founders: readonly FoundingMember[], create = false): Promise<void> {
     const { drawId, pause, log } = this.#ports;
-    const { ticket, founding, refusedFor } = this.#record;
-    if (refusedFor !== undefined) throw alreadyFounded(self.name, `node ${refusedFor}`, toBeginAgain);
+    const { refusedFor, ...rest } = this.#record;
+    const { ticket, founding } = rest;
+    this.#mayStop = !create;
+    if (refusedFor !== undefined) {
+      if (!create) throw foundedTwice(self.name, refusedFor);
+      await this.#store(rest);
+    }
     if (ticket === undefined || founding !== undefined) return;
     const others = founders.filter(({ id }) => id !== self.id);
     const isFirst = founders[0]?.id === self.id;
@@ -88,16 +94,19 @@ export class Founder {
 
   /**
    * Founders do not know the servers that joined later, so they can found a cluster that still exists. Such a server shows the mistake when
-   * it connects. The founder then takes its founding back, but only before its first write: a stale node must not stop a restored cluster.
+   * it connects. Its cluster has grown, so the founder gives way if its own has not. A founder that has neither restarted nor taken a
+   * write loses nothing, and gives way to any node of another founding.
    * @param hello of a caller that is authenticated
    * @throws StartError ALREADY_FOUNDED: the node must stop, and does not start again on this folder
    */
   async meet(self: FoundingMember, hello: Hello, member: FoundedMember): Promise<void> {
-    if (!this.#hasJustFounded || hasWritten(member) || !isOfEarlierFounding(hello, member)) return;
-    this.#hasJustFounded = false;
-    const refusal = alreadyFounded(self.name, `node ${hello.nodeId}`, toBeginAgain);
+    const { topology } = member;
+    if (!this.#mayStop || !isOfOtherFounding(hello, member)) return;
+    const isOutgrown = hasOnlyFounders(member, this.#record) && topology.member(hello.nodeId) === undefined;
+    if (!isOutgrown && !(this.#hasJustFounded && !hasWritten(member))) return;
+    this.#mayStop = false;
     await this.#store({ ...this.#record, refusedFor: hello.nodeId });
-    throw refusal;
+    throw foundedTwice(self.name, hello.nodeId);
   }
 
   async #store(record: FoundingRecord): Promise<void> {
@@ -119,19 +128,40 @@ function hasWritten({ counters }: FoundedMember): boolean {
   return writesApplied + changesApplied + replicaWrites + acceptorAccepts + exchangeRepairsFetched > 0;
 }
 
-function isOfEarlierFounding(hello: Hello, { founding, topology }: FoundedMember): boolean {
+/** True if this member drew its founding id with the others, and no server has joined or left since. */
+function hasOnlyFounders({ topology }: FoundedMember, { tickets }: FoundingRecord): boolean {
+  return topology.state.members.length === tickets?.length && !hasFormerMembers(topology.state);
+}
+
+function hasFormerMembers({ elastic }: TopologyState): boolean {
+  return (elastic?.former.length ?? 0) > 0;
+}
+
+function isOfOtherFounding(hello: Hello, { founding, topology }: FoundedMember): boolean {
   const { clusterId, members } = topology.state;
   if (hello.role !== 'node' || hello.clusterId !== clusterId) return false;
   const theirs = foundingIn(hello);
   if (theirs !== undefined) return theirs !== founding;
-  // A node that names none may have just joined through another member. Only a sole founder in its first epoch can rule that out.
-  return topology.epoch === 1 && members.length === 1 && topology.member(hello.nodeId) === undefined;
+  // A node that names none may have left, or have just joined through another member. Only a member that was always alone rules that out.
+  return members.length === 1 && !hasFormerMembers(topology.state) && topology.member(hello.nodeId) === undefined;
 }
 
-function alreadyFounded(self: string, member: string, more = ''): StartError {
+function alreadyFounded(self: string, member: string): StartError {
   return new StartError(
     'ALREADY_FOUNDED',
-    `the data folder is empty, but ${member} belongs to a cluster that is founded already. Put the original folder back. If it is ` +
-      `lost, run kv invite --replace ${self}, and join with that invitation in a new folder${more}`,
+    `the data folder is empty, but ${member} belongs to a cluster that is founded already. ${toRejoin(self)}`,
   );
+}
+
+function foundedTwice(self: string, nodeId: string): StartError {
+  return new StartError(
+    'ALREADY_FOUNDED',
+    `${self} founded a new cluster on an empty data folder, but the cluster exists already: node ${nodeId} belongs to it. ` +
+      `${toRejoin(self)}. Writes that ${self} has taken since are only in this folder: nothing is deleted, and the other cluster ` +
+      'does not get them. To back them up, or to keep the new cluster, start this node with --create (KV_CREATE=true)',
+  );
+}
+
+function toRejoin(self: string): string {
+  return `Put the original folder back. If it is lost, run kv invite --replace ${self}, and join with that invitation in a new folder`;
 }

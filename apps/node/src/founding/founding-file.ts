@@ -15,7 +15,7 @@ export const foundingSchema = z.object({
   refusedFor: z
     .string()
     .optional()
-    .meta({ description: 'Id of a node of an earlier founding. This node does not start.' }),
+    .meta({ description: 'Id of a node of another founding. This node starts only with `--create`.' }),
 });
 export type FoundingRecord = z.output<typeof foundingSchema>;
 

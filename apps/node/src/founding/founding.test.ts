@@ -26,11 +26,11 @@ afterEach(async () => {
 afterAll(() => rmSync(folder, { recursive: true }));
 
 /** Joins and starts, as a service does at every start. */
-async function start(name: string): Promise<RunningNode> {
+async function start(name: string, ...more: string[]): Promise<RunningNode> {
   await runJoin([join(made, `${name}.invitation`), '--only-write', '--data', join(folder, name)], 'kv');
   const args = ['--config', join(folder, name, 'node.yaml'), '--log-level', 'silent', '--memory-budget', '16'];
   const ignore = (): void => undefined;
-  const node = await startNode(readConfig(args, {}) as Config, {
+  const node = await startNode(readConfig([...args, ...more], {}) as Config, {
     listening: ignore,
     ready: ignore,
     fatal: (error) => stopped.push(error),
@@ -93,34 +93,42 @@ const forgetFounding = (name: string): void => rmSync(join(folder, name, 'store'
 const storedFounding = (name: string): string | undefined => readFounding(join(folder, name, 'store')).founding;
 
 it.each(['names', 'does not know'])(
-  'a founder that lost its folder stops for good when it meets a later member that %s the founding',
+  'a sole founder that lost its folder, took writes and restarted stops when it meets a later member that %s the founding',
   async (kind) => {
-    await grow();
+    const { first } = await grow();
+    const ask = (method: string, path: string, body?: object) =>
+      askNode(first, { method, path: `/v1/keyspaces/${path}`, ...(body && { body }), ...credentialsOf(findWay(made)) });
+    const startReady = async (...more: string[]): Promise<RunningNode> => {
+      const node = await start('node-1', ...more);
+      await vi.waitFor(() => expect(node.member.ready).toBe(true), 10_000);
+      return node;
+    };
     rmSync(join(folder, 'node-1'), { recursive: true });
     if (kind === 'does not know') forgetFounding('node-2');
     const before = storedFounding('node-2');
-    await start('node-1');
-    const { member } = await start('node-2');
-    await vi.waitFor(() => expect(stopped).toMatchObject([{ code: 'ALREADY_FOUNDED' }]), 10_000);
-    expect(member.founding).toBe(before);
+    await startReady();
+    expect((await ask('PUT', 'added', {})).status).toBeLessThan(300);
+    expect((await ask('PUT', 'added/keys/key', { taken: 'meanwhile' })).status).toBeLessThan(300);
     await stopAll();
+
+    await startReady();
+    const { member } = await start('node-2');
+    const message = expect.stringMatching(/kv invite --replace node-1.*only in this folder.*--create/) as string;
+    await vi.waitFor(() => expect(stopped).toMatchObject([{ code: 'ALREADY_FOUNDED', message }]), 10_000);
+    expect(member.founding).toBe(before);
+    expect(member.topology.keyspace('added')).toBeUndefined();
+    await running.shift()?.close();
     await expect(start('node-1')).rejects.toThrow('kv invite --replace node-1');
+
+    const checkHello = vi.spyOn((await startReady('--create')).member, 'checkHello');
+    await vi.waitFor(() => expect(checkHello.mock.calls.length).toBeGreaterThan(1), 10_000);
+    expect(await ask('GET', 'added/keys/key')).toMatchObject({ body: { taken: 'meanwhile' } });
+    expect(stopped).toHaveLength(1);
+    await stopAll();
+    await startReady();
   },
   60_000,
 );
-
-it('a node of the old founding does not stop a new cluster that has data', async () => {
-  const { first } = await grow();
-  rmSync(join(folder, 'node-1'), { recursive: true });
-  const { member } = await start('node-1');
-  await vi.waitFor(() => expect(member.ready).toBe(true), 10_000);
-  const put = { method: 'PUT', path: '/v1/keyspaces/default/keys/key', body: {}, ...credentialsOf(findWay(made)) };
-  expect((await askNode(first, put)).status).toBeLessThan(300);
-  const checkHello = vi.spyOn(member, 'checkHello');
-  await start('node-2');
-  await vi.waitFor(() => expect(checkHello.mock.calls.length).toBeGreaterThan(1), 10_000);
-  expect(stopped).toEqual([]);
-}, 60_000);
 
 it('a member that does not know the founding id hands on none, and learns it from the others', async () => {
   const { founding, second } = await grow();
