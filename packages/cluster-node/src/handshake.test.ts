@@ -12,12 +12,16 @@ import type { TopologyChangeResult } from './topology/topology-changer.ts';
 const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
 const handshakeOf = (n: number) => new Handshake({ clusterId: idOf(0), nodeId: idOf(n), generation: 1 }, noCodec);
 
-it('a cluster that no member has left does not make an unknown node believe that it has left', () => {
+it.each([
+  { former: [], epoch: 0 },
+  { former: [idOf(2)], epoch: 9 },
+])('a node that is no member is told the epoch only if some member has left: $former', ({ former, epoch }) => {
   const members = [{ id: idOf(1), name: 'm1', address: 'm:1' }];
   const keyspaces = [{ id: 1, name: 'default', replicas: 1 }];
-  const later = { ...firstTopology({ clusterId: idOf(0), partitions: 8, members, keyspaces }), epoch: 9 };
-  const check = () => handshakeOf(1).check(handshakeOf(2).hello('node'), new RingTopology(later));
-  expect(check).toThrow(expect.objectContaining({ code: 'NOT_A_MEMBER', epoch: 0 }));
+  const first = firstTopology({ clusterId: idOf(0), partitions: 8, members, keyspaces });
+  const later = new RingTopology({ ...first, epoch: 9, elastic: { ...still, former } });
+  const check = () => handshakeOf(1).check(handshakeOf(2).hello('node'), later);
+  expect(check).toThrow(expect.objectContaining({ code: 'NOT_A_MEMBER', epoch }));
 });
 
 describe('a topology that gains what only later versions read', () => {

@@ -29,6 +29,8 @@ export class ClusterNodeOptions {
    * wiped or rolled back. After that a majority is enough.
    */
   readonly greetingMs: number = 3000;
+  /** A member that starts again waits so long for missing members that may be the only ones to know of a later start. */
+  readonly witnessMs: number = 10_000;
   /** A member that starts again waits so long for a majority to confirm that its folder is the latest one. Then it serves without. */
   readonly confirmationMs: number = 15_000;
   /** The largest value, in bytes, before compression. */

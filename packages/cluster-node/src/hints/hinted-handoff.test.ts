@@ -248,6 +248,7 @@ describe('in a cluster of three with one killed', () => {
     expect(after).toMatchObject({ owner: c.id, count: 10, bytes: before!.bytes, replayed: 0 });
     await cluster.kill(b);
     await cluster.restart(c);
+    await cluster.elapseUntil(() => c.node!.ready);
     await cluster.elapse(10_000);
     for (const [key, version] of versions) expect(await ownVersion(c, key)).toEqual(version);
     expect(hintsFor(c)).toBe(0);
@@ -356,6 +357,7 @@ describe('hints are bounded', () => {
     await killFor(c, untilDown);
     for (let number = 0; number < 10; number += 1) await cluster.put(others[0]!, `{t}${number}`, 'value', { w: 2 });
     await cluster.restart(a);
+    await cluster.elapseUntil(() => a.node!.ready);
     a.disk.observe(({ operation }) => {
       if (operation === 'write' || operation === 'create') throw new StorageError('DISK_FULL', 'no space');
       return undefined;

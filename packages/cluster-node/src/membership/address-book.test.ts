@@ -167,7 +167,7 @@ describe('a copy of a cluster whose topology file has other addresses', () => {
     c.intercept = (_, from) => void received.push(from);
     for (const member of [a, b]) {
       member.address = member.address.replace('memory', 'copy');
-      await cluster.restart(member, { topology: { ...cluster.topology, members } });
+      await cluster.restart(member, { topology: { ...cluster.topology, members }, options: { witnessMs: 0 } });
     }
     await cluster.elapse(500);
     const ready = [a, b].map(({ node }) => node?.ready);

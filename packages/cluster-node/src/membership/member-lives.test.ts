@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { decodeLivesRecord } from '@kv/wire';
 import { expect, it } from 'vitest';
 import { createCounters } from '../counters.ts';
@@ -20,7 +21,11 @@ it('a member remembers the others, and not all servers that have ever been membe
     },
     handshake: { knowsFeature: () => false },
     failures: { room: { wasThere: () => undefined } },
-    topology: () => ({ epoch: 1, member: (id: string) => (id === idOf(newest) ? { id } : undefined) }),
+    topology: () => ({
+      epoch: 1,
+      state: { members: [] },
+      member: (id: string) => (id === idOf(newest) ? { id } : undefined),
+    }),
   } as unknown as Parts);
   const sender = { generation: 1, writeMark: 1 };
   // The record has room for 1024.
@@ -29,7 +34,7 @@ it('a member remembers the others, and not all servers that have ever been membe
     lives.hear(idOf(newest), { type: 'lives', sender });
     clock.advance(2000);
     lives.tick();
-    await Promise.resolve();
+    await setImmediate();
   }
   expect(decodeLivesRecord(stored.at(-1)!).others).toEqual([{ id: idOf(newest), ...sender }]);
 });

@@ -19,6 +19,7 @@ import {
   systemKey,
 } from '@kv/wire';
 import type { Uses } from '../parts.ts';
+import { UnheardMembers } from './unheard-members.ts';
 
 const livesKey = systemKey('lives');
 const writeEveryMs = 2000;
@@ -40,8 +41,9 @@ export async function forgetOthers(engine: StorageEngine): Promise<void> {
 
 export class MemberLives {
   readonly #parts: MemberLivesParts;
-  /** The write mark with which this life began. */
-  readonly #found: number;
+  readonly #unheard: UnheardMembers;
+  /** The generations of the others that the folder held at this start. */
+  readonly #foundGenerations: ReadonlyMap<string, number>;
   /** Durable. */
   #writeMark: number;
   /** The highest that any write to the disk said. */
@@ -56,19 +58,21 @@ export class MemberLives {
   /** This member says nothing of itself until its durable mark is so high. */
   #firstMarkToTell = Number.POSITIVE_INFINITY;
   #acknowledged = 0;
-  #heardNews = false;
+  #heardNews: boolean;
   #writing = false;
   #nextWriteAt = 0;
 
   constructor(parts: MemberLivesParts) {
-    const { engine, strategies } = parts;
+    const { engine, identity, strategies } = parts;
     const { writeMark, others } = strategies.recallLives(engine);
     this.#parts = parts;
-    this.#found = writeMark;
+    this.#unheard = new UnheardMembers(engine, { generation: identity.generation, writeMark });
+    this.#heardNews = this.#unheard.hasChanged;
     this.#writeMark = writeMark;
     this.#written = writeMark;
     this.#others = new Map(others.map(({ id, ...life }) => [id, life]));
-    this.#storedGenerations = this.#generations();
+    this.#foundGenerations = this.#generations();
+    this.#storedGenerations = this.#foundGenerations;
     this.#acknowledged = this.#countAcknowledged();
   }
 
@@ -87,16 +91,19 @@ export class MemberLives {
     return this.#confirmers.has(member) || this.#isTooOld(member);
   }
 
+  /** True if the member, now in this generation, has not restarted since the folder last heard of it. */
+  hasKeptRunning(member: string, generation: number | undefined): boolean {
+    return this.#isTooOld(member) || (generation !== undefined && generation === this.#foundGenerations.get(member));
+  }
+
   /**
-   * Begins to tell the others the generation and the mark of this life.
-   * @param raisesMark true once a majority has found nothing wrong. An older copy reaches any generation if it is started often enough,
-   *   but it does not reach this mark.
+   * Raises the mark, and then begins to tell it with the generation of this life. An older copy reaches any generation if its start fails
+   * often enough, but it does not reach this mark.
    */
-  announce(raisesMark: boolean): void {
-    if (raisesMark) this.#written += 1;
+  announce(): void {
+    this.#written += 1;
     this.#firstMarkToTell = this.#written;
-    if (raisesMark) this.#writeNow();
-    else for (const judge of this.#judges) this.tell(judge);
+    this.#writeNow();
   }
 
   /** Tells a member what this one remembers of it, and how far this one has come, unless it would not understand. */
@@ -104,7 +111,8 @@ export class MemberLives {
     const { handshake, identity, peers } = this.#parts;
     if (!handshake.knowsFeature(member, features.lives, false)) return;
     const sender = { generation: identity.generation, writeMark: this.#writeMark };
-    const mayTell = this.#judges.has(member) && this.#writeMark >= this.#firstMarkToTell;
+    const isAnnounced = this.#writeMark >= this.#firstMarkToTell;
+    const mayTell = isAnnounced && this.#judges.has(member) && !this.#unheard.isListed(member);
     const known = this.#others.get(member);
     const receiver = known && { ...known, generation: this.#storedGenerations.get(member) ?? 0 };
     peers.tell(member, { type: 'lives', ...(mayTell && { sender }), ...(receiver && { receiver }) });
@@ -113,11 +121,12 @@ export class MemberLives {
   /** Takes in what a member tells. False: it has heard from this member what is not in this folder. */
   hear(from: string, { sender, receiver }: Lives): boolean {
     const isFirst = !this.#judges.has(from);
-    if (isFirst && receiver !== undefined && this.#isAhead(receiver)) return false;
+    if (isFirst && receiver !== undefined && isAhead(receiver, this.#unheard.since(from))) return false;
     this.#judges.add(from);
     if (receiver?.generation === this.#parts.identity.generation) this.#confirmers.add(from);
     if (sender !== undefined) this.#remember(from, sender);
     if (isFirst) this.tell(from);
+    if (isFirst && this.#unheard.isListed(from)) this.#writeNow();
     return true;
   }
 
@@ -132,7 +141,7 @@ export class MemberLives {
 
   /** As it is, to be written anew: what is stored of it is about to go. */
   restated(): BatchOperation[] {
-    return [{ type: 'put', key: livesKey, value: this.#encoded() }];
+    return [{ type: 'put', key: livesKey, value: this.#encoded() }, this.#unheard.restated()];
   }
 
   #isTooOld(member: string): boolean {
@@ -148,11 +157,6 @@ export class MemberLives {
     this.#heardNews = true;
     this.#nextWriteAt = 0;
     this.tick();
-  }
-
-  /** Of what a member remembers that was told nothing in this life yet: if it knows this generation, there was another life of it. */
-  #isAhead({ generation, writeMark }: Life): boolean {
-    return generation >= this.#parts.identity.generation || writeMark > this.#found;
   }
 
   /** Frames may come late: neither number ever falls. */
@@ -175,17 +179,24 @@ export class MemberLives {
   }
 
   async #write(acknowledged: number): Promise<void> {
-    const { engine, failures } = this.#parts;
+    const { engine, failures, identity, topology } = this.#parts;
     if (acknowledged !== this.#acknowledged) this.#written += 1;
     const writeMark = this.#written;
     const generations = this.#generations();
     this.#acknowledged = acknowledged;
     this.#heardNews = false;
     this.#writing = true;
+    const members = topology().state.members.map(({ id }) => id);
+    this.#unheard.update(members.filter((id) => id !== identity.nodeId && !this.#judges.has(id)));
+    // Deletions are acknowledged on a full disk too, and an older folder that lacks them must be noticed.
+    const put = (key: Uint8Array, value: Uint8Array): Promise<void> =>
+      engine.put(key, value, { makesRoom: engine.stats().diskFull });
     try {
-      // Deletions are acknowledged on a full disk too, and an older folder that lacks them must be noticed.
-      await engine.put(livesKey, this.#encoded(), { makesRoom: engine.stats().diskFull });
-      this.#stored(writeMark, generations);
+      const writes = [this.#unheard.store(put), put(livesKey, this.#encoded())] as const;
+      // Both must have ended before the next write begins, also if one fails.
+      await Promise.allSettled(writes);
+      const [released] = await Promise.all(writes);
+      this.#stored(writeMark, generations, released);
       failures.room.wasThere();
     } catch (error) {
       this.#heardNews = true;
@@ -197,12 +208,12 @@ export class MemberLives {
   }
 
   /** Tells the members that wait for what is durable now. */
-  #stored(writeMark: number, generations: ReadonlyMap<string, number>): void {
+  #stored(writeMark: number, generations: ReadonlyMap<string, number>, released: readonly string[]): void {
     const isAnnounced = this.#writeMark < this.#firstMarkToTell && writeMark >= this.#firstMarkToTell;
     const started = [...generations.keys()].filter((id) => generations.get(id) !== this.#storedGenerations.get(id));
     this.#writeMark = writeMark;
     this.#storedGenerations = generations;
-    for (const member of new Set([...started, ...(isAnnounced ? this.#judges : [])])) this.tell(member);
+    for (const member of new Set([...started, ...released, ...(isAnnounced ? this.#judges : [])])) this.tell(member);
   }
 
   #encoded(): Uint8Array {
@@ -216,4 +227,9 @@ export class MemberLives {
     const { replicaWrites, acceptorPrepares, acceptorAccepts, hintsKept, deletionsPurged } = counters;
     return replicaWrites + acceptorPrepares + acceptorAccepts + hintsKept + deletionsPurged + topology().epoch;
   }
+}
+
+/** True if a member that was told nothing since `start` remembers that generation or a later mark: only another folder can have told it. */
+function isAhead(remembered: Life, start: Life): boolean {
+  return remembered.generation >= start.generation || remembered.writeMark > start.writeMark;
 }

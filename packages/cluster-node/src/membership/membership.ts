@@ -152,6 +152,11 @@ export class Membership {
     return this.#check.isOver;
   }
 
+  /** See {@link StartCheck.sharesQuorumWith}. */
+  sharesQuorumWith(member: string): boolean {
+    return this.#check.sharesQuorumWith(member);
+  }
+
   stateOf(member: string): MemberState {
     if (member === this.#parts.self) return 'alive';
     if (isVacant(member)) return 'down';

@@ -1,7 +1,7 @@
 /** After all members were down, one whose folder is older than what it acknowledged does not serve; any other does. */
 import { setImmediate } from 'node:timers/promises';
 import { CrashableFileSystem, seededRandom } from '@kv/lsm-storage/contract';
-import { decodeFrame, type Lives } from '@kv/wire';
+import { decodeFrame, encodeFrame, type Lives } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { MemoryManifest } from '../testing/memory-manifest.ts';
 import { TestCluster, type TestMember } from '../testing/test-cluster.ts';
@@ -34,6 +34,13 @@ async function startAll(more: { readonly restored?: boolean } = {}): Promise<voi
   for (const { node } of cluster.members) node?.start();
 }
 
+/** Starts the member, and leaves the members that are down unreachable. */
+async function restart(member: TestMember): Promise<void> {
+  const starting = cluster.restart(member);
+  for (const other of cluster.members) if (other !== member && other.node === undefined) cluster.cut(member, other);
+  await starting;
+}
+
 /** Whether the member ever said that it serves. */
 async function servesWithin(member: TestMember, ms: number): Promise<boolean> {
   let served = false;
@@ -63,6 +70,7 @@ describe('a member whose folder is older than what it acknowledged', () => {
     expect(await servesWithin(c, 5000)).toBe(false);
     expect(c.fatal).toMatchObject({ code: 'GENERATION_BEHIND' });
     expect([a.fatal, b.fatal]).toEqual([undefined, undefined]);
+    await cluster.elapseUntil(() => a.node!.ready && b.node!.ready);
     expect(await cluster.get(a, 'key', { r: 2 })).toMatchObject({ value: bytesOf('new') });
   });
 
@@ -172,7 +180,86 @@ describe('a copy from before the last start', () => {
   });
 });
 
+describe('a copy from before a start that only one other member has stored', () => {
+  beforeEach(async () => {
+    await cluster.put(a, 'key', 'old', { w: 3 });
+    await cluster.elapse(5000);
+    await cluster.kill(b);
+    await cluster.kill(c);
+    const older = copyOf(c);
+    await restart(c);
+    await cluster.elapseUntil(() => c.node!.ready);
+    expect(await cluster.put(c, 'key', 'new', { sloppy: false })).toMatchObject({ outcome: 'applied' });
+    await cluster.kill(a);
+    await cluster.kill(c);
+    await restart(b);
+    await restart(Object.assign(c, older));
+  });
+
+  it('does not serve if that witness starts some seconds after the others', async () => {
+    expect(await servesWithin(c, 8000)).toBe(false);
+    await restart(a);
+    expect(await servesWithin(c, 3000)).toBe(false);
+    expect(c.fatal).toMatchObject({ code: 'GENERATION_BEHIND' });
+    await cluster.elapseUntil(() => a.node!.ready && b.node!.ready);
+    expect(await cluster.get(b, 'key', { r: 2, sloppy: false })).toMatchObject({ value: bytesOf('new') });
+  });
+
+  it('serves while the witness stays down, and stops when it returns, even after more writes and restarts', async () => {
+    await cluster.elapseUntil(() => b.node!.ready && c.node!.ready);
+    expect(c.warned).toContain('start-without-witness');
+    // This is the documented limit: the two cannot tell this from a restart of two sound members.
+    expect(await cluster.get(b, 'key', { r: 2, sloppy: false })).toMatchObject({ value: bytesOf('old') });
+    for (let life = 0; life < 3; life += 1) {
+      expect(await cluster.put(c, 'other', 'value', { sloppy: false })).toMatchObject({ outcome: 'applied' });
+      await cluster.elapse(2500);
+      await cluster.kill(c);
+      await restart(c);
+      await cluster.elapseUntil(() => c.node!.ready);
+    }
+    await restart(a);
+    await cluster.elapse(2000);
+    expect([a.fatal, b.fatal, c.fatal]).toMatchObject([undefined, undefined, { code: 'GENERATION_BEHIND' }]);
+    await cluster.elapseUntil(() => a.node!.ready && b.node!.ready);
+    expect(await cluster.get(b, 'key', { r: 2, sloppy: false })).toMatchObject({ value: bytesOf('new') });
+  });
+});
+
 describe('a member that starts again', () => {
+  it('serves at once while one member is down and the other has kept running, and accepts the first when it returns', async () => {
+    await cluster.kill(a);
+    for (let life = 0; life < 3; life += 1) {
+      await cluster.kill(c);
+      await restart(c);
+      expect(await servesWithin(c, 500)).toBe(true);
+      expect(await cluster.put(c, 'key', 'value', { sloppy: false })).toMatchObject({ outcome: 'applied' });
+    }
+    await restart(a);
+    await cluster.elapse(3000);
+    await cluster.kill(c);
+    await restart(c);
+    expect(await servesWithin(c, 500)).toBe(true);
+    expect(c.fatal).toBeUndefined();
+  });
+
+  it('shares no quorum before its start is stored, if it serves without a majority', async () => {
+    for (const member of [a, b, c]) await cluster.kill(member);
+    await restart(c);
+    await cluster.elapseUntil(() => c.node!.ready);
+    expect(await cluster.put(c, 'key', 'alone', { w: 1 })).toMatchObject({ outcome: 'applied' });
+    b.intercept = (frame, from) => {
+      const { header, message } = decodeFrame(frame);
+      const isStart = message.type === 'lives' && message.sender !== undefined;
+      b.node?.receive(from, isStart ? encodeFrame(header, { type: 'lives' }) : frame);
+    };
+    await restart(b);
+    await cluster.elapseUntil(() => b.node!.ready);
+    expect((await cluster.put(c, 'key', 'both', { sloppy: false })).outcome).not.toBe('applied');
+    b.intercept = undefined;
+    await cluster.elapse(3000);
+    expect(await cluster.put(c, 'key', 'both', { sloppy: false })).toMatchObject({ outcome: 'applied' });
+  });
+
   it('serves only when a majority has stored that', async () => {
     await cluster.kill(c);
     for (const other of [a, b]) {

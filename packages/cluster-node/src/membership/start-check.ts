@@ -5,14 +5,16 @@
  * 2. The member raises its write mark, and tells it with its generation. The others store both, and confirm that. From then on they
  *    recognise every copy of the folder from before this start.
  *
- * Each step needs a majority of the members, this one included, and waits briefly for the rest. A member that finds no majority serves
- * in the end all the same, because somebody must be able to recover a cluster whose other members are lost. It then shares no quorum
- * with a member that has not taken the first step (see `frame-router.ts`).
+ * Each step needs a majority of the members, this one included, and waits briefly for the rest. Two such majorities may have only this
+ * member in common, so the first step waits longer if the missing members could be the only witnesses of a later start.
+ *
+ * No wait is endless, because a cluster must come back without members that are lost. A member that serves without a majority shares
+ * quorums only with members that have taken both steps. A witness that returns still stops it (see `unheard-members.ts`).
  */
 import type { Uses } from '../parts.ts';
 import { settledOthers } from '../topology/places.ts';
 
-type StartCheckParts = Uses<'clock' | 'identity' | 'lives' | 'log' | 'options' | 'self' | 'topology'>;
+type StartCheckParts = Uses<'clock' | 'identity' | 'lives' | 'log' | 'membership' | 'options' | 'self' | 'topology'>;
 
 export class StartCheck {
   readonly #parts: StartCheckParts;
@@ -21,7 +23,8 @@ export class StartCheck {
   /** Members that have answered themselves, and have said what they remember. */
   readonly #judges = new Set<string>();
   readonly #unreachable = new Set<string>();
-  #step: 'hearing' | 'confirming' | 'over' = 'hearing';
+  /** `unconfirmed`: the member serves, but no majority has stored its start yet. */
+  #step: 'hearing' | 'confirming' | 'unconfirmed' | 'over' = 'hearing';
   /** In monotonic milliseconds; `undefined`: the member has not started. */
   #startedAt: number | undefined;
 
@@ -36,12 +39,19 @@ export class StartCheck {
 
   /** Once true, it stays true. */
   get isOver(): boolean {
-    return this.#step === 'over';
+    return this.#step === 'unconfirmed' || this.#step === 'over';
   }
 
-  /** Members that have taken the first step, but not the second one. */
-  get awaited(): string[] {
+  /** True if this member may count the other one's answers, and answer its requests. */
+  sharesQuorumWith(member: string): boolean {
     const { lives } = this.#parts;
+    return lives.isJudgedBy(member) && (this.#step !== 'unconfirmed' || lives.isConfirmedBy(member));
+  }
+
+  /** Members to greet again, because they have not taken the present step. Gossip alone may take seconds to come round to them. */
+  get awaited(): string[] {
+    const { lives, options } = this.#parts;
+    if (this.#step === 'hearing') return this.#waitedMs < options.greetingMs ? [] : [...this.#ungreeted];
     const isAwaited = (member: string): boolean => !lives.isConfirmedBy(member) && !this.#unreachable.has(member);
     return this.#step === 'confirming' ? [...this.#judges].filter(isAwaited) : [];
   }
@@ -68,25 +78,45 @@ export class StartCheck {
   /** Takes the steps that are due. To be called when time has passed, or a member has said something. */
   advance(): void {
     if (this.#step === 'over' || this.#startedAt === undefined) return;
-    const { clock, identity, lives, log, options } = this.#parts;
-    const waitedMs = clock.monotonicMs() - this.#startedAt;
+    const { identity, lives, log, options } = this.#parts;
+    const waitedMs = this.#waitedMs;
     const waitsForAll = waitedMs < options.greetingMs;
     if (waitsForAll && this.#ungreeted.size > 0) return;
-    const judges = [...this.#judges];
-    if (this.#step === 'hearing' && this.#areMajority(judges)) {
-      this.#step = 'confirming';
-      lives.announce(true);
-    }
-    const confirmed = judges.filter((member) => lives.isConfirmedBy(member));
-    const isConfirmed = this.#areMajority(confirmed) && !(waitsForAll && this.awaited.length > 0);
     // Founders start one after the other, and a new member has no earlier start.
     const isFirstStart = identity.generation === 1;
-    if (!isConfirmed && !isFirstStart) {
-      if (waitedMs < options.confirmationMs) return;
+    const isLate = waitedMs >= options.confirmationMs;
+    if (this.#step === 'hearing') {
+      if (!isFirstStart && !this.#hasHeardEnough() && !isLate) return;
+      this.#step = 'confirming';
+      lives.announce();
+    }
+    const confirmed = [...this.#judges].filter((member) => lives.isConfirmedBy(member));
+    if (isFirstStart || (this.#areMajority(confirmed) && !(waitsForAll && this.awaited.length > 0))) {
+      this.#step = 'over';
+    } else if (isLate && this.#step === 'confirming') {
+      this.#step = 'unconfirmed';
       log.warn('start-not-confirmed', { generation: identity.generation, confirmations: confirmed.length });
     }
-    if (this.#step === 'hearing') lives.announce(false);
-    this.#step = 'over';
+  }
+
+  get #waitedMs(): number {
+    return this.#startedAt === undefined ? 0 : this.#parts.clock.monotonicMs() - this.#startedAt;
+  }
+
+  #hasHeardEnough(): boolean {
+    const { lives, log, membership, options, self, topology } = this.#parts;
+    if (!this.#areMajority([...this.#judges])) return false;
+    const others = settledOthers(topology().state, self);
+    const missing = others.filter((member) => !this.#judges.has(member));
+    // Unless the missing members and this one are a majority, one of the judges has stored every confirmed start.
+    if (missing.length === 0 || !this.#areMajority(missing)) return true;
+    // A judge that has been running all the time was told of every start, unless it was cut off.
+    const hasKeptRunning = (member: string): boolean =>
+      this.#judges.has(member) && lives.hasKeptRunning(member, membership.viewOf(member)?.generation);
+    if (others.some(hasKeptRunning)) return true;
+    if (this.#waitedMs < options.witnessMs) return false;
+    log.warn('start-without-witness', { missing: missing.map((member) => topology().member(member)?.name).join(', ') });
+    return true;
   }
 
   /** Members that own nothing yet do not count: they may never start, and know nothing of earlier starts. */

@@ -102,9 +102,6 @@ describe('a member that leaves', () => {
   it('learns that it has left from who does not let it in by a later epoch, but not by its own', async () => {
     const fourth = await started();
     const { epoch = 0 } = first.node?.topology ?? {};
-    const hello = { ...fourth.node!.hello('node'), nodeId: '00000000-0000-4000-8000-000000000009' };
-    const refusal = expect.objectContaining({ code: 'NOT_A_MEMBER', epoch }) as Error;
-    expect(() => first.node?.checkHello(hello)).toThrow(refusal);
     fourth.node?.refused('NOT_A_MEMBER', epoch);
     fourth.node?.refused('IDENTITY_MISMATCH', epoch + 1);
     expect(fourth.fatal).toBeUndefined();

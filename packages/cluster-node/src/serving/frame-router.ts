@@ -59,14 +59,14 @@ function route(parts: Parts, from: string, frame: TracedFrame): void {
       if (!peers.answer(from, header.operationId, message)) store.adopt(message);
       return;
     default:
-      if (!parts.lives.isJudgedBy(from)) holdOff(parts, from, frame);
+      if (!membership.sharesQuorumWith(from)) holdOff(parts, from, frame);
       else if (message.type === 'relayed-write') relay(parts, frame, message);
       else if (isReply(message)) peers.answer(from, header.operationId, message);
       else serve(parts, from, frame);
   }
 }
 
-/** The sender may know that this member's folder is an older copy. Until it has said so or not, the two share no quorum. */
+/** The sender may know that this member's folder is an older copy. Until it has checked this start, the two share no quorum. */
 function holdOff(parts: Parts, from: string, frame: TracedFrame): void {
   const { header, message } = frame;
   if (isReply(message)) parts.peers.answer(from, header.operationId, message.type === 'error' ? message : tooEarly);

@@ -1,0 +1,79 @@
+/**
+ * Remembers, across restarts, which members have not checked this member's folder yet.
+ *
+ * An older copy that serves raises its generation and its write mark, and soon passes those of the start that it lacks. So a member that
+ * was away must be compared with the numbers that the folder had at the first start that this member missed.
+ */
+import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
+import { decodeLivesRecord, encodeLivesRecord, type Life, systemKey } from '@kv/wire';
+
+const unheardKey = systemKey('unheard');
+
+export class UnheardMembers {
+  /** The generation of this start, and the write mark that it found. */
+  readonly #start: Life;
+  /** For each member, the first start that it has not checked. */
+  readonly #since = new Map<string, Life>();
+  /** Members that the record on the disk may list. */
+  #listed: ReadonlySet<string>;
+  #hasChanged: boolean;
+
+  constructor(engine: Pick<StorageEngine, 'getSync'>, start: Life) {
+    const stored = engine.getSync(unheardKey);
+    const { writeMark: writtenIn, others } =
+      stored === undefined ? { writeMark: 0, others: [] } : decodeLivesRecord(stored);
+    // Release 0.2.0 does not keep this record. If it may have run in between, the listed members may know later numbers.
+    if (writtenIn === start.generation - 1) for (const { id, ...life } of others) this.#since.set(id, life);
+    this.#start = start;
+    this.#listed = new Set(this.#since.keys());
+    this.#hasChanged = this.#since.size > 0;
+  }
+
+  /** True if the record on the disk is out of date. */
+  get hasChanged(): boolean {
+    return this.#hasChanged;
+  }
+
+  /** The first start that the member has not checked. */
+  since(member: string): Life {
+    return this.#since.get(member) ?? this.#start;
+  }
+
+  /** A listed member must not be told new numbers: after a crash they would look like proof of an older copy. */
+  isListed(member: string): boolean {
+    return this.#listed.has(member);
+  }
+
+  /** Sets the members that have not checked this start. */
+  update(members: readonly string[]): void {
+    const entries = members.map((member) => [member, this.since(member)] as const);
+    this.#hasChanged ||= members.length !== this.#since.size || members.some((member) => !this.#since.has(member));
+    this.#since.clear();
+    for (const [member, life] of entries) this.#since.set(member, life);
+  }
+
+  /**
+   * Stores the record if it has changed. Calls must not overlap.
+   * @returns the members that are no longer listed
+   */
+  async store(put: (key: Uint8Array, value: Uint8Array) => Promise<void>): Promise<string[]> {
+    if (!this.#hasChanged) return [];
+    const members = new Set(this.#since.keys());
+    this.#listed = new Set([...this.#listed, ...members]);
+    await put(unheardKey, this.#encoded());
+    const released = [...this.#listed].filter((member) => !members.has(member));
+    this.#listed = members;
+    this.#hasChanged = false;
+    return released;
+  }
+
+  /** The write that stores the record again, for when the stored one is about to be cut out. */
+  restated(): BatchOperation {
+    return { type: 'put', key: unheardKey, value: this.#encoded() };
+  }
+
+  #encoded(): Uint8Array {
+    const others = Array.from(this.#since, ([id, life]) => ({ id, ...life }));
+    return encodeLivesRecord({ writeMark: this.#start.generation, others });
+  }
+}
