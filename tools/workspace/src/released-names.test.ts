@@ -5,7 +5,6 @@ import { type Names, PublishedPackages } from './published-names.ts';
 import { listFiles, root } from './repository.ts';
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
-const release = 'tools/workspace/release-0.1.0';
 
 /** Where the options of a command are told to whoever types it. */
 const usages: Readonly<Record<string, string>> = {
@@ -39,10 +38,10 @@ function routes(): Names {
 }
 
 /** The sections of the list, by what stands in their brackets. */
-function released(): Map<string, Names> {
+function released(release: string): Map<string, Names> {
   const sections = new Map<string, Record<string, string>>();
   let names: Record<string, string> = {};
-  for (const line of read(`${release}/names.txt`).split('\n')) {
+  for (const line of read(`tools/workspace/release-${release}/names.txt`).split('\n')) {
     const title = /^\[(.+)\]$/.exec(line)?.[1];
     const [, name, words] = /^(\w[^:]*): (.+)$/.exec(line) ?? [];
     if (title !== undefined) sections.set(title, (names = {}));
@@ -59,12 +58,14 @@ function missing(before: Names, now: Names | undefined): string[] {
   });
 }
 
-describe('a program written for release 0.1.0', () => {
-  const packages = new PublishedPackages(root, read(`${release}/program.txt`));
+describe('a program written for an earlier release', () => {
+  const packages = new PublishedPackages(root, read('tools/workspace/release-0.1.0/program.txt'));
   const now = new Map(Object.entries({ commands: commands(), HTTP: routes(), ...packages.exportedNames() }));
 
-  it.each([...released()])('finds all that it knows of %s', (title, names) => {
-    expect(missing(names, now.get(title))).toEqual([]);
+  describe.each(['0.1.0', '0.2.0'])('%s', (release) => {
+    it.each([...released(release)])('finds all that it knows of %s', (title, names) => {
+      expect(missing(names, now.get(title))).toEqual([]);
+    });
   });
 
   it('compiles', () => {
