@@ -1,8 +1,9 @@
 import nx from '@nx/eslint-plugin';
 import tseslint from 'typescript-eslint';
 import * as jsonParser from 'jsonc-eslint-parser';
+import { layers } from './tools/workspace/lint/layers.mjs';
 
-/** Who may import whom: each row is a room of the house and the rooms that it may call. A project without a tag may import nothing. */
+/** Each row names a kind of project, and the kinds that it may import. A project without a tag may import nothing. */
 const depConstraints = [
   { sourceTag: 'layer:core', onlyDependOnLibsWithTags: [] },
   { sourceTag: 'layer:protocol', onlyDependOnLibsWithTags: ['pkg:quorum'] },
@@ -28,6 +29,11 @@ const depConstraints = [
     ],
   },
 ];
+
+/** The layers inside a project, lowest first, as folders below `src`. Imports may only point downwards. */
+const layersOf = {
+  'packages/cluster-node': ['base', 'cluster', 'replica', 'coordinator', 'services', 'node'],
+};
 
 /** The core takes time, randomness, network and disk from outside; each ban names what to use instead. */
 const determinism = {
@@ -155,7 +161,7 @@ export default tseslint.config(
   {
     files: ['**/*.ts'],
     languageOptions: { parserOptions: { projectService: true, tsconfigRootDir: import.meta.dirname } },
-    plugins: { '@nx': nx },
+    plugins: { '@nx': nx, kv: { rules: { layers } } },
     rules: {
       '@nx/enforce-module-boundaries': [
         'error',
@@ -174,6 +180,11 @@ export default tseslint.config(
       'no-console': 'error',
     },
   },
+  ...Object.entries(layersOf).map(([project, order]) => ({
+    files: [`${project}/src/**/*.ts`],
+    ignores: [tests, '**/testing/**'],
+    rules: { 'kv/layers': ['error', order] },
+  })),
   {
     files: corePackages.map((name) => `packages/${name}/src/**/*.ts`),
     ignores: [tests, '**/testing/**', ...nodeParts],

@@ -7,7 +7,7 @@ import { createReadStream } from 'node:fs';
 import { readdir, rm, rmdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { CopyUnderWay, StorageCopies } from '@kv/cluster-node';
+import type { BackupBarrier, CopyUnderWay } from '@kv/cluster-node';
 import { Problem } from './http/problem-details.ts';
 
 /** A file to be sent. */
@@ -49,11 +49,11 @@ const prefix = 'kv-backup-';
 
 export class StorageCopy {
   readonly #folder: string;
-  readonly #copies: () => StorageCopies;
+  readonly #copies: () => BackupBarrier;
   #current: Copy | undefined;
 
   /** @param data folder of the storage @param copies throws a RequestError while there is no member */
-  constructor(data: string, copies: () => StorageCopies) {
+  constructor(data: string, copies: () => BackupBarrier) {
     this.#folder = join(data, 'checkpoints');
     this.#copies = copies;
   }

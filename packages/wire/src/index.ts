@@ -32,6 +32,7 @@ export type { Message, MessageType } from './messages/message.ts';
 export type * from './messages/purge.ts';
 export type * from './messages/register.ts';
 export type * from './messages/replica.ts';
+export { type AnswerTo, isReply, type Question, replyTypeOf } from './messages/replies.ts';
 export type * from './messages/scaling.ts';
 export type * from './messages/scan.ts';
 export { maxScanEntries } from './messages/scan.ts';

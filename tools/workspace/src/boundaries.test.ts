@@ -42,3 +42,30 @@ describe('who may import whom', () => {
     expect(await complaints(path, specifier)).toEqual([]);
   });
 });
+
+describe('imports inside a project', () => {
+  const layerErrors = async (path: string, text: string) =>
+    (await lintText(`packages/cluster-node/src/${path}`, text))
+      .filter(({ rule }) => rule === 'kv/layers')
+      .map(({ message }) => message);
+
+  it.each([
+    "import type { Parts } from '../node/parts.ts';",
+    "export * from '../node/parts.ts';",
+    "await import('../node/parts.ts');",
+    "export type Parts = import('../node/parts.ts').Parts;",
+  ])('may not point to a higher layer: %s', async (text) => {
+    expect(await layerErrors('replica/new.ts', text)).toEqual([expect.stringContaining('replica may not import node')]);
+  });
+
+  it('may not close a circle between the folders of one layer', async () => {
+    expect(await layerErrors('services/handoff/new.ts', "import type { Purger } from '../purge/purger.ts';")).toEqual([
+      'This import closes a circle between folders: services/handoff → services/purge → services/handoff.',
+    ]);
+  });
+
+  it('may point to a lower layer, and to another folder of the same one', async () => {
+    const text = "import '../../base/range.ts';\nimport '../handoff/hint-store.ts';";
+    expect(await layerErrors('services/new/new.ts', text)).toEqual([]);
+  });
+});

@@ -7,6 +7,7 @@ import { root } from './repository.ts';
 /** The rules under test. None needs types, whose absence makes a lint a hundred times quicker. */
 const rules = [
   '@nx/enforce-module-boundaries',
+  'kv/layers',
   'no-restricted-globals',
   'no-restricted-imports',
   'no-restricted-properties',

@@ -1,8 +1,8 @@
 /** `kv restore`: writes a backup, or one keyspace of it, to a running cluster. */
 import { connect, type KvClient } from '@kv/client-sdk';
-import { isRestoring, mostKeyspaces } from '@kv/cluster-node';
+import { isRestoring, maxKeyspaces } from '@kv/cluster-node';
 import type { BackedUpKeyspace } from './backup/backup-document.ts';
-import { type ChosenBackup, chooseBackup } from './backup/choose-backup.ts';
+import { chooseBackup, type ChosenBackup } from './backup/choose-backup.ts';
 import { copiesFor } from './backup/keyspace-copies.ts';
 import { readStatus } from './backup/members.ts';
 import { OpenCopies } from './backup/open-copies.ts';
@@ -81,12 +81,10 @@ async function chooseKeyspaces(
 /** Otherwise the cluster would refuse a keyspace only after all its values are written. @throws SetupError */
 async function checkRoom(client: KvClient, keyspaces: readonly BackedUpKeyspace[]): Promise<void> {
   const present = (await client.keyspaces.list()).filter((keyspace) => !isRestoring(keyspace));
-  const excess = new Set([...present, ...keyspaces].map(({ name }) => name)).size - mostKeyspaces;
+  const excess = new Set([...present, ...keyspaces].map(({ name }) => name)).size - maxKeyspaces;
   if (excess <= 0) return;
   const others = present.map(({ name }) => name).filter((name) => !keyspaces.some((each) => each.name === name));
-  throw new SetupError(
-    `a cluster has at most ${mostKeyspaces} keyspaces: first drop ${excess} of ${others.join(', ')}`,
-  );
+  throw new SetupError(`a cluster has at most ${maxKeyspaces} keyspaces: first drop ${excess} of ${others.join(', ')}`);
 }
 
 interface RestoreOptions {

@@ -2,15 +2,14 @@
  * Coordinates the requests that this member was asked, whoever owns the key (Dynamo §4.5): checks and plans each, and hands it
  * to the drive for its kind of keyspace.
  */
+import { type Codec, noCodec } from '@kv/lsm-storage/core';
 import { majority, type Version } from '@kv/quorum';
 import { type Change, type KeyspaceMode, type SiblingWriteRequest, unpackQuorum } from '@kv/wire';
-import { type Codec, noCodec } from '@kv/lsm-storage/core';
-import { changeReply, changeRequest } from '../change-messages.ts';
-import type { Uses } from '../parts.ts';
-import type { Asked } from '../peer-requests.ts';
-import { RequestError } from '../errors.ts';
-import { type KeyspaceKind, kindOf } from '../keyspace-kind.ts';
-import { openRecord, tombstoneRecord, valueRecords, type WrittenValue } from '../record.ts';
+import { asRequestError, RequestError } from '../base/errors.ts';
+import { type KeyspaceKind, kindOf } from '../base/keyspace-kind.ts';
+import { maxTimeoutMs } from '../base/options.ts';
+import { openRecord, tombstoneRecord, valueRecords, type WrittenValue } from '../base/record.ts';
+import { refusal } from '../base/refusals.ts';
 import type {
   ChangeRequest,
   ChangeResult,
@@ -20,32 +19,34 @@ import type {
   PutRequest,
   PutResult,
   RequestOptions,
-} from '../requests.ts';
-import { type Checked, refusal } from '../serving/checks.ts';
-import type { Reply } from '../serving/member-server.ts';
-import { deadlineOf } from '../time-to-live.ts';
-import type { Driven, Refused } from './drive.ts';
-import { OwnRead } from './own-read.ts';
-import { PlainRead, type StoredReadResult } from './plain-read.ts';
-import type { ReadDriveDependencies } from './read-drive.ts';
-import { asRequestError, checkContentType, checkValue, checkVersion, maxTimeoutMs } from './request-checks.ts';
-import { checkRoom, knownKeyspace, PartitionPlans, type RequestPlan } from './request-plan.ts';
+} from '../base/requests.ts';
+import { deadlineOf } from '../base/time-to-live.ts';
+import type { InboundRequest, Reply } from '../cluster/calls/handler.ts';
+import { OwnRead } from './eventual/own-read.ts';
+import { PlainRead, type StoredReadResult } from './eventual/plain-read.ts';
+import { startWrite } from './eventual/start-write.ts';
+import type { CoordinatorDependencies } from './request/dependencies.ts';
+import { checkContentType, checkValue, checkVersion } from './request/request-checks.ts';
+import type { Refused, RequestContext } from './request/request-driver.ts';
+import { checkRoom, knownKeyspace, PartitionPlans, type RequestPlan } from './request/request-plan.ts';
 import { writeWithDot } from './siblings/dot-write.ts';
 import { SiblingRead } from './siblings/sibling-read.ts';
 import { newSibling, SiblingWrite } from './siblings/sibling-write.ts';
-import { startWrite } from './start-write.ts';
+import { changeReply, changeRequest } from './strong/change-messages.ts';
 import { planChange } from './strong/plan-change.ts';
+import type { StrongCoordinator } from './strong/strong-coordinator.ts';
 
-export type CoordinatorDependencies = ReadDriveDependencies &
-  Checked &
-  Uses<'clocks' | 'codec' | 'copies' | 'deadlineClock' | 'dotActor' | 'durations' | 'handshake'> &
-  Uses<'replica' | 'stamps' | 'strategies' | 'strong'>;
+interface CoordinatorParts extends CoordinatorDependencies {
+  /** Delays writes while a backup begins. `delay` returns true if it has taken the write, and then calls `begin` or `refused` later. */
+  readonly backupBarrier: { delay(begin: () => void, refused: Refused): boolean };
+  readonly strong: StrongCoordinator;
+}
 
 export class Coordinator {
-  readonly #dependencies: CoordinatorDependencies;
+  readonly #dependencies: CoordinatorParts;
   readonly #plans: PartitionPlans;
 
-  constructor(dependencies: CoordinatorDependencies) {
+  constructor(dependencies: CoordinatorParts) {
     this.#dependencies = dependencies;
     this.#plans = new PartitionPlans(dependencies);
   }
@@ -61,8 +62,8 @@ export class Coordinator {
     }
     const planAgain = (id?: number): RequestPlan => this.#plan(request, 'r', 'eventual', id);
     // A write with the context of this read removes the siblings that have expired for it, at all owners.
-    const driven = this.#driven(request, planAgain, refused, clocks.offsets.cautiousMs());
-    new SiblingRead(this.#dependencies, driven, done).start();
+    const requestContext = this.#requestContext(request, planAgain, refused, clocks.offsets.cautiousMs());
+    new SiblingRead(this.#dependencies, requestContext, done).start();
   }
 
   /**
@@ -72,15 +73,15 @@ export class Coordinator {
   getStored(request: GetRequest, done: (result: StoredReadResult, nowMs: number) => void, refused?: Refused): void {
     if (this.#kindOf(request) === 'strong') {
       const planAgain = (id?: number): RequestPlan => this.#plan(request, 'r', 'strong', id);
-      return this.#dependencies.strong.get(this.#driven(request, planAgain, refused), done);
+      return this.#dependencies.strong.get(this.#requestContext(request, planAgain, refused), done);
     }
     const planAgain = (id?: number): RequestPlan => this.#plan(request, 'r', 'eventual', id);
-    const driven = this.#driven(request, planAgain, refused);
-    const { nowMs } = driven;
-    const own = OwnRead.begin(this.#dependencies, driven);
-    const result = own?.result(this.#dependencies, driven);
+    const requestContext = this.#requestContext(request, planAgain, refused);
+    const { nowMs } = requestContext;
+    const own = OwnRead.begin(this.#dependencies, requestContext);
+    const result = own?.result(this.#dependencies, requestContext);
     if (result !== undefined) return done(result, nowMs);
-    new PlainRead(this.#dependencies, driven, (read) => done(read, nowMs)).startWith(own);
+    new PlainRead(this.#dependencies, requestContext, (read) => done(read, nowMs)).startWith(own);
   }
 
   /**
@@ -88,21 +89,20 @@ export class Coordinator {
    * @throws RequestError before anything is sent
    */
   put(request: PutRequest, done: (result: PutResult) => void, refused: Refused): void {
-    const { options, copies } = this.#dependencies;
-    // Writes wait while a backup begins: `copies` are those of the storage, not replicas.
-    if (copies.delay(() => this.put(request, done, refused), refused)) return;
-    const driven = this.#writing(request, 'eventual', refused);
+    const { options, backupBarrier } = this.#dependencies;
+    if (backupBarrier.delay(() => this.put(request, done, refused), refused)) return;
+    const requestContext = this.#writing(request, 'eventual', refused);
     const { contentType, value } = request;
     checkValue(value, options.maxValueBytes);
     checkContentType(contentType);
-    const deadline = deadlineOf(request, driven.plan.keyspace, driven.nowMs);
+    const deadline = deadlineOf(request, requestContext.plan.keyspace, requestContext.nowMs);
     const told = deadline === undefined ? done : (result: PutResult): void => done({ deadline, ...result });
-    this.#write(driven, request, { contentType, value, deadline }, told, refused);
+    this.#write(requestContext, request, { contentType, value, deadline }, told, refused);
   }
 
   /** As `put`. */
   delete(request: DeleteRequest, done: (result: PutResult) => void, refused: Refused): void {
-    if (this.#dependencies.copies.delay(() => this.delete(request, done, refused), refused)) return;
+    if (this.#dependencies.backupBarrier.delay(() => this.delete(request, done, refused), refused)) return;
     this.#write(this.#writing(request, 'eventual', refused), request, undefined, done, refused);
   }
 
@@ -113,15 +113,15 @@ export class Coordinator {
    */
   change(request: ChangeRequest, done: (result: ChangeResult) => void, refused: Refused, isHanded = false): void {
     const begin = (): void => this.change(request, done, refused);
-    if (!isHanded && this.#dependencies.copies.delay(begin, refused)) return;
-    const driven = this.#writing(request, 'strong', refused);
-    const change = planChange(this.#dependencies, request, driven.plan.keyspace, driven.nowMs);
+    if (!isHanded && this.#dependencies.backupBarrier.delay(begin, refused)) return;
+    const requestContext = this.#writing(request, 'strong', refused);
+    const change = planChange(this.#dependencies, request, requestContext.plan.keyspace, requestContext.nowMs);
     if (!isHanded && change.operation !== undefined) this.#admit(change.operation);
-    this.#dependencies.strong.change(driven, change, done, isHanded);
+    this.#dependencies.strong.change(requestContext, change, done, isHanded);
   }
 
   /** Makes a change that another member hands on to this one, the first owner of its key. */
-  serveChange({ keyspaceId, deadline, traceparent }: Asked, message: Change, reply: Reply): void {
+  serveChange({ keyspaceId, deadline, traceparent }: InboundRequest, message: Change, reply: Reply): void {
     const { topology, clock } = this.#dependencies;
     const refuse = ({ code, message: why }: RequestError): void => reply(refusal(code, why));
     const keyspace = topology().keyspaceById(keyspaceId)?.name ?? '';
@@ -135,7 +135,11 @@ export class Coordinator {
   }
 
   /** Makes a write beside others, as an owner of its key. */
-  serveSibling({ keyspaceId, deadline, traceparent }: Asked, message: SiblingWriteRequest, reply: Reply): void {
+  serveSibling(
+    { keyspaceId, deadline, traceparent }: InboundRequest,
+    message: SiblingWriteRequest,
+    reply: Reply,
+  ): void {
     const { clock, deadlineClock } = this.#dependencies;
     const plan = this.#planDot(keyspaceId, message);
     const { number: w } = unpackQuorum(message.w);
@@ -146,20 +150,20 @@ export class Coordinator {
     const planAgain = (): RequestPlan => this.#planDot(keyspaceId, message, isMajority);
     const refused = ({ code, message: why }: RequestError): void => reply(refusal(code, why));
     const timeoutMs = Number.isFinite(deadline) ? deadline - clock.monotonicMs() : undefined;
-    const driven = this.#driven({ timeoutMs, traceparent }, planAgain, refused, deadlineClock(), plan);
-    writeWithDot(this.#dependencies, driven, message, reply);
+    const requestContext = this.#requestContext({ timeoutMs, traceparent }, planAgain, refused, deadlineClock(), plan);
+    writeWithDot(this.#dependencies, requestContext, message, reply);
   }
 
   /** @param value `undefined`: a deletion */
   #write(
-    driven: Driven<RequestPlan>,
+    requestContext: RequestContext<RequestPlan>,
     { version, context, retry }: DeleteRequest,
     value: WrittenValue | undefined,
     done: (result: PutResult) => void,
     refused: Refused,
   ): void {
     const { codec, stamps } = this.#dependencies;
-    const { keyspace } = driven.plan;
+    const { keyspace } = requestContext.plan;
     const isBeside = kindOf(keyspace) === 'siblings';
     if (!isBeside && context !== undefined) {
       const message = `keyspace ${keyspace.name} has no siblings, so a write cannot have a context`;
@@ -169,13 +173,14 @@ export class Coordinator {
     let start: (stamp: Version) => void;
     if (isBeside) {
       const stamped = version === undefined ? 'here' : retry === true ? 'by client, retried' : 'by client';
-      const write = newSibling(this.#dependencies, driven.plan, context, value);
-      start = (stamp) => new SiblingWrite(this.#dependencies, driven, write, { version: stamp, stamped }, done).start();
+      const write = newSibling(this.#dependencies, requestContext.plan, context, value);
+      start = (stamp) =>
+        new SiblingWrite(this.#dependencies, requestContext, write, { version: stamp, stamped }, done).start();
     } else {
       const record = value === undefined ? tombstoneRecord : valueRecords(value, keyspace.compressed ? codec : noCodec);
       start = (stamp) => {
         const write = { version: stamp, record: record(stamp) };
-        startWrite(this.#dependencies, this.#plans, { driven, write }, done);
+        startWrite(this.#dependencies, this.#plans, { requestContext, write }, done);
       };
     }
     if (version === undefined) stamps.issue(start, refused, value === undefined);
@@ -220,19 +225,19 @@ export class Coordinator {
     return { keyspace, place: { partition, keyspaceId, key }, replicas, away, needed, epoch };
   }
 
-  #writing(request: DeleteRequest, mode: KeyspaceMode, refused: Refused): Driven<RequestPlan> {
-    const driven = this.#driven(request, (id) => this.#plan(request, 'w', mode, id), refused);
-    checkRoom(driven.plan, this.#dependencies);
-    return driven;
+  #writing(request: DeleteRequest, mode: KeyspaceMode, refused: Refused): RequestContext<RequestPlan> {
+    const requestContext = this.#requestContext(request, (id) => this.#plan(request, 'w', mode, id), refused);
+    checkRoom(requestContext.plan, this.#dependencies);
+    return requestContext;
   }
 
-  #driven(
+  #requestContext(
     { timeoutMs, traceparent }: Pick<RequestOptions, 'timeoutMs' | 'traceparent'>,
     planAgain: (id?: number) => RequestPlan,
     refused: Refused | undefined,
     nowMs = this.#dependencies.deadlineClock(),
     plan = planAgain(),
-  ): Driven<RequestPlan> {
+  ): RequestContext<RequestPlan> {
     const { clock, options } = this.#dependencies;
     const startedAt = clock.monotonicMs();
     const deadline = startedAt + Math.min(timeoutMs ?? options.requestTimeoutMs, maxTimeoutMs);

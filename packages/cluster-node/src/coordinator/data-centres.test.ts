@@ -3,8 +3,9 @@ import { StorageError } from '@kv/lsm-storage/core';
 import type { ConsistencyLevel } from '@kv/quorum';
 import { decodeFrame, encodeFrame, features, type KeyspaceChange, type Message, packQuorum } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { TestCluster, type TestMember } from '../testing/test-cluster.ts';
-import type { TopologyChangeResult } from '../topology/topology-changer.ts';
+import type { TopologyChangeResult } from '../cluster/consensus/topology-changer.ts';
+import { TestCluster } from '../testing/test-cluster.ts';
+import type { TestMember } from '../testing/test-member.ts';
 
 const turn = () => setImmediate();
 const bytesOf = (text: string) => new TextEncoder().encode(text);

@@ -2,12 +2,14 @@ import { setImmediate } from 'node:timers/promises';
 import { HedgeBudget, LatencyTracker, type ReplicaPlan } from '@kv/quorum';
 import { Alarm, decodeFrame, type Message } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
-import { createCounters } from '../counters.ts';
-import { defaultOptions } from '../options.ts';
-import { TestCluster, type TestMember } from '../testing/test-cluster.ts';
+import { createCounters } from '../base/counters.ts';
+import { defaultOptions } from '../base/options.ts';
+import { TestCluster } from '../testing/test-cluster.ts';
+import type { TestMember } from '../testing/test-member.ts';
 import { VirtualTime } from '../testing/virtual-time.ts';
-import type { Inquiry } from './drive.ts';
-import { ReadDrive, type ReadDriveDependencies } from './read-drive.ts';
+import type { ReadDriverDependencies } from './request/dependencies.ts';
+import { ReadDriver } from './request/read-driver.ts';
+import type { ReplicaCall } from './request/request-driver.ts';
 
 describe('a read that waits', () => {
   const time = new VirtualTime();
@@ -15,7 +17,7 @@ describe('a read that waits', () => {
   const question = { type: 'replica-read', partition: 1, key: Uint8Array.of(1), want: 'version' } as const;
 
   /** Asks whom it is told to, and never ends by itself. */
-  class Reading extends ReadDrive<string, never, ReadDriveDependencies, ReplicaPlan> {
+  class Reading extends ReadDriver<string, never, ReadDriverDependencies, ReplicaPlan> {
     readonly machine = { answered: false, standIn: () => this.others(), late: () => this.tellLate(), expire: () => [] };
     others = (): string[] => [];
     lates = 0;
@@ -25,7 +27,7 @@ describe('a read that waits', () => {
       return [...this.plan.replicas];
     }
 
-    carryOut(to: string): void {
+    execute(to: string): void {
       this.ask(to, question);
     }
 
@@ -50,8 +52,8 @@ describe('a read that waits', () => {
 
   function make(share: number, burst: number, replicas: readonly string[] = ['a']) {
     const [latencies, counters, hedges] = [new LatencyTracker(), createCounters(), new HedgeBudget(share, burst)];
-    const asked: [Inquiry, number][] = [];
-    const peers = { ask: (inquiry: Inquiry) => asked.push([inquiry, time.monotonicMs()]) };
+    const asked: [ReplicaCall, number][] = [];
+    const peers = { ask: (call: ReplicaCall) => asked.push([call, time.monotonicMs()]) };
     const ports = { clock: time, alarm: new Alarm({ clock: time, timers: time }), peers, follower: {} };
     const dependencies = {
       ...ports,
@@ -61,7 +63,7 @@ describe('a read that waits', () => {
       counters,
       hedges,
       options: patient,
-    } as unknown as ReadDriveDependencies;
+    } as unknown as ReadDriverDependencies;
     const plan = { replicas, needed: 1, epoch: 1 };
     const startedAt = time.monotonicMs();
     const times = { startedAt, deadline: startedAt + 60_000, nowMs: 0 };

@@ -1,6 +1,6 @@
 import { noRepairs, type ReplicaAnswer, type WriteOutcome, type WriteResult } from '@kv/quorum';
 import { describe, expect, it } from 'vitest';
-import { withTooOldReason } from './plain-write.ts';
+import { withTooOldReason } from './eventual/plain-write.ts';
 
 const old = { answer: 'unreachable', reason: 'BELOW_WATERMARK' } as const;
 type Said = Pick<ReplicaAnswer, 'answer' | 'reason'>;

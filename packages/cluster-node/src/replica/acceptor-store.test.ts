@@ -10,24 +10,24 @@ import {
   type Prepare,
   type RegisterValue,
 } from '@kv/wire';
-import { tombstoneRecord } from '../record.ts';
-import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
-import { BallotCeiling } from '../clock/ballot-ceiling.ts';
-import { createCounters } from '../counters.ts';
-import { Standing } from '../moving/standing.ts';
-import { defaultOptions } from '../options.ts';
-import { recordsIn } from '../repair/range-records.ts';
-import { RangeTrees } from '../repair/range-trees.ts';
-import { unsliced } from '../testing/virtual-time.ts';
-import { defaultStrategies } from '../strategies.ts';
+import fc from 'fast-check';
+import { createCounters } from '../base/counters.ts';
+import { defaultOptions } from '../base/options.ts';
+import { tombstoneRecord } from '../base/record.ts';
+import { StorageFailures } from '../base/storage-failures.ts';
+import { BallotCeiling } from '../cluster/clocks/ballot-ceiling.ts';
+import { firstTopology } from '../cluster/topology/first-topology.ts';
+import { RingTopology } from '../cluster/topology/ring-topology.ts';
+import { defaultStrategies } from '../node/strategies.ts';
 import { MemoryManifest } from '../testing/memory-manifest.ts';
-import { firstTopology } from '../topology/first-topology.ts';
-import { RingTopology } from '../topology/ring-topology.ts';
+import { unsliced } from '../testing/virtual-time.ts';
 import { AcceptorStore } from './acceptor-store.ts';
-import { Deletions } from '../purge/deletions.ts';
-import { Watermarks } from '../purge/watermarks.ts';
-import { StorageFailures } from '../storage-failures.ts';
+import { Deletions } from './ranges/deletions.ts';
+import { RangeOwnership } from './ranges/range-ownership.ts';
+import { recordsIn } from './ranges/range-records.ts';
+import { Watermarks } from './ranges/watermarks.ts';
+import { RangeTrees } from './trees/range-trees.ts';
 
 const self = '00000000-0000-4000-8000-000000000001';
 const topology = new RingTopology(
@@ -89,7 +89,7 @@ async function open(
     watermarks,
     deletions,
     ceiling: new BallotCeiling({ engine, failures }),
-    standing: new Standing(engine, self, current),
+    ownership: new RangeOwnership(engine, self, current),
     topology: current,
   });
   return { engine, store, trees, watermarks, deletions };

@@ -40,11 +40,17 @@ import {
   type RegisterWant,
   versionOfMeta,
 } from '@kv/wire';
-import type { Uses } from '../parts.ts';
-import { tombstoneRecord } from '../record.ts';
-import { promiseUnder, registers } from '../repair/range-records.ts';
-import type { WriteFailure } from '../storage-failures.ts';
-import type { RecordPlace } from './replica.ts';
+import type { Uses } from '../base/basics.ts';
+import type { RecordKey, RequestedKey } from '../base/range.ts';
+import { tombstoneRecord } from '../base/record.ts';
+import type { WriteFailure } from '../base/storage-failures.ts';
+import type { BallotCeiling } from '../cluster/clocks/ballot-ceiling.ts';
+import type { PlacedTopology } from '../cluster/topology/places.ts';
+import type { Deletions } from './ranges/deletions.ts';
+import type { RangeOwnership } from './ranges/range-ownership.ts';
+import { promiseUnder, registers } from './ranges/range-records.ts';
+import type { Watermarks } from './ranges/watermarks.ts';
+import type { RangeTrees } from './trees/range-trees.ts';
 import { nothing, writeRecord } from './write-record.ts';
 
 /** What an acceptor may do with a ballot. */
@@ -64,9 +70,13 @@ const ignoringPromises: AcceptorRules = {
   },
 };
 
-interface AcceptorStoreDependencies
-  extends Uses<'ceiling' | 'counters' | 'deletions' | 'failures' | 'hlc' | 'standing'>,
-    Uses<'topology' | 'trees' | 'watermarks'> {
+interface AcceptorStoreDependencies extends Uses<'counters' | 'failures' | 'hlc'> {
+  readonly ceiling: BallotCeiling;
+  readonly deletions: Deletions;
+  readonly ownership: RangeOwnership;
+  readonly topology: () => PlacedTopology;
+  readonly trees: RangeTrees;
+  readonly watermarks: Watermarks;
   /** Strategies for earlier releases may give an engine that only reads within the call. */
   readonly engine: Pick<StorageEngine, 'apply' | 'getMeta' | 'getEntrySync'> &
     Partial<Pick<StorageEngine, 'readMeta' | 'getEntry'>>;
@@ -77,11 +87,6 @@ interface AcceptorStoreDependencies
  * member took the range over. Nothing was done.
  */
 export type AcceptorFailure = WriteFailure | 'UNKNOWN_KEYSPACE' | 'EPOCH_TOO_OLD';
-
-/** With the epoch that the request was planned by; absent: the current one. */
-export interface AskedPlace extends RecordPlace, LookupOptions {
-  readonly epoch?: number | undefined;
-}
 
 type Reply = PrepareReply | AcceptReply;
 
@@ -112,7 +117,7 @@ export class AcceptorStore {
    * deletion frees this room again.
    */
   serve(
-    place: AskedPlace,
+    place: RequestedKey,
     request: Prepare | Accept,
     done: (reply: Reply) => void,
     failed: (failure: AcceptorFailure) => void,
@@ -124,14 +129,14 @@ export class AcceptorStore {
    * Stores a value that another owner accepted, unless this acceptor has a newer one. This breaks promises, so it is safe only while the
    * owners of the key cannot form a majority.
    */
-  takeIfNewer(place: AskedPlace, request: Accept, done: (isDurable: boolean) => void): void {
+  takeIfNewer(place: RequestedKey, request: Accept, done: (isDurable: boolean) => void): void {
     const failed = (): void => done(false);
     this.#serve(ignoringPromises, place, request, () => done(true), failed);
   }
 
   #serve(
     rules: AcceptorRules,
-    place: AskedPlace,
+    place: RequestedKey,
     request: Prepare | Accept,
     done: (reply: Reply) => void,
     failed: (failure: AcceptorFailure) => void,
@@ -173,9 +178,9 @@ export class AcceptorStore {
   }
 
   /** The durable state. Without `options` it reads within the call. Fails with a StorageError. */
-  query(place: RecordPlace, want: RegisterWant): RegisterQueryReply;
-  query(place: RecordPlace, want: RegisterWant, options: LookupOptions): MaybePromise<RegisterQueryReply>;
-  query(place: RecordPlace, want: RegisterWant, options?: LookupOptions): MaybePromise<RegisterQueryReply> {
+  query(place: RecordKey, want: RegisterWant): RegisterQueryReply;
+  query(place: RecordKey, want: RegisterWant, options: LookupOptions): MaybePromise<RegisterQueryReply>;
+  query(place: RecordKey, want: RegisterWant, options?: LookupOptions): MaybePromise<RegisterQueryReply> {
     const { counters, hlc, watermarks } = this.#dependencies;
     counters.acceptorQueries += 1;
     return andThen(this.#read(place, want, options), (entry): RegisterQueryReply => {
@@ -189,7 +194,7 @@ export class AcceptorStore {
     });
   }
 
-  #read(place: RecordPlace, want: RegisterWant, options?: LookupOptions): MaybePromise<Entry | EntryMeta | undefined> {
+  #read(place: RecordKey, want: RegisterWant, options?: LookupOptions): MaybePromise<Entry | EntryMeta | undefined> {
     const { engine } = this.#dependencies;
     const key = encodeAcceptorKey(place.partition, place.keyspaceId, place.key);
     if (options === undefined || engine.getEntry === undefined || engine.readMeta === undefined) {
@@ -199,12 +204,12 @@ export class AcceptorStore {
   }
 
   /** What is written to a keyspace behind its erasure would stay for ever; what is written to a range that was given up is lost. */
-  #goneSince(place: AskedPlace): AcceptorFailure | undefined {
-    const { topology, standing } = this.#dependencies;
+  #goneSince(place: RequestedKey): AcceptorFailure | undefined {
+    const { topology, ownership } = this.#dependencies;
     const keyspace = topology().keyspaceById(place.keyspaceId);
     if (keyspace === undefined) return 'UNKNOWN_KEYSPACE';
     const isOld = place.epoch !== undefined && place.epoch < keyspace.since;
-    return isOld || !standing.answersFor(place) ? 'EPOCH_TOO_OLD' : undefined;
+    return isOld || !ownership.answersFor(place) ? 'EPOCH_TOO_OLD' : undefined;
   }
 }
 

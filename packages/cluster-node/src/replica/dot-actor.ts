@@ -20,7 +20,7 @@ export async function readDotActor(engine: StorageEngine, nodeId: string, wallMs
 }
 
 /** As it is, to be written anew: what is stored of it is about to go. */
-export function restatedDotActor(actor: string): BatchOperation {
+export function dotActorRecord(actor: string): BatchOperation {
   return { type: 'put', key: birthKey, value: new TextEncoder().encode(actor) };
 }
 

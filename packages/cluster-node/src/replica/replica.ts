@@ -2,7 +2,7 @@
  * The part of a member that stores: it applies writes and serves reads for the partitions it owns. It decides only by
  * version, atomically inside the storage engine, so that any order of arrival leaves the highest version.
  */
-import type { Decide, Entry, EntryMeta, LookupOptions, MaybePromise } from '@kv/lsm-storage/core';
+import type { Decide, Entry, EntryMeta, MaybePromise } from '@kv/lsm-storage/core';
 import { compareStamps, type SiblingSet, type Stamp, type Version } from '@kv/quorum';
 import {
   compareMetaVersions,
@@ -17,37 +17,24 @@ import {
   versionOfMeta,
   type Want,
 } from '@kv/wire';
-import type { Uses } from '../parts.ts';
-import { belowWatermark, refusedUpTo } from '../purge/watermarks.ts';
-import { isDeletion, type StoredRecord } from '../record.ts';
-import { versionedRecords } from '../repair/range-records.ts';
-import type { WriteFailure } from '../storage-failures.ts';
-import { maxDeadlineMs } from '../time-to-live.ts';
-import { type GivenWrite, givingDecision, mergingDecision } from './sibling-decisions.ts';
+import type { Uses } from '../base/basics.ts';
+import type { KeyLookup } from '../base/range.ts';
+import { isDeletion, type StoredRecord } from '../base/record.ts';
+import type { WriteFailure } from '../base/storage-failures.ts';
+import { maxDeadlineMs } from '../base/time-to-live.ts';
+import type { Deletions } from './ranges/deletions.ts';
+import { versionedRecords } from './ranges/range-records.ts';
+import { belowWatermark, refusedUpTo, type Watermarks } from './ranges/watermarks.ts';
+import { type DottedWrite, dottingDecision, mergingDecision, type SiblingStrategies } from './sibling-decisions.ts';
+import type { RangeTrees } from './trees/range-trees.ts';
 import { Declined, nothing, type Offer, type RecordWrite, writeRecord } from './write-record.ts';
 
-/** Where a record lives: partition and keyspace make the prefix under which the engine keeps it. */
-export interface RecordPlace {
-  readonly partition: number;
-  readonly keyspaceId: number;
-  readonly key: Uint8Array;
+interface ReplicaParts extends Uses<'counters' | 'engine' | 'failures' | 'hlc'> {
+  readonly deletions: Deletions;
+  readonly strategies: { readonly decide: Decide; readonly siblings: SiblingStrategies };
+  readonly trees: RangeTrees;
+  readonly watermarks: Watermarks;
 }
-
-/** A place, and how urgently the request needs what is stored there. */
-export type ReadPlace = RecordPlace & LookupOptions;
-
-/** One character for each byte of the key: equal for equal keys of a keyspace. */
-export function nameOfPlace({ keyspaceId, key }: RecordPlace): string {
-  return `${keyspaceId}/${String.fromCharCode.apply(null, key as unknown as number[])}`;
-}
-
-/** With the epoch of the topology that the request was planned with. */
-export interface PlannedPlace extends RecordPlace {
-  readonly epoch: number;
-}
-
-type ReplicaParts = Uses<'counters' | 'deletions' | 'engine' | 'failures' | 'hlc' | 'strategies'> &
-  Uses<'trees' | 'watermarks'>;
 
 export class Replica {
   readonly #parts: ReplicaParts;
@@ -62,7 +49,7 @@ export class Replica {
    * @param readUnder for a record from another owner's repair: the watermark of that owner when it read the record
    */
   write(
-    place: ReadPlace,
+    place: KeyLookup,
     record: StoredRecord,
     done: (reply: ReplicaWriteReply | Refusal) => void,
     failed: (failure: WriteFailure) => void,
@@ -92,14 +79,14 @@ export class Replica {
    * @param makesRoom it is a deletion: on a full disk it may use what is held back for these
    */
   writeSibling(
-    place: ReadPlace,
+    place: KeyLookup,
     { id, makesRoom }: { readonly id: Version; readonly makesRoom: boolean },
     change: (set: SiblingSet<SiblingValue>) => SiblingSet<SiblingValue>,
-    done: (made: GivenWrite | Refusal) => void,
+    done: (made: DottedWrite | Refusal) => void,
     failed: (failure: WriteFailure) => void,
   ): void {
     this.#parts.counters.replicaWrites += 1;
-    const { decide, given } = givingDecision(change);
+    const { decide, given } = dottingDecision(change);
     const isTooOld = (): boolean => compareStamps(id, this.#parts.watermarks.of(place).sealed) <= 0;
     const written = (): void => {
       const made = given();
@@ -112,7 +99,7 @@ export class Replica {
 
   /** Decides as `judge` does, but refuses a record below the seal of the range, and throws `DISK_FULL` if the disk has no room for it. */
   #apply(
-    place: ReadPlace,
+    place: KeyLookup,
     offer: Offer,
     judge: Decide,
     judgesValue: boolean,
@@ -144,7 +131,7 @@ export class Replica {
   }
 
   /** Fails with a StorageError if the record is damaged, or its read was dropped. */
-  read(place: ReadPlace, want: Want): MaybePromise<ReplicaReadReply> {
+  read(place: KeyLookup, want: Want): MaybePromise<ReplicaReadReply> {
     const { counters, engine } = this.#parts;
     counters.replicaReads += 1;
     const dataKey = encodeDataKey(place.partition, place.keyspaceId, place.key);

@@ -1,10 +1,10 @@
 import { type Context, noSiblings, SiblingError, type SiblingSet, writeSibling } from '@kv/quorum';
 import { decodeSiblings, encodeRecordMeta, encodeSiblings, type SiblingValue } from '@kv/wire';
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { StoredRecord } from '../record.ts';
-import { defaultStrategies } from '../strategies.ts';
-import { givingDecision, mergingDecision } from './sibling-decisions.ts';
+import fc from 'fast-check';
+import type { StoredRecord } from '../base/record.ts';
+import { defaultStrategies } from '../node/strategies.ts';
+import { dottingDecision, mergingDecision } from './sibling-decisions.ts';
 import { Declined } from './write-record.ts';
 
 const { siblings: strategies } = defaultStrategies;
@@ -105,23 +105,23 @@ describe('a replica that makes a write', () => {
     strategies.write(set, { actor: actors[0], id: idOf(ms), context: blind, value: valueOf(`value ${ms}`) });
 
   it('hands out the set with it, also when it was made before', () => {
-    const first = givingDecision(write(1));
+    const first = dottingDecision(write(1));
     const held = apply(undefined, first)!;
     expect(first.given()!.record).toEqual(held);
-    const again = givingDecision(write(1));
+    const again = dottingDecision(write(1));
     expect(apply(held, again)).toBe(held);
     expect(again.given()!.record).toEqual(held);
     expect(decodeSiblings(held).siblings).toHaveLength(1);
   });
 
   it('does nothing where the set refuses, or cannot be read', () => {
-    const refusing = givingDecision(() => {
+    const refusing = dottingDecision(() => {
       throw new SiblingError('TOO_MANY_SIBLINGS', 'too many');
     });
     const refusal = { type: 'error', code: 'TOO_MANY_SIBLINGS', message: 'too many' };
     expect(refusalOf(() => apply(undefined, refusing))).toEqual(refusal);
-    const held = apply(undefined, givingDecision(write(1)))!;
-    const blindly = givingDecision(write(2));
+    const held = apply(undefined, dottingDecision(write(1)))!;
+    const blindly = dottingDecision(write(2));
     const rotten = { ...held, value: held.value.with(3, held.value[3]! ^ 1) };
     expect(refusalOf(() => apply(rotten, blindly))).toMatchObject({ code: 'STORAGE_DAMAGED' });
     expect(blindly.given()).toBeUndefined();

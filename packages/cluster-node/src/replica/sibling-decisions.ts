@@ -4,22 +4,29 @@
  */
 import { compareKeys } from '@kv/anti-entropy';
 import type { Decide } from '@kv/lsm-storage/core';
-import { compareStamps, type Context, noSiblings, SiblingError, type SiblingSet, type Stamp } from '@kv/quorum';
+import {
+  compareStamps,
+  type Context,
+  noSiblings,
+  SiblingError,
+  type SiblingSet,
+  type SiblingWrite,
+  type Stamp,
+} from '@kv/quorum';
 import { decodeSiblings, encodeSiblings, maxFrameBytes, type SiblingValue, WireError } from '@kv/wire';
-import type { StoredRecord } from '../record.ts';
-import type { SiblingStrategies } from '../strategies.ts';
+import type { StoredRecord } from '../base/record.ts';
 import { Declined } from './write-record.ts';
 
 /** A key's set must fit into one frame beside its key and whatever else a message says. */
 export const maxSetBytes: number = maxFrameBytes - 128 * 1024;
 
 /** The most that one owner lets in: what N of them let in apart still fits into one record when it comes together. */
-export function mostBytesFor(replicas: number): number {
+export function maxSetBytesFor(replicas: number): number {
   return Math.floor(maxSetBytes / replicas);
 }
 
 /** Of a write that was made: the set with it, to be handed to the other owners. */
-export interface GivenWrite {
+export interface DottedWrite {
   readonly record: StoredRecord;
   readonly set: SiblingSet<SiblingValue>;
 }
@@ -47,11 +54,11 @@ export function mergingDecision(
 }
 
 /** `change` returns the set that it was given when the write is in it already, and throws a SiblingError to refuse it. */
-export function givingDecision(change: (set: SiblingSet<SiblingValue>) => SiblingSet<SiblingValue>): {
+export function dottingDecision(change: (set: SiblingSet<SiblingValue>) => SiblingSet<SiblingValue>): {
   readonly decide: Decide;
-  readonly given: () => GivenWrite | undefined;
+  readonly given: () => DottedWrite | undefined;
 } {
-  let given: GivenWrite | undefined;
+  let given: DottedWrite | undefined;
   const decide: Decide = (current, _, currentValue) => {
     const before = current === undefined ? noSiblings : held(current, currentValue);
     const set = orDecline('SIBLINGS_TOO_LARGE', () => change(before));
@@ -82,4 +89,11 @@ function orDecline<Result>(code: string, make: () => Result): Result {
     if (error instanceof WireError) throw new Declined({ type: 'error', code, message: error.message });
     throw error;
   }
+}
+
+/** What becomes of sets of siblings, at replicas and coordinators. */
+export interface SiblingStrategies {
+  readonly merge: (a: SiblingSet<SiblingValue>, b: SiblingSet<SiblingValue>) => SiblingSet<SiblingValue>;
+  /** @throws SiblingError */
+  readonly write: (set: SiblingSet<SiblingValue>, write: SiblingWrite<SiblingValue>) => SiblingSet<SiblingValue>;
 }

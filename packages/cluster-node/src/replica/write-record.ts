@@ -2,13 +2,20 @@
 import { compareKeys } from '@kv/anti-entropy';
 import type { ApplyOptions, Decide, Offered, StorageEngine } from '@kv/lsm-storage/core';
 import type { Refusal } from '@kv/wire';
-import type { Uses } from '../parts.ts';
-import type { RangeRecords } from '../repair/range-records.ts';
-import type { VersionChange, WriteNote } from '../repair/range-tree.ts';
-import type { WriteFailure } from '../storage-failures.ts';
-import type { RecordPlace } from './replica.ts';
+import type { Uses } from '../base/basics.ts';
+import type { RecordKey } from '../base/range.ts';
+import type { WriteFailure } from '../base/storage-failures.ts';
+import type { Deletions } from './ranges/deletions.ts';
+import type { RangeRecords } from './ranges/range-records.ts';
+import type { Watermarks } from './ranges/watermarks.ts';
+import type { VersionChange, WriteNote } from './trees/range-tree.ts';
+import type { RangeTrees } from './trees/range-trees.ts';
 
-type WriterParts = Uses<'deletions' | 'failures' | 'trees'> & { readonly engine: Pick<StorageEngine, 'apply'> };
+interface WriterParts extends Uses<'failures'> {
+  readonly deletions: Deletions;
+  readonly trees: RangeTrees;
+  readonly engine: Pick<StorageEngine, 'apply'>;
+}
 
 const noBytes = new Uint8Array(0);
 
@@ -43,7 +50,7 @@ export class Declined extends Error {
 export function writeRecord(
   { deletions, engine, failures, trees }: WriterParts,
   records: RangeRecords,
-  place: RecordPlace,
+  place: RecordKey,
   { offer, decide, read, written, failed, declined }: RecordWrite,
 ): void {
   const tree = trees.of(place);
@@ -82,9 +89,9 @@ export function writeRecord(
 
 /** Deletes a record if nothing of it counts any more, by a write like any other. False: it is still there, or there is a newer one. */
 export function forgetRecord(
-  parts: WriterParts & Uses<'counters' | 'watermarks'>,
+  parts: WriterParts & Uses<'counters'> & { readonly watermarks: Watermarks },
   records: RangeRecords,
-  place: RecordPlace,
+  place: RecordKey,
 ): Promise<boolean> {
   let isForgotten = false;
   const decide: Decide = (current, _, currentValue) => {

@@ -1,7 +1,8 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { GetResult } from '../requests.ts';
-import { TestCluster, type TestMember } from '../testing/test-cluster.ts';
+import type { GetResult } from '../base/requests.ts';
+import { TestCluster } from '../testing/test-cluster.ts';
+import type { TestMember } from '../testing/test-member.ts';
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 const textIn = (result: GetResult) =>

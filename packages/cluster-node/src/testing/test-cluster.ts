@@ -1,14 +1,9 @@
 /** Real members in one process, over memory: frames travel at once or not at all, and time moves when a test says so. */
-import { CrashableFileSystem } from '@kv/lsm-storage/contract';
 import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
-import { decodeFrame, type KeyspaceChange, type Message, type TopologyState } from '@kv/wire';
-import { ClusterNode } from '../cluster-node.ts';
-import { ClusterNodeError, type RequestError } from '../errors.ts';
-import type { MemberChange } from '../moving/member-change.ts';
-import type { ClusterNodeConfig } from '../open-parts.ts';
-import type { ClusterNodeOptions } from '../options.ts';
-import type { ClusterNodePorts, DiskSpace } from '../ports.ts';
-import { removeTreesFile } from '../repair/trees-file.ts';
+import { decodeFrame, type KeyspaceChange, type Message } from '@kv/wire';
+import { ClusterNodeError, type RequestError } from '../base/errors.ts';
+import type { ClusterNodeOptions } from '../base/options.ts';
+import type { ClusterNodePorts, DiskSpace } from '../base/ports.ts';
 import type {
   ChangeRequest,
   ChangeResult,
@@ -17,13 +12,18 @@ import type {
   GetResult,
   PutRequest,
   PutResult,
-} from '../requests.ts';
-import type { ScalingPorts } from '../scaling/scaling.ts';
-import type { ScanRequest, ScanResult } from '../scan/scan-request.ts';
-import type { NamedKeyspace } from '../topology/keyspace-settings.ts';
-import type { TopologyChangeResult } from '../topology/topology-changer.ts';
-import type { TopologyConfig } from '../topology/topology-config.ts';
-import { MemoryManifest } from './memory-manifest.ts';
+} from '../base/requests.ts';
+import type { ScalingPorts } from '../base/scaling-ports.ts';
+import type { TopologyChangeResult } from '../cluster/consensus/topology-changer.ts';
+import type { NamedKeyspace } from '../cluster/topology/keyspace-settings.ts';
+import type { TopologyConfig } from '../cluster/topology/topology-config.ts';
+import type { ScanRequest, ScanResult } from '../coordinator/scan/scan-request.ts';
+import { ClusterNode } from '../node/cluster-node.ts';
+import type { ClusterNodeConfig } from '../node/open-parts.ts';
+import type { Strategies } from '../node/strategies.ts';
+import { removeTreesFile } from '../replica/trees/trees-file.ts';
+import type { MemberChange } from '../services/rebalance/member-change.ts';
+import { newMember, type TestMember } from './test-member.ts';
 import { VirtualTime } from './virtual-time.ts';
 
 export interface TestClusterSettings {
@@ -36,6 +36,7 @@ export interface TestClusterSettings {
   readonly racks?: readonly string[];
   readonly weights?: readonly number[];
   readonly options?: Partial<ClusterNodeOptions>;
+  readonly strategies?: Strategies;
   /** Of each member's disk, which takes writes all the same. */
   readonly diskSpace?: (member: TestMember) => DiskSpace;
   readonly scaling?: (member: TestMember) => ScalingPorts;
@@ -45,48 +46,7 @@ export interface TestClusterSettings {
   readonly defaultKeyspace?: Partial<Omit<NamedKeyspace, 'name'>>;
 }
 
-/** One member: its disk survives its lives. */
-export interface TestMember {
-  readonly id: string;
-  /** Frames reach it only here. It tells a new one at its next start. */
-  address: string;
-  disk: CrashableFileSystem;
-  manifest: MemoryManifest;
-  node: ClusterNode | undefined;
-  /** Milliseconds by which its wall clock is ahead of the time. */
-  clockAheadMs: number;
-  /** Gets the member's frames instead of it, and who sent them. */
-  intercept: ((frame: Uint8Array, from: string) => void) | undefined;
-  /** Bytes that seem to wait to be sent to a member. */
-  readonly queuedBytes: Map<string, number>;
-  /** The events of its log. */
-  readonly logged: string[];
-  /** Those of them that were warnings or errors. */
-  readonly warned: string[];
-  /** Why the member stopped by itself. */
-  fatal: Error | undefined;
-  /** Of a member that joined later: what was agreed on with it. */
-  joined: TopologyState | undefined;
-}
-
 const textEncoder = new TextEncoder();
-
-function newMember(n: number): TestMember {
-  return {
-    id: `00000000-0000-4000-8000-${String(n).padStart(12, '0')}`,
-    address: `memory:${n}`,
-    disk: new CrashableFileSystem(),
-    manifest: new MemoryManifest(),
-    node: undefined,
-    clockAheadMs: 0,
-    intercept: undefined,
-    queuedBytes: new Map(),
-    logged: [],
-    warned: [],
-    fatal: undefined,
-    joined: undefined,
-  };
-}
 
 export class TestCluster {
   readonly time = new VirtualTime();
@@ -163,7 +123,11 @@ export class TestCluster {
     member.fatal = undefined;
     const config = { nodeId: member.id, address: member.address, options: this.#settings.options };
     const topology = member.joined ?? this.topology;
-    member.node = await ClusterNode.open(this.#portsOf(member), { topology, ...config, ...more });
+    member.node = await ClusterNode.open(
+      this.#portsOf(member),
+      { topology, ...config, ...more },
+      this.#settings.strategies,
+    );
     this.#greet(member.node);
     return member.node;
   }

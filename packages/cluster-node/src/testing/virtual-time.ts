@@ -1,7 +1,7 @@
 /** A clock that moves only when a test says so, with the timers that hang on it. */
-import type { Uses } from '../parts.ts';
-import { TimeSlices } from '../time-slices.ts';
-import type { Clock, Timer, Timers } from '../ports.ts';
+import type { Uses } from '../base/basics.ts';
+import type { Clock, Timer, Timers } from '../base/ports.ts';
+import { TimeSlices } from '../base/time-slices.ts';
 
 interface PendingTimer {
   readonly at: number;

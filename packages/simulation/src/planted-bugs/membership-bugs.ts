@@ -1,11 +1,11 @@
 /** Bugs that show where copies move from one member to another. */
 import {
+  IncomingRanges,
   type PlacedTopology,
-  Standing,
+  RangeOwnership,
+  RangeReceiver,
+  type RangeReceiverDependencies,
   type Strategies,
-  Takeover,
-  type TakeoverDependencies,
-  Takings,
 } from '@kv/cluster-node';
 import { zeroStamp } from '@kv/quorum';
 import type { Message } from '@kv/wire';
@@ -15,11 +15,11 @@ import type { PlantedBug } from './planted-bug.ts';
 export const answersBeforeTaken: PlantedBug = {
   name: 'answers-before-taken',
   wrong: 'answers for a range that it takes over before it has all of it',
-  strategies: (defaults) => ({ ...defaults, standing: (...each) => new HastyStanding(...each) }),
+  strategies: (defaults) => ({ ...defaults, ownership: (...each) => new HastyStanding(...each) }),
 };
 
-class HastyStanding extends Standing {
-  override refusal(...asked: Parameters<Standing['refusal']>): ReturnType<Standing['refusal']> {
+class HastyStanding extends RangeOwnership {
+  override refusal(...asked: Parameters<RangeOwnership['refusal']>): ReturnType<RangeOwnership['refusal']> {
     const refusal = super.refusal(...asked);
     return refusal?.code === 'NOT_READY' ? undefined : refusal;
   }
@@ -29,19 +29,19 @@ class HastyStanding extends Standing {
 export const giverGoesOn: PlantedBug = {
   name: 'giver-goes-on',
   wrong: 'continues to answer for a range after another member has taken its place',
-  strategies: (defaults) => ({ ...defaults, standing: (...each) => new StubbornStanding(...each) }),
+  strategies: (defaults) => ({ ...defaults, ownership: (...each) => new StubbornStanding(...each) }),
 };
 
-class StubbornStanding extends Standing {
-  readonly #isGiving: (range: Parameters<Standing['owns']>[0]) => boolean;
+class StubbornStanding extends RangeOwnership {
+  readonly #isGiving: (range: Parameters<RangeOwnership['owns']>[0]) => boolean;
 
-  constructor(...dependencies: ConstructorParameters<typeof Standing>) {
+  constructor(...dependencies: ConstructorParameters<typeof RangeOwnership>) {
     super(...dependencies);
     const [, self, topology] = dependencies;
     this.#isGiving = (range) => topology().moveOf(range)?.step?.from === self;
   }
 
-  override owns(range: Parameters<Standing['owns']>[0]): boolean {
+  override owns(range: Parameters<RangeOwnership['owns']>[0]): boolean {
     return super.owns(range) || this.#isGiving(range);
   }
 }
@@ -121,8 +121,8 @@ function withHeldRanges(
   defaults: Strategies,
   holds: (topology: PlacedTopology, ...range: Parameters<PlacedTopology['holds']>) => boolean,
 ): Strategies {
-  class OtherTakings extends Takings {
-    override between(before: PlacedTopology, after: PlacedTopology): ReturnType<Takings['between']> {
+  class OtherTakings extends IncomingRanges {
+    override between(before: PlacedTopology, after: PlacedTopology): ReturnType<IncomingRanges['between']> {
       const believed: Pick<PlacedTopology, 'state' | 'keyspaceById' | 'moveOf' | 'holds'> = {
         state: after.state,
         keyspaceById: (id) => after.keyspaceById(id),
@@ -132,16 +132,16 @@ function withHeldRanges(
       return super.between(before, believed as PlacedTopology);
     }
   }
-  class OtherStanding extends Standing {
-    override readonly takings: Takings;
+  class OtherStanding extends RangeOwnership {
+    override readonly incomingRanges: IncomingRanges;
 
-    constructor(...dependencies: ConstructorParameters<typeof Standing>) {
+    constructor(...dependencies: ConstructorParameters<typeof RangeOwnership>) {
       super(...dependencies);
       const [engine, self] = dependencies;
-      this.takings = new OtherTakings(engine, self);
+      this.incomingRanges = new OtherTakings(engine, self);
     }
   }
-  return { ...defaults, standing: (...each) => new OtherStanding(...each) };
+  return { ...defaults, ownership: (...each) => new OtherStanding(...each) };
 }
 
 type TakeoverAnswer = Extract<Message, { readonly type: 'handed-over' | 'tree-compare-reply' }>;
@@ -156,16 +156,16 @@ function withTakeoverAnswers(
 ): Strategies {
   return {
     ...defaults,
-    takeover: (dependencies, job) => {
+    rangeReceiver: (dependencies, job) => {
       const change = heard(job.records.areRegisters);
       const isMeant = (answer: Message): answer is TakeoverAnswer =>
         answer.type === 'handed-over' || answer.type === 'tree-compare-reply';
-      const ask = (request: Parameters<TakeoverDependencies['peers']['ask']>[0]): void => {
+      const ask = (request: Parameters<RangeReceiverDependencies['peers']['ask']>[0]): void => {
         const answered = (answer: Message): void =>
           (request.answered as (answer: Message) => void)(isMeant(answer) ? change(answer) : answer);
         dependencies.peers.ask({ ...request, answered });
       };
-      return new Takeover({ ...dependencies, peers: { ask } as TakeoverDependencies['peers'] }, job);
+      return new RangeReceiver({ ...dependencies, peers: { ask } as RangeReceiverDependencies['peers'] }, job);
     },
   };
 }

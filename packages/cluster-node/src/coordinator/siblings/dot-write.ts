@@ -16,25 +16,28 @@ import {
   type WriteFailure,
 } from '@kv/quorum';
 import { decodeContext, type Refusal, type SiblingValue, type SiblingWriteRequest, WireError } from '@kv/wire';
+import { refusal } from '../../base/refusals.ts';
+import type { PutResult } from '../../base/requests.ts';
+import { atOwner, type Reply, type Requirements } from '../../cluster/calls/handler.ts';
 import { memberOfActor } from '../../replica/dot-actor.ts';
-import { type GivenWrite, mostBytesFor } from '../../replica/sibling-decisions.ts';
-import type { PutResult } from '../../requests.ts';
-import { refusal, refusalOf } from '../../serving/checks.ts';
-import type { Reply } from '../../serving/member-server.ts';
-import type { CoordinatorDependencies } from '../coordinator.ts';
-import type { Answer, Driven, Inquiry } from '../drive.ts';
-import { PlainWrite } from '../plain-write.ts';
-import type { RequestPlan } from '../request-plan.ts';
+import { refusalOf } from '../../replica/request-checks.ts';
+import { type DottedWrite, maxSetBytesFor } from '../../replica/sibling-decisions.ts';
+import { PlainWrite } from '../eventual/plain-write.ts';
+import type { CoordinatorDependencies } from '../request/dependencies.ts';
+import type { Answer, ReplicaCall, RequestContext } from '../request/request-driver.ts';
+import type { RequestPlan } from '../request/request-plan.ts';
 import { livingIn, rawBytes } from './stored-set.ts';
+
+export const dotRequirements: Requirements = { ...atOwner, kinds: ['siblings'], needsWhole: true };
 
 export function writeWithDot(
   dependencies: CoordinatorDependencies,
-  driven: Driven<RequestPlan>,
+  requestContext: RequestContext<RequestPlan>,
   message: SiblingWriteRequest,
   reply: Reply,
 ): void {
   const { clock, counters, deadlineClock, replica, self, stamps } = dependencies;
-  const { keyspaceId, plan, startedAt, deadline, traceparent } = driven;
+  const { keyspaceId, plan, startedAt, deadline, traceparent } = requestContext;
   const { key, version } = message;
   const value = valueIn(message);
   let context: Context = new Map();
@@ -55,7 +58,7 @@ export function writeWithDot(
     const outcome = reason === 'write-too-old' ? 'unknown' : 'rejected';
     reply({ type: 'sibling-write-reply', outcome, version, reason, receipt });
   };
-  const handOn = (made: GivenWrite | Refusal): void => {
+  const forward = (made: DottedWrite | Refusal): void => {
     if ('code' in made) return notMade(made.code);
     const siblings = visibleSiblings(livingIn(made.set, deadlineClock())).length;
     const done = ({ outcome, reason, receipt }: PutResult): void => {
@@ -63,20 +66,20 @@ export function writeWithDot(
       const more = { ...(outcome === 'applied' && { siblings }), ...(reason !== undefined && { reason }) };
       reply({ type: 'sibling-write-reply', outcome, version, receipt, ...more });
     };
-    new SetWrite(dependencies, driven, { version, record: made.record }, done).start();
+    new SetWrite(dependencies, requestContext, { version, record: made.record }, done).start();
   };
   const make = ({ ms: clockMs }: { readonly ms: number }): void => {
-    const asked = { from: undefined, keyspaceId, epoch: plan.epoch, message, deadline, traceparent, mends: false };
+    const asked = { from: undefined, keyspaceId, epoch: plan.epoch, message, deadline, traceparent, isRepair: false };
     // The topology may have changed since the request came.
-    const refused = refusalOf(dependencies, asked);
+    const refused = refusalOf(dependencies, asked, dotRequirements);
     if (refused !== undefined) return notMade(refused.code);
     const change = (set: SiblingSet<SiblingValue>): SiblingSet<SiblingValue> => {
       const after = withWrite(dependencies, { id: version, context, value }, set, clockMs);
       if (value !== undefined && after !== set) checkSize(after, plan.keyspace.replicas);
       return after;
     };
-    const place = { ...plan.place, deadlineMs: driven.deadline };
-    replica.writeSibling(place, { id: version, makesRoom: value === undefined }, change, handOn, notMade);
+    const place = { ...plan.place, deadlineMs: requestContext.deadline };
+    replica.writeSibling(place, { id: version, makesRoom: value === undefined }, change, forward, notMade);
   };
   stamps.issue(make, ({ code }) => notMade(code), value === undefined);
 }
@@ -123,7 +126,7 @@ function withWrite(
 }
 
 function checkSize(set: SiblingSet<SiblingValue>, replicas: number): void {
-  const most = mostBytesFor(replicas);
+  const most = maxSetBytesFor(replicas);
   const bytes = rawBytes(set);
   if (bytes <= most) return;
   const message = `the siblings of a key have at most ${most} bytes together, this write makes it ${bytes}`;
@@ -136,7 +139,7 @@ class SetWrite extends PlainWrite {
     return this.machine.answered;
   }
 
-  protected override carryOut(effect: WriteEffect): void {
+  protected override execute(effect: WriteEffect): void {
     const { self } = this.dependencies;
     const { away = [], replicas } = this.plan;
     // At a level that counts only the owners in this data centre, the write does not wait for the other data centres.
@@ -145,11 +148,11 @@ class SetWrite extends PlainWrite {
     // This member has just stored the set. If the write is planned again, it is asked too: it may have given its copy away since.
     const isMade = effect.type === 'send' && effect.to === self && this.attempt === 0;
     if (isMade) this.run(this.machine.acknowledge(self, this.version, this.now()));
-    else super.carryOut(effect);
+    else super.execute(effect);
   }
 
   /** An owner answers when it has merged this set into its own: then it holds this write, or a write that replaced it. */
-  protected override heard({ to }: Inquiry, _: Answer, now: number): readonly WriteEffect[] {
+  protected override heard({ to }: ReplicaCall, _: Answer, now: number): readonly WriteEffect[] {
     return this.machine.acknowledge(to, this.version, now);
   }
 }

@@ -1,17 +1,17 @@
 /** Reads a key of a keyspace whose writes stand beside each other. */
 import { SiblingRead as SiblingReadOperation, type SiblingReadEffect, type SiblingReadResult } from '@kv/quorum';
 import { encodeContext, WireError } from '@kv/wire';
-import { countRead } from '../../count-requests.ts';
-import type { PeerFailure } from '../../peer-requests.ts';
-import { heldIn } from '../../record.ts';
-import type { GetResult } from '../../requests.ts';
-import type { Answer, Inquiry } from '../drive.ts';
-import { ReadDrive } from '../read-drive.ts';
+import { countRead } from '../../base/count-requests.ts';
+import { heldIn } from '../../base/record.ts';
+import type { GetResult } from '../../base/requests.ts';
+import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
+import { ReadDriver } from '../request/read-driver.ts';
+import type { Answer, ReplicaCall } from '../request/request-driver.ts';
 import { describedBy, foundIn, knownSet, mergingSets, type StoredSet } from './stored-set.ts';
 
 type Effect = SiblingReadEffect<StoredSet>;
 
-export class SiblingRead extends ReadDrive<Effect, GetResult> {
+export class SiblingRead extends ReadDriver<Effect, GetResult> {
   protected machine!: SiblingReadOperation<StoredSet>;
 
   protected begin(now: number): readonly Effect[] {
@@ -20,7 +20,7 @@ export class SiblingRead extends ReadDrive<Effect, GetResult> {
     return this.machine.start();
   }
 
-  protected carryOut(effect: Effect): void {
+  protected execute(effect: Effect): void {
     const { partition, key } = this.plan.place;
     switch (effect.type) {
       case 'fetch':
@@ -36,7 +36,7 @@ export class SiblingRead extends ReadDrive<Effect, GetResult> {
     }
   }
 
-  protected heard({ to, message }: Inquiry, answer: Answer, now: number): readonly Effect[] {
+  protected heard({ to, message }: ReplicaCall, answer: Answer, now: number): readonly Effect[] {
     try {
       if (answer.type === 'replica-read-reply') return this.machine.receive(to, knownSet(heldIn(answer)), now);
       if (message.type !== 'replica-write') return [];
@@ -48,7 +48,7 @@ export class SiblingRead extends ReadDrive<Effect, GetResult> {
     }
   }
 
-  protected lost({ to }: Inquiry, failure: PeerFailure, reason: string, now: number): readonly Effect[] {
+  protected lost({ to }: ReplicaCall, failure: PeerFailure, reason: string, now: number): readonly Effect[] {
     return this.machine.fail(to, failure, reason, now);
   }
 
@@ -57,7 +57,7 @@ export class SiblingRead extends ReadDrive<Effect, GetResult> {
     const { receipt, set } = result;
     const { keyspaceId, key } = this.plan.place;
     const context = encodeContext(set.content.set.context, keyspaceId, key);
-    const siblings = foundIn(set.content.set, this.dependencies.codec, this.driven.nowMs);
+    const siblings = foundIn(set.content.set, this.dependencies.codec, this.requestContext.nowMs);
     const [only] = siblings;
     if (only === undefined) return { outcome: 'absent', version: set.version, context, receipt };
     if (siblings.length === 1) return { outcome: 'found', ...only, context, receipt };

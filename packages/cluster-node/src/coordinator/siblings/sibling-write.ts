@@ -5,17 +5,19 @@
 import { noCodec } from '@kv/lsm-storage/core';
 import { primary, reachableServers, RequestLedger, type Version, type WriteFailure } from '@kv/quorum';
 import { decodeContext, features, packQuorum, type SiblingWriteRequest, WireError } from '@kv/wire';
-import { countRequest, writeCounters } from '../../count-requests.ts';
-import { RequestError } from '../../errors.ts';
-import type { Uses } from '../../parts.ts';
-import { deadlinePassed, type PeerFailure } from '../../peer-requests.ts';
-import { packValue, type WrittenValue } from '../../record.ts';
-import { mostBytesFor } from '../../replica/sibling-decisions.ts';
-import type { PutResult } from '../../requests.ts';
-import type { CoordinatorDependencies } from '../coordinator.ts';
-import { type Answer, Drive, type Driven, Inquiry } from '../drive.ts';
-import { checkValue } from '../request-checks.ts';
-import { nearestFirst, type RequestPlan } from '../request-plan.ts';
+import type { Uses } from '../../base/basics.ts';
+import { countRequest, writeCounters } from '../../base/count-requests.ts';
+import { RequestError } from '../../base/errors.ts';
+import { packValue, type WrittenValue } from '../../base/record.ts';
+import { deadlinePassed } from '../../base/refusals.ts';
+import type { PutResult } from '../../base/requests.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
+import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
+import { maxSetBytesFor } from '../../replica/sibling-decisions.ts';
+import type { CoordinatorDependencies } from '../request/dependencies.ts';
+import { checkValue } from '../request/request-checks.ts';
+import { type Answer, ReplicaCall, type RequestContext, RequestDriver } from '../request/request-driver.ts';
+import { nearestFirst, type RequestPlan } from '../request/request-plan.ts';
 
 /** The fields of the request to the owner that makes the write, without the id of the write. */
 type NewSibling = Pick<SiblingWriteRequest, 'context' | 'content' | 'deadline'>;
@@ -27,7 +29,7 @@ type Stamped = 'by client' | 'by client, retried' | 'here' | 'here again';
 const headStartMs = 50;
 
 /** Each effect is the id of an owner that is to be asked. */
-export class SiblingWrite extends Drive<string, PutResult> {
+export class SiblingWrite extends RequestDriver<string, PutResult> {
   protected readonly machine = { answered: false, expire: (): string[] => this.#end('unknown', 'deadline') };
   readonly #write: NewSibling;
   /** Under which it is the same write, however often it is tried. */
@@ -40,12 +42,12 @@ export class SiblingWrite extends Drive<string, PutResult> {
   /** @param version the id of the write */
   constructor(
     dependencies: CoordinatorDependencies,
-    driven: Driven<RequestPlan>,
+    requestContext: RequestContext<RequestPlan>,
     write: NewSibling,
     { version, stamped }: { readonly version: Version; readonly stamped: Stamped },
     done: (result: PutResult) => void,
   ) {
-    super(dependencies, driven, done);
+    super(dependencies, requestContext, done);
     this.#write = write;
     this.#version = version;
     this.#stamped = stamped;
@@ -67,18 +69,18 @@ export class SiblingWrite extends Drive<string, PutResult> {
     return reachable < needed ? this.#end('rejected', 'too-few-replicas', reachable) : this.#next();
   }
 
-  protected carryOut(owner: string): void {
+  protected execute(owner: string): void {
     const { place, needed, others } = this.plan;
     const { partition, key } = place;
     const w = packQuorum(needed, others === undefined ? undefined : 'local-quorum');
     const message = { type: 'sibling-write', partition, key, version: this.#version, w, ...this.#write } as const;
-    const { deadline } = this.driven;
+    const { deadline } = this.requestContext;
     const endsBefore = deadline - Math.min(headStartMs, (deadline - this.now()) / 10);
     this.#ledger.asked(primary(owner));
-    this.send(new Inquiry(this, owner, message, endsBefore));
+    this.send(new ReplicaCall(this, owner, message, endsBefore));
   }
 
-  protected heard({ to }: Inquiry, answer: Answer, now: number): readonly string[] {
+  protected heard({ to }: ReplicaCall, answer: Answer, now: number): readonly string[] {
     if (answer.type !== 'sibling-write-reply') return [];
     const { outcome, reason, siblings, receipt } = answer;
     // Only what was stamped here, and so tried nowhere else, is certain not to be made already.
@@ -92,7 +94,7 @@ export class SiblingWrite extends Drive<string, PutResult> {
     return this.#answer({ outcome, receipt, ...known, ...(siblings !== undefined && { siblings }) });
   }
 
-  protected lost({ to }: Inquiry, answer: PeerFailure, reason: string, now: number): readonly string[] {
+  protected lost({ to }: ReplicaCall, answer: PeerFailure, reason: string, now: number): readonly string[] {
     if (answer === 'refused') return this.#refused(to, reason, now);
     this.#ledger.answered(primary(to), { answer, reason }, now);
     // The owner's time is over a little earlier than that of this write.
@@ -152,7 +154,7 @@ function knownReason(reason: string | undefined): WriteFailure {
  * @throws RequestError INVALID_CONTEXT, VALUE_TOO_LARGE, NOT_SUPPORTED for a deadline that an owner would not understand
  */
 export function newSibling(
-  { handshake, codec }: Uses<'handshake' | 'codec'>,
+  { handshake, codec }: Uses<'codec'> & { readonly handshake: Handshake },
   { replicas, keyspace, place }: RequestPlan,
   context: Uint8Array | undefined,
   value: WrittenValue | undefined,
@@ -171,7 +173,7 @@ export function newSibling(
     const message = 'a time to live beside siblings needs all owners of the key to run a version after 0.1.0';
     throw new RequestError('NOT_SUPPORTED', message);
   }
-  checkValue(value.value, mostBytesFor(keyspace.replicas));
+  checkValue(value.value, maxSetBytesFor(keyspace.replicas));
   const { bytes, ...packed } = packValue(value.value, keyspace.compressed ? codec : noCodec);
   return {
     ...(context !== undefined && { context }),

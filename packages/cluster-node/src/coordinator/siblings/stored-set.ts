@@ -2,10 +2,9 @@
 import type { Codec } from '@kv/lsm-storage/core';
 import { type KnownSet, type MergeSets, sameVersion, type SiblingSet, visibleSiblings } from '@kv/quorum';
 import { decodeRecordMeta, decodeSiblings, encodeSiblings, type SiblingValue, WireError } from '@kv/wire';
-import { type HeldRecord, isPast, type StoredRecord, unpackValue } from '../../record.ts';
-import { maxSetBytes } from '../../replica/sibling-decisions.ts';
-import type { FoundValue } from '../../requests.ts';
-import type { SiblingStrategies } from '../../strategies.ts';
+import { type HeldRecord, isPast, type StoredRecord, unpackValue } from '../../base/record.ts';
+import type { FoundValue } from '../../base/requests.ts';
+import { maxSetBytes, type SiblingStrategies } from '../../replica/sibling-decisions.ts';
 
 /** A set in both of its forms. */
 export interface StoredSet {

@@ -1,7 +1,7 @@
 import { noOperations } from '@kv/quorum';
 import { encodeRegisterValue } from '@kv/wire';
 import { expect, it } from 'vitest';
-import { tombstoneRecord } from '../../record.ts';
+import { tombstoneRecord } from '../../base/record.ts';
 import { LastRounds } from './last-rounds.ts';
 
 it('forgets the oldest rounds of long keys in time', () => {

@@ -13,7 +13,7 @@ export interface LastRound {
   readonly epoch: number;
 }
 
-const mostBytes = 32 * 1024 * 1024;
+const maxBytes = 32 * 1024 * 1024;
 /** What is larger is not worth its room: next to the value, the promises are little. */
 const largestValue = 16 * 1024;
 /** That an entry takes beside its key and its value. */
@@ -43,7 +43,7 @@ export class LastRounds {
     this.#rounds.set(key, round);
     this.#bytes += entryBytes + key.length + round.value.length;
     for (const [oldest, its] of this.#rounds) {
-      if (this.#bytes <= mostBytes) return;
+      if (this.#bytes <= maxBytes) return;
       this.#drop(oldest, its);
     }
   }

@@ -2,11 +2,11 @@
 import { type Codec, noCodec } from '@kv/lsm-storage/core';
 import type { Version } from '@kv/quorum';
 import { type Change, deadlineOfMeta, features, isTombstoneMeta, type TopologyKeyspace } from '@kv/wire';
-import type { Uses } from '../../parts.ts';
-import { isDropped, openRecord, type StoredRecord, tombstoneRecord, valueRecords } from '../../record.ts';
-import type { ChangeRequest } from '../../requests.ts';
-import { deadlineOf } from '../../time-to-live.ts';
-import { checkContentType, checkValue, checkVersion } from '../request-checks.ts';
+import type { Uses } from '../../base/basics.ts';
+import { isDropped, openRecord, type StoredRecord, tombstoneRecord, valueRecords } from '../../base/record.ts';
+import type { ChangeRequest } from '../../base/requests.ts';
+import { deadlineOf } from '../../base/time-to-live.ts';
+import { checkContentType, checkValue, checkVersion } from '../request/request-checks.ts';
 import type { KeyChange } from './register-change.ts';
 
 const encoder = new TextEncoder();

@@ -1,9 +1,9 @@
 import type { Version } from '@kv/quorum';
 import { decodeRecordMeta, encodeRecordMeta, type RegisterValue } from '@kv/wire';
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type StoredRecord, tombstoneRecord } from '../../record.ts';
-import type { RequestCondition } from '../../requests.ts';
+import fc from 'fast-check';
+import { type StoredRecord, tombstoneRecord } from '../../base/record.ts';
+import type { RequestCondition } from '../../base/requests.ts';
 import { changeOnce, type KeyChange, rememberedOperations, withoutExpired } from './register-change.ts';
 
 const actor = (n: number) => n.toString(16).padStart(32, '0');

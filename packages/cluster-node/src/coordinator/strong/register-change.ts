@@ -16,8 +16,8 @@ import {
   type Version,
 } from '@kv/quorum';
 import { type ChangeMemory, isTombstoneMeta, type RegisterValue, versionOfMeta } from '@kv/wire';
-import { isExpired, type StoredRecord, tombstoneRecord } from '../../record.ts';
-import type { RequestCondition } from '../../requests.ts';
+import { isExpired, type StoredRecord, tombstoneRecord } from '../../base/record.ts';
+import type { RequestCondition } from '../../base/requests.ts';
 
 /**
  * Operations that a value remembers: the last one of each client, and others while there is room. More: a retry is recognised for

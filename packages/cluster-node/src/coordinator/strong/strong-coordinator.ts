@@ -3,27 +3,42 @@
  * A change is a function of the current value, made once however often it is tried; a read takes one round where a majority
  * holds the same value, and confirms one first where it does not.
  */
-import type { Receipt, Version } from '@kv/quorum';
+import type { Receipt, RegisterRead, Version, Voters } from '@kv/quorum';
 import { features, type RegisterValue, versionOfMeta } from '@kv/wire';
-import { changeCounters, countRequest, countStoredRead } from '../../count-requests.ts';
-import type { Uses } from '../../parts.ts';
-import { openRecord, tombstoneRecord } from '../../record.ts';
-import type { ChangeResult } from '../../requests.ts';
-import type { Driven } from '../drive.ts';
-import type { StoredReadResult } from '../plain-read.ts';
-import type { RequestPlan } from '../request-plan.ts';
-import type { ReadDriveDependencies } from '../read-drive.ts';
-import { handOn, type LinkTimes } from './hand-on.ts';
-import { KeyLines, type LineFailure, type LineJob, receiptOfNobody } from './key-lines.ts';
+import type { Uses } from '../../base/basics.ts';
+import { changeCounters, countRequest, countStoredRead } from '../../base/count-requests.ts';
+import { openRecord, tombstoneRecord } from '../../base/record.ts';
+import type { ChangeResult } from '../../base/requests.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
+import type { BallotSource } from '../../cluster/clocks/ballot-source.ts';
+import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
+import type { StampSource } from '../../cluster/clocks/stamp-source.ts';
+import type { PlacedTopology } from '../../cluster/topology/places.ts';
+import type { StoredReadResult } from '../eventual/plain-read.ts';
+import type { ReadDriverDependencies } from '../request/dependencies.ts';
+import type { RequestContext } from '../request/request-driver.ts';
+import type { RequestPlan } from '../request/request-plan.ts';
+import { forward, type LinkTimes } from './forward-change.ts';
 import type { PlannedChange } from './plan-change.ts';
-import { type ChangeOutcome, withoutExpired } from './register-change.ts';
+import { type Proposal, type ProposalFailure, ProposalQueue, receiptOfNobody } from './proposal-queue.ts';
+import { type changeOnce, type ChangeOutcome, withoutExpired } from './register-change.ts';
 import { StrongRead } from './strong-read.ts';
 
-export type StrongDependencies = ReadDriveDependencies &
-  Uses<'ballots' | 'clocks' | 'codec' | 'durations' | 'handshake' | 'hlc'> &
-  Uses<'random' | 'stamps' | 'strategies' | 'timers' | 'topology'>;
+export interface StrongDependencies
+  extends ReadDriverDependencies,
+    Uses<'codec' | 'durations' | 'hlc' | 'random' | 'timers'> {
+  readonly ballots: BallotSource;
+  readonly clocks: MemberClocks;
+  readonly handshake: Handshake;
+  readonly stamps: StampSource;
+  readonly strategies: {
+    readonly changeOnce: typeof changeOnce;
+    readonly registerRead: <Value>(voters: Voters) => RegisterRead<Value>;
+  };
+  readonly topology: () => PlacedTopology;
+}
 
-export type StrongRequest = Driven<RequestPlan>;
+export type StrongRequest = RequestContext<RequestPlan>;
 
 export interface StampedChange {
   readonly request: StrongRequest;
@@ -35,7 +50,7 @@ export interface StampedChange {
 
 export class StrongCoordinator {
   readonly #dependencies: StrongDependencies;
-  readonly #lines: KeyLines;
+  readonly #lines: ProposalQueue;
   readonly #links: LinkTimes = { lostAt: new Map(), answeredAt: new Map(), usualMs: new Map() };
   /**
    * No sum is stored while a member runs an older release, so that an upgrade that is under way can be taken back. A member that was not
@@ -48,7 +63,7 @@ export class StrongCoordinator {
 
   constructor(dependencies: StrongDependencies) {
     this.#dependencies = dependencies;
-    this.#lines = new KeyLines(dependencies);
+    this.#lines = new ProposalQueue(dependencies);
   }
 
   /**
@@ -58,7 +73,7 @@ export class StrongCoordinator {
   change(request: StrongRequest, change: PlannedChange, done: StampedChange['done'], isHere = false): void {
     const begin = (operation: Version): void => {
       const stamped = { request, change, operation, done };
-      if (isHere || !handOn(this.#dependencies, this.#links, stamped, this)) this.make(stamped, false);
+      if (isHere || !forward(this.#dependencies, this.#links, stamped, this)) this.make(stamped, false);
     };
     if (change.operation !== undefined) return begin(change.operation);
     const { stamps } = this.#dependencies;
@@ -74,7 +89,7 @@ export class StrongCoordinator {
   get(request: StrongRequest, done: (result: StoredReadResult, nowMs: number) => void): void {
     const { clock, clocks, counters } = this.#dependencies;
     const nowMs = clocks.certainMs();
-    const answer: LineJob['done'] = (failure, receipt, value) => {
+    const answer: Proposal['done'] = (failure, receipt, value) => {
       const result = readResult(failure, receipt, value);
       countStoredRead(this.#dependencies, result, nowMs, clock.monotonicMs() - request.startedAt);
       done(result, nowMs);
@@ -94,8 +109,8 @@ export class StrongCoordinator {
    * Has a majority of the owners agree on the newest value of the key. Repair uses this too.
    * @param nowMs milliseconds since 1970: a value that has expired by then is deleted
    */
-  confirm(request: StrongRequest, done: LineJob['done'], nowMs: number = this.#dependencies.clocks.certainMs()): void {
-    const change: LineJob['change'] = (current) => withoutExpired(current, nowMs);
+  confirm(request: StrongRequest, done: Proposal['done'], nowMs: number = this.#dependencies.clocks.certainMs()): void {
+    const change: Proposal['change'] = (current) => withoutExpired(current, nowMs);
     this.#lines.run({ request, change, bytes: 0, deletes: false, done });
   }
 
@@ -118,7 +133,7 @@ export class StrongCoordinator {
     let made!: ChangeOutcome;
     // Whether an acceptor may have been asked to accept the result of this change, by this try or an earlier one.
     let isProposed = mayBeMade;
-    const make: LineJob['change'] = (current) => {
+    const make: Proposal['change'] = (current) => {
       const step = judge(current);
       made = step.result;
       // The clock of this member must not be behind a version that the member sends.
@@ -130,7 +145,7 @@ export class StrongCoordinator {
       countRequest(this.#dependencies, changeCounters[result.outcome], clock.monotonicMs() - request.startedAt);
       done(result);
     };
-    const ended: LineJob['done'] = (failure, receipt) => {
+    const ended: Proposal['done'] = (failure, receipt) => {
       if (failure !== undefined) {
         const reason = failure === 'too-few-voters' ? 'too-few-replicas' : failure;
         answer({ outcome: isProposed ? 'unknown' : 'unavailable', reason, receipt });
@@ -155,7 +170,7 @@ export class StrongCoordinator {
 }
 
 /** @param value `undefined`: the key never had one */
-function readResult(failure: LineFailure | undefined, receipt: Receipt, value?: RegisterValue): StoredReadResult {
+function readResult(failure: ProposalFailure | undefined, receipt: Receipt, value?: RegisterValue): StoredReadResult {
   if (failure !== undefined) return { outcome: failure === 'deadline' ? 'timed-out' : 'unavailable', receipt };
   if (value === undefined) return { outcome: 'absent', receipt };
   const { meta, value: bytes } = value;

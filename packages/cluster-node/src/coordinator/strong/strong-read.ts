@@ -9,9 +9,9 @@ import {
   Voters,
 } from '@kv/quorum';
 import type { RegisterValue } from '@kv/wire';
-import type { PeerFailure } from '../../peer-requests.ts';
-import type { Answer, Inquiry } from '../drive.ts';
-import { ReadDrive } from '../read-drive.ts';
+import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
+import { ReadDriver } from '../request/read-driver.ts';
+import type { Answer, ReplicaCall } from '../request/request-driver.ts';
 import type { StrongDependencies } from './strong-coordinator.ts';
 
 type Effect = RegisterReadEffect<RegisterValue>;
@@ -22,7 +22,7 @@ interface RegisterAnswer {
 }
 
 /** The value is asked from the first replica of the plan. */
-export class StrongRead extends ReadDrive<Effect, RegisterAnswer, StrongDependencies> {
+export class StrongRead extends ReadDriver<Effect, RegisterAnswer, StrongDependencies> {
   protected machine!: RegisterRead<RegisterValue>;
   #ledger!: RequestLedger;
   readonly #told = new Set<string>();
@@ -32,11 +32,11 @@ export class StrongRead extends ReadDrive<Effect, RegisterAnswer, StrongDependen
     this.#ledger = new RequestLedger(this.plan, now);
     this.#told.clear();
     // If the owners that answer disagree, a round must follow. So a silent owner gets at most half of the time that is left.
-    this.lateAt = now + Math.min(this.dependencies.options.standInAfterMs, (this.driven.deadline - now) / 2);
+    this.lateAt = now + Math.min(this.dependencies.options.standInAfterMs, (this.requestContext.deadline - now) / 2);
     return this.machine.start();
   }
 
-  protected carryOut(effect: Effect): void {
+  protected execute(effect: Effect): void {
     if (effect.type === 'answer') {
       const got = Math.min(this.#told.size, this.plan.needed);
       return this.done({ result: effect.result, receipt: this.#ledger.receipt({ mode: 'strict', got }) });
@@ -52,7 +52,7 @@ export class StrongRead extends ReadDrive<Effect, RegisterAnswer, StrongDependen
     this.run(this.machine.fail(to));
   }
 
-  protected heard({ to }: Inquiry, answer: Answer, now: number): readonly Effect[] {
+  protected heard({ to }: ReplicaCall, answer: Answer, now: number): readonly Effect[] {
     if (answer.type !== 'register-query-reply') return [];
     const { accepted } = answer;
     this.#told.add(to);
@@ -61,7 +61,7 @@ export class StrongRead extends ReadDrive<Effect, RegisterAnswer, StrongDependen
     return this.machine.receive(to, { accepted });
   }
 
-  protected lost({ to }: Inquiry, answer: PeerFailure, reason: string, now: number): readonly Effect[] {
+  protected lost({ to }: ReplicaCall, answer: PeerFailure, reason: string, now: number): readonly Effect[] {
     this.#ledger.answered(primary(to), { answer, reason }, now);
     return this.machine.fail(to);
   }

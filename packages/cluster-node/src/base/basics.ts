@@ -1,0 +1,59 @@
+/** The parts of a member that every layer may use: its ports, its identity, its storage engine and its counters. */
+import type { Codec, StorageEngine } from '@kv/lsm-storage/core';
+import type { HedgeBudget, HybridLogicalClock, LatencyTracker } from '@kv/quorum';
+import type { Alarm, Identity } from '@kv/wire';
+import type { Durations } from './count-requests.ts';
+import type { Counters } from './counters.ts';
+import type { ClusterNodeOptions } from './options.ts';
+import type { Clock, ClusterNodePorts, Log, Random, Timers, Transport } from './ports.ts';
+import type { RecurringFaults } from './recurring-faults.ts';
+import type { StorageFailures } from './storage-failures.ts';
+import type { TimeSlices } from './time-slices.ts';
+
+export interface Basics {
+  /** False until this member may serve, and once it has stopped. */
+  readonly ready: () => boolean;
+  /** Stops this member, and then calls the port `fatal`. */
+  readonly fatal: (error: unknown) => void;
+  /** This machine's clock, which may be wrong. */
+  readonly clock: Clock;
+  /** {@link clock}, corrected by the clocks of the other members. */
+  readonly corrected: Clock;
+  /** The time that decides whether a value has expired, in milliseconds since 1970. A request reads it once. */
+  readonly deadlineClock: () => number;
+  readonly hlc: HybridLogicalClock;
+  readonly timers: Timers;
+  readonly alarm: Alarm;
+  readonly slices: TimeSlices;
+  readonly random: Random;
+  readonly transport: Transport;
+  readonly framePool?: ClusterNodePorts['framePool'] | undefined;
+  readonly codec: Codec;
+  readonly diskSpace?: ClusterNodePorts['diskSpace'] | undefined;
+  readonly tracer?: ClusterNodePorts['tracer'];
+  readonly options: ClusterNodeOptions;
+  readonly identity: Identity;
+  /** The id of this member. */
+  readonly self: string;
+  /** The actor in the dots that this member gives to siblings. */
+  readonly dotActor: string;
+  readonly engine: StorageEngine;
+  readonly failures: StorageFailures;
+  readonly log: Log;
+  readonly faults: RecurringFaults;
+  readonly counters: Counters;
+  readonly durations: Durations;
+  /** How long each member takes to answer a read. */
+  readonly latencies: LatencyTracker;
+  readonly hedges: HedgeBudget;
+}
+
+/** The basics that one class or function needs. */
+export type Uses<Names extends keyof Basics> = Pick<Basics, Names>;
+
+/** A function that makes an object of the class, or of a subclass. */
+export type Factory<Class> = Class extends new (
+  ...given: infer Given
+) => infer Made
+  ? (...given: Given) => Made
+  : never;

@@ -1,0 +1,84 @@
+/** What keeps a member from starting or going on, and what is wrong with a request before anything was sent for it. */
+import { QuorumError } from '@kv/quorum';
+export type ClusterNodeErrorCode =
+  | 'INVALID_TOPOLOGY'
+  | 'NOT_A_MEMBER'
+  | 'IDENTITY_MISSING'
+  | 'IDENTITY_MISMATCH'
+  | 'STORAGE_MISSING'
+  | 'GENERATION_BEHIND'
+  | 'ADDRESS_TAKEN'
+  | 'LEFT'
+  | 'STOPPED';
+
+export class ClusterNodeError extends Error {
+  override readonly name = 'ClusterNodeError';
+  readonly code: ClusterNodeErrorCode;
+  /** With `NOT_A_MEMBER`: that by which it is none. */
+  readonly epoch: number | undefined;
+
+  constructor(code: ClusterNodeErrorCode, message: string, options?: { cause?: unknown; epoch?: number }) {
+    super(message, options);
+    this.code = code;
+    this.epoch = options?.epoch;
+  }
+}
+
+/** A request that was refused before anything was sent: the caller asked for something that cannot be. */
+export type RequestErrorCode =
+  | 'KEY_EMPTY'
+  | 'KEY_TOO_LONG'
+  | 'VALUE_TOO_LARGE'
+  | 'UNKNOWN_KEYSPACE'
+  | 'KEYSPACE_EXISTS'
+  | 'KEYSPACE_FIXED'
+  | 'KEYSPACE_RESIZING'
+  | 'INVALID_KEYSPACE'
+  | 'TOO_MANY_KEYSPACES'
+  | 'INVALID_QUORUM'
+  | 'INVALID_CONTENT_TYPE'
+  | 'INVALID_VERSION'
+  | 'INVALID_TTL'
+  | 'INVALID_LIMIT'
+  | 'INVALID_CURSOR'
+  | 'INVALID_CONTEXT'
+  | 'INVALID_CHANGE_ID'
+  | 'STAMP_TOO_FAR_AHEAD'
+  | 'OPERATION_FORGOTTEN'
+  | 'NOT_SUPPORTED'
+  | 'NOT_READY'
+  | 'BUSY'
+  | 'TOO_FEW_VOTERS'
+  | 'MEMBERS_TOO_OLD'
+  | 'UNKNOWN_MEMBER'
+  | 'TOO_FEW_MEMBERS'
+  | 'MEMBER_DOWN'
+  | 'MEMBER_LEFT'
+  | 'NOTHING_MOVES'
+  | 'MEMBER_ALIVE'
+  | 'DATA_LOSS'
+  | 'TOO_MANY_MEMBERS'
+  | 'NAME_TAKEN'
+  | 'ADDRESS_TAKEN'
+  | 'UNAUTHENTICATED'
+  | 'FORBIDDEN'
+  | 'UNKNOWN_TOKEN'
+  | 'INVALID_TOKEN'
+  | 'TOKEN_REPLACED'
+  | 'TOO_MANY_TOKENS'
+  | 'DISK_FULL';
+
+export class RequestError extends Error {
+  override readonly name = 'RequestError';
+  readonly code: RequestErrorCode;
+
+  constructor(code: RequestErrorCode, message: string, options?: { cause?: unknown }) {
+    super(message, options);
+    this.code = code;
+  }
+}
+
+/** Errors of the quorum package that a caller caused are the caller's; anything else is a defect and stays as it is. */
+export function asRequestError(error: unknown): unknown {
+  return error instanceof QuorumError ? new RequestError(error.code, error.message, { cause: error }) : error;
+}

@@ -1,0 +1,40 @@
+/** Repair and hints give way to clients on the disk of the member that they ask, too. */
+import { setImmediate } from 'node:timers/promises';
+import { afterEach, expect, it, vi } from 'vitest';
+import type { ClusterNodeOptions } from '../base/options.ts';
+import { Replica } from '../replica/replica.ts';
+import { TestCluster } from '../testing/test-cluster.ts';
+
+let cluster: TestCluster;
+afterEach(() => {
+  vi.restoreAllMocks();
+  return cluster.close();
+});
+
+/** Writes keys while one member is down, and starts it again. Returns whether each later read and write of a replica gave way. */
+async function catchUp(options: Partial<ClusterNodeOptions>): Promise<{ reads: unknown[]; writes: unknown[] }> {
+  cluster = await TestCluster.start({ turn: () => setImmediate(), partitions: 8, options });
+  const [first, , away] = cluster.members;
+  await cluster.elapse(1000);
+  await cluster.kill(away!);
+  await cluster.elapse(20_000);
+  const [read, write] = [vi.spyOn(Replica.prototype, 'read'), vi.spyOn(Replica.prototype, 'write')];
+  for (const key of 'abcdefgh') await cluster.put(first!, key, 'value');
+  await cluster.elapse(1000);
+  expect(write.mock.calls.filter(([place]) => place.background === true)).toEqual([]);
+  write.mockClear();
+  await cluster.restart(away!);
+  await cluster.elapse(20_000);
+  const distinct = (calls: readonly (readonly [{ background?: boolean | undefined }, ...unknown[]])[]): unknown[] => [
+    ...new Set(calls.map(([place]) => place.background)),
+  ];
+  return { reads: distinct(read.mock.calls), writes: distinct(write.mock.calls) };
+}
+
+it('replayed hints are background work at their owner', async () => {
+  expect((await catchUp({ repairIntervalMs: 100 * 3_600_000 })).writes).toEqual([true]);
+});
+
+it('the reads of a repair are background work at both owners', async () => {
+  expect((await catchUp({ hintBytesPerOwner: 1 })).reads).toEqual([true]);
+});

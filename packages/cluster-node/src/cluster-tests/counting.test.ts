@@ -1,0 +1,198 @@
+import { setImmediate } from 'node:timers/promises';
+import type { Version } from '@kv/quorum';
+import { decodeFrame, decodeRegisterValue, features, type Message } from '@kv/wire';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import type { ChangeRequest, ChangeResult } from '../base/requests.ts';
+import { TestCluster } from '../testing/test-cluster.ts';
+import type { TestMember } from '../testing/test-member.ts';
+
+const keyspaces = [{ name: 'strong', replicas: 3, mode: 'strong' }] as const;
+const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
+
+let cluster: TestCluster;
+let a: TestMember;
+let b: TestMember;
+
+beforeEach(async () => {
+  cluster = await TestCluster.start({ turn: () => setImmediate(), keyspaces });
+  [a, b] = cluster.members as [TestMember, TestMember];
+  await cluster.elapse(100);
+});
+afterEach(() => cluster.close());
+
+function ask(at: TestMember | undefined, to: ChangeRequest['to'], operation?: Version): Promise<ChangeResult> {
+  const request = { keyspace: 'strong', key: bytesOf('key'), timeoutMs: 30_000, to, operation };
+  return new Promise((done, refused) => at?.node?.change(request, done, refused));
+}
+
+async function together<T>(asked: readonly Promise<T>[]): Promise<T[]> {
+  let settled = false;
+  const all = Promise.all(asked).finally(() => (settled = true));
+  for (let steps = 0; !settled && steps < 2000; steps += 1) await cluster.elapse(10);
+  return all;
+}
+
+async function add(by: number, at: TestMember = a): Promise<ChangeResult> {
+  const [result] = (await together([ask(at, { type: 'add', by })])) as [ChangeResult];
+  return result;
+}
+
+function sumOf(result: ChangeResult | undefined): number | undefined {
+  return result?.outcome === 'applied' ? result.count : undefined;
+}
+
+/** The other members take this one for a member of release 0.2.0. */
+function makeOlder(older: TestMember): void {
+  const hello = older.node!.hello('node');
+  for (const { node } of cluster.members.filter((member) => member !== older)) {
+    node!.checkHello({ ...hello, features: hello.features - features.sums });
+  }
+}
+
+async function put(text: string, ttlMs?: number): Promise<void> {
+  const to = { type: 'put', value: bytesOf(text), contentType: 'text/plain', ttlMs } as const;
+  await together([ask(a, to)]);
+}
+
+async function value(): Promise<string> {
+  const got = await cluster.get(b, 'key', { keyspace: 'strong' });
+  return got.outcome === 'found' ? new TextDecoder().decode(got.value) : got.outcome;
+}
+
+describe('a number in a strong keyspace', () => {
+  it('has each addition of fifty clients once, and tells both tries of each the sum that it made', async () => {
+    let counter = 0;
+    const sums: unknown[] = [];
+    const client = async (number: number): Promise<void> => {
+      const at = (more: number): TestMember | undefined => cluster.members[(number + more) % 3];
+      for (let made = 0; made < 4; made += 1) {
+        const stamp = (): Version => ({
+          ms: cluster.time.wallMs(),
+          counter: (counter += 1),
+          actor: number.toString(16).padStart(32, '0'),
+        });
+        let operation = stamp();
+        let first = await ask(at(made), { type: 'add', by: 1 }, operation);
+        // A client of which nothing is remembered came too late: as nobody made it, it is the same under another stamp.
+        while (first.outcome === 'unknown' && first.reason === 'forgotten') {
+          operation = stamp();
+          first = await ask(at(made), { type: 'add', by: 1 }, operation);
+        }
+        const again = await ask(at(made + 1), { type: 'add', by: 1 }, operation);
+        expect([first, again]).toMatchObject([{ outcome: 'applied' }, { outcome: 'applied' }]);
+        expect('version' in again && again.version).toEqual('version' in first && first.version);
+        expect(sumOf(again)).toBe(sumOf(first));
+        sums.push(sumOf(again));
+      }
+    };
+    await together(Array.from({ length: 50 }, (_, number) => client(number)));
+    expect(await value()).toBe('200');
+    expect(new Set(sums)).toEqual(new Set(Array.from({ length: 200 }, (_, index) => index + 1)));
+  });
+
+  it('begins with 0, keeps its time to live, and may be anything finite', async () => {
+    expect(await add(2)).toMatchObject({ outcome: 'applied', count: 2 });
+    expect(await add(-2.5, b)).toMatchObject({ outcome: 'applied', count: -0.5 });
+    await put(' 40 ', 1000);
+    expect(await add(2)).toMatchObject({ outcome: 'applied', count: 42 });
+    expect(await value()).toBe('42');
+    await cluster.elapse(1200);
+    expect(await add(1)).toMatchObject({ outcome: 'applied', count: 1 });
+  });
+
+  it('is a conflict where it is none, or could not be told from another', async () => {
+    for (const text of ['"5"', 'five', '', '[1]', '1e999', `${Number.MAX_SAFE_INTEGER}`, '1'.repeat(100)]) {
+      await put(text);
+      expect(await add(1)).toMatchObject({ outcome: 'conflict' });
+      expect(await value()).toBe(text);
+    }
+  });
+
+  it('is a conflict where the digits of it were rounded, though the sum would fit', async () => {
+    await put('9007199254740993');
+    expect(await add(-1000)).toMatchObject({ outcome: 'conflict' });
+    expect(await value()).toBe('9007199254740993');
+  });
+
+  it('gets the time to live of the addition that creates it, through any member', async () => {
+    for (const member of cluster.members) {
+      const hit = async () => sumOf((await together([ask(member, { type: 'add', by: 1, ttlMs: 1000 })]))[0]);
+      expect(await hit()).toBe(1);
+      await cluster.elapse(600);
+      expect(await hit()).toBe(2);
+      await cluster.elapse(600);
+      expect(await value()).toBe('absent');
+    }
+  });
+});
+
+describe('an addition that is tried again', () => {
+  const retry = async (at: TestMember, operation: Version) =>
+    (await together([ask(at, { type: 'add', by: 1 }, operation)]))[0];
+  const stamp = (): Version => ({ ms: cluster.time.wallMs(), counter: 1, actor: 'c'.repeat(32) });
+
+  it('gets its own sum, whatever the key has by now', async () => {
+    const operation = stamp();
+    await retry(a, operation);
+    await add(10);
+    await put('1e999');
+    for (const member of cluster.members) expect(sumOf(await retry(member, operation))).toBe(1);
+  });
+
+  it('gets its sum only until the next change while a member is older, and never a later sum', async () => {
+    makeOlder(a);
+    makeOlder(b);
+    const operation = stamp();
+    expect([sumOf(await retry(a, operation)), sumOf(await retry(b, operation))]).toEqual([1, 1]);
+    await add(10);
+    const again = await retry(a, operation);
+    expect([again?.outcome, sumOf(again), await value()]).toEqual(['applied', undefined, '11']);
+  });
+});
+
+it('an older member gets neither remembered sums nor an addition with a time to live', async () => {
+  for (const older of cluster.members) {
+    await add(1);
+    makeOlder(older);
+    const got: Message[] = [];
+    older.intercept = (frame, from) => {
+      got.push(decodeFrame(frame.slice()).message);
+      older.node!.receive(from, frame);
+    };
+    const others = cluster.members.filter((member) => member !== older);
+    await together(others.map((member) => ask(member, { type: 'add', by: 1, ttlMs: 60_000 })));
+    await cluster.elapse(100);
+    const registers = got.flatMap((message) => (message.type === 'accept' ? [message.value as Uint8Array] : []));
+    expect(registers).not.toEqual([]);
+    expect(JSON.stringify(registers.map((bytes) => decodeRegisterValue(bytes).memory))).not.toContain('sum');
+    expect(got.filter(({ type }) => type === 'change')).toEqual([]);
+    for (const { node } of others) node!.checkHello(older.node!.hello('node'));
+  }
+});
+
+describe('changes of a key', () => {
+  it('go through its first owner, in one round behind its last one, and those that wait go out together', async () => {
+    await add(1);
+    const { acceptorPrepares, acceptorAccepts } = b.node!.counters;
+    for (const member of cluster.members) await add(1, member);
+    await together(Array.from({ length: 30 }, () => ask(a, { type: 'add', by: 1 })));
+    expect(await value()).toBe('34');
+    expect(b.node!.counters.acceptorPrepares).toBe(acceptorPrepares);
+    expect(b.node!.counters.acceptorAccepts).toBeLessThan(acceptorAccepts + 10);
+  });
+
+  it('are made by whoever is asked while the first owner does not answer, and once', async () => {
+    await add(1);
+    const partition = a.node!.topology.partitionOf(bytesOf('key'));
+    const [first, second] = a.node!.topology.owners(a.node!.topology.keyspace('strong')!, partition);
+    const memberOf = (id?: string): TestMember => cluster.members.find((member) => member.id === id)!;
+    // It makes the change, and its answer is lost.
+    const other = memberOf(second);
+    other.intercept = (frame, from) => {
+      if (decodeFrame(frame).message.type !== 'change-reply') other.node!.receive(from, frame);
+    };
+    expect(await add(1, other)).toMatchObject({ outcome: 'applied', count: 2 });
+    cluster.cut(memberOf(first), other);
+    expect(await add(1, other)).toMatchObject({ outcome: 'applied', count: 3 });
+  });
+});

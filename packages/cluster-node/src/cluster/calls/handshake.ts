@@ -1,0 +1,142 @@
+/** The first message on every connection: who speaks, of which cluster, and which protocol both understand. */
+import type { Codec } from '@kv/lsm-storage/core';
+import {
+  anyClusterId,
+  features,
+  hasParts,
+  type Hello,
+  type Identity,
+  negotiate,
+  type TopologyMember,
+  type TopologyState,
+  uuidFromBytes,
+  uuidToBytes,
+  WireError,
+} from '@kv/wire';
+import { ClusterNodeError, RequestError } from '../../base/errors.ts';
+import type { Topology } from '../topology/topology.ts';
+
+/** Protocol versions that this code speaks. */
+const protocol = 1;
+/** This version knows them all. */
+const known = Object.values(features).reduce((bits, feature) => bits | feature, 0);
+
+export class Handshake {
+  readonly identity: Identity;
+  #founding: string | undefined;
+  /** The founding id that each member named last. */
+  readonly #named = new Map<string, string | undefined>();
+  readonly #codec: Codec;
+  /** The features that each member named last. This member is included. */
+  readonly #features = new Map<string, number>();
+
+  constructor(identity: Identity, codec: Codec, founding?: string) {
+    this.identity = identity;
+    this.#founding = founding;
+    this.#codec = codec;
+    this.#features.set(identity.nodeId, known);
+  }
+
+  /** Undefined while this member does not know the founding id. */
+  get founding(): string | undefined {
+    return this.#founding;
+  }
+
+  hello(role: Hello['role']): Hello {
+    return {
+      type: 'hello',
+      lowestProtocol: protocol,
+      highestProtocol: protocol,
+      features: known,
+      codecs: this.#codec.id === 0 ? [] : [this.#codec.id],
+      ...this.identity,
+      role,
+      authentication: role === 'node' && this.founding !== undefined ? uuidToBytes(this.founding) : new Uint8Array(0),
+    };
+  }
+
+  /**
+   * @throws WireError UNSUPPORTED_VERSION when there is no protocol that both speak, or it cannot read the topology
+   * @throws ClusterNodeError IDENTITY_MISMATCH when it is of another cluster or founding, NOT_A_MEMBER when it claims to be a member
+   */
+  check(theirs: Hello, topology: Topology): void {
+    const { clusterId } = this.identity;
+    const { role, nodeId } = theirs;
+    negotiate(this.hello('node'), theirs);
+    const anyCluster = role === 'client' && theirs.clusterId === anyClusterId;
+    if (!anyCluster && theirs.clusterId !== clusterId) {
+      const found = `the ${role} belongs to cluster ${theirs.clusterId}`;
+      throw new ClusterNodeError('IDENTITY_MISMATCH', `this is cluster ${clusterId}, ${found}`);
+    }
+    if (role !== 'node') return;
+    this.#checkFounding(theirs);
+    const { state } = topology;
+    const member = topology.member(nodeId);
+    if (member === undefined) {
+      // A later epoch tells the node that it has left, and may delete its folder. If nobody ever left, it may be of another founding.
+      const epoch = (state.elastic?.former.length ?? 0) > 0 ? topology.epoch : 0;
+      throw new ClusterNodeError('NOT_A_MEMBER', `${nodeId} is not a member of cluster ${clusterId}`, { epoch });
+    }
+    const needed = neededFor(state);
+    if ((theirs.features & needed) !== needed) {
+      const found = `the version that ${member.name} runs cannot read the topology of this cluster`;
+      throw new WireError('UNSUPPORTED_VERSION', `${found}: install the version that the other members run`);
+    }
+    this.#features.set(nodeId, theirs.features);
+    this.#named.set(nodeId, foundingIn(theirs));
+  }
+
+  /**
+   * Adopts the founding id of a member that has let this one in. Its hello alone is not enough: a founder that began again on an empty
+   * folder also says hello, but then refuses the members that joined later.
+   * @returns the id if this call has adopted it
+   */
+  learnFounding(member: string): string | undefined {
+    if (this.#founding !== undefined) return undefined;
+    this.#founding = this.#named.get(member);
+    return this.#founding;
+  }
+
+  /**
+   * @param feature one of `features`, or several: then the member must know all of them
+   * @param unheard the answer for a member that has not said hello yet
+   */
+  knowsFeature(member: string, feature: number, unheard: boolean): boolean {
+    const known = this.#features.get(member);
+    return known === undefined ? unheard : (known & feature) === feature;
+  }
+
+  /**
+   * A member that cannot read the topology is not let in any more. So before the topology gains a part that only later versions read, each
+   * member that stays must have said that it reads this part.
+   * @throws RequestError MEMBERS_TOO_OLD
+   */
+  checkReaders(before: TopologyState, after: TopologyState): void {
+    const gained = neededFor(after) & ~neededFor(before);
+    if (gained === 0) return;
+    const staying = new Set(after.members.map(({ id }) => id));
+    const isOld = ({ id }: TopologyMember): boolean => staying.has(id) && !this.knowsFeature(id, gained, false);
+    const names = before.members.filter(isOld).map(({ name }) => name);
+    if (names.length === 0) return;
+    const why = `${names.join(', ')} cannot read the topology that comes of this, or did not say yet that they can`;
+    throw new RequestError('MEMBERS_TOO_OLD', `${why}: upgrade and start them first`);
+  }
+
+  /** A folder from before the cluster was founded anew has the id of a member, but the data and epochs of another cluster. */
+  #checkFounding(hello: Hello): void {
+    const theirs = foundingIn(hello);
+    if (this.founding === undefined || theirs === undefined || theirs === this.founding) return;
+    const found = `the cluster was founded twice: this node belongs to founding ${this.founding}, the other to ${theirs}`;
+    throw new ClusterNodeError('IDENTITY_MISMATCH', found);
+  }
+}
+
+/** Returns the founding id in the hello of a node, or undefined if it names none. */
+export function foundingIn({ features: known, authentication }: Hello): string | undefined {
+  return (known & features.founding) !== 0 && authentication.length === 16 ? uuidFromBytes(authentication) : undefined;
+}
+
+/** The `features` that a member must have to read it. */
+function neededFor(state: TopologyState): number {
+  return (hasParts(state) ? features.elastic : 0) | ((state.elastic?.spread.length ?? 0) > 0 ? features.centres : 0);
+}

@@ -1,0 +1,196 @@
+import { decodeFrame, type Message, type ReplicaRead } from '@kv/wire';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { defaultOptions } from '../../base/options.ts';
+import type { Transport } from '../../base/ports.ts';
+import { MemberServer } from '../../node/member-server.ts';
+import type { Parts } from '../../node/parts.ts';
+import { replicaService } from '../../replica/replica-service.ts';
+import { VirtualTime } from '../../testing/virtual-time.ts';
+import type { Handshake } from './handshake.ts';
+import { PeerRequests } from './peer-requests.ts';
+
+const question: ReplicaRead = { type: 'replica-read', partition: 1, key: Uint8Array.of(7), want: 'version' };
+const answer: Message = { type: 'replica-read-reply', found: 'absent' };
+
+describe('PeerRequests', () => {
+  let time: VirtualTime;
+  let sent: { to: string; address: string; frame: Uint8Array }[];
+  let ended: string[];
+  let peers: PeerRequests;
+  let queued: number;
+
+  beforeEach(() => {
+    time = new VirtualTime();
+    sent = [];
+    ended = [];
+    queued = 0;
+    peers = make('self');
+  });
+
+  function make(self: string, knowsFeature: Handshake['knowsFeature'] = () => true): PeerRequests {
+    const transport: Transport = {
+      queuedBytes: (to) => (to === 'slow' ? queued : 0),
+      send: (to, address, frame) => sent.push({ to, address, frame }),
+    };
+    const serve: MemberServer['serve'] = (asked, reply) => reply(asked.message === question ? answer : question);
+    const real = new MemberServer({ options: defaultOptions, services: [replicaService({} as never)] } as never);
+    return new PeerRequests({
+      ...{
+        self,
+        transport,
+        clock: time,
+        server: { serve, isReplyTo: real.isReplyTo.bind(real) },
+        handshake: { knowsFeature },
+      },
+      random: { next: () => 0.999_999_999_9 },
+      clocks: { toTell: () => ({ ms: 5, counter: 6 }) },
+      membership: { addressOf: (member: string) => `${member}:1` },
+      topology: () => ({ epoch: 9 }),
+      options: { ...defaultOptions, peerQueueBytes: 100 },
+    } as unknown as Parts);
+  }
+
+  function ask(to: string, deadline = 1000): number {
+    peers.ask({
+      to,
+      keyspaceId: 3,
+      message: question,
+      deadline,
+      answered: (message) => ended.push(`${to} ${message.type}`),
+      failed: (failure, reason) => ended.push(`${to} ${failure} ${reason}`),
+    });
+    return decodeFrame(sent.at(-1)!.frame).header.operationId;
+  }
+
+  it('has one member hand a write on to another, and asks that one itself where the first is lost or late', () => {
+    const [self, a, b] = [0, 1, 2].map((n) => `00000000-0000-4000-8000-00000000000${n}`) as [string, string, string];
+    peers = make(self);
+    const { key } = question;
+    const write = { type: 'replica-write', partition: 1, key, meta: key, value: key } as const;
+    const version = { ms: 1, counter: 0, actor: '' };
+    const reply: Message = { type: 'replica-write-reply', outcome: 'applied', version };
+    const together = (): number[] => {
+      sent = [];
+      const requestTo = (to: string) => ({
+        ...{ to, keyspaceId: 3, message: write, deadline: 5000, answered: () => ended.push(to) },
+        failed: (failure: string) => ended.push(`${to} ${failure}`),
+      });
+      peers.askTogether([a, b].map(requestTo), write);
+      const { header, message } = decodeFrame(sent[0]!.frame);
+      if (message.type !== 'relayed-write') throw new Error(`needed a relayed write, got ${message.type}`);
+      expect(message).toMatchObject({ ...write, type: 'relayed-write', coordinator: self, others: [{ member: b }] });
+      return [header.operationId, message.others[0]!.operationId];
+    };
+    const [first, second] = together();
+    peers.answer(b, second!, reply);
+    peers.answer(a, first!, reply);
+    expect([ended, sent.length, peers.pending]).toEqual([[b, a], 1, 0]);
+    together();
+    peers.linkLost(a);
+    expect([ended.at(-1), sent.map(({ to }) => to)]).toEqual([`${a} unreachable`, [a, b]]);
+    together();
+    time.advance(499);
+    peers.sweep(time.monotonicMs());
+    expect(sent).toHaveLength(1);
+    time.advance(1);
+    peers.sweep(time.monotonicMs());
+    expect(sent.map(({ to }) => to)).toEqual([a, b]);
+    // It may have the write from the first one already.
+    const { operationId } = decodeFrame(sent[1]!.frame).header;
+    peers.answer(b, operationId, { type: 'error', code: 'DISK_FULL', message: '' });
+    expect(ended.at(-1)).toBe(`${b} unreachable`);
+  });
+
+  it('sends each member its own write where one of them cannot hand it on', () => {
+    peers = make('self', (member) => member === 'a');
+    const { key } = question;
+    const write = { type: 'replica-write', partition: 1, key, meta: key, value: key } as const;
+    const requestTo = (to: string) => ({
+      ...{ to, keyspaceId: 3, message: write, deadline: 5000, answered: () => ended.push(to) },
+      failed: () => ended.push(to),
+    });
+    peers.askTogether(['a', 'b'].map(requestTo), write);
+    expect(sent.map(({ to, frame }) => `${to} ${decodeFrame(frame).message.type}`)).toEqual([
+      'a replica-write',
+      'b replica-write',
+    ]);
+  });
+
+  it('says epoch, keyspace, remaining time and clock in every frame', () => {
+    time.advance(400);
+    const operationId = ask('a');
+    expect(sent).toMatchObject([{ to: 'a', address: 'a:1' }]);
+    expect(decodeFrame(sent[0]!.frame)).toEqual({
+      header: { operationId, keyspaceId: 3, epoch: 9, deadlineMs: 600, stamp: { ms: 5, counter: 6 } },
+      message: question,
+    });
+  });
+
+  it('gives each answer to the one who asked, once, and only from the one who was asked', () => {
+    const first = ask('a');
+    const second = ask('b');
+    expect(first).not.toBe(second);
+    expect(peers.answer('b', first, answer)).toBe(false);
+    expect(peers.answer('b', second, answer)).toBe(true);
+    expect(peers.answer('b', second, answer)).toBe(false);
+    expect(ended).toEqual(['b replica-read-reply']);
+    expect(peers.pending).toBe(1);
+  });
+
+  it('tells a refusal, which did nothing, from an error after which anything is possible', () => {
+    const refused = ask('a');
+    const broken = ask('b');
+    peers.answer('a', refused, { type: 'error', code: 'NOT_READY', message: '' });
+    peers.answer('b', broken, { type: 'error', code: 'STORAGE_FAILED', message: '' });
+    expect(ended).toEqual(['a refused NOT_READY', 'b unreachable STORAGE_FAILED']);
+  });
+
+  it('can be waited for: for the answer, or the error that says why there is none', async () => {
+    const asked = { keyspaceId: 3, message: question, deadline: 1000 };
+    const [own, lost, refused] = ['self', 'a', 'b'].map((to) => peers.answerOf({ ...asked, to }));
+    peers.linkLost('a');
+    const { operationId } = decodeFrame(sent.at(-1)!.frame).header;
+    peers.answer('b', operationId, { type: 'error', code: 'NOT_READY', message: 'still starting' });
+    expect(await own).toEqual(answer);
+    expect(await lost).toMatchObject({ type: 'error', code: 'LINK_LOST' });
+    expect(await refused).toMatchObject({ type: 'error', code: 'NOT_READY' });
+  });
+
+  it('finds full who has more to be sent than may wait, and asks it about no key', () => {
+    queued = 100;
+    expect(peers.isFull('slow')).toBe(false);
+    queued = 101;
+    expect([peers.isFull('slow'), peers.isFull('a')]).toEqual([true, false]);
+    const request = { to: 'slow', keyspaceId: 3, deadline: 1000, answered: () => undefined };
+    peers.ask({ ...request, message: question, failed: (failure, reason) => ended.push(`${failure} ${reason}`) });
+    expect([ended, sent.length]).toEqual([['refused BUSY'], 0]);
+    peers.ask({ ...request, message: { type: 'topology-request' }, failed: () => undefined });
+    expect(sent).toHaveLength(1);
+  });
+
+  it('believes no answer to another question, and none that it does not understand', () => {
+    peers.answer('a', ask('a'), { type: 'purge-reply', outcome: 'clear' });
+    peers.answer('a', ask('a'), { type: 'replica-read-reply', found: 'version', meta: Uint8Array.of(99) });
+    expect(ended).toEqual(['a unreachable MALFORMED', 'a unreachable MALFORMED']);
+  });
+
+  it('has this member answer itself within the call, without a frame', () => {
+    queued = 101;
+    peers.ask({
+      ...{ to: 'self', keyspaceId: 3, message: question, deadline: 1000 },
+      answered: ({ found }) => ended.push(found),
+      failed: () => undefined,
+    });
+    expect([ended, sent.length, peers.pending]).toEqual([['absent'], 0, 0]);
+  });
+
+  it('ends what was asked of a member whose link is lost, and what is past its deadline', () => {
+    ask('a');
+    ask('b');
+    ask('b', 2000);
+    peers.linkLost('a');
+    peers.sweep(1500);
+    expect(ended).toEqual(['a unreachable LINK_LOST', 'b unreachable DEADLINE']);
+    expect(peers.pending).toBe(1);
+  });
+});

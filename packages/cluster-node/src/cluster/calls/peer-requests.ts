@@ -1,0 +1,232 @@
+/**
+ * Asks members and finds their answers: numbers each request, remembers whom it was sent to, and ends it by an answer, a
+ * refusal, a lost link or its deadline, whichever comes first. This member is asked like any other, but without frames: its
+ * answer may come within the call.
+ */
+import {
+  type AnswerTo,
+  encodeTraced,
+  features,
+  type FrameHeader,
+  highestOperationId,
+  type Message,
+  OpenRequests,
+  type Question,
+  type Refusal,
+  type ReplicaWrite,
+} from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
+import { busy, deadlinePassed } from '../../base/refusals.ts';
+import type { MemberClocks } from '../clocks/member-clocks.ts';
+import { isVacant, type PlacedTopology } from '../topology/places.ts';
+import type { InboundRequest, Reply } from './handler.ts';
+import type { Handshake } from './handshake.ts';
+import { downgradeFor, traceFor } from './older-members.ts';
+
+/** How a request ended when it was not answered: `refused` means that the member did nothing for it. */
+export type PeerFailure = 'refused' | 'unreachable';
+
+/** Exactly one of its two methods is called, or none if this member stops first. */
+export interface PeerRequest<Asking extends Question = Question>
+  extends Pick<InboundRequest, 'keyspaceId' | 'deadline'>,
+    Partial<Pick<InboundRequest, 'epoch' | 'traceparent' | 'isRepair'>> {
+  readonly to: string;
+  readonly message: Asking;
+  answered(answer: AnswerTo<Asking>): void;
+  failed(failure: PeerFailure, reason: string): void;
+}
+
+interface OpenRequest {
+  readonly operationId: number;
+  readonly request: PeerRequest;
+  /** Of a request that does not go straight to whom it is for: who hands it on, and when that one got it. */
+  readonly relayed?: { readonly by: string; readonly at: number };
+}
+
+/** What the header of a frame says beside its stamp; what is left out is 0, and the epoch the current one. */
+type TellOptions = { readonly [Field in keyof Omit<FrameHeader, 'stamp'>]?: number | undefined } & {
+  readonly traceparent?: string | undefined;
+  /** Whether the member is to answer; default: no. */
+  readonly isAsked?: boolean;
+};
+
+/** This member's own handlers. */
+interface LocalServer {
+  serve(request: InboundRequest, reply: Reply): void;
+  /** True if the reply has the right type for the request, and passes the check of the request's handler. */
+  isReplyTo(request: Question, reply: Message): boolean;
+}
+
+interface PeerRequestsParts extends Uses<'clock' | 'framePool' | 'options' | 'random' | 'self' | 'transport'> {
+  readonly clocks: MemberClocks;
+  readonly handshake: Handshake;
+  readonly membership: { addressOf(member: string): string };
+  readonly server: LocalServer;
+  readonly topology: () => PlacedTopology;
+}
+
+export class PeerRequests {
+  readonly #parts: PeerRequestsParts;
+  readonly #open: OpenRequests<OpenRequest>;
+
+  constructor(parts: PeerRequestsParts) {
+    this.#parts = parts;
+    // Somewhere else in each life, so that a late answer to the life before finds nobody.
+    this.#open = new OpenRequests(Math.floor(parts.random.next() * highestOperationId));
+  }
+
+  /** Requests that wait for an answer. */
+  get pending(): number {
+    return this.#open.size;
+  }
+
+  /** Whether so much waits to be sent to the member that it is asked about no further key: that counts as its refusal. */
+  isFull(to: string): boolean {
+    const { self, transport, options } = this.#parts;
+    return to !== self && transport.queuedBytes(to) > options.peerQueueBytes;
+  }
+
+  ask<Asking extends Question>(request: PeerRequest<Asking>): void;
+  ask(request: PeerRequest): void {
+    const { self, server } = this.#parts;
+    const { to, message } = request;
+    if (to === self) {
+      const { keyspaceId, epoch, deadline, traceparent, isRepair = false } = request;
+      const asked = { from: undefined, keyspaceId, epoch, message, deadline, traceparent, isRepair };
+      return server.serve(asked, (answer) => end(request, answer));
+    }
+    const reason = isVacant(to) ? 'NO_MEMBER' : 'key' in message && this.isFull(to) ? busy : undefined;
+    if (reason !== undefined) return request.failed('refused', reason);
+    this.#send(request, message);
+  }
+
+  /** Sends several members this write by one message, which one of them hands on to the others. Each of them answers. */
+  askTogether(requests: readonly PeerRequest[], write: ReplicaWrite): void {
+    const { self, clock, handshake } = this.#parts;
+    const first = requests.find(({ to }) => !this.isFull(to));
+    const canForward = requests.every(({ to }) => handshake.knowsFeature(to, features.centres, false));
+    if (first === undefined || requests.length === 1 || !canForward) {
+      for (const request of requests) this.ask(request);
+      return;
+    }
+    const relayed = { by: first.to, at: clock.monotonicMs() };
+    const others = requests.flatMap((request) => {
+      if (request === first) return [];
+      const operationId = this.#open.nextId();
+      this.#open.add({ operationId, request, relayed });
+      return [{ member: request.to, operationId }];
+    });
+    this.#send(first, { coordinator: self, others, ...write, type: 'relayed-write' });
+  }
+
+  #send(request: PeerRequest, message: Message): void {
+    const { to, keyspaceId, epoch, deadline, traceparent } = request;
+    const operationId = this.#open.nextId();
+    this.#open.add({ operationId, request });
+    const deadlineMs = Math.max(1, Math.ceil(deadline - this.#parts.clock.monotonicMs()));
+    this.tell(to, message, { operationId, keyspaceId, epoch, deadlineMs, traceparent, isAsked: true });
+  }
+
+  /**
+   * The answer, or the error that says why there is none. It never rejects; where this member stops first, it never settles.
+   * @param asked without a deadline it has as long as a request that does not say how long it may take
+   */
+  answerOf<Asking extends Question>(
+    asked: Omit<PeerRequest<Asking>, 'answered' | 'failed' | 'deadline'> & { readonly deadline?: number },
+  ): Promise<AnswerTo<Asking> | Refusal> {
+    const { clock, options } = this.#parts;
+    const { to, keyspaceId, epoch, message, traceparent, isRepair = false } = asked;
+    const { deadline = clock.monotonicMs() + options.requestTimeoutMs } = asked;
+    return new Promise((answered) => {
+      const failed = (_: PeerFailure, code: string): void => answered({ type: 'error', code, message: '' });
+      this.ask<Asking>({ to, keyspaceId, epoch, message, deadline, traceparent, isRepair, answered, failed });
+    });
+  }
+
+  /** Sends a message that expects no answer, or is one. */
+  tell(
+    to: string,
+    message: Message,
+    { operationId = 0, keyspaceId = 0, deadlineMs = 0, epoch, traceparent, isAsked = false }: TellOptions = {},
+  ): void {
+    const { transport, membership, handshake, clocks, topology, framePool } = this.#parts;
+    const address = membership.addressOf(to);
+    // It is no member, and nobody has heard from it since this one started.
+    if (address === '') return;
+    const trace = traceparent && traceFor(to, handshake, traceparent);
+    const planned = epoch ?? topology().epoch;
+    const header = { operationId, keyspaceId, deadlineMs, epoch: planned, stamp: clocks.toTell() };
+    const frame = encodeTraced(header, downgradeFor(to, handshake, message), trace, framePool);
+    transport.send(to, address, frame, isAsked);
+  }
+
+  /** False when nobody waits for this answer from this member: late, duplicated or forged. */
+  answer(from: string, operationId: number, answer: Message): boolean {
+    const open = this.#open.get(operationId);
+    if (open === undefined || open.request.to !== from) return false;
+    this.#open.delete(open);
+    const { request } = open;
+    if (answer.type === 'error' || this.#parts.server.isReplyTo(request.message, answer)) end(request, answer);
+    else request.failed('unreachable', 'MALFORMED');
+    return true;
+  }
+
+  linkLost(member: string): void {
+    this.#end(({ request }) => request.to === member, 'LINK_LOST');
+    this.#askStraight(({ by }) => by === member);
+  }
+
+  /** Ends requests whose deadline has passed: nearly always, whoever asked has stopped waiting. */
+  sweep(now: number): void {
+    this.#end(({ request }) => request.deadline < now, deadlinePassed);
+    this.#askStraight(({ at }) => now >= at + this.#parts.options.hintAfterMs);
+  }
+
+  /** Whom the request may never have reached, for who was to hand it on is lost or late. */
+  #askStraight(matches: (relayed: NonNullable<OpenRequest['relayed']>) => boolean): void {
+    for (const open of this.#open.all()) {
+      if (open.relayed === undefined || !matches(open.relayed)) continue;
+      this.#open.delete(open);
+      this.ask(triedBefore(open.request));
+    }
+  }
+
+  #end(matches: (open: OpenRequest) => boolean, reason: string): void {
+    const ended = this.#open.all().filter(matches);
+    for (const open of ended) this.#open.delete(open);
+    for (const { request } of ended) request.failed('unreachable', reason);
+  }
+}
+
+/** The member that was to hand the write on may have done so. So a refusal no longer means that nothing was done. */
+function triedBefore(request: PeerRequest): PeerRequest {
+  const { to, message, keyspaceId, epoch, deadline, traceparent } = request;
+  return {
+    ...{ to, message, keyspaceId, epoch, deadline, traceparent },
+    answered: (answer) => request.answered(answer),
+    failed: (_, reason) => request.failed('unreachable', reason),
+  };
+}
+
+function end(request: PeerRequest, answer: Message): void {
+  if (answer.type === 'error') request.failed(refusals.has(answer.code) ? 'refused' : 'unreachable', answer.code);
+  else request.answered(answer as AnswerTo<Question>);
+}
+
+/** Codes by which a replica says that it did nothing; after any other it may have done something. */
+const refusals: ReadonlySet<string> = new Set([
+  'NOT_READY',
+  busy,
+  'NOT_AN_OWNER',
+  'UNKNOWN_KEYSPACE',
+  'EPOCH_TOO_OLD',
+  'EPOCH_AHEAD',
+  'EXPIRED',
+  'WRONG_MODE',
+  'MALFORMED',
+  'DISK_FULL',
+  'STORAGE_DAMAGED',
+  'SIBLINGS_TOO_LARGE',
+  'HINTS_FULL',
+  'HINT_TOO_OLD',
+]);

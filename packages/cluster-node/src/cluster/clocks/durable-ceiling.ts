@@ -1,0 +1,74 @@
+/**
+ * A number on this member's disk that is above all stamps, or all ballots, that the member has used, also before a restart. It is raised
+ * ahead of need, so that requests hardly ever wait for the disk.
+ */
+import type { BatchOperation } from '@kv/lsm-storage/core';
+import type { Uses } from '../../base/basics.ts';
+import type { WriteFailure } from '../../base/storage-failures.ts';
+import { decodeWholeNumber, encodeWholeNumber } from '../../base/whole-number.ts';
+
+interface Waiting {
+  readonly number: number;
+  readonly covered: () => void;
+  readonly failed: (failure: WriteFailure, error: unknown) => void;
+  /** Whether the number is for a deletion. On a full disk a deletion may use the room that the storage engine holds back. */
+  readonly makesRoom: boolean;
+}
+
+export abstract class DurableCeiling {
+  /** The highest ceiling that is durable. */
+  protected ceiling: number;
+  /** The highest ceiling of all writes, durable or not. A later write never has a lower one, because a restart reads the last write. */
+  protected written: number;
+  /** Requests that wait until the ceiling is above their number. After a request is added, {@link reserve} must be called. */
+  protected waiting: Waiting[] = [];
+  /** The ceiling if the newest write succeeds. After a failed write this is the durable ceiling. */
+  #next: number;
+  readonly #parts: Uses<'engine' | 'failures'>;
+  readonly #key: Uint8Array;
+
+  constructor(parts: Uses<'engine' | 'failures'>, key: Uint8Array) {
+    const stored = parts.engine.getSync(key);
+    this.ceiling = stored === undefined ? 0 : decodeWholeNumber(stored);
+    this.written = this.ceiling;
+    this.#next = this.ceiling;
+    this.#parts = parts;
+    this.#key = key;
+  }
+
+  /** Returns the write that stores the ceiling. The healer repeats it before it removes damaged data, which may include the ceiling. */
+  restated(): BatchOperation[] {
+    return [{ type: 'put', key: this.#key, value: encodeWholeNumber(this.written) }];
+  }
+
+  /** Raises the ceiling to `next`, unless it is above `least` already or will be by a write that is under way. */
+  protected reserve(least: number, next: number): void {
+    if (least >= this.#next) this.#raise(next);
+  }
+
+  /**
+   * One write is for all requests that wait when it begins. On a slow disk a higher write may begin before this one ends. The storage
+   * engine keeps their order, and if a full disk refuses this write, it refuses the higher one too.
+   */
+  #raise(to: number, makesRoom = false): void {
+    const { engine, failures } = this.#parts;
+    const next = Math.max(Math.trunc(to), this.written);
+    this.#next = next;
+    this.written = next;
+    const raised = (): void => {
+      this.ceiling = Math.max(this.ceiling, next);
+      this.#next = Math.max(this.#next, next);
+      const { waiting } = this;
+      this.waiting = waiting.filter(({ number }) => number >= this.ceiling);
+      for (const { number, covered } of waiting) if (number < this.ceiling) covered();
+    };
+    failures.follow(engine.put(this.#key, encodeWholeNumber(next), { makesRoom }), raised, (failure, error) => {
+      this.#next = this.ceiling;
+      const goesOn = (each: Waiting): boolean => failure === 'DISK_FULL' && !makesRoom && each.makesRoom;
+      const { waiting } = this;
+      this.waiting = waiting.filter(goesOn);
+      if (this.waiting.length > 0) this.#raise(this.written, true);
+      for (const each of waiting) if (!goesOn(each)) each.failed(failure, error);
+    });
+  }
+}

@@ -1,0 +1,37 @@
+/** Drives an operation on a register: carries its requests to the voters, and time to it. */
+import type { AcceptorReply, RegisterEffect, RegisterOperation, RegisterRequest, RegisterResult } from '@kv/quorum';
+import type { Timer, Timers } from '../../base/ports.ts';
+
+export type AskVoter<Value> = (to: string, answered: (reply: AcceptorReply<Value>) => void, failed: () => void) => void;
+
+interface RegisterDriven<Value, Result> {
+  readonly operation: RegisterOperation<Value, Result>;
+  readonly timers: Timers;
+  /** Called once for each request. Returns the function that sends this request to one voter. */
+  ask(request: RegisterRequest<Value>): AskVoter<Value>;
+  done(result: RegisterResult<Value, Result>): void;
+}
+
+/** Returns what to call when the deadline has passed. */
+export function driveRegister<Value, Result>(requestContext: RegisterDriven<Value, Result>): () => void {
+  const { operation, timers } = requestContext;
+  let pause: Timer | undefined;
+  const run = (effects: readonly RegisterEffect<Value, Result>[]): void => {
+    let ask: AskVoter<Value> | undefined;
+    for (const effect of effects) {
+      if (effect.type === 'send') {
+        const { to, request } = effect;
+        const answered = (reply: AcceptorReply<Value>): void => run(operation.receive(to, request.ballot, reply));
+        ask ??= requestContext.ask(request);
+        ask(to, answered, () => run(operation.fail(to, request.ballot)));
+      } else if (effect.type === 'pause') {
+        pause = timers.set(effect.milliseconds, () => run(operation.wake(effect.attempt)));
+      } else {
+        pause?.cancel();
+        requestContext.done(effect.result);
+      }
+    }
+  };
+  run(operation.start());
+  return () => run(operation.expire());
+}

@@ -1,0 +1,110 @@
+/** Has keyspaces changed for clients; and tells other members the topology, adopts theirs and votes about the next one. */
+import {
+  changeIdAt,
+  changeIdMs,
+  type KeyspaceChange,
+  type TopologyAccept,
+  type TopologyPrepare,
+  type TopologyState,
+} from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
+import { asRequestError, RequestError } from '../../base/errors.ts';
+import type { StateOf } from '../../base/member-state.ts';
+import { refusal } from '../../base/refusals.ts';
+import type { Handler, Handlers } from '../calls/handler.ts';
+import type { MemberClocks } from '../clocks/member-clocks.ts';
+import type { AddressBook } from '../membership/address-book.ts';
+import { changeKeyspace, rememberedId } from '../topology/change-keyspace.ts';
+import { checkMoves } from '../topology/move-checks.ts';
+import type { TopologyStore } from '../topology/topology-store.ts';
+import type { TopologyAcceptor } from './topology-acceptor.ts';
+import type { TopologyChanger, TopologyChangeResult } from './topology-changer.ts';
+
+export interface KeyspaceChangeParts extends Uses<'clock' | 'random' | 'ready'> {
+  readonly agree: TopologyChanger['agree'];
+  readonly clocks: MemberClocks;
+  readonly stateOf: StateOf;
+}
+export interface TopologyHandlerParts extends Uses<'failures' | 'ready'> {
+  readonly addresses: AddressBook;
+  readonly store: TopologyStore;
+  readonly voter: TopologyAcceptor;
+}
+
+/** What a client asks of the topology. */
+export interface KeyspaceChangeRequest {
+  /**
+   * A UUID of version 7 in lowercase (see `changeIdAt` in `@kv/wire`), the same for every try: a change that was made is not
+   * made again. Under the same id another change is another one. The last 16 in the order of the ids' times are remembered, and
+   * one that is below all of them is refused as `OPERATION_FORGOTTEN`. Default: the change is not tried again, and gets an id
+   * here.
+   */
+  readonly id?: string | undefined;
+  readonly change: KeyspaceChange;
+  /** Milliseconds from now. */
+  readonly timeoutMs: number;
+}
+
+const changeIdForm = 'a change has a UUID of version 7 in lowercase as its id';
+
+/** @throws RequestError NOT_READY */
+export function changeKeyspaces(
+  { agree, clock, clocks, random, ready, stateOf }: KeyspaceChangeParts,
+  { id, change, timeoutMs }: KeyspaceChangeRequest,
+  done: (result: TopologyChangeResult) => void,
+): void {
+  if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
+  const deadline = clock.monotonicMs() + timeoutMs;
+  const refused = (error: RequestError): void => done({ outcome: 'refused', error });
+  const begin = (known: string): void => {
+    const next = (current: TopologyState): TopologyState => {
+      const changed = changeKeyspace(current, known, change);
+      if (change.kind === 'alter' && changed.elastic !== current.elastic) checkMoves(current, stateOf);
+      return changed;
+    };
+    agree(next, deadline - clock.monotonicMs(), done);
+  };
+  if (id === undefined) {
+    const digits = Array.from({ length: 19 }, () => Math.floor(random.next() * 16).toString(16)).join('');
+    return clocks.stamps.issue(({ ms }) => begin(changeIdAt(ms, digits)), refused, true);
+  }
+  const ms = changeIdMs(id);
+  if (ms === undefined) return refused(new RequestError('INVALID_CHANGE_ID', `${changeIdForm}, got ${id}`));
+  try {
+    // Its time is judged once, here, where it enters the cluster: one far ahead would have all others forgotten.
+    clocks.admit({ ms, counter: 0 });
+  } catch (thrown) {
+    const error = asRequestError(thrown);
+    if (error instanceof RequestError) return refused(error);
+    throw error;
+  }
+  begin(rememberedId(id, ms, change));
+}
+
+/** Tells other members the topology, adopts theirs, and votes on the next epoch. */
+export function topologyHandlers({ addresses, failures, ready, store, voter }: TopologyHandlerParts): Handlers {
+  const vote: Handler<TopologyPrepare | TopologyAccept> = {
+    serve(message, _, reply) {
+      if (!ready()) return reply(refusal('NOT_READY', 'this member is still starting'));
+      voter.serve(message, reply, (error) => {
+        reply(refusal('STORAGE_FAILED', 'this voter could not make its word durable'));
+        failures.ofWrite(error);
+      });
+    },
+  };
+  return {
+    'topology-request': {
+      serve: (_message, _place, reply) => reply({ type: 'topology', ...addresses.applyTo(store.current.state) }),
+    },
+    'topology-adopt': {
+      serve({ topology }, _, reply) {
+        store.adoptDurably(topology, (stored) => {
+          if (stored) reply({ type: 'topology-adopted', epoch: store.current.epoch });
+          else reply(refusal('DISK_FULL', 'this member could not make the topology durable'));
+        });
+      },
+    },
+    'topology-prepare': vote,
+    'topology-accept': vote,
+  };
+}

@@ -1,0 +1,186 @@
+/**
+ * The addresses of the members. The address that a member has told comes first, then that in the topology file, then that in the topology.
+ * A told address is stored if it differs from the other two, so that a restart does not forget a move. A stored address counts only until
+ * an operator changes the address of this member in the topology file.
+ *
+ * A member that starts at a new address, and is given only new addresses of the others, may be part of a copy of the cluster. The original
+ * members would take its frames for those of their own peer. So it withholds every address that it only remembers, until the member tells
+ * one again.
+ */
+import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
+import {
+  decodeAddresses,
+  encodeAddresses,
+  type KnownAddress,
+  type StoredAddress,
+  systemKey,
+  type TopologyMember,
+  type TopologyState,
+} from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
+import type { PlacedTopology } from '../topology/places.ts';
+
+const addressesKey = systemKey('addresses');
+
+/** The addresses that a member is started with. */
+export interface GivenAddresses {
+  readonly own: string;
+  /** Those of the topology file, by id. */
+  readonly configured: ReadonlyMap<string, string>;
+  /** Any member may listen at one of these. */
+  readonly seeds: readonly string[];
+  /** The addresses of the members when this one joined; empty for a founder. Seeds may still name those that have left since. */
+  readonly atJoin: readonly string[];
+}
+
+function recallAddresses(engine: StorageEngine): readonly StoredAddress[] {
+  const stored = engine.getSync(addressesKey);
+  return stored === undefined ? [] : decodeAddresses(stored).members;
+}
+
+/** For restored folders: the generation of a member may be lower now than the one in which it told its address. */
+export async function forgetGenerations(engine: StorageEngine): Promise<void> {
+  const members = recallAddresses(engine).map((each) => ({ ...each, generation: 0 }));
+  if (members.length > 0) await engine.put(addressesKey, encodeAddresses({ members }));
+}
+
+export class AddressBook {
+  readonly given: GivenAddresses;
+  readonly #parts: Uses<'engine' | 'failures' | 'identity' | 'self'> & { readonly topology: () => PlacedTopology };
+  /** The last address that each member has told. This member is included. */
+  readonly #told: Map<string, KnownAddress>;
+  /** The members that have moved at some time. Their addresses are stored. */
+  readonly #moved: Set<string>;
+  /** The members whose remembered addresses must not be dialed. They are stored with an empty address. */
+  readonly #withheld: Set<string>;
+  #isStored = true;
+
+  constructor(
+    parts: Uses<'engine' | 'failures' | 'identity' | 'self'> & { readonly topology: () => PlacedTopology },
+    given: GivenAddresses,
+  ) {
+    const { engine, identity, self, topology } = parts;
+    this.given = given;
+    this.#parts = parts;
+    const counts = ({ id, configured }: StoredAddress): boolean => id === self || configured === this.#configured(id);
+    const recalled = recallAddresses(engine);
+    const stored = recalled.filter(counts);
+    this.#told = new Map(stored.filter(({ address }) => address !== '').map((each) => [each.id, each]));
+    this.#withheld = new Set(stored.filter(({ address }) => address === '').map(({ id }) => id));
+    this.#moved = new Set(this.#told.keys());
+    // The others may have another topology file, so the own one does not count here.
+    if (given.own !== (this.#told.get(self) ?? topology().member(self))?.address) {
+      this.#noteMove(self);
+      if (this.#isGivenOnlyNewAddresses(recalled)) this.#withholdUnconfigured();
+    }
+    this.#told.set(self, { id: self, generation: identity.generation, address: given.own });
+  }
+
+  /** Whether other members may know another address of this one. */
+  get hasMoved(): boolean {
+    return this.#moved.has(this.#parts.self);
+  }
+
+  /** Empty if the member is not known. */
+  of(member: string): string {
+    return this.#told.get(member)?.address ?? this.listed(member) ?? '';
+  }
+
+  /** As {@link of}, but a withheld address becomes a name that never resolves (RFC 6761): the member is unreachable as usual. */
+  toDial(member: string): string {
+    return this.#withheld.has(member) ? `${member}.invalid:1` : this.of(member);
+  }
+
+  /** As {@link applyTo}, with the addresses of {@link toDial}. */
+  forClients(state: TopologyState): TopologyState {
+    const applied = this.applyTo(state);
+    if (this.#withheld.size === 0) return applied;
+    const hide = (member: TopologyMember): TopologyMember =>
+      this.#withheld.has(member.id) ? { ...member, address: this.toDial(member.id) } : member;
+    return { ...applied, members: applied.members.map(hide) };
+  }
+
+  /** Returns the topology with the addresses of this book; the same object if it has them already. */
+  applyTo(state: TopologyState): TopologyState {
+    const members = state.members.map((member) => {
+      const address = this.#told.get(member.id)?.address ?? this.given.configured.get(member.id) ?? member.address;
+      return address === member.address ? member : { ...member, address };
+    });
+    return members.every((member, index) => member === state.members[index]) ? state : { ...state, members };
+  }
+
+  /** Whether the member has told its present address in this generation or a later one. */
+  knowsLater({ id, generation }: KnownAddress): boolean {
+    return generation <= (this.#told.get(id)?.generation ?? 0);
+  }
+
+  /** Takes in what a member says of itself. */
+  hear(told: KnownAddress): void {
+    if (this.knowsLater(told)) return;
+    const { id, generation, address } = told;
+    if (this.#withheld.delete(id) || address !== this.of(id)) this.#noteMove(id);
+    this.#told.set(id, { id, generation, address });
+  }
+
+  /** A new epoch may have lost members, or name an older address than the epoch before. */
+  follow(): void {
+    for (const id of this.#withheld) if (this.listed(id) === undefined) this.#withheld.delete(id);
+    for (const { id, address } of this.#told.values()) {
+      const listed = this.listed(id);
+      if (listed === undefined) this.#told.delete(id);
+      else if (listed !== address && !this.#moved.has(id)) this.#noteMove(id);
+    }
+  }
+
+  /** Stores what has changed. */
+  tick(): void {
+    if (this.#isStored) return;
+    this.#isStored = true;
+    const { engine, failures } = this.#parts;
+    engine.batch(this.restated()).catch((error: unknown) => {
+      this.#isStored = false;
+      failures.ofWrite(error);
+    });
+  }
+
+  /** Returns the write that stores the addresses. The healer repeats it before it removes damaged data. */
+  restated(): BatchOperation[] {
+    const moved = [...this.#told.values()].filter(({ id }) => this.#moved.has(id));
+    const withheld = [...this.#withheld].map((id) => ({ id, generation: 0, address: '' }));
+    const members = [...moved, ...withheld].map((each) => ({ ...each, configured: this.#configured(each.id) }));
+    return members.length === 0 ? [] : [{ type: 'put', key: addressesKey, value: encodeAddresses({ members }) }];
+  }
+
+  /** The topology file hides the address in the topology: if the folder is a copy, the original member may listen there. */
+  listed(member: string): string | undefined {
+    const inTopology = this.#parts.topology().member(member)?.address;
+    return inTopology && (this.given.configured.get(member) ?? inTopology);
+  }
+
+  #isGivenOnlyNewAddresses(recalled: readonly StoredAddress[]): boolean {
+    const { self, topology } = this.#parts;
+    const { configured, seeds, atJoin } = this.given;
+    const { members } = topology().state;
+    const known = new Set([...[...members, ...recalled].map(({ address }) => address), ...atJoin]);
+    const given = [...seeds, ...members.flatMap(({ id }) => (id === self ? [] : (configured.get(id) ?? [])))];
+    return given.length > 0 && !given.some((address) => known.has(address));
+  }
+
+  #withholdUnconfigured(): void {
+    const { self, topology } = this.#parts;
+    for (const { id } of topology().state.members) {
+      if (id === self || this.given.configured.has(id)) continue;
+      this.#told.delete(id);
+      this.#withheld.add(id);
+    }
+  }
+
+  #configured(member: string): string {
+    return this.given.configured.get(member) ?? '';
+  }
+
+  #noteMove(member: string): void {
+    this.#moved.add(member);
+    this.#isStored = false;
+  }
+}

@@ -1,0 +1,40 @@
+import { setImmediate } from 'node:timers/promises';
+import { decodeLivesRecord } from '@kv/wire';
+import { expect, it } from 'vitest';
+import { createCounters } from '../../base/counters.ts';
+import type { Parts } from '../../node/parts.ts';
+import { VirtualTime } from '../../testing/virtual-time.ts';
+import { Incarnations, recallLives } from './incarnations.ts';
+
+const idOf = (n: number): string => `00000000-0000-4000-8000-${String(n).padStart(12, '0')}`;
+
+it('a member remembers the others, and not all servers that have ever been members', async () => {
+  const clock = new VirtualTime();
+  const stored: Uint8Array[] = [];
+  let newest = 0;
+  const lives = new Incarnations({
+    ...{ clock, counters: createCounters(), identity: { generation: 1 }, strategies: { recallLives } },
+    engine: {
+      getSync: () => undefined,
+      put: async (_: Uint8Array, value: Uint8Array) => void stored.push(value),
+      stats: () => ({ diskFull: false }),
+    },
+    handshake: { knowsFeature: () => false },
+    failures: { room: { wasThere: () => undefined } },
+    topology: () => ({
+      epoch: 1,
+      state: { members: [] },
+      member: (id: string) => (id === idOf(newest) ? { id } : undefined),
+    }),
+  } as unknown as Parts);
+  const sender = { generation: 1, writeMark: 1 };
+  // The record has room for 1024.
+  while (newest < 1100) {
+    newest += 1;
+    lives.hear(idOf(newest), { type: 'lives', sender });
+    clock.advance(2000);
+    lives.tick();
+    await setImmediate();
+  }
+  expect(decodeLivesRecord(stored.at(-1)!).others).toEqual([{ id: idOf(newest), ...sender }]);
+});

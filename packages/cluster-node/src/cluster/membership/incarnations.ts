@@ -1,0 +1,241 @@
+/**
+ * Finds out whether this member's folder is an older copy, or a new one, even after all members were down. Each member stores the
+ * generation of every other member, and its write mark: a number that a member raises on its disk every few seconds while it
+ * acknowledges writes. When two members meet, each tells the other what it has stored about it. A member whose own numbers are
+ * lower has lost writes.
+ *
+ * A member tells its mark only after the mark is durable, so a crash never leaves it behind what others know. And it tells the
+ * mark only to members that have already told it what they stored: otherwise it could overwrite the proof. It tells another member's
+ * generation only once that is durable too, so this message confirms a start (see `start-check.ts`).
+ */
+import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
+import {
+  decodeLivesRecord,
+  encodeLivesRecord,
+  features,
+  type Life,
+  type Lives,
+  type LivesRecord,
+  systemKey,
+} from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
+import type { Handshake } from '../calls/handshake.ts';
+import type { PeerRequests } from '../calls/peer-requests.ts';
+import type { PlacedTopology } from '../topology/places.ts';
+import { UnheardMembers } from './unheard-members.ts';
+
+const livesKey = systemKey('lives');
+const writeEveryMs = 2000;
+
+interface IncarnationsParts extends Uses<'clock' | 'counters' | 'engine' | 'failures' | 'identity'> {
+  readonly handshake: Handshake;
+  readonly peers: PeerRequests;
+  readonly strategies: { readonly recallLives: typeof recallLives };
+  readonly topology: () => PlacedTopology;
+}
+
+/** What earlier lives of this member left. */
+export function recallLives(engine: Pick<StorageEngine, 'getSync'>): LivesRecord {
+  const stored = engine.getSync(livesKey);
+  return stored === undefined ? { writeMark: 0, others: [] } : decodeLivesRecord(stored);
+}
+
+/** Keeps this member's own mark: it never falls. */
+export async function forgetOthers(engine: StorageEngine): Promise<void> {
+  await engine.put(livesKey, encodeLivesRecord({ ...recallLives(engine), others: [] }));
+}
+
+export class Incarnations {
+  readonly #parts: IncarnationsParts;
+  readonly #unheard: UnheardMembers;
+  /** The generations of the others that the folder held at this start. */
+  readonly #foundGenerations: ReadonlyMap<string, number>;
+  /** Durable. */
+  #writeMark: number;
+  /** The highest that any write to the disk said. */
+  #written: number;
+  readonly #others: Map<string, Life>;
+  /** Those that said in this life what they remember of this member. */
+  readonly #judges = new Set<string>();
+  /** The generations of the others that are durable here. */
+  #storedGenerations: ReadonlyMap<string, number>;
+  /** Members that have stored the generation of this life. */
+  readonly #confirmers = new Set<string>();
+  /** This member says nothing of itself until its durable mark is so high. */
+  #firstMarkToTell = Number.POSITIVE_INFINITY;
+  #acknowledged = 0;
+  #heardNews: boolean;
+  #writing = false;
+  #nextWriteAt = 0;
+
+  constructor(parts: IncarnationsParts) {
+    const { engine, identity, strategies } = parts;
+    const { writeMark, others } = strategies.recallLives(engine);
+    this.#parts = parts;
+    this.#unheard = new UnheardMembers(engine, { generation: identity.generation, writeMark });
+    this.#heardNews = this.#unheard.hasChanged;
+    this.#writeMark = writeMark;
+    this.#written = writeMark;
+    this.#others = new Map(others.map(({ id, ...life }) => [id, life]));
+    this.#foundGenerations = this.#generations();
+    this.#storedGenerations = this.#foundGenerations;
+    this.#acknowledged = this.#countAcknowledged();
+  }
+
+  /** Whether this member has heard from the other one, in any life. */
+  knows(member: string): boolean {
+    return this.#others.has(member);
+  }
+
+  /** Whether the member has said what it remembers of this one, or never will. */
+  isJudgedBy(member: string): boolean {
+    return this.#judges.has(member) || this.#isTooOld(member);
+  }
+
+  /** True if the member has stored the generation of this life, or never will. */
+  isConfirmedBy(member: string): boolean {
+    return this.#confirmers.has(member) || this.#isTooOld(member);
+  }
+
+  /** True if the member, now in this generation, has not restarted since the folder last heard of it. */
+  hasKeptRunning(member: string, generation: number | undefined): boolean {
+    return this.#isTooOld(member) || (generation !== undefined && generation === this.#foundGenerations.get(member));
+  }
+
+  /**
+   * Raises the mark, and then begins to tell it with the generation of this life. An older copy reaches any generation if its start fails
+   * often enough, but it does not reach this mark.
+   */
+  announce(): void {
+    this.#written += 1;
+    this.#firstMarkToTell = this.#written;
+    this.#writeNow();
+  }
+
+  /** Tells a member what this one remembers of it, and how far this one has come, unless it would not understand. */
+  tell(member: string): void {
+    const { handshake, identity, peers } = this.#parts;
+    if (!handshake.knowsFeature(member, features.lives, false)) return;
+    const sender = { generation: identity.generation, writeMark: this.#writeMark };
+    const isAnnounced = this.#writeMark >= this.#firstMarkToTell;
+    const mayTell = isAnnounced && this.#judges.has(member) && !this.#unheard.isListed(member);
+    const known = this.#others.get(member);
+    const receiver = known && { ...known, generation: this.#storedGenerations.get(member) ?? 0 };
+    peers.tell(member, { type: 'lives', ...(mayTell && { sender }), ...(receiver && { receiver }) });
+  }
+
+  /** Takes in what a member tells. False: it has heard from this member what is not in this folder. */
+  hear(from: string, { sender, receiver }: Lives): boolean {
+    const isFirst = !this.#judges.has(from);
+    if (isFirst && receiver !== undefined && isAhead(receiver, this.#unheard.since(from))) return false;
+    this.#judges.add(from);
+    if (receiver?.generation === this.#parts.identity.generation) this.#confirmers.add(from);
+    if (sender !== undefined) this.#remember(from, sender);
+    if (isFirst) this.tell(from);
+    if (isFirst && this.#unheard.isListed(from)) this.#writeNow();
+    return true;
+  }
+
+  tick(): void {
+    const now = this.#parts.clock.monotonicMs();
+    if (this.#writing || now < this.#nextWriteAt) return;
+    const acknowledged = this.#countAcknowledged();
+    if (acknowledged === this.#acknowledged && !this.#heardNews) return;
+    this.#nextWriteAt = now + writeEveryMs;
+    void this.#write(acknowledged);
+  }
+
+  /** As it is, to be written anew: what is stored of it is about to go. */
+  restated(): BatchOperation[] {
+    return [{ type: 'put', key: livesKey, value: this.#encoded() }, this.#unheard.restated()];
+  }
+
+  #isTooOld(member: string): boolean {
+    return !this.#parts.handshake.knowsFeature(member, features.lives, false);
+  }
+
+  #generations(): Map<string, number> {
+    return new Map(Array.from(this.#others, ([id, { generation }]) => [id, generation]));
+  }
+
+  /** A start waits for this write. */
+  #writeNow(): void {
+    this.#heardNews = true;
+    this.#nextWriteAt = 0;
+    this.tick();
+  }
+
+  /** Frames may come late: neither number ever falls. */
+  #remember(member: string, { generation, writeMark }: Life): void {
+    if (!this.#others.has(member)) this.#forgetFormer();
+    const known = this.#others.get(member) ?? { generation: 0, writeMark: 0 };
+    if (generation <= known.generation && writeMark <= known.writeMark) return;
+    this.#others.set(member, {
+      generation: Math.max(generation, known.generation),
+      writeMark: Math.max(writeMark, known.writeMark),
+    });
+    this.#heardNews = true;
+    if (generation > known.generation) this.#writeNow();
+  }
+
+  /** The record has room for all members that there can be at a time, but servers may come and go for years. */
+  #forgetFormer(): void {
+    const { topology } = this.#parts;
+    for (const id of this.#others.keys()) if (topology().member(id) === undefined) this.#others.delete(id);
+  }
+
+  async #write(acknowledged: number): Promise<void> {
+    const { engine, failures, identity, topology } = this.#parts;
+    if (acknowledged !== this.#acknowledged) this.#written += 1;
+    const writeMark = this.#written;
+    const generations = this.#generations();
+    this.#acknowledged = acknowledged;
+    this.#heardNews = false;
+    this.#writing = true;
+    const members = topology().state.members.map(({ id }) => id);
+    this.#unheard.update(members.filter((id) => id !== identity.nodeId && !this.#judges.has(id)));
+    // Deletions are acknowledged on a full disk too, and an older folder that lacks them must be noticed.
+    const put = (key: Uint8Array, value: Uint8Array): Promise<void> =>
+      engine.put(key, value, { makesRoom: engine.stats().diskFull });
+    try {
+      const writes = [this.#unheard.store(put), put(livesKey, this.#encoded())] as const;
+      // Both must have ended before the next write begins, also if one fails.
+      await Promise.allSettled(writes);
+      const [released] = await Promise.all(writes);
+      this.#stored(writeMark, generations, released);
+      failures.room.wasThere();
+    } catch (error) {
+      this.#heardNews = true;
+      failures.ofWrite(error);
+    }
+    this.#writing = false;
+    // A start that came meanwhile must not wait for the next tick.
+    if (this.#nextWriteAt === 0) this.tick();
+  }
+
+  /** Tells the members that wait for what is durable now. */
+  #stored(writeMark: number, generations: ReadonlyMap<string, number>, released: readonly string[]): void {
+    const isAnnounced = this.#writeMark < this.#firstMarkToTell && writeMark >= this.#firstMarkToTell;
+    const started = [...generations.keys()].filter((id) => generations.get(id) !== this.#storedGenerations.get(id));
+    this.#writeMark = writeMark;
+    this.#storedGenerations = generations;
+    for (const member of new Set([...started, ...released, ...(isAnnounced ? this.#judges : [])])) this.tell(member);
+  }
+
+  #encoded(): Uint8Array {
+    const others = [...this.#others].map(([id, life]) => ({ id, ...life }));
+    return encodeLivesRecord({ writeMark: this.#written, others });
+  }
+
+  /** Rises with whatever this member gives its word for: data, votes, hints, what was forgotten, the topology. */
+  #countAcknowledged(): number {
+    const { counters, topology } = this.#parts;
+    const { replicaWrites, acceptorPrepares, acceptorAccepts, hintsKept, deletionsPurged } = counters;
+    return replicaWrites + acceptorPrepares + acceptorAccepts + hintsKept + deletionsPurged + topology().epoch;
+  }
+}
+
+/** True if a member that was told nothing since `start` remembers that generation or a later mark: only another folder can have told it. */
+function isAhead(remembered: Life, start: Life): boolean {
+  return remembered.generation >= start.generation || remembered.writeMark > start.writeMark;
+}

@@ -1,0 +1,340 @@
+/**
+ * What this member believes of the others: drives the gossip protocol, carries its messages, and says who is up. With each
+ * exchange it asks what time it is there.
+ *
+ * It also drives the check that this member's folder is no older copy, which must end before the member serves (`start-check.ts`).
+ *
+ * Answers go to the address that the other member knows. So a member that has moved tells its address without being asked.
+ */
+import { type GossipEffect, Gossiper, type GossipMessage, type MemberView } from '@kv/gossip';
+import type { GossipAck, GossipAck2, GossipState, GossipSyn, Lives } from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
+import { ClusterNodeError } from '../../base/errors.ts';
+import type { MemberState } from '../../base/member-state.ts';
+import type { PeerRequests } from '../calls/peer-requests.ts';
+import type { MemberClocks } from '../clocks/member-clocks.ts';
+import { isVacant, type PlacedTopology } from '../topology/places.ts';
+import type { Topology } from '../topology/topology.ts';
+import type { AddressBook } from './address-book.ts';
+import type { Incarnations } from './incarnations.ts';
+import { MemberSearch } from './member-search.ts';
+import { StartCheck } from './start-check.ts';
+
+interface MembershipParts
+  extends Uses<'clock' | 'counters' | 'fatal' | 'faults' | 'identity' | 'log' | 'options' | 'random' | 'self'> {
+  readonly addresses: AddressBook;
+  readonly clocks: MemberClocks;
+  readonly incarnations: Incarnations;
+  readonly membership: Membership;
+  readonly peers: PeerRequests;
+  readonly topology: () => PlacedTopology;
+}
+
+/** A later answer says little of what time it is. */
+const longestRoundTripMs = 5000;
+
+/** Gossip judges only members that it has heard. One that ran before, and stays unheard for so long after this one's start, is down. */
+const unheardForMs = 10_000;
+
+export class Membership {
+  /** Rises whenever {@link stateOf} may return another state for a member. */
+  changes = 0;
+  readonly #parts: MembershipParts;
+  readonly #gossiper: Gossiper;
+  readonly #search: MemberSearch;
+  /** Members that answered the last time that this member began an exchange with them. They know its address. */
+  readonly #answering = new Set<string>();
+  readonly #check: StartCheck;
+  /** Members that count as down until gossip hears of them. */
+  readonly #silent = new Set<string>();
+  /** Where members listened that are none any more: they are still answered. */
+  readonly #former = new Map<string, string>();
+  #silenceEnds = Number.POSITIVE_INFINITY;
+
+  constructor(parts: MembershipParts) {
+    const { addresses, identity, random, self, topology } = parts;
+    const { clusterId, members } = topology().state;
+    const others = members.filter(({ id }) => id !== self);
+    const seeds = others.map(({ id }) => addresses.of(id));
+    const address = addresses.given.own;
+    this.#parts = parts;
+    this.#search = new MemberSearch(parts);
+    this.#check = new StartCheck(
+      parts,
+      others.map(({ id }) => id),
+    );
+    this.#gossiper = new Gossiper(
+      { random, admits: (id) => topology().member(id) !== undefined },
+      { clusterId, id: self, generation: identity.generation, address, status: 'normal', seeds },
+    );
+  }
+
+  /** The topology may have other members now, or tell other addresses of them. */
+  follow(topology: Topology): void {
+    const { addresses, fatal, self } = this.#parts;
+    if (topology.member(self) === undefined) fatal(hasLeft(self));
+    addresses.follow();
+    this.#renewSeeds();
+    const former = this.#gossiper.members().filter(({ id }) => id !== self && topology.member(id) === undefined);
+    for (const { id, address } of former) {
+      this.#former.set(id, address);
+      this.#check.giveUpOn(id);
+      this.#answering.delete(id);
+      this.#execute(this.#gossiper.forget(id));
+    }
+  }
+
+  /** Greets every other member at once: a first round of gossip reaches only some. */
+  start(): void {
+    const { clock, self, topology } = this.#parts;
+    this.#silenceEnds = clock.monotonicMs() + unheardForMs;
+    this.#check.start();
+    for (const { id } of topology().state.members) if (id !== self) this.#greet(id);
+    this.tick();
+  }
+
+  tick(): void {
+    this.#parts.incarnations.tick();
+    this.#parts.addresses.tick();
+    this.#check.advance();
+    // A frame may be lost, and a member of release 0.2.0 confirms a start only in its next answer.
+    for (const member of [...this.#search.guess(), ...this.#check.awaited]) this.#greet(member);
+    if (this.#parts.clock.monotonicMs() >= this.#silenceEnds) this.#giveUpOnUnheard();
+    this.#execute(this.#gossiper.tick(this.#parts.clock.monotonicMs()));
+  }
+
+  /** @param operationId of the frame */
+  receive(from: string, message: GossipSyn | GossipAck | GossipAck2, operationId: number): void {
+    const { clock, peers, incarnations } = this.#parts;
+    const told = message.type === 'gossip-syn' ? undefined : message.states.find(({ id }) => id === from);
+    if (told !== undefined && !this.#allows(told)) return;
+    if (message.type === 'gossip-syn') this.#search.asked(from);
+    if (message.type === 'gossip-ack') {
+      peers.answer(from, operationId, message);
+      this.#answering.add(from);
+      this.#search.end(from);
+    }
+    const effects = this.#gossiper.receive(from, message, clock.monotonicMs());
+    if (told !== undefined && !effects.some(({ type }) => type === 'refused')) this.#hearAddress(told);
+    this.#execute(effects, operationId);
+    if (message.type !== 'gossip-syn' && incarnations.isJudgedBy(from)) this.#check.heard(from);
+  }
+
+  /**
+   * A connection with a member begins. Before it is asked for anything it finds out whether its folder is behind.
+   * @param dialed the address at which the member answered, if this one made the connection
+   */
+  greeted(member: string, dialed: string | undefined): void {
+    const { addresses, fatal, incarnations, self } = this.#parts;
+    // This member has taken the former address of another one, and looked for that one there.
+    if (member === self) return;
+    if (dialed === addresses.given.own) {
+      const found = `${this.#nameOf(member)} listens at ${dialed} already`;
+      return fatal(new ClusterNodeError('ADDRESS_TAKEN', `${found}: start this member with another address`));
+    }
+    if (this.#check.hasStarted) incarnations.tell(member);
+  }
+
+  hear(from: string, message: Lives): void {
+    const { incarnations, fatal, self } = this.#parts;
+    if (incarnations.hear(from, message)) return this.#check.advance();
+    fatal(behind(`others have heard of later writes of member ${self} than its data folder holds`));
+  }
+
+  /** No frame reaches the member at the moment. */
+  unreachable(member: string): void {
+    this.#search.lost(member);
+    // It may be up at another address, and know that this member's folder is behind.
+    if (!this.#check.isOver && this.#search.candidates(member).length === 1) this.#check.giveUpOn(member);
+  }
+
+  /**
+   * Another member did not let this one in, and goes by that epoch. Who is no member by a later epoch than its own has left, and missed
+   * it; by an earlier one it may be yet to join there.
+   */
+  refused(code: string, epoch: number): void {
+    const { topology, fatal, self } = this.#parts;
+    if (code === 'NOT_A_MEMBER' && epoch > topology().epoch) fatal(hasLeft(self));
+  }
+
+  get mayServe(): boolean {
+    return this.#check.isOver;
+  }
+
+  /** See {@link StartCheck.sharesQuorumWith}. */
+  sharesQuorumWith(member: string): boolean {
+    return this.#check.sharesQuorumWith(member);
+  }
+
+  stateOf(member: string): MemberState {
+    if (member === this.#parts.self) return 'alive';
+    if (isVacant(member)) return 'down';
+    return this.viewOf(member)?.liveness ?? (this.#silent.has(member) ? 'down' : 'unheard');
+  }
+
+  viewOf(member: string): MemberView | undefined {
+    return this.#gossiper.member(member);
+  }
+
+  /** Those that a request may be sent to with hope. Who was not heard yet may well be up. */
+  reachable(members: readonly string[]): string[] {
+    return members.filter((member) => this.stateOf(member) !== 'down');
+  }
+
+  /** 0 for a member believed alive, more the less is believed of it: an order in which to ask. */
+  doubtsAbout(member: string): number {
+    return doubts[this.stateOf(member)];
+  }
+
+  /** Where frames for a member go. Empty if it is not known. */
+  addressOf(member: string): string {
+    return this.#search.guessFor(member) ?? (this.#parts.addresses.toDial(member) || (this.#former.get(member) ?? ''));
+  }
+
+  #giveUpOnUnheard(): void {
+    const { incarnations, log, topology } = this.#parts;
+    this.#silenceEnds = Number.POSITIVE_INFINITY;
+    for (const { id: member } of topology().state.members) {
+      if (this.stateOf(member) !== 'unheard' || !incarnations.knows(member)) continue;
+      this.#silent.add(member);
+      this.changes += 1;
+      log.warn('member-down', { member });
+    }
+  }
+
+  /** Whether a member may have the address that it tells. If not, the log says why. */
+  #allows(told: GossipState): boolean {
+    const { id, address } = told;
+    const { addresses, faults } = this.#parts;
+    if (address === addresses.of(id)) return true;
+    const reason = this.#objectionTo(told);
+    if (reason === undefined) return true;
+    faults.met('address-refused', { member: id, address }, { reason });
+    if (addresses.knowsLater(told)) {
+      this.#search.foundOlder(id, address);
+      this.#parts.incarnations.tell(id);
+    }
+    return false;
+  }
+
+  #objectionTo(told: GossipState): string | undefined {
+    const { addresses } = this.#parts;
+    const known = addresses.of(told.id);
+    const isThere = (member: string): boolean => this.stateOf(member) === 'alive' && !this.#search.isLost(member);
+    if (addresses.knowsLater(told)) return `a later start of it has told the address ${known}`;
+    // A second process on a copy of the folder must not cut the member off. Gossip alone may know of a true move already.
+    const view = this.viewOf(told.id);
+    if (view?.address === known && isThere(told.id)) return `it still seems to run at ${known}`;
+    const holder = this.#search.holderOf(told.address);
+    const isTaken = holder !== undefined && isThere(holder);
+    return isTaken ? `${this.#nameOf(holder)} listens there already` : undefined;
+  }
+
+  #hearAddress(told: GossipState): void {
+    const { addresses, log } = this.#parts;
+    const { id: member, address } = told;
+    const before = addresses.of(member);
+    addresses.hear(told);
+    if (address === before) return;
+    log.info('member-moved', { member, address, before });
+    this.#search.end(member);
+    this.#renewSeeds();
+  }
+
+  #renewSeeds(): void {
+    const { addresses, self, topology } = this.#parts;
+    const others = topology().state.members.filter(({ id }) => id !== self);
+    this.#gossiper.setSeeds(others.map(({ id }) => addresses.of(id)));
+  }
+
+  #nameOf(member: string): string {
+    return this.#parts.topology().member(member)?.name ?? member;
+  }
+
+  #greet(member: string): void {
+    const { clusterId, nodeId, generation } = this.#parts.identity;
+    const digests = [{ id: nodeId, generation, heartbeat: 0 }];
+    this.#send(member, { type: 'gossip-syn', clusterId, digests, suspects: [] });
+  }
+
+  /** @param operationId of the frame that they come of */
+  #execute(effects: readonly GossipEffect[], operationId = 0): void {
+    for (const effect of effects) this.#carryOutOne(effect, operationId);
+  }
+
+  #carryOutOne(effect: GossipEffect, operationId: number): void {
+    const { addresses, log, fatal, counters, faults, identity, self, topology } = this.#parts;
+    if (effect.type !== 'send') this.changes += 1;
+    switch (effect.type) {
+      case 'send': {
+        const { members } = topology().state;
+        const to = effect.to ?? members.find(({ id }) => addresses.of(id) === effect.address)?.id;
+        if (to !== undefined && to !== self) this.#send(to, effect.message, operationId);
+        return;
+      }
+      case 'generation-conflict': {
+        const found = `member ${self} started with generation ${identity.generation}`;
+        return fatal(behind(`${found}, but others have seen its generation ${effect.seen}`));
+      }
+      case 'refused': {
+        const { from, reason, detail } = effect;
+        counters.framesRefused += 1;
+        return faults.met('gossip-refused', { from, reason }, { detail });
+      }
+      case 'member-joined':
+      case 'member-alive':
+      case 'member-restarted':
+      case 'member-suspected':
+      case 'member-down': {
+        const { id: member, generation } = effect.member;
+        return log[effect.type === 'member-down' ? 'warn' : 'info'](effect.type, { member, generation });
+      }
+      default:
+    }
+  }
+
+  /** @param operationId for an ack: that of the frame that it answers */
+  #send(to: string, message: GossipMessage, operationId = 0): void {
+    const { addresses, clock, clocks, peers } = this.#parts;
+    if (message.type === 'gossip-ack2') return peers.tell(to, message);
+    // Before the answer: with that, whoever starts may serve.
+    this.#parts.incarnations.tell(to);
+    if (message.type === 'gossip-ack') {
+      const wallMs = Math.max(0, Math.trunc(clocks.offsets.toldMs()));
+      return peers.tell(to, { ...message, wallMs }, { operationId });
+    }
+    // A member that is sought at another address may withhold the address of this one.
+    const mayLackAddress = addresses.hasMoved || this.#search.guessFor(to) !== undefined;
+    if (!this.#answering.delete(to) && mayLackAddress) this.#tellAddress(to);
+    const sentAt = clock.monotonicMs();
+    const answered = ({ wallMs }: GossipAck): void =>
+      clocks.offsets.heard({ member: to, sentAt, receivedAt: clock.monotonicMs(), wallMs });
+    const deadline = sentAt + longestRoundTripMs;
+    peers.ask({ to, keyspaceId: 0, message, deadline, answered, failed: () => undefined });
+  }
+
+  /** Every version takes in the last message of an exchange, also without the two before it. */
+  #tellAddress(to: string): void {
+    const { identity, peers, self } = this.#parts;
+    const own = this.viewOf(self);
+    if (own === undefined) return;
+    peers.tell(to, { type: 'gossip-ack2', clusterId: identity.clusterId, states: [own], suspects: [] });
+  }
+}
+
+const doubts: Readonly<Record<MemberState, number>> = { alive: 0, unheard: 1, suspect: 2, down: 3 };
+
+export function hasLeft(self: string): ClusterNodeError {
+  return new ClusterNodeError(
+    'LEFT',
+    `member ${self} has left the cluster, or was declared lost: delete its folder, unless the cluster lacks data that it had`,
+  );
+}
+
+function behind(proof: string): ClusterNodeError {
+  return new ClusterNodeError(
+    'GENERATION_BEHIND',
+    `${proof}: the folder was emptied or replaced by an older copy, so writes that the member acknowledged are missing. Put ` +
+      'the original folder back; until then the other members go on without this one',
+  );
+}

@@ -1,0 +1,42 @@
+/** A member is dead, its host does not answer, and the others have restarted since: gossip has never heard of it. */
+import { setImmediate } from 'node:timers/promises';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { TestCluster } from '../../testing/test-cluster.ts';
+import type { TestMember } from '../../testing/test-member.ts';
+
+let cluster: TestCluster;
+let a: TestMember;
+beforeEach(async () => {
+  const keyspaces = [{ name: 'strong', replicas: 3, mode: 'strong' }] as const;
+  cluster = await TestCluster.start({
+    turn: () => setImmediate(),
+    keyspaces,
+    options: { repairIntervalMs: 86_400_000 },
+  });
+  const [, b, dead] = cluster.members as [TestMember, TestMember, TestMember];
+  a = cluster.members[0]!;
+  await cluster.elapse(500);
+  await cluster.kill(b);
+  await cluster.change(a, 'key', 'value');
+  for (const member of [a, dead]) await cluster.kill(member);
+  for (const member of [a, b]) await cluster.restart(member);
+  await cluster.elapseUntil(() => a.node!.ready && b.node!.ready);
+});
+afterEach(() => cluster.close());
+
+it('a strong read with little time does not spend all of it on that member, although the other two disagree', async () => {
+  expect(await cluster.get(a, 'key', { keyspace: 'strong', timeoutMs: 600 })).toMatchObject({ outcome: 'found' });
+});
+
+it('the member soon counts as down, so that no request waits for it, and as alive when it is back', async () => {
+  const dead = cluster.members[2]!;
+  const answerOfDead = async (): Promise<string | undefined> => {
+    const { receipt } = await cluster.put(a, 'key', 'value', { w: 3, timeoutMs: 400 });
+    return receipt.replicas.find(({ replica }) => replica === dead.id)?.answer;
+  };
+  await cluster.elapse(10_000);
+  expect(await answerOfDead()).toBe('down');
+  await cluster.restart(dead);
+  await cluster.elapse(500);
+  expect(await answerOfDead()).toBe('applied');
+});

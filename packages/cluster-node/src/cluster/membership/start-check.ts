@@ -1,0 +1,134 @@
+/**
+ * Decides when a member that has started may serve. Its folder may be an older copy, and only other members can know that.
+ *
+ * 1. The others say what they remember of this member. If one remembers more than the folder holds, the member stops.
+ * 2. The member raises its write mark, and tells it with its generation. The others store both, and confirm that. From then on they
+ *    recognise every copy of the folder from before this start.
+ *
+ * Each step needs a majority of the members, this one included, and waits briefly for the rest. Two such majorities may have only this
+ * member in common, so the first step waits longer if the missing members could be the only witnesses of a later start.
+ *
+ * No wait is endless, because a cluster must come back without members that are lost. A member that serves without a majority shares
+ * quorums only with members that have taken both steps. A witness that returns still stops it (see `unheard-members.ts`).
+ */
+import type { Uses } from '../../base/basics.ts';
+import { type PlacedTopology, settledOthers } from '../topology/places.ts';
+import type { Incarnations } from './incarnations.ts';
+import type { Membership } from './membership.ts';
+
+interface StartCheckParts extends Uses<'clock' | 'identity' | 'log' | 'options' | 'self'> {
+  readonly incarnations: Incarnations;
+  readonly membership: Membership;
+  readonly topology: () => PlacedTopology;
+}
+
+export class StartCheck {
+  readonly #parts: StartCheckParts;
+  /** Members that were neither heard nor found unreachable yet. */
+  readonly #ungreeted: Set<string>;
+  /** Members that have answered themselves, and have said what they remember. */
+  readonly #judges = new Set<string>();
+  readonly #unreachable = new Set<string>();
+  /** `unconfirmed`: the member serves, but no majority has stored its start yet. */
+  #step: 'hearing' | 'confirming' | 'unconfirmed' | 'over' = 'hearing';
+  /** In monotonic milliseconds; `undefined`: the member has not started. */
+  #startedAt: number | undefined;
+
+  constructor(parts: StartCheckParts, others: readonly string[]) {
+    this.#parts = parts;
+    this.#ungreeted = new Set(others);
+  }
+
+  get hasStarted(): boolean {
+    return this.#startedAt !== undefined;
+  }
+
+  /** Once true, it stays true. */
+  get isOver(): boolean {
+    return this.#step === 'unconfirmed' || this.#step === 'over';
+  }
+
+  /** True if this member may count the other one's answers, and answer its requests. */
+  sharesQuorumWith(member: string): boolean {
+    const { incarnations } = this.#parts;
+    return incarnations.isJudgedBy(member) && (this.#step !== 'unconfirmed' || incarnations.isConfirmedBy(member));
+  }
+
+  /** Members to greet again, because they have not taken the present step. Gossip alone may take seconds to come round to them. */
+  get awaited(): string[] {
+    const { incarnations, options } = this.#parts;
+    if (this.#step === 'hearing') return this.#waitedMs < options.greetingMs ? [] : [...this.#ungreeted];
+    const isAwaited = (member: string): boolean =>
+      !incarnations.isConfirmedBy(member) && !this.#unreachable.has(member);
+    return this.#step === 'confirming' ? [...this.#judges].filter(isAwaited) : [];
+  }
+
+  start(): void {
+    this.#startedAt = this.#parts.clock.monotonicMs();
+  }
+
+  /** The member has answered by gossip, and has said what it remembers. */
+  heard(member: string): void {
+    this.#ungreeted.delete(member);
+    this.#unreachable.delete(member);
+    this.#judges.add(member);
+    this.advance();
+  }
+
+  /** The member cannot be reached, or has left. */
+  giveUpOn(member: string): void {
+    this.#ungreeted.delete(member);
+    this.#unreachable.add(member);
+    this.advance();
+  }
+
+  /** Takes the steps that are due. To be called when time has passed, or a member has said something. */
+  advance(): void {
+    if (this.#step === 'over' || this.#startedAt === undefined) return;
+    const { identity, incarnations, log, options } = this.#parts;
+    const waitedMs = this.#waitedMs;
+    const waitsForAll = waitedMs < options.greetingMs;
+    if (waitsForAll && this.#ungreeted.size > 0) return;
+    // Founders start one after the other, and a new member has no earlier start.
+    const isFirstStart = identity.generation === 1;
+    const isLate = waitedMs >= options.confirmationMs;
+    if (this.#step === 'hearing') {
+      if (!isFirstStart && !this.#hasHeardEnough() && !isLate) return;
+      this.#step = 'confirming';
+      incarnations.announce();
+    }
+    const confirmed = [...this.#judges].filter((member) => incarnations.isConfirmedBy(member));
+    if (isFirstStart || (this.#areMajority(confirmed) && !(waitsForAll && this.awaited.length > 0))) {
+      this.#step = 'over';
+    } else if (isLate && this.#step === 'confirming') {
+      this.#step = 'unconfirmed';
+      log.warn('start-not-confirmed', { generation: identity.generation, confirmations: confirmed.length });
+    }
+  }
+
+  get #waitedMs(): number {
+    return this.#startedAt === undefined ? 0 : this.#parts.clock.monotonicMs() - this.#startedAt;
+  }
+
+  #hasHeardEnough(): boolean {
+    const { incarnations, log, membership, options, self, topology } = this.#parts;
+    if (!this.#areMajority([...this.#judges])) return false;
+    const others = settledOthers(topology().state, self);
+    const missing = others.filter((member) => !this.#judges.has(member));
+    // Unless the missing members and this one are a majority, one of the judges has stored every confirmed start.
+    if (missing.length === 0 || !this.#areMajority(missing)) return true;
+    // A judge that has been running all the time was told of every start, unless it was cut off.
+    const hasKeptRunning = (member: string): boolean =>
+      this.#judges.has(member) && incarnations.hasKeptRunning(member, membership.viewOf(member)?.generation);
+    if (others.some(hasKeptRunning)) return true;
+    if (this.#waitedMs < options.witnessMs) return false;
+    log.warn('start-without-witness', { missing: missing.map((member) => topology().member(member)?.name).join(', ') });
+    return true;
+  }
+
+  /** Members that own nothing yet do not count: they may never start, and know nothing of earlier starts. */
+  #areMajority(members: readonly string[]): boolean {
+    const others = settledOthers(this.#parts.topology().state, this.#parts.self);
+    return 2 * (others.filter((other) => members.includes(other)).length + 1) > others.length + 1;
+  }
+}

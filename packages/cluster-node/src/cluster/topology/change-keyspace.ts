@@ -1,0 +1,197 @@
+/** What a change of a keyspace makes of the topology: the next epoch, or why there is none. */
+import { type Copies, murmur3 } from '@kv/hash-ring';
+import { changeIdAt, changeIdMs, type KeyspaceChange, type TopologyKeyspace, type TopologyState } from '@kv/wire';
+import { RequestError } from '../../base/errors.ts';
+import { centresOf, copiesOf, nameOfCopies, withCentres } from './data-centres.ts';
+import { keyspaceFaults, keyspaceOf, type NamedKeyspace, ownersOnly } from './keyspace-settings.ts';
+import { resized, still } from './next-ring.ts';
+import { stayingOwners } from './places.ts';
+import { isRestoring } from './restoring-name.ts';
+
+/** Every keyspace costs each member a hash tree in each of its partitions. */
+export const maxKeyspaces = 64;
+/** Temporary keyspaces of restores come on top, so that a full cluster can be restored too. */
+const maxRestoring = 8;
+/** Changes that are recognised when they are tried again. */
+const rememberedChanges = 16;
+const defaultReplicas = 3;
+/** Ranges that a topology can name while they move. */
+export const maxRanges = 65_536;
+
+/**
+ * @param id of the change: if this topology has it already, the very same topology comes back
+ * @throws RequestError KEYSPACE_EXISTS, UNKNOWN_KEYSPACE, INVALID_KEYSPACE, KEYSPACE_FIXED, KEYSPACE_RESIZING, TOO_MANY_KEYSPACES;
+ *   OPERATION_FORGOTTEN where it may have been made already
+ */
+export function changeKeyspace(state: TopologyState, id: string, change: KeyspaceChange): TopologyState {
+  if (state.changes.includes(id)) return state;
+  const next = { ...state, epoch: state.epoch + 1, changes: remembering(state.changes, id) };
+  switch (change.kind) {
+    case 'create':
+      return created(next, change);
+    case 'alter':
+      return altered(state, next, change);
+    case 'drop': {
+      const dropped = keyspaceNamed(state, change.name);
+      const left = state.keyspaces.filter((keyspace) => keyspace !== dropped);
+      return withKeyspaces(next, left);
+    }
+    case 'rename':
+      return renamed(next, change);
+  }
+}
+
+/** `undefined`: nothing is said of them. */
+function copiesAsked({ replicas, spread }: KeyspaceChange & { kind: 'create' | 'alter' }): Copies | undefined {
+  return spread === undefined ? replicas : Object.fromEntries(spread.map((each) => [each.dataCentre, each.copies]));
+}
+
+/** Forgets where copies of those were to be that are none any more. */
+function withKeyspaces(next: TopologyState, keyspaces: readonly TopologyKeyspace[]): TopologyState {
+  const { elastic } = next;
+  if (elastic === undefined) return { ...next, keyspaces };
+  const spread = elastic.spread.filter(({ keyspaceId }) => keyspaces.some(({ id }) => id === keyspaceId));
+  return { ...next, keyspaces, elastic: { ...elastic, spread } };
+}
+
+/**
+ * The lowest id is forgotten first. So whatever was forgotten is below all that is remembered, and what is below that is
+ * refused, for it may have been made.
+ */
+function remembering(changes: readonly string[], id: string): string[] {
+  const remembered = [...changes, id].sort(byTime).slice(-rememberedChanges);
+  if (remembered.includes(id)) return remembered;
+  const message = `${rememberedChanges} changes with later ids than ${id} were made, so nobody knows whether this one was made`;
+  throw new RequestError('OPERATION_FORGOTTEN', `${message}: look at the keyspaces to find out`);
+}
+
+/** Ids without a time are from before release 0.1.0: they are forgotten first. */
+function byTime(a: string, b: string): number {
+  const difference = (changeIdMs(a) ?? -1) - (changeIdMs(b) ?? -1);
+  return difference === 0 ? Number(a > b) - Number(a < b) : difference;
+}
+
+function created(next: TopologyState, change: KeyspaceChange & { kind: 'create' }): TopologyState {
+  const { elastic, keyspaces, nextKeyspaceId, partitions } = next;
+  const { name, settings } = change;
+  if (keyspaces.some((keyspace) => keyspace.name === name)) {
+    throw new RequestError('KEYSPACE_EXISTS', `there is a keyspace ${name} already`);
+  }
+  checkRoom(keyspaces, name);
+  // Somebody may be about to join or leave, which was allowed for the keyspaces that there were.
+  if (elastic !== undefined && partitions * (keyspaces.length + 1) > maxRanges) {
+    const found = `a cluster of ${partitions} partitions whose members come and go`;
+    throw new RequestError('TOO_MANY_KEYSPACES', `${found} has at most ${keyspaces.length} keyspaces: drop one first`);
+  }
+  const copies = copiesAsked(change);
+  const asked = { name, replicas: copies ?? Math.min(defaultReplicas, stayingOwners(next).length), ...settings };
+  checkFaults(faultsOf(asked, next));
+  return {
+    ...next,
+    keyspaces: [...keyspaces, keyspaceOf(asked, nextKeyspaceId, next.epoch)],
+    nextKeyspaceId: nextKeyspaceId + 1,
+    ...(typeof copies === 'object' && { elastic: withCentres(elastic ?? still, nextKeyspaceId, copies) }),
+  };
+}
+
+/** @throws RequestError TOO_MANY_KEYSPACES if a keyspace of this name does not fit beside the others */
+function checkRoom(others: readonly TopologyKeyspace[], name: string): void {
+  const restoring = others.filter(isRestoring).map((each) => each.name);
+  if (!isRestoring({ name }) && others.length - restoring.length >= maxKeyspaces) {
+    throw new RequestError('TOO_MANY_KEYSPACES', `a cluster has at most ${maxKeyspaces} keyspaces: drop one first`);
+  }
+  if (others.length >= maxKeyspaces + maxRestoring) {
+    const found = `restores have left too many temporary keyspaces, such as ${restoring[0]}`;
+    throw new RequestError('TOO_MANY_KEYSPACES', `${found}: drop those that no running restore uses`);
+  }
+}
+
+function faultsOf(asked: NamedKeyspace, state: TopologyState): string[] {
+  const members = stayingOwners(state);
+  const faults = keyspaceFaults(asked, members);
+  const isOfOthers = faults.length > 0 && members.length < state.members.length;
+  return isOfOthers ? [...faults, 'servers that have no part of the data yet, or are to leave, do not count'] : faults;
+}
+
+/** The mode and the conflict rule of a keyspace cannot change, because its data depends on them. */
+function altered(state: TopologyState, next: TopologyState, change: KeyspaceChange & { kind: 'alter' }): TopologyState {
+  const { name, settings } = change;
+  const keyspace = keyspaceNamed(state, name);
+  for (const field of ['mode', 'conflict'] as const) {
+    const present = keyspace[field];
+    const wanted = settings[field] ?? present;
+    if (wanted === present) continue;
+    const found = `the ${field} of keyspace ${name} is ${present} and cannot be changed to ${wanted}`;
+    throw new RequestError('KEYSPACE_FIXED', `${found}: create another keyspace`);
+  }
+  const { ttlMs: before, ...kept } = keyspace;
+  // Older versions stored `sloppy: true` for keyspaces with siblings, where it never had an effect.
+  const { sloppy = kept.sloppy && !ownersOnly(kept) } = settings;
+  const { readLevel = kept.readLevel, writeLevel = kept.writeLevel } = settings;
+  const { compressed = kept.compressed, ttlMs = before } = settings;
+  const asked = { ...kept, sloppy, readLevel, writeLevel, compressed, ...(ttlMs && { ttlMs }) };
+  const changed = { ...next, keyspaces: replaced(next, { ...asked, since: next.epoch }) };
+  const copies = copiesAsked(change);
+  if (copies === undefined || nameOfCopies(copies) === nameOfCopies(copiesOf(state, keyspace))) {
+    const replicas = centresOf(state, keyspace) ?? keyspace.replicas;
+    checkFaults(keyspaceFaults({ ...asked, replicas }, state.members));
+    return changed;
+  }
+  checkFaults(faultsOf({ ...asked, replicas: copies }, state));
+  return resized(state, changed, keyspace.id, copies);
+}
+
+/** Its data stays under its id, so that what is written to the keyspace that had the name before can never mix with it. */
+function renamed(next: TopologyState, change: KeyspaceChange & { kind: 'rename' }): TopologyState {
+  const { name, to, replaces } = change;
+  const known = keyspaceNamed(next, name);
+  const keyspace = { ...known, name: to, sloppy: known.sloppy && !ownersOnly(known) };
+  checkFaults(keyspaceFaults({ ...keyspace, replicas: centresOf(next, known) ?? known.replicas }, next.members));
+  const before = next.keyspaces.find((other) => other.name === to && other !== known);
+  if (before && !replaces) throw new RequestError('KEYSPACE_EXISTS', `there is a keyspace ${to} already`);
+  const left = replaced(next, keyspace).filter((each) => each !== before);
+  checkRoom(
+    left.filter((each) => each !== keyspace),
+    to,
+  );
+  return withKeyspaces(next, left);
+}
+
+function keyspaceNamed({ keyspaces }: TopologyState, name: string): TopologyKeyspace {
+  const keyspace = keyspaces.find((candidate) => candidate.name === name);
+  if (keyspace !== undefined) return keyspace;
+  throw new RequestError('UNKNOWN_KEYSPACE', `there is no keyspace ${JSON.stringify(name)}`);
+}
+
+function replaced({ keyspaces }: TopologyState, changed: TopologyKeyspace): TopologyKeyspace[] {
+  return keyspaces.map((keyspace) => (keyspace.id === changed.id ? changed : keyspace));
+}
+
+function checkFaults(faults: readonly string[]): void {
+  if (faults.length > 0) throw new RequestError('INVALID_KEYSPACE', faults.join('; '));
+}
+
+const utf8 = new TextEncoder();
+/** The prefixes of three hashes, each with 8 hexadecimal digits: enough for the 19 digits of an id. */
+const hashes = [1, 2, 3];
+
+/**
+ * Returns the id under which the topology remembers a change. It is made from the id that the client chose, from the time in this id, and
+ * from the change itself. So if a client uses an id for two different changes, the second is not taken for the first.
+ * @param ms the time of `id`
+ */
+export function rememberedId(id: string, ms: number, change: KeyspaceChange): string {
+  const asked = JSON.stringify([id, change], inOrder);
+  const digits = hashes.map((hash) =>
+    murmur3(utf8.encode(`${hash}${asked}`))
+      .toString(16)
+      .padStart(8, '0'),
+  );
+  return changeIdAt(ms, digits.join('').slice(0, 19));
+}
+
+/** Sorts the fields of an object, so that equal changes have equal texts. */
+function inOrder(_key: string, value: unknown): unknown {
+  const isRecord = typeof value === 'object' && value !== null && !Array.isArray(value);
+  return isRecord ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value;
+}

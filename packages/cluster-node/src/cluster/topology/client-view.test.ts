@@ -1,0 +1,51 @@
+import { describe, expect, it } from 'vitest';
+import { clientView, clientViewWithSpread, levelOf } from './client-view.ts';
+import { firstTopology } from './first-topology.ts';
+import { still } from './next-ring.ts';
+
+const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
+const first = firstTopology({
+  clusterId: idOf(0),
+  partitions: 8,
+  members: [1, 2, 3].map((n) => ({ id: idOf(n), name: `m${n}`, address: `m:${n}` })),
+  keyspaces: [{ id: 1, name: 'default', replicas: 1 }],
+});
+
+describe('the topology for clients', () => {
+  it('is the one that there is as long as nothing moved', () => {
+    expect(clientView(first)).toEqual(first);
+  });
+
+  it('has no parts, and names for partitions that move the owner before', () => {
+    const ringBefore = first.owners.map((owner) => (owner + 1) % 3);
+    const moving = [{ partition: 2, keyspaceId: 1, owners: [0] }];
+    const seen = clientView({ ...first, access: [], elastic: { ...still, moving, ringBefore } });
+    const owners = first.owners.map((owner, partition) => (partition === 2 ? ringBefore[2] : owner));
+    expect(seen).toEqual({ ...first, owners });
+    expect(Object.keys(clientView({ ...first, access: [] }))).not.toContain('access');
+  });
+
+  it('has the copies by data centre for a client that asks, and nothing else of the parts', () => {
+    const spread = [{ keyspaceId: 1, dataCentre: 'berlin', copies: 1 }];
+    const seen = clientViewWithSpread({ ...first, access: [], elastic: { ...still, spread, wanted: 4 } });
+    expect(seen).toEqual({ ...first, elastic: { ...still, spread } });
+  });
+});
+
+describe('how many replicas a client asks for', () => {
+  const keyspace = { ...first.keyspaces[0]!, replicas: 5, since: 5 };
+  const resized = { ...first, epoch: 6, keyspaces: [keyspace], elastic: still };
+
+  it.each([
+    [4, 1, 'quorum'],
+    [4, 7, 'all'],
+    [4, 4, undefined],
+    [5, 1, undefined],
+    [5, 3, 'quorum'],
+    [5, 5, 'all'],
+    [5, 7, undefined],
+    [7, 3, undefined],
+  ])('by epoch %i, %i, means the level %s', (epoch, asked, level) => {
+    expect(levelOf(asked, epoch, keyspace, resized)).toBe(level);
+  });
+});

@@ -1,0 +1,17 @@
+/** Racks and data centres: groups of members that can fail together. */
+import type { TopologyMember } from '@kv/wire';
+
+/** Returns a name that is the same for exactly the members of one group. */
+export type DomainOf = (member: TopologyMember) => string;
+
+export const dataCentreOf: DomainOf = ({ dataCentre = '' }) => dataCentre;
+
+/** As on the ring, a member without a rack is a rack of its own, and racks of two data centres differ even if their names do not. */
+export const rackOf: DomainOf = ({ id, rack, dataCentre = '' }) =>
+  rack === undefined ? id : JSON.stringify([dataCentre, rack]);
+
+/** The number of these members in the group that has the most of them. */
+export function largestShare(members: readonly TopologyMember[], domainOf: DomainOf): number {
+  const domains = members.map(domainOf);
+  return Math.max(0, ...domains.map((domain) => domains.filter((other) => other === domain).length));
+}

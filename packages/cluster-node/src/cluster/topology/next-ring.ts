@@ -1,0 +1,155 @@
+/** Computes the ring after a member joins or leaves, the number of copies on this ring, and the ranges that have to move. */
+import { allocateInSteps, type Copies, type Ring, ringOf } from '@kv/hash-ring';
+import { type Elastic, type MovingRange, type TopologyMember, type TopologyState, vacant } from '@kv/wire';
+import { RequestError } from '../../base/errors.ts';
+import { numberOfRange } from '../../base/range.ts';
+import type { Steps } from '../../base/time-slices.ts';
+import { centresOf, countCopies, maxCopiesOf, withCentres } from './data-centres.ts';
+import { copiesWanted, stayingOwners } from './places.ts';
+import { RingTopology } from './ring-topology.ts';
+
+/** The part of a topology about moves, if nothing has ever moved. */
+export const still: Elastic = {
+  moving: [],
+  leaving: [],
+  votersBefore: [],
+  former: [],
+  ringBefore: [],
+  paused: false,
+  spread: [],
+  wanted: 0,
+};
+
+/** How many copies a keyspace gets by itself, at most. */
+const enough = 3;
+
+/**
+ * The last owner table and its input. To compute a table takes long. If the voters agree on another change meanwhile, the change of the
+ * ring is tried again, and must be quicker than the first time.
+ */
+let last: { readonly from: string; readonly owners: readonly number[] } = { from: '', owners: [] };
+
+/**
+ * The owner table for all members that own something, and for members that `isReady` accepts and that are not to leave. It changes as
+ * little of the present table as it can.
+ * @param membersBefore the same members in the same order, with the weights by which the present table was made
+ */
+export function* ownersInSteps(
+  state: TopologyState,
+  isReady: (member: string) => boolean = () => true,
+  membersBefore: readonly TopologyMember[] = state.members,
+): Steps<readonly number[]> {
+  const { members, owners, partitions, keyspaces } = state;
+  const having = new Set(owners);
+  const copies = maxCopiesOf(keyspaces.map((keyspace) => centresOf(state, keyspace) ?? keyspace.replicas));
+  const staying = stayingOwners(state, isReady);
+  const able = members.filter((member, index) => having.has(index) || staying.includes(member));
+  const before = membersBefore.filter((_, index) => having.has(index));
+  const table = owners.map((owner) => before.indexOf(membersBefore[owner] as TopologyMember));
+  // A member that is to leave keeps its part until there are enough others: one that joined may be yet to start.
+  const servers = staying.length < countCopies(copies) ? able : staying;
+  const from = JSON.stringify([members.map(({ id }) => id), servers, copies, before, table]);
+  if (last.from !== from) {
+    const ring = yield* allocateInSteps({ servers, partitions, copies, previous: ringOf(before, table) });
+    last = { from, owners: ownerTable(ring, members) };
+  }
+  return last.owners;
+}
+
+/** The owner of each partition, as a number in the list of members. */
+export function ownerTable(ring: Ring, members: readonly TopologyMember[]): number[] {
+  const places = new Map(members.map(({ id }, index) => [id, index]));
+  return Array.from({ length: ring.partitions }, (_, partition) => places.get(ring.ownerOf(partition).id) ?? 0);
+}
+
+/**
+ * The next epoch. Ranges whose copies are not where its owner table says are listed as moving.
+ * @param changed the fields that differ from `state`: the owner table, or the number of copies
+ */
+export function withRing(
+  state: TopologyState,
+  changed: Partial<TopologyState>,
+): TopologyState & { readonly elastic: Elastic } {
+  const next = { ...state, ...changed, epoch: state.epoch + 1 };
+  const { elastic = still, owners } = next;
+  const topology = new RingTopology(state);
+  const goal = new RingTopology({ ...next, elastic: { ...elastic, moving: [] } });
+  const places = new Map(state.members.map(({ id }, index) => [id, index]));
+  const known = new Map((state.elastic ?? still).moving.map((range) => [numberOfRange(range), range]));
+  const moving = state.keyspaces.flatMap((keyspace) =>
+    owners.flatMap((__, partition): MovingRange[] => {
+      const range = { partition, keyspaceId: keyspace.id };
+      const before = known.get(numberOfRange(range));
+      if (before !== undefined) return [before];
+      const present = topology.owners(keyspace, partition);
+      const wanted = goal.goal(keyspace, partition);
+      if (wanted.length === present.length && wanted.every((member) => present.includes(member))) return [];
+      return [{ ...range, owners: present.map((member) => places.get(member) ?? vacant) }];
+    }),
+  );
+  const ringBefore = elastic.moving.length === 0 ? state.owners : elastic.ringBefore;
+  return { ...next, elastic: { ...elastic, moving, ringBefore: moving.length === 0 ? [] : ringBefore } };
+}
+
+/**
+ * Returns the next epoch, in which a keyspace begins to get another number of copies. Each range gets or gives up one copy after the other.
+ * Until all ranges are done, the keyspace has the higher of both numbers, and requests count the copies that their range has.
+ * @param next the topology with all other changes; the keyspace still has its old number of copies there
+ * @throws RequestError KEYSPACE_RESIZING
+ */
+export function resized(state: TopologyState, next: TopologyState, id: number, copies: Copies): TopologyState {
+  const { elastic = still, keyspaces } = next;
+  const replicas = countCopies(copies);
+  const before = keyspaces.find((keyspace) => keyspace.id === id)?.replicas ?? replicas;
+  const { resizing, ...rest } = withCentres(elastic, id, copies);
+  const other = resizing?.keyspaceId === id ? undefined : resizing;
+  if (replicas < before && other !== undefined) {
+    const name = keyspaces.find((keyspace) => keyspace.id === other.keyspaceId)?.name ?? 'another keyspace';
+    const found = `copies of ${name} are still being given up`;
+    throw new RequestError('KEYSPACE_RESIZING', `${found}: try again when that is over`);
+  }
+  const lowered = replicas < before ? { keyspaceId: id, replicas, before } : other;
+  const changed = withRing(state, {
+    ...next,
+    keyspaces: keyspaces.map((one) => (one.id === id ? { ...one, replicas: Math.max(before, replicas) } : one)),
+    elastic: { ...rest, ...(lowered !== undefined && { resizing: lowered }) },
+  });
+  // If the copies to be given up were lost before, no range has to move, and the change is complete at once.
+  return settled(changed);
+}
+
+/** Gives each keyspace whose copies are all in place the number of replicas that it was to get. */
+export function settled(state: TopologyState): TopologyState {
+  const { elastic = still, epoch, owners } = state;
+  const { moving, resizing, ...rest } = elastic;
+  const isMoving = (id: number): boolean => moving.some(({ keyspaceId }) => keyspaceId === id);
+  const most = new Set(owners).size;
+  const keyspaces = state.keyspaces.map((keyspace) => {
+    if (isMoving(keyspace.id)) return keyspace;
+    // The members that were to get the other copies may have left before they got them.
+    const wanted = copiesWanted(state, keyspace);
+    // A data centre gets its copies again once it has servers.
+    const replicas = centresOf(state, keyspace) === undefined ? Math.min(wanted, most) : wanted;
+    return replicas === keyspace.replicas ? keyspace : { ...keyspace, replicas, since: epoch };
+  });
+  const unsettled = resizing && isMoving(resizing.keyspaceId) && { resizing };
+  return { ...state, keyspaces, elastic: { ...rest, moving, ...unsettled } };
+}
+
+/**
+ * Computes the ring of all members that stay, and that own something or are ready, and the number of copies of each keyspace on this ring.
+ * It runs in short steps, because this takes long.
+ */
+export function* growRing(
+  state: TopologyState,
+  isReady: (member: string) => boolean = () => true,
+): Steps<Pick<TopologyState, 'owners' | 'keyspaces'>> {
+  const before = new Set(state.owners).size;
+  const after = Math.max(before, Math.min(stayingOwners(state, isReady).length, enough));
+  // A cluster that began with one or two servers has too few copies: each server that comes brings one more, up to three.
+  const keyspaces = state.keyspaces.map((keyspace) => {
+    const isSmall = keyspace.replicas === before && before < enough && centresOf(state, keyspace) === undefined;
+    return isSmall ? { ...keyspace, replicas: after } : keyspace;
+  });
+  return { owners: yield* ownersInSteps({ ...state, keyspaces }, isReady), keyspaces };
+}

@@ -1,0 +1,80 @@
+import { type MovingRange, type TopologyState, vacant } from '@kv/wire';
+import { describe, expect, it } from 'vitest';
+import { numberOfRange } from '../../base/range.ts';
+import { firstTopology } from './first-topology.ts';
+import { still } from './next-ring.ts';
+import { idOfVacant, isVacant, settledOthers } from './places.ts';
+import { RingTopology } from './ring-topology.ts';
+
+const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
+const first = firstTopology({
+  clusterId: idOf(0),
+  partitions: 16,
+  members: [1, 2, 3, 4, 5].map((n) => ({ id: idOf(n), name: `m${n}`, address: `m:${n}` })),
+  keyspaces: [
+    { id: 1, name: 'default', replicas: 3 },
+    { id: 2, name: 'other', replicas: 3 },
+  ],
+});
+const [keyspace, other] = first.keyspaces as [(typeof first.keyspaces)[0], (typeof first.keyspaces)[0]];
+
+/** The topology in which the copies of partition 5 of `default` lie there. */
+function moving(owners: readonly number[], step?: MovingRange['step']): TopologyState {
+  const range = { partition: 5, keyspaceId: 1, owners, ...(step && { step }) };
+  return { ...first, epoch: 2, elastic: { ...still, moving: [range] } };
+}
+
+describe('places', () => {
+  const ring = new RingTopology(first);
+
+  it('are where the ring says, as long as nothing moves', () => {
+    expect(ring.owners(keyspace, 5)).toEqual(ring.goal(keyspace, 5));
+    expect(
+      first.members
+        .filter(({ id }) => ring.holds(id, keyspace, 5))
+        .map(({ id }) => id)
+        .sort(),
+    ).toEqual([...ring.owners(keyspace, 5)].sort());
+    expect(ring.moveOf({ partition: 5, keyspaceId: 1 })).toBeUndefined();
+  });
+
+  it('of a range that moves are those of the topology, and whoever takes part holds a copy', () => {
+    const step = { kind: 'relieve', phase: 'copying', since: 2, from: 0, to: 3 } as const;
+    const topology = new RingTopology(moving([0, 1, 2], step), ring);
+    expect(topology.owners(keyspace, 5)).toEqual([idOf(1), idOf(2), idOf(3)]);
+    expect(topology.goal(keyspace, 5)).toEqual(ring.goal(keyspace, 5));
+    expect([1, 2, 3, 4, 5].map((n) => topology.holds(idOf(n), keyspace, 5))).toEqual([true, true, true, true, false]);
+    expect(topology.fallbacks(keyspace, 5)).toEqual([idOf(5)]);
+    expect(topology.moveOf({ partition: 5, keyspaceId: 1 })?.step).toEqual({ ...step, from: idOf(1), to: idOf(4) });
+    expect(topology.owners(other, 5)).toEqual(ring.owners(other, 5));
+    expect(topology.owners(keyspace, 6)).toEqual(ring.owners(keyspace, 6));
+  });
+
+  it('that are others than in another epoch are found by the numbers of their ranges', () => {
+    const step = { kind: 'relieve', phase: 'copying', since: 2, from: 0, to: 3 } as const;
+    const [waiting, begun] = [moving([0, 1, 2]), moving([0, 1, 2], step)].map((state) => new RingTopology(state, ring));
+    const moved = numberOfRange({ partition: 5, keyspaceId: 1 });
+    expect([ring, waiting!].map((before) => [...begun!.changedSince(before)])).toEqual([[moved], [moved]]);
+    expect(waiting!.changedSince(new RingTopology(moving([0, 1, 2]), ring)).size).toBe(0);
+    const dropped = new RingTopology({ ...first, epoch: 2, keyspaces: [keyspace] }, ring);
+    const gone = first.owners.map((_, partition) => numberOfRange({ partition, keyspaceId: other.id }));
+    expect([...dropped.changedSince(ring)]).toEqual(gone);
+    expect(new RingTopology(first).changedSince(ring).size).toBe(32);
+  });
+
+  it('are what a member needs for its clock to count: many who came at once do not outvote the others', () => {
+    const owners = first.owners.map((owner) => Math.min(owner, 1));
+    const state = { ...first, owners, elastic: still };
+    expect(settledOthers(state, idOf(4))).toEqual([idOf(1), idOf(2)]);
+    expect(settledOthers(first, idOf(4))).toEqual([1, 2, 3, 5].map(idOf));
+  });
+
+  it('are not vacant where somebody gave the members ids of zeros', () => {
+    expect([0, 1, 2].map((n) => isVacant(`00000000-0000-0000-0000-00000000000${n}`))).toEqual([false, false, false]);
+  });
+
+  it('that nobody fills have an owner all the same, who is nobody', () => {
+    const [, gone = ''] = new RingTopology(moving([0, vacant, 2])).owners(keyspace, 5);
+    expect([gone, isVacant(gone), isVacant(idOf(1))]).toEqual([idOfVacant(1), true, false]);
+  });
+});

@@ -1,0 +1,96 @@
+/** The voters: 1, 3 or 5 members that decide about the next epoch. Voters before and after agree on an epoch that changes them. */
+import type { TopologyMember, TopologyState } from '@kv/wire';
+import { dataCentreOf, largestShare, rackOf } from './failure-domains.ts';
+import { still } from './next-ring.ts';
+import { stayingOwners } from './places.ts';
+
+/** More of them would make no decision safer, and every decision slower. */
+export const maxVoters = 5;
+
+const domains = [dataCentreOf, rackOf];
+
+/** Something is decided when a majority of each set has accepted it. */
+export type VoterSets = readonly (readonly string[])[];
+
+/** Whose word makes this topology decided. */
+export function votersOf({ voters, elastic }: TopologyState): VoterSets {
+  const before = elastic?.votersBefore ?? [];
+  return before.length === 0 ? [voters] : [before, voters];
+}
+
+/** Whether a majority of each of the first is one of each of the second too. */
+export function covers(asked: VoterSets, needed: VoterSets): boolean {
+  return needed.every((set) => asked.some((other) => isSame(set, other)));
+}
+
+export function isSame(a: readonly string[], b: readonly string[]): boolean {
+  return a.length === b.length && a.every((voter) => b.includes(voter));
+}
+
+/** `next` follows `current`: it names the voters before where it changes them, and only there. */
+export function withVotersBefore(current: TopologyState, next: TopologyState): TopologyState {
+  const { elastic } = next;
+  const votersBefore = isSame(current.voters, next.voters) ? [] : current.voters;
+  if (votersBefore.length === 0 && (elastic?.votersBefore ?? []).length === 0) return next;
+  return { ...next, elastic: { ...(elastic ?? still), votersBefore } };
+}
+
+/**
+ * The voters that there should be; the present list itself if no other one is better. Voters are spread over data centres, and then over
+ * racks. Five are better than three, unless only five would give one rack or data centre a majority.
+ */
+export function votersFor(state: TopologyState, isAlive: (member: string) => boolean): readonly string[] {
+  const { voters } = state;
+  const staying = stayingOwners(state);
+  const counts = staying.length >= 5 ? [5, 3] : staying.length >= 3 ? [3] : [1];
+  const present = voters.flatMap((voter) => staying.find(({ id }) => id === voter) ?? []);
+  const others = staying.filter((member) => !present.includes(member) && isAlive(member.id));
+  // Present voters win ties: a new one has to learn all that was agreed. So the member that drives the moves also stays the first.
+  const ranked = spreadOut([...present, ...others.sort((a, b) => (a.id < b.id ? -1 : 1))], isAlive);
+  const choices = counts.filter((count) => count <= ranked.length).map((count) => ranked.slice(0, count));
+  const mayStay = present.length === voters.length && counts.includes(voters.length);
+  const best = lowestBy(mayStay ? [present, ...choices] : choices, weaknessOf);
+  return best === undefined || best === present ? voters : best.map(({ id }) => id);
+}
+
+/** Picks up to five candidates. Each one is alive if possible, and from the data centre and the rack that have the fewest so far. */
+function spreadOut(candidates: readonly TopologyMember[], isAlive: (member: string) => boolean): TopologyMember[] {
+  const picked: TopologyMember[] = [];
+  const cost = (member: TopologyMember): number[] => [Number(!isAlive(member.id)), ...neighbours(member, picked)];
+  for (;;) {
+    const left = candidates.filter((member) => !picked.includes(member));
+    const next = picked.length < maxVoters ? lowestBy(left, cost) : undefined;
+    if (next === undefined) return picked;
+    picked.push(next);
+  }
+}
+
+/** Lower is better; an earlier number counts before all later ones. */
+function weaknessOf(voters: readonly TopologyMember[]): number[] {
+  const withMajority = domains.filter((domainOf) => 2 * largestShare(voters, domainOf) > voters.length);
+  const crowding = domains.map((_, level) =>
+    voters.reduce((sum, one) => sum + (neighbours(one, voters)[level] ?? 0), 0),
+  );
+  return [withMajority.length, -voters.length, ...crowding];
+}
+
+/** How many of `among` are in the member's data centre, and how many in its rack. */
+function neighbours(member: TopologyMember, among: readonly TopologyMember[]): number[] {
+  return domains.map((domainOf) => among.filter((other) => domainOf(other) === domainOf(member)).length);
+}
+
+/** The first item with the lowest cost. Costs are compared number by number. */
+function lowestBy<T>(items: readonly T[], costOf: (item: T) => readonly number[]): T | undefined {
+  const compare = (a: readonly number[], b: readonly number[]): number =>
+    a.reduce((order, each, at) => order || each - (b[at] ?? 0), 0);
+  return items.map((item) => ({ item, cost: costOf(item) })).sort((a, b) => compare(a.cost, b.cost))[0]?.item;
+}
+
+/** The next epoch, with the voters that there should be; the same state if these are the voters already, or while copies move. */
+export function withVotersFor(state: TopologyState, isAlive: (member: string) => boolean): TopologyState {
+  const voters = (state.elastic ?? still).moving.length > 0 ? state.voters : votersFor(state, isAlive);
+  return voters === state.voters ? state : { ...state, epoch: state.epoch + 1, voters };
+}
+
+/** Members that are only cut off may go on deciding. Their epochs must stay below this one, so that they stop once they hear of it. */
+export const epochsAhead = 1_000_000;

@@ -1,0 +1,38 @@
+/** The parts of a member that all kinds of requests use. */
+import type { ReadOperation, ReplicaPlan, WriteOperation } from '@kv/quorum';
+import type { Factory, Uses } from '../../base/basics.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
+import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
+import type { StampSource } from '../../cluster/clocks/stamp-source.ts';
+import type { TopologyFollower } from '../../cluster/consensus/topology-follower.ts';
+import type { Membership } from '../../cluster/membership/membership.ts';
+import type { Replica } from '../../replica/replica.ts';
+import type { RequestCheckParts } from '../../replica/request-checks.ts';
+import type { SiblingStrategies } from '../../replica/sibling-decisions.ts';
+
+export interface CoordinatorDependencies
+  extends ReadDriverDependencies,
+    RequestCheckParts,
+    Uses<'codec' | 'deadlineClock' | 'dotActor' | 'durations'> {
+  readonly clocks: MemberClocks;
+  readonly handshake: Handshake;
+  readonly replica: Replica;
+  readonly stamps: StampSource;
+  readonly strategies: {
+    readonly readOperation: <Value>(plan: ReplicaPlan, startedAt: number) => ReadOperation<Value>;
+    readonly siblings: SiblingStrategies;
+    readonly writeOperation: Factory<typeof WriteOperation>;
+  };
+}
+
+export interface RequestDriverDependencies extends Uses<'alarm' | 'clock'> {
+  readonly follower: TopologyFollower;
+  readonly peers: PeerRequests;
+}
+
+export interface ReadDriverDependencies
+  extends RequestDriverDependencies,
+    Uses<'counters' | 'hedges' | 'latencies' | 'options' | 'self'> {
+  readonly membership: Membership;
+}

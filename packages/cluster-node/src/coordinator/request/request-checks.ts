@@ -1,0 +1,64 @@
+/** What a request must be before anything is sent for it. Each check names the limit and what was got. */
+import { answersNeeded, type AskedQuorum, isVersion, type Version } from '@kv/quorum';
+import type { KeyspaceMode, TopologyKeyspace } from '@kv/wire';
+import { asRequestError, RequestError } from '../../base/errors.ts';
+import type { GetRequest } from '../../base/requests.ts';
+
+export const maxKeyBytes = 4096;
+const maxContentTypeLength = 128;
+const printableAscii = /^[\x20-\x7e]*$/;
+
+/** @throws RequestError KEY_EMPTY, KEY_TOO_LONG */
+export function checkKey(key: Uint8Array): void {
+  if (key.length === 0) throw new RequestError('KEY_EMPTY', `a key has 1 to ${maxKeyBytes} bytes, got none`);
+  if (key.length > maxKeyBytes) {
+    throw new RequestError('KEY_TOO_LONG', `a key has 1 to ${maxKeyBytes} bytes, got ${key.length}`);
+  }
+}
+
+/** @throws RequestError VALUE_TOO_LARGE */
+export function checkValue(value: Uint8Array, maxBytes: number): void {
+  if (value.length <= maxBytes) return;
+  throw new RequestError('VALUE_TOO_LARGE', `a value has at most ${maxBytes} bytes, got ${value.length}`);
+}
+
+/** @throws RequestError INVALID_CONTENT_TYPE */
+export function checkContentType(contentType: string): void {
+  if (contentType.length <= maxContentTypeLength && printableAscii.test(contentType)) return;
+  throw new RequestError(
+    'INVALID_CONTENT_TYPE',
+    `a content type has at most ${maxContentTypeLength} printable ASCII characters, got ${contentType.length}`,
+  );
+}
+
+/** @throws RequestError INVALID_QUORUM */
+export function checkQuorum(asked: AskedQuorum, replicas: number): number {
+  try {
+    return answersNeeded(asked, replicas);
+  } catch (error) {
+    throw asRequestError(error);
+  }
+}
+
+/** @throws RequestError NOT_SUPPORTED where a number of replicas, a level or fallbacks are asked for in a strong keyspace */
+export function refuseQuorum(keyspace: string, { r, level, sloppy }: Pick<GetRequest, 'r' | 'level' | 'sloppy'>): void {
+  if (r === undefined && level === undefined && sloppy !== true) return;
+  const asked = r !== undefined ? `r=${r}` : level !== undefined ? `level=${level}` : 'sloppy=true';
+  const message = `keyspace ${keyspace} is strong: a majority of its owners always answers, got ${asked}`;
+  throw new RequestError('NOT_SUPPORTED', message);
+}
+
+/** @throws RequestError NOT_SUPPORTED */
+export function checkMode({ name, mode }: TopologyKeyspace, needed: KeyspaceMode): void {
+  if (mode === needed) return;
+  const message =
+    mode === 'strong'
+      ? `keyspace ${name} is strong: its keys are written by changes, not by puts and deletes`
+      : `keyspace ${name} is eventual: changes and their conditions need a strong one`;
+  throw new RequestError('NOT_SUPPORTED', message);
+}
+
+/** @throws RequestError INVALID_VERSION */
+export function checkVersion(version: Version): void {
+  if (!isVersion(version)) throw new RequestError('INVALID_VERSION', 'a version has a stamp and a 16-byte actor');
+}

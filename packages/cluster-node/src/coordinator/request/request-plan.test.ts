@@ -1,0 +1,125 @@
+import { setImmediate } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInThisContext } from 'node:vm';
+import { type HeldVersion, LatencyTracker, ReadOperation } from '@kv/quorum';
+import { afterEach, describe, expect, it } from 'vitest';
+import type { MemberState } from '../../base/member-state.ts';
+import type { Membership } from '../../cluster/membership/membership.ts';
+import { firstTopology } from '../../cluster/topology/first-topology.ts';
+import type { PlacedTopology } from '../../cluster/topology/places.ts';
+import { RingTopology } from '../../cluster/topology/ring-topology.ts';
+import { TestCluster } from '../../testing/test-cluster.ts';
+import type { TestMember } from '../../testing/test-member.ts';
+import { nearestFirst, PartitionPlans } from './request-plan.ts';
+
+const turn = () => setImmediate();
+
+describe('the plan of a partition', () => {
+  const ids = [1, 2, 3, 4, 5].map((n) => `00000000-0000-4000-8000-00000000000${n}`);
+  const state = firstTopology({
+    clusterId: '00000000-0000-4000-8000-000000000000',
+    partitions: 8,
+    members: ids.map((id, index) => ({ id, name: `node-${index}`, address: `memory:${index}` })),
+    keyspaces: [{ id: 1, name: 'default', replicas: 3 }],
+  });
+  const keyspace = state.keyspaces[0]!;
+
+  function plansOf(): {
+    plans: PartitionPlans;
+    states: Map<string, MemberState>;
+    go: (topology: PlacedTopology) => void;
+  } {
+    const states = new Map<string, MemberState>();
+    let topology: PlacedTopology = new RingTopology(state);
+    const membership = {
+      stateOf: (member: string) => states.get(member) ?? 'alive',
+      get changes() {
+        return states.size;
+      },
+    };
+    const plans = new PartitionPlans({ self: ids[0]!, membership, topology: () => topology });
+    return { plans, states, go: (next) => (topology = next) };
+  }
+
+  it('is made once, and anew when a member goes down', () => {
+    const { plans, states } = plansOf();
+    const first = plans.of(keyspace, 3);
+    expect(plans.of(keyspace, 3)).toBe(first);
+    const [owner, fallback] = [first.replicas[1]!, first.fallbacks![0]!];
+    states.set(owner, 'down');
+    expect(plans.of(keyspace, 3)).toMatchObject({ down: [owner], fallbacks: first.fallbacks });
+    states.set(fallback, 'suspect');
+    expect(plans.of(keyspace, 3).fallbacks).toEqual([first.fallbacks![1], fallback]);
+  });
+
+  it('has the shape of all others, or V8 would look up each of their fields by its name', () => {
+    setFlagsFromString('--allow-natives-syntax');
+    const haveOneShape = runInThisContext('(a, b) => %HaveSameMap(a, b)') as (a: object, b: object) => boolean;
+    const { plans } = plansOf();
+    expect(haveOneShape(plans.of(keyspace, 3), plans.of(keyspace, 4))).toBe(true);
+  });
+
+  it('is made anew when the epoch changes', () => {
+    const { plans, go } = plansOf();
+    expect(plans.of(keyspace, 3).epoch).toBe(1);
+    go(new RingTopology({ ...state, epoch: 2 }));
+    expect(plans.of(keyspace, 3).epoch).toBe(2);
+  });
+});
+
+it('a member that takes a range over is asked last, even if it is the coordinator', () => {
+  const clock = { monotonicMs: () => 0, wallMs: () => 0 };
+  const membership = { doubtsAbout: () => 0 } as unknown as Membership;
+  const nearness = { self: 'new', clock, membership, latencies: new LatencyTracker() };
+  const orderOf = (plan: { replicas: string[]; receiver?: string }) => {
+    nearestFirst(plan, nearness);
+    return plan.replicas;
+  };
+  expect(orderOf({ replicas: ['new', 'b', 'c'] })).toEqual(['new', 'b', 'c']);
+  expect(orderOf({ replicas: ['new', 'b', 'c'], receiver: 'new' })).toEqual(['b', 'c', 'new']);
+});
+
+describe('a get at R=1 of an owner', () => {
+  let cluster: TestCluster;
+  afterEach(() => cluster.close());
+
+  /** What its machine says when this member has answered it. */
+  async function compare(at: TestMember, key: string, replicas: readonly string[], down: string[] = []): Promise<void> {
+    const got = await cluster.get(at, key, { r: 1 });
+    const version: HeldVersion | undefined = 'version' in got ? got.version : undefined;
+    const operation = new ReadOperation<string>({ replicas, needed: 1, epoch: 1, down }, 0);
+    operation.start();
+    const [effect] = operation.receive(at.id, version === undefined ? { version } : { version, value: '' }, 0);
+    expect(effect?.type === 'answer' && effect.result.receipt).toEqual(got.receipt);
+  }
+
+  it.each([1, 3])('has the receipt of its machine, with N=%i, and is answered within the call', async (members) => {
+    cluster = await TestCluster.start({ turn, members });
+    await cluster.elapse(1000);
+    const [owner, ...others] = cluster.placesOf('key').owners;
+    const ids = [owner!, ...others].map(({ id }) => id);
+    await compare(owner!, 'key', ids);
+    await cluster.put(owner!, 'key', 'value', { w: members });
+    await compare(owner!, 'key', ids);
+    const { node } = owner!;
+    const before = node!.counters.readsFound;
+    const outcomes: string[] = [];
+    const key = new TextEncoder().encode('key');
+    node!.get({ keyspace: 'default', key, r: 1 }, ({ outcome }) => outcomes.push(outcome));
+    expect(outcomes).toEqual(['found']);
+    expect(node!.counters.readsFound).toBe(before + 1);
+    await cluster.delete(owner!, 'key', { w: members });
+    await compare(owner!, 'key', ids);
+  });
+
+  it('names who has gone down since the last one', async () => {
+    cluster = await TestCluster.start({ turn });
+    await cluster.elapse(1000);
+    const [a, b, c] = cluster.members as [TestMember, TestMember, TestMember];
+    await cluster.put(a, 'key', 'value', { w: 3 });
+    await compare(a, 'key', [a.id, b.id, c.id]);
+    await cluster.kill(c);
+    for (let steps = 0; steps < 60 && !a.logged.includes('member-down'); steps += 1) await cluster.elapse(500);
+    await compare(a, 'key', [a.id, b.id, c.id], [c.id]);
+  });
+});

@@ -1,0 +1,197 @@
+import { setImmediate } from 'node:timers/promises';
+import { hashKey } from '@kv/anti-entropy';
+import { decodeFrame, encodeDataKey, features, type Message } from '@kv/wire';
+import { afterEach, describe, expect, it } from 'vitest';
+import { TestCluster } from '../../testing/test-cluster.ts';
+import type { TestMember } from '../../testing/test-member.ts';
+import type { ScanRequest } from './scan-request.ts';
+
+const turn = () => setImmediate();
+const textOf = (bytes: Uint8Array | undefined) => new TextDecoder().decode(bytes);
+const jobs = 200;
+const job = (i: number): string => `{queue}${String(i).padStart(4, '0')}`;
+const prefix = new TextEncoder().encode('{queue}');
+
+let cluster: TestCluster;
+/** In the order of the key's preference list: the first makes its changes. */
+let owners: TestMember[];
+let told: number[];
+afterEach(() => cluster.close());
+
+async function start(): Promise<void> {
+  cluster = await TestCluster.start({
+    turn,
+    keyspaces: [
+      { name: 'strong', replicas: 3, mode: 'strong' },
+      { name: 'carts', replicas: 3, conflict: 'siblings' },
+    ],
+    options: { repairIntervalMs: 86_400_000 },
+  });
+  await cluster.elapse(4000);
+  ({ owners } = cluster.placesOf(job(0)));
+  told = [];
+  cluster.tap((message) => void (message.type === 'replica-scan-reply' && told.push(message.entries.length)));
+}
+
+async function head(at: TestMember, keyspace: string, more: Partial<ScanRequest> = {}): Promise<readonly string[]> {
+  told = [];
+  const result = await cluster.scan(at, { keyspace, prefix, limit: 1, ...more });
+  if (result.outcome !== 'page') throw new Error(`the page is ${result.outcome}`);
+  return result.entries.map(({ key, value, siblings }) => `${textOf(key)} ${textOf(value ?? siblings?.[0]?.value)}`);
+}
+
+const sum = (numbers: readonly number[]): number => numbers.reduce((all, each) => all + each, 0);
+
+/** The member gets no messages of that type while something is done. */
+async function without(members: readonly TestMember[], type: Message['type'], run: () => Promise<void>): Promise<void> {
+  for (const member of members) {
+    member.intercept = (frame, from) => {
+      if (decodeFrame(frame).message.type !== type) member.node!.receive(from, frame);
+    };
+  }
+  await run();
+  for (const member of members) member.intercept = undefined;
+}
+
+/** As a member of a version that leaves out deletions only where the last write wins. */
+function greetAsEarlierVersion(): void {
+  for (const { node } of owners) {
+    for (const other of owners) {
+      const hello = other.node!.hello('node');
+      if (other.node !== node) node!.checkHello({ ...hello, features: hello.features - features.allSparseScans });
+    }
+  }
+}
+
+describe('behind many deletions of a strong keyspace', () => {
+  const keyspace = 'strong';
+
+  async function takeJobs(): Promise<void> {
+    const [first] = owners as [TestMember];
+    for (let i = 0; i <= jobs; i += 1) await cluster.change(first, job(i), 'job');
+    for (let i = 0; i < jobs; i += 1) await cluster.change(first, job(i), undefined);
+    await cluster.elapse(1000);
+  }
+
+  it('owners that agree tell few of them, and no key is read by itself', async () => {
+    await start();
+    await takeJobs();
+    const asked = new Set<string>();
+    cluster.tap(({ type }) => void asked.add(type));
+    for (const member of owners) {
+      expect(await head(member, keyspace)).toEqual([`${job(jobs)} job`]);
+      expect(sum(told)).toBeLessThan(jobs / 10);
+    }
+    expect([...asked]).not.toContain('register-query');
+    expect([...asked]).not.toContain('prepare');
+  });
+
+  it('owners that differ in one are asked for those around it, and then agree on it', async () => {
+    await start();
+    const [first, second, third] = owners as [TestMember, TestMember, TestMember];
+    await takeJobs();
+    await cluster.change(first, job(jobs - 10), 'again');
+    await cluster.elapse(1000);
+    await without([third], 'accept', async () => {
+      await cluster.change(first, job(jobs - 10), undefined);
+    });
+    cluster.cut(third, second);
+    await cluster.elapse(4000);
+    expect(await head(third, keyspace)).toEqual([`${job(jobs)} job`]);
+    expect(await head(third, keyspace)).toEqual([`${job(jobs)} job`]);
+    expect(sum(told)).toBeLessThan(jobs / 10);
+  });
+
+  it('one that a single owner knows hides no value that a later read finds', async () => {
+    await start();
+    const [first, second, third] = owners as [TestMember, TestMember, TestMember];
+    await without([third], 'accept', async () => {
+      expect(await cluster.change(first, job(0), 'job')).toMatchObject({ outcome: 'applied' });
+    });
+    await without([second, third], 'accept', async () => {
+      const deleted = await cluster.change(first, job(0), undefined, { timeoutMs: 300 });
+      expect(deleted).toMatchObject({ outcome: 'unknown' });
+    });
+    // Those who answer know no value: the first has its deletion, the third has nothing.
+    cluster.cut(first, second);
+    await cluster.elapse(4000);
+    const found = await head(first, keyspace);
+    cluster.heal();
+    cluster.cut(first, second);
+    cluster.cut(first, third);
+    await cluster.elapse(4000);
+    const read = await cluster.get(second, job(0), { keyspace });
+    expect(found).toEqual(read.outcome === 'found' ? [`${job(0)} job`] : []);
+  });
+
+  it('members of an earlier version tell them all', async () => {
+    await start();
+    await takeJobs();
+    greetAsEarlierVersion();
+    for (const member of owners) expect(await head(member, keyspace)).toEqual([`${job(jobs)} job`]);
+    expect(sum(told)).toBe(jobs + 1);
+  });
+});
+
+describe('behind many deletions of a keyspace with siblings', () => {
+  const keyspace = 'carts';
+
+  async function takeJobs(): Promise<void> {
+    const [first] = owners as [TestMember];
+    for (let i = 0; i <= jobs; i += 1) await cluster.put(first, job(i), 'job', { keyspace, w: 3 });
+    for (let i = 0; i < jobs; i += 1) {
+      const got = await cluster.get(first, job(i), { keyspace });
+      await cluster.delete(first, job(i), { keyspace, w: 3, context: 'context' in got ? got.context : undefined });
+    }
+  }
+
+  it('owners tell few of them, and a value that only one of them has is found', async () => {
+    await start();
+    await takeJobs();
+    for (const member of owners) {
+      expect(await head(member, keyspace)).toEqual([`${job(jobs)} job`]);
+      expect(sum(told)).toBeLessThan(jobs / 10);
+    }
+    const [first, second, third] = owners as [TestMember, TestMember, TestMember];
+    cluster.cut(first, second);
+    cluster.cut(first, third);
+    await cluster.put(first, job(jobs - 10), 'only here', { keyspace, w: 1 });
+    cluster.heal();
+    await cluster.elapse(4000);
+    expect(await head(first, keyspace)).toEqual([`${job(jobs - 10)} only here`]);
+  });
+
+  it('a value that one owner has is found beside a newer one that has expired at another', async () => {
+    await start();
+    const [first, second, third] = owners as [TestMember, TestMember, TestMember];
+    const { topology } = first.node!;
+    const { id } = topology.keyspace(keyspace)!;
+    // Owners tell such a key though it is dead.
+    const isLandmark = (key: string): boolean => {
+      const bytes = new TextEncoder().encode(key);
+      return (hashKey(encodeDataKey(topology.partitionOf(bytes), id, bytes)).low & 63) === 0;
+    };
+    const key = Array.from({ length: 1000 }, (_, i) => job(i)).find(isLandmark)!;
+    cluster.cut(first, second);
+    cluster.cut(first, third);
+    cluster.cut(second, third);
+    await cluster.put(second, key, 'lasting', { keyspace, w: 1 });
+    await cluster.put(first, key, 'short', { keyspace, w: 1, ttlMs: 1000 });
+    cluster.heal();
+    // Nobody repairs the key meanwhile.
+    await without(owners, 'tree-list', async () => {
+      await cluster.elapse(12_000);
+      expect(await head(first, keyspace, { r: 3 })).toEqual([`${key} lasting`]);
+    });
+  });
+
+  it('members of an earlier version tell them all, and no key is read by itself', async () => {
+    await start();
+    await takeJobs();
+    greetAsEarlierVersion();
+    const asked = new Set<string>();
+    cluster.tap(({ type }) => void asked.add(type));
+    for (const member of owners) expect(await head(member, keyspace)).toEqual([`${job(jobs)} job`]);
+    expect([...asked]).not.toContain('replica-read');
+  });
+});

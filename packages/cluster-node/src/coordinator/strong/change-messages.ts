@@ -1,0 +1,31 @@
+/** Between a change on the wire and as the coordinator is asked for it. */
+import { type Change, type ChangeReply, encodeRecordMeta, type Put, valueCodecs } from '@kv/wire';
+import { RequestError } from '../../base/errors.ts';
+import type { ChangeRequest, ChangeResult, RequestOptions } from '../../base/requests.ts';
+
+/** @throws RequestError NOT_SUPPORTED for a compressed value */
+export function changeRequest(
+  { operation, condition, to, deadline }: Change,
+  options: Pick<RequestOptions, 'keyspace' | 'key' | 'timeoutMs' | 'traceparent'>,
+): ChangeRequest {
+  if (to.type !== 'put') return { operation, condition, to, ...options };
+  checkPlain(to);
+  const { type, value, contentType, ttlMs } = to;
+  return { operation, condition, to: { type, value, contentType, ttlMs, deadline }, ...options };
+}
+
+export function changeReply(result: ChangeResult, wantCurrent: boolean): ChangeReply {
+  if (result.outcome !== 'conflict') return { type: 'change-reply', ...result };
+  const { current, ...conflict } = result;
+  if (!wantCurrent || current === undefined) return { type: 'change-reply', ...conflict };
+  return { type: 'change-reply', ...conflict, current: { meta: encodeRecordMeta(current.meta), value: current.value } };
+}
+
+/**
+ * Compressed values from clients come with the negotiation of codecs; until then the hello names none.
+ * @throws RequestError NOT_SUPPORTED
+ */
+export function checkPlain({ codec, rawLength, value }: Pick<Put, 'codec' | 'rawLength' | 'value'>): void {
+  if (codec === valueCodecs.plain && rawLength === value.length) return;
+  throw new RequestError('NOT_SUPPORTED', `a client must send values uncompressed (codec 0), got codec ${codec}`);
+}

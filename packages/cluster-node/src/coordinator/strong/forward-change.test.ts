@@ -1,0 +1,116 @@
+import type { Receipt, Version } from '@kv/quorum';
+import { Alarm } from '@kv/wire';
+import { describe, expect, it } from 'vitest';
+import { tombstoneRecord } from '../../base/record.ts';
+import type { PeerRequest } from '../../cluster/calls/peer-requests.ts';
+import { VirtualTime } from '../../testing/virtual-time.ts';
+import { forward } from './forward-change.ts';
+import type { PlannedChange } from './plan-change.ts';
+import type { StampedChange, StrongDependencies, StrongRequest } from './strong-coordinator.ts';
+
+const stamp: Version = { ms: 7, counter: 0, actor: 'a'.repeat(32) };
+
+/** The second owner of a key stamps a change, and hands it on to the first owner. */
+function handedOn(timeoutMs = 5000, answeredAt = new Map<string, number>(), usualMs = new Map<string, number>()) {
+  const time = new VirtualTime();
+  const asked: PeerRequest[] = [];
+  const made: (StampedChange & { mayBeMade: boolean })[] = [];
+  const dependencies = {
+    self: 'second',
+    clock: time,
+    alarm: new Alarm({ clock: time, timers: time }),
+    membership: { stateOf: () => 'alive' },
+    handshake: { knowsFeature: () => true },
+    peers: { ask: (request: PeerRequest) => asked.push(request) },
+  } as unknown as StrongDependencies;
+  const plan = { replicas: ['first', 'second', 'third'], needed: 2, epoch: 1 };
+  const request = { keyspaceId: 1, plan, deadline: timeoutMs } as unknown as StrongRequest;
+  const condition = { type: 'none' } as const;
+  const to = { type: 'delete' } as const;
+  const message = () => ({ type: 'change', key: Uint8Array.of(1), condition, to, wantCurrent: true }) as const;
+  const change: PlannedChange = { operation: undefined, condition, record: tombstoneRecord, bytes: 0, message };
+  const results: string[] = [];
+  const done: StampedChange['done'] = ({ outcome }) => void results.push(outcome);
+  const stamped: StampedChange = { request, change, operation: stamp, done };
+  const anew: PlannedChange[] = [];
+  const here = {
+    make: (its: StampedChange, mayBeMade: boolean) => void made.push({ ...its, mayBeMade }),
+    change: (_: StrongRequest, its: PlannedChange) => void anew.push(its),
+  };
+  const links = { lostAt: new Map<string, number>(), answeredAt, usualMs };
+  expect(forward(dependencies, links, stamped, here)).toBe(true);
+  expect(asked).toMatchObject([{ to: 'first', message: { operation: stamp } }]);
+  return { time, stamped, made, anew, results, question: asked[0]! };
+}
+
+describe('a change that the first owner of its key does not make', () => {
+  it('is made by who was asked for it, under the same stamp, and may be made already unless the owner refused', () => {
+    const refused = handedOn();
+    refused.question.failed('refused', 'BUSY');
+    expect(refused.made).toEqual([{ ...refused.stamped, mayBeMade: false }]);
+    const lost = handedOn();
+    lost.question.failed('unreachable', 'LINK_LOST');
+    expect(lost.made).toEqual([{ ...lost.stamped, mayBeMade: true }]);
+  });
+
+  it('gets another stamp at once if the first owner has forgotten the present one', () => {
+    const { stamped, made, anew, results, question } = handedOn();
+    question.answered({ type: 'change-reply', outcome: 'unknown', reason: 'forgotten', receipt: {} as Receipt });
+    expect([made, anew, results]).toEqual([[], [stamped.change], []]);
+  });
+
+  it('waits as long as the owner answers others: it is busy, not gone', () => {
+    const answeredAt = new Map<string, number>();
+    const { time, made } = handedOn(5000, answeredAt);
+    for (let waited = 0; waited < 2000; waited += 200) {
+      answeredAt.set('first', waited);
+      time.advance(200);
+    }
+    expect(made).toEqual([]);
+    time.advance(150);
+    expect(made).toHaveLength(1);
+  });
+
+  it('does not wait for an owner that answers only that it failed', () => {
+    const answeredAt = new Map<string, number>();
+    const { made, results, question } = handedOn(5000, answeredAt);
+    question.answered({ type: 'change-reply', outcome: 'unavailable', reason: 'deadline', receipt: {} as Receipt });
+    expect([answeredAt.size, made.length, results]).toEqual([0, 1, []]);
+  });
+
+  it('does not wait for the next tick once its time is over, and is made once', () => {
+    const { time, stamped, made, question } = handedOn(100);
+    time.advance(99);
+    expect(made).toEqual([]);
+    time.advance(1);
+    question.failed('unreachable', 'DEADLINE');
+    expect(made).toEqual([{ ...stamped, mayBeMade: true }]);
+  });
+});
+
+describe('a first owner behind a slow network or disk', () => {
+  /** Hands one change on after the other. The owner applies each after so many milliseconds. Returns who made them. */
+  function makersOf(answersAfterMs: readonly number[], timeoutMs = 5000): string[] {
+    const usualMs = new Map<string, number>();
+    return answersAfterMs.map((ms) => {
+      const { time, made, results, question } = handedOn(timeoutMs, new Map(), usualMs);
+      time.advance(ms);
+      question.answered({ type: 'change-reply', outcome: 'applied', version: stamp, receipt: {} as Receipt });
+      expect(made.length + results.length).toBe(1);
+      return made.length > 0 ? 'both' : 'owner';
+    });
+  }
+
+  it('is not outbid again once it has answered late', () => {
+    expect(makersOf([450, 450, 200, 700])).toEqual(['both', 'owner', 'owner', 'owner']);
+  });
+
+  it('leaves half of the time to the member that waits for it', () => {
+    expect(makersOf([900, 999, 1000], 2000)).toEqual(['both', 'owner', 'both']);
+  });
+
+  it('gets less time again when it has become quick', () => {
+    const quick = Array.from({ length: 10 }, () => 5);
+    expect(makersOf([900, ...quick, 300]).at(-1)).toBe('both');
+  });
+});

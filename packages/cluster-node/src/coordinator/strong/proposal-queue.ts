@@ -1,0 +1,282 @@
+/**
+ * The changes of each key that this member makes, in line: two rounds at a time would only outbid each other. All that wait
+ * while a round is under way go out together in the next. What waits is bounded, in number for each key and in bytes for all.
+ */
+import {
+  type Change,
+  primary,
+  reachableServers,
+  type Receipt,
+  type RegisterFailure,
+  RegisterOperation,
+  type RegisterRequest,
+  RequestLedger,
+  Voters,
+} from '@kv/quorum';
+import {
+  type Accept,
+  encodeRegisterValue,
+  features,
+  type Prepare,
+  type RegisterValue,
+  type Sleeper,
+  versionOfMeta,
+} from '@kv/wire';
+import { RequestError } from '../../base/errors.ts';
+import { nameOfKey } from '../../base/range.ts';
+import { RoundTimer } from '../../cluster/clocks/pace.ts';
+import { type AskVoter, driveRegister } from '../../cluster/consensus/register-driver.ts';
+import { isStalePlan } from '../request/request-driver.ts';
+import type { RequestPlan } from '../request/request-plan.ts';
+import { type LastRound, LastRounds } from './last-rounds.ts';
+import type { StrongDependencies, StrongRequest } from './strong-coordinator.ts';
+
+/** `busy`: too much waits for its turn already. */
+export type ProposalFailure = RegisterFailure | 'busy';
+
+export interface Proposal {
+  readonly request: StrongRequest;
+  /**
+   * Returns the next value of the key. `current` is the value after the changes before this one. To write nothing, it returns `current`
+   * itself. It is called once in each attempt of a round (see `RegisterOperation`), and has to remember the result of its last call.
+   */
+  readonly change: (current: RegisterValue | undefined) => RegisterValue | undefined;
+  /** That it holds while it waits for its turn. */
+  readonly bytes: number;
+  /** It is a deletion. */
+  readonly deletes: boolean;
+  /**
+   * Called once, by the deadline at the latest, unless `refused` of the request is called.
+   * @param failure `undefined`: a majority has accepted the result of the round
+   * @param held the value that the last call of `change` returned; later changes in the same round may have replaced it
+   */
+  readonly done: (failure: ProposalFailure | undefined, receipt: Receipt, held?: RegisterValue) => void;
+}
+
+/** Sleeps until its deadline. */
+interface Waiting extends Sleeper {
+  readonly job: Proposal;
+  held: RegisterValue | undefined;
+}
+
+/** That may wait for one key. More: longer waits, fewer refusals. */
+const maxWaiting = 128;
+const maxWaitingBytes = 64 * 1024 * 1024;
+/** A value remembers two rounds, so that a change whose answer is lost can be tried again. */
+const maxInRound = 31;
+
+/** One operation on the register of a key. */
+class Round {
+  /**
+   * The changes that the round makes, one after the other. If the deadline of a change passes first, the change is removed, unless it is
+   * the last one.
+   */
+  readonly made: Waiting[];
+  /** Changes for the next round. */
+  readonly behind: Waiting[];
+  /** The plan with the latest epoch of all plans of its changes. */
+  readonly plan: RequestPlan;
+  readonly startedAt: number;
+  /**
+   * The receipt of the last request to the voters. A voter that has not answered this request may have accepted it, whatever it answered
+   * before.
+   */
+  receipt: () => Receipt = () => receiptOfNobody(this.plan);
+  isAsked = false;
+  /** The ballot and the value that the voters are asked to accept. */
+  offered: LastRound | undefined;
+  /** Whether a voter refused the round because it was planned before the last change of the keyspace. */
+  isFenced = false;
+  /** Ends the round. To be called when the deadline of its last change has passed. */
+  expire: () => void = () => undefined;
+
+  /** @param waiting at least one change */
+  constructor(waiting: readonly Waiting[], startedAt: number) {
+    this.made = waiting.slice(0, maxInRound);
+    this.behind = waiting.slice(maxInRound);
+    const plans = this.made.map(({ job }) => job.request.plan);
+    this.plan = plans.reduce((latest, plan) => (plan.epoch > latest.epoch ? plan : latest));
+    this.startedAt = startedAt;
+  }
+
+  change(current: RegisterValue | undefined): Change<RegisterValue, undefined> {
+    let value = current;
+    for (const waiting of this.made) {
+      value = waiting.job.change(value);
+      waiting.held = value;
+    }
+    return { next: value === current ? undefined : value, result: undefined };
+  }
+}
+
+export class ProposalQueue {
+  readonly #dependencies: StrongDependencies;
+  /** The round under way for each key. Changes that come meanwhile wait behind it. */
+  readonly #rounds = new Map<string, Round>();
+  readonly #lastRounds = new LastRounds();
+  readonly #pace = new RoundTimer();
+  #waitingBytes = 0;
+
+  constructor(dependencies: StrongDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  run(job: Proposal): void {
+    const { request, bytes } = job;
+    const { alarm, counters } = this.#dependencies;
+    const key = nameOfKey(request.plan.place);
+    const round = this.#rounds.get(key);
+    const hasRoom =
+      round === undefined || (round.behind.length < maxWaiting && this.#waitingBytes + bytes <= maxWaitingBytes);
+    const failure = !this.isReachable(request.plan) ? 'too-few-voters' : hasRoom ? undefined : 'busy';
+    if (failure === 'busy') counters.busyRefusals += 1;
+    if (failure !== undefined) return job.done(failure, receiptOfNobody(request.plan));
+    const wake = (): void => this.#expire(key, waiting);
+    const waiting: Waiting = { job, held: undefined, operationId: 0, wakesAt: request.deadline, wake };
+    alarm.add(waiting);
+    this.#waitingBytes += bytes;
+    if (round === undefined) this.#begin(key, [waiting]);
+    else round.behind.push(waiting);
+  }
+
+  /** Owners are asked for promises first from now on: if these do not come, it is certain that nothing was changed. */
+  linkLost(): void {
+    this.#lastRounds.clear();
+  }
+
+  /** Whether enough of the key's owners may answer. */
+  isReachable({ replicas, needed }: RequestPlan): boolean {
+    return this.#dependencies.membership.reachable(replicas).length >= needed;
+  }
+
+  #begin(key: string, waiting: readonly Waiting[]): void {
+    if (waiting.length === 0) return void this.#rounds.delete(key);
+    const { ballots, clock, random, timers } = this.#dependencies;
+    const round = new Round(waiting, clock.monotonicMs());
+    const { made, plan } = round;
+    for (const { job } of made) this.#waitingBytes -= job.bytes;
+    this.#rounds.set(key, round);
+    const last = this.#lastRounds.take(key, plan.epoch);
+    const options = { random, pauseMs: 2 * this.#pace.roundMs, last, ...ballots.next() };
+    const operation = new RegisterOperation(new Voters(plan.replicas), (current) => round.change(current), options);
+    round.expire = driveRegister({
+      operation,
+      timers,
+      ask: (request) => this.#ask(round, request),
+      done: (result) => this.#ended(key, round, result.outcome === 'done' ? undefined : result.reason),
+    });
+  }
+
+  #ask(round: Round, request: RegisterRequest<RegisterValue>): AskVoter<RegisterValue> {
+    const { clock, counters, handshake, peers } = this.#dependencies;
+    const { made, plan, startedAt } = round;
+    const { epoch, place, needed } = plan;
+    const { partition, keyspaceId, key } = place;
+    const { ballot } = request;
+    const proposed = request.type === 'accept' ? request.value : undefined;
+    if (proposed === undefined && round.isAsked) counters.operationsOutbid += 1;
+    round.isAsked = true;
+    round.offered = proposed && { ballot, value: encodeRegisterValue(proposed), epoch };
+    const message: Prepare | Accept =
+      round.offered === undefined
+        ? { type: 'prepare', partition, key, ballot }
+        : { type: 'accept', partition, key, ballot, value: round.offered.value };
+    const deletes = proposed === undefined && made.every(({ job }) => job.deletes);
+    const deadline = Math.max(...made.map(({ job }) => job.request.deadline));
+    const traceparent = made.find(({ job }) => job.request.traceparent !== undefined)?.job.request.traceparent;
+    const ledger = new RequestLedger(plan, startedAt);
+    const askedAt = clock.monotonicMs();
+    /** The number of voters that promised or accepted. */
+    let agreed = 0;
+    const receipt = (): Receipt => ledger.receipt({ mode: 'strict', got: agreed });
+    round.receipt = receipt;
+    return (to, answered, failed) => {
+      const voter = primary(to);
+      ledger.asked(voter);
+      // On a full disk a member promises only for deletions. So the request says that it is for one.
+      const isTold = deletes && handshake.knowsFeature(to, features.increments, false);
+      // Every field by its name: copying an object whole takes ten times as long.
+      peers.ask<Prepare | Accept>({
+        to,
+        keyspaceId,
+        epoch,
+        deadline,
+        traceparent,
+        message: isTold && message.type === 'prepare' ? { ...message, deletes } : message,
+        answered: (reply) => {
+          const now = clock.monotonicMs();
+          if (reply.outcome === 'outbid') {
+            ledger.answered(voter, { answer: 'refused', reason: 'OUTBID' }, now);
+            return answered({ type: 'outbid', promised: reply.promised });
+          }
+          agreed += 1;
+          // A late answer to an attempt that is over does not tell how long rounds take.
+          if (agreed === needed && round.receipt === receipt) this.#pace.took(now - askedAt);
+          const isPromise = reply.outcome === 'promised';
+          const answer = isPromise ? 'held' : 'applied';
+          const value = isPromise ? reply.accepted?.value : proposed;
+          if (value === undefined) ledger.answered(voter, { answer: 'absent' }, now);
+          else ledger.answered(voter, { answer, version: versionOfMeta(value.meta) }, now);
+          answered(isPromise ? { type: 'promised', accepted: reply.accepted } : { type: 'accepted' });
+        },
+        failed: (answer, reason) => {
+          round.isFenced ||= isStalePlan(reason);
+          ledger.answered(voter, { answer, reason }, clock.monotonicMs());
+          failed();
+        },
+      });
+    };
+  }
+
+  #ended(key: string, round: Round, failure: RegisterFailure | undefined): void {
+    const { made, offered, isFenced } = round;
+    if (failure === undefined && offered !== undefined) this.#lastRounds.keep(key, offered);
+    const receipt = round.receipt();
+    this.#begin(key, round.behind);
+    for (const waiting of made) {
+      this.#dependencies.alarm.delete(waiting);
+      const { job, held } = waiting;
+      // What was proposed may be accepted yet: the change knows itself again when it is made once more.
+      if (failure === undefined || !isFenced) job.done(failure, receipt, held);
+      else this.#planAgain(job, () => job.done(failure, receipt, held));
+    }
+  }
+
+  /** Once the later topology is known here; `giveUp`: it does not come, or the change cannot be in it. */
+  #planAgain(job: Proposal, giveUp: () => void): void {
+    const { request } = job;
+    const again = (): void => {
+      let plan: RequestPlan;
+      try {
+        plan = request.planAgain(request.keyspaceId);
+      } catch (error) {
+        if (!(error instanceof RequestError)) throw error;
+        if (error.code !== 'UNKNOWN_KEYSPACE' || request.refused === undefined) return giveUp();
+        return request.refused(error);
+      }
+      this.run({ ...job, request: { ...request, plan } });
+    };
+    this.#dependencies.follower.hold(request.plan.epoch + 1, again, giveUp);
+  }
+
+  /** Its own time is over; that of others in the round may not be. */
+  #expire(key: string, expired: Waiting): void {
+    const round = this.#rounds.get(key);
+    if (round === undefined) return;
+    const { made, behind } = round;
+    const isMade = made.includes(expired);
+    // The end of the round answers the change. If the plan of the round was too old, the change is planned again.
+    if (isMade && made.length === 1) return round.expire();
+    const { job } = expired;
+    const line = isMade ? made : behind;
+    line.splice(line.indexOf(expired), 1);
+    this.#dependencies.alarm.delete(expired);
+    if (!isMade) this.#waitingBytes -= job.bytes;
+    job.done('deadline', isMade ? round.receipt() : receiptOfNobody(job.request.plan));
+  }
+}
+
+/** Of a request for which nobody was asked. */
+export function receiptOfNobody(plan: RequestPlan): Receipt {
+  return new RequestLedger(plan, 0).receipt({ mode: 'strict', got: reachableServers(plan) });
+}

@@ -1,0 +1,346 @@
+/** Serves the frames of clients: each request becomes one of the coordinator's, and its result one frame back. */
+import {
+  type ConflictRule,
+  encodeFoundSiblings,
+  encodeRecordMeta,
+  encodeTraced,
+  type FoundSiblings,
+  type FrameHeader,
+  type Get,
+  type Message,
+  type ScannedEntry,
+  type TracedFrame,
+  unpackQuorum,
+  valueCodecs,
+} from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
+import { RequestError } from '../../base/errors.ts';
+import { maxTimeoutMs } from '../../base/options.ts';
+import { plainRecord } from '../../base/record.ts';
+import { refusal } from '../../base/refusals.ts';
+import type { FoundValue, GetResult, PutResult, RequestOptions } from '../../base/requests.ts';
+import { failureIn } from '../../cluster/calls/reply-failure.ts';
+import type { TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
+import type { TopologyFollower } from '../../cluster/consensus/topology-follower.ts';
+import { changeKeyspaces, type KeyspaceChangeParts } from '../../cluster/consensus/topology-service.ts';
+import type { AddressBook } from '../../cluster/membership/address-book.ts';
+import { clientView, clientViewWithSpread, levelOf } from '../../cluster/topology/client-view.ts';
+import { maxReplicas } from '../../cluster/topology/keyspace-settings.ts';
+import type { PlacedTopology } from '../../cluster/topology/places.ts';
+import type { Coordinator } from '../../coordinator/coordinator.ts';
+import type { StoredReadResult } from '../../coordinator/eventual/plain-read.ts';
+import type { Refused } from '../../coordinator/request/request-driver.ts';
+import { knownKeyspace } from '../../coordinator/request/request-plan.ts';
+import type { PageResult, Scanner } from '../../coordinator/scan/page-scan.ts';
+import type { PageEntry } from '../../coordinator/scan/scan-entry.ts';
+import type { ScannedValue } from '../../coordinator/scan/scan-request.ts';
+import { changeReply, changeRequest, checkPlain } from '../../coordinator/strong/change-messages.ts';
+import { type AccessControl, type Caller, permissionFor } from '../../services/access/access-control.ts';
+import { Admission, overheadBytes } from './admission.ts';
+import type { BudgetShare, ClientBudget } from './byte-budget.ts';
+
+/** Sends an answer to a client; `left` is to be called once it has left this process, or never will. */
+export type Reply = (frame: Uint8Array, left: () => void) => void;
+
+const writes: ReadonlySet<Message['type']> = new Set(['put', 'delete', 'change', 'put-sibling']);
+
+/** With the span because of which members are asked. */
+type TracedHeader = FrameHeader & Pick<RequestOptions, 'traceparent'>;
+
+interface ClientServerParts
+  extends KeyspaceChangeParts,
+    Uses<'codec' | 'counters' | 'framePool' | 'options' | 'tracer'> {
+  readonly access: AccessControl;
+  readonly addresses: AddressBook;
+  readonly coordinator: Coordinator;
+  readonly follower: TopologyFollower;
+  readonly scanner: Scanner;
+  readonly topology: () => PlacedTopology;
+}
+
+export class ClientServer {
+  readonly admission: Admission;
+  readonly #parts: ClientServerParts;
+
+  constructor(parts: ClientServerParts) {
+    this.#parts = parts;
+    this.admission = new Admission(parts.options, parts.counters);
+  }
+
+  /** @param bytes of the frame */
+  serve(
+    { header, message, traceparent }: TracedFrame,
+    bytes: number,
+    reply: Reply,
+    client: ClientBudget,
+    caller?: Caller,
+  ): void {
+    let share: BudgetShare | undefined;
+    const span = traceparent === undefined ? undefined : this.#parts.tracer?.begin(message.type, traceparent);
+    const send = (frame: Uint8Array, failure: string | undefined): void => {
+      span?.end(failure);
+      reply(frame, () => share?.giveBack());
+    };
+    const refuse = (error: unknown): void => {
+      if (!(error instanceof RequestError)) throw error;
+      this.#parts.counters.requestsRefused += 1;
+      const frame = this.#encode(header, refusal(error.code, error.message));
+      share?.force(overheadBytes + frame.length);
+      send(frame, error.code);
+    };
+    const answer = (answered: Message): void => {
+      const frame = this.#encode(header, answered);
+      const busy = share && this.#account(share, message, frame.length);
+      if (busy === undefined) send(frame, span && failureIn(answered));
+      else refuse(busy);
+    };
+    try {
+      share = this.#admit(header, message, bytes, client);
+    } catch (error) {
+      return refuse(error);
+    }
+    const handle = (): void => {
+      try {
+        if (caller !== undefined) this.#check(caller, header, message);
+        const its = traceparent === undefined ? header : { traceparent: span?.traceparent ?? traceparent, ...header };
+        this.#handle(its, message, answer, refuse, caller);
+      } catch (error) {
+        refuse(error);
+      }
+    };
+    if (this.#isKnown(header) && !this.#isBehind(header, message)) return handle();
+    this.#parts.follower.refresh((unheard) => {
+      if (unheard === undefined || this.#isKnown(header)) handle();
+      else refuse(unheard);
+    });
+  }
+
+  /** @throws RequestError UNAUTHENTICATED, FORBIDDEN; UNKNOWN_KEYSPACE, for rights are those of a name */
+  #check(caller: Caller, header: FrameHeader, message: Message): void {
+    const keyspace = header.keyspaceId === 0 ? '' : knownKeyspace(this.#parts.topology(), header.keyspaceId).name;
+    this.#parts.access.check(caller, permissionFor(message, keyspace));
+  }
+
+  /** Of what concerns no keyspace the id is 0. */
+  #isKnown({ keyspaceId }: FrameHeader): boolean {
+    return keyspaceId === 0 || this.#parts.topology().keyspaceById(keyspaceId) !== undefined;
+  }
+
+  /** Whether the client may know of another number of replicas than this member does, and mean more than one of them. */
+  #isBehind({ epoch }: FrameHeader, message: Message): boolean {
+    return epoch > this.#parts.topology().epoch && unpackQuorum(numberIn(message) ?? 1).number > 1;
+  }
+
+  /** `undefined`: it holds nothing worth counting. @throws RequestError BUSY */
+  #admit({ keyspaceId }: FrameHeader, { type }: Message, bytes: number, client: ClientBudget): BudgetShare | undefined {
+    if (type === 'get' || type === 'get-siblings') return this.admission.read(client);
+    if (type === 'scan') return this.admission.scan(client);
+    if (type === 'topology-request') return this.admission.topology(client);
+    if (!writes.has(type)) return undefined;
+    const copies = this.#parts.topology().keyspaceById(keyspaceId)?.replicas ?? maxReplicas;
+    return this.admission.write(client, bytes, copies);
+  }
+
+  /** What a write came to must be told; what was read need not be, where there is no room to tell it. */
+  #account(share: BudgetShare, { type }: Message, bytes: number): RequestError | undefined {
+    if (type === 'get' || type === 'get-siblings') return this.admission.brought(share, bytes);
+    share.force(overheadBytes + bytes);
+    return undefined;
+  }
+
+  #handle(
+    header: TracedHeader,
+    message: Message,
+    answer: (message: Message) => void,
+    refuse: Refused,
+    caller: Caller | undefined,
+  ): void {
+    const { coordinator, scanner, access } = this.#parts;
+    const wrote = (result: PutResult): void => answer({ type: 'write-reply', ...result });
+    switch (message.type) {
+      case 'get': {
+        const done = (result: StoredReadResult, nowMs: number): void => answer(this.#readReply(message, result, nowMs));
+        const { key, r, sloppy } = message;
+        const { keyspace, timeoutMs, number, level, traceparent } = this.#terms(header, r);
+        const asked = { key, r: number, sloppy, level, keyspace, timeoutMs, traceparent };
+        return coordinator.getStored(asked, done, refuse);
+      }
+      case 'put': {
+        checkPlain(message);
+        const { key, version, contentType, value, ttlMs, deadline, sloppy } = message;
+        const { keyspace, timeoutMs, number: w, level, traceparent } = this.#terms(header, message.w);
+        return coordinator.put(
+          { keyspace, key, version, contentType, value, ttlMs, deadline, w, level, sloppy, timeoutMs, traceparent },
+          wrote,
+          refuse,
+        );
+      }
+      case 'delete':
+        return coordinator.delete(this.#asked(header, message), wrote, refuse);
+      case 'scan': {
+        const { type: _, siblings = false, ...asked } = message;
+        const conflict = siblings
+          ? knownKeyspace(this.#parts.topology(), header.keyspaceId).conflict
+          : 'last-write-wins';
+        return scanner.page(
+          this.#asked(header, asked, conflict),
+          (result) => answer(scanReply(result)),
+          this.#parts.framePool,
+        );
+      }
+      case 'change': {
+        const { keyspace, timeoutMs, traceparent } = this.#terms(header, undefined);
+        const request = changeRequest(message, { keyspace, key: message.key, timeoutMs, traceparent });
+        return coordinator.change(request, (result) => answer(changeReply(result, message.wantCurrent)), refuse);
+      }
+      case 'get-siblings': {
+        const done = (result: GetResult): void => answer(siblingsReply(result, message.deadlines === true));
+        return coordinator.get(this.#asked(header, message, 'siblings'), done, refuse);
+      }
+      case 'put-sibling': {
+        const { content, expiry, ...asked } = this.#asked(header, message, 'siblings');
+        if (content === undefined) return coordinator.delete(asked, wrote, refuse);
+        checkPlain(content);
+        const { contentType, value } = content;
+        return coordinator.put({ contentType, value, ...expiry, ...asked }, wrote, refuse);
+      }
+      case 'topology-request': {
+        const view = message.spread === true ? clientViewWithSpread : clientView;
+        return answer({ type: 'topology', ...view(this.#parts.addresses.forClients(this.#parts.topology().state)) });
+      }
+      case 'change-keyspace': {
+        const { id, change } = message;
+        // No request has more time, and a timer of more than 2^31 - 1 ms would end at once.
+        const timeoutMs = Math.min(header.deadlineMs || this.#parts.options.requestTimeoutMs, maxTimeoutMs);
+        return changeKeyspaces(this.#parts, { id, change, timeoutMs }, (result) => {
+          const { outcome } = result;
+          if (caller !== undefined) access.note(caller, `${change.kind} keyspace ${change.name}`, { outcome });
+          answer(keyspaceReply(result, this.#parts));
+        });
+      }
+      default:
+        throw new RequestError('NOT_SUPPORTED', `a client may not send ${message.type}`);
+    }
+  }
+
+  /** A copy of the message, as a request for its keyspace. Short requests do without it. @throws as `#terms` */
+  #asked<Asked extends object>(
+    header: TracedHeader,
+    message: Asked,
+    conflict: ConflictRule = 'last-write-wins',
+  ): Asked & Pick<RequestOptions, 'keyspace' | 'timeoutMs' | 'traceparent'> {
+    const { keyspace, timeoutMs, level, traceparent } = this.#terms(header, numberIn(message), conflict);
+    if (level === undefined) return { keyspace, timeoutMs, traceparent, ...message };
+    return { level, keyspace, timeoutMs, traceparent, ...noNumbers, ...message, ...noNumbers };
+  }
+
+  /**
+   * What a request says beside its message; never both a `level` and a `number`. A keyspace with siblings has messages of its own, so that
+   * only a client that knows of siblings can ask for its keys.
+   * @param number of replicas that are to answer, as `packQuorum` has it
+   * @throws RequestError UNKNOWN_KEYSPACE, NOT_SUPPORTED
+   */
+  #terms(header: TracedHeader, number: number | undefined, conflict: ConflictRule = 'last-write-wins') {
+    const keyspace = knownKeyspace(this.#parts.topology(), header.keyspaceId);
+    const { name, conflict: rule, mode } = keyspace;
+    if (rule !== conflict) {
+      const [has, needed] = conflict === 'siblings' ? ['no siblings', 'without'] : ['siblings', 'with'];
+      const text = `keyspace ${name} has ${has}: send the requests for keyspaces ${needed} siblings`;
+      throw new RequestError('NOT_SUPPORTED', text);
+    }
+    const timeoutMs = header.deadlineMs === 0 ? undefined : header.deadlineMs;
+    const asked = number === undefined || mode === 'strong' ? undefined : unpackQuorum(number);
+    const level = asked && (asked.level ?? levelOf(asked.number, header.epoch, keyspace, this.#parts.topology().state));
+    const { traceparent } = header;
+    return { keyspace: name, timeoutMs, level, number: level === undefined ? number : undefined, traceparent };
+  }
+
+  #readReply({ want }: Get, result: StoredReadResult, nowMs: number): Message {
+    const { receipt, outcome } = result;
+    if (outcome === 'absent') return { type: 'get-reply', found: 'absent', receipt };
+    if (outcome !== 'found') return { type: 'read-failed', outcome, receipt };
+    const told = plainRecord(result.value, this.#parts.codec, nowMs, this.#parts.framePool);
+    if (told === undefined) return { type: 'get-reply', found: 'absent', meta: result.value.meta, receipt };
+    const { meta, value } = told;
+    if (want !== 'value') return { type: 'get-reply', found: 'found', meta, receipt };
+    return { type: 'get-reply', found: 'found', meta, value, receipt };
+  }
+
+  #encode({ operationId, keyspaceId }: FrameHeader, message: Message): Uint8Array {
+    const { clocks, topology, ready, framePool } = this.#parts;
+    const { stamp, deadlineMs } = clocks.headerForClients(ready());
+    const header = { operationId, keyspaceId, epoch: topology().epoch, deadlineMs, stamp };
+    const frame = encodeTraced(header, message, undefined, framePool);
+    // These values were decompressed for this frame alone.
+    if (message.type === 'scan-reply') for (const { value } of message.entries) framePool?.give(value ?? noBytes);
+    else if (message.type === 'get-reply' && message.found === 'found') framePool?.give(message.value ?? noBytes);
+    return frame;
+  }
+}
+
+/** How many replicas are to answer, as `packQuorum` has it. */
+function numberIn(message: object): number | undefined {
+  const { r, w } = message as { readonly r?: number; readonly w?: number };
+  return r ?? w;
+}
+
+function keyspaceReply(result: TopologyChangeResult, { addresses }: ClientServerParts): Message {
+  if (result.outcome === 'refused') return refusal(result.error.code, result.error.message);
+  if (result.outcome === 'changed') {
+    const { behind } = result;
+    const topology = clientView(addresses.forClients(result.topology));
+    return behind.length === 0 ? { type: 'topology', ...topology } : { type: 'topology-behind', topology, behind };
+  }
+  if (result.outcome === 'unavailable') {
+    return refusal('TOO_FEW_VOTERS', 'too few voters can be reached; nothing was changed: start a majority of them');
+  }
+  const found = 'the change may have been made, or may still be made';
+  return refusal('CHANGE_UNKNOWN', `${found}: look at the keyspaces to find out`);
+}
+
+function scanReply(result: PageResult): Message {
+  if (result.outcome !== 'page') return { type: 'read-failed', outcome: result.outcome, receipt: result.receipt };
+  const { entries, cursor } = result;
+  return { type: 'scan-reply', entries: entries.map(scannedEntry), ...(cursor !== undefined && { cursor }) };
+}
+
+function scannedEntry(entry: PageEntry): ScannedEntry {
+  if ('meta' in entry) return entry;
+  const { key, version, contentType, length: rawLength, deadline, siblings, context } = entry;
+  const meta = encodeRecordMeta({ kind: 'value', version, codec: valueCodecs.plain, rawLength, contentType, deadline });
+  const value = siblings === undefined ? entry.value : encodeFoundSiblings(foundSiblings(siblings, context, true));
+  return value === undefined ? { key, meta } : { key, meta, value };
+}
+
+function siblingsReply(result: GetResult, deadlines: boolean): Message {
+  const { receipt } = result;
+  if (result.outcome === 'absent') {
+    const { version, context } = result;
+    return { type: 'siblings', siblings: [], ...(version && { version }), ...(context && { context }), receipt };
+  }
+  if (result.outcome !== 'found' && result.outcome !== 'siblings') {
+    return { type: 'read-failed', outcome: result.outcome, receipt };
+  }
+  const siblings = result.outcome === 'found' ? [result] : result.siblings;
+  return { type: 'siblings', ...foundSiblings(siblings, result.context, deadlines), receipt };
+}
+
+function foundSiblings(
+  siblings: readonly (Pick<FoundValue, 'version' | 'contentType' | 'deadline'> & Partial<ScannedValue>)[],
+  context: Uint8Array | undefined,
+  deadlines: boolean,
+): FoundSiblings {
+  const tells = deadlines && siblings.some(({ deadline }) => deadline !== undefined);
+  return {
+    siblings: siblings.map(({ version, contentType, value = noBytes, length: rawLength = value.length }) => {
+      return { version, contentType, codec: valueCodecs.plain, rawLength, value };
+    }),
+    ...(context && { context }),
+    ...(tells && { deadlines: siblings.map(({ deadline = 0 }) => deadline) }),
+  };
+}
+
+const noBytes = new Uint8Array(0);
+
+/** Before the message too: a field that is new behind a copy gives each object a shape of its own. */
+const noNumbers = { r: undefined, w: undefined };

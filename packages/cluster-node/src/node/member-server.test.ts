@@ -1,0 +1,97 @@
+import { setImmediate } from 'node:timers/promises';
+import { zeroStamp } from '@kv/quorum';
+import type { Message } from '@kv/wire';
+import { expect, it, vi } from 'vitest';
+import { IncomingRanges } from '../replica/ranges/incoming-ranges.ts';
+import { notReceivedYet } from '../replica/ranges/range-ownership.ts';
+import { VirtualTime } from '../testing/virtual-time.ts';
+import { MemberServer } from './member-server.ts';
+import type { Parts } from './parts.ts';
+
+const requestBytes = 100_000;
+const place = { partition: 1, key: Uint8Array.of(1) };
+const read = { type: 'replica-read', ...place, want: 'value' } as const;
+const record = { ...place, meta: new Uint8Array(0), value: new Uint8Array(10_000) };
+const write = { type: 'replica-write', ...record } as const;
+const repair = { type: 'repair-write', ...record, watermark: zeroStamp } as const;
+
+/** A member that takes a range over, and never comes to an end. */
+function takingMember(sloppy: boolean, giver = 'alive') {
+  const timers = new VirtualTime();
+  const incomingRanges = new IncomingRanges({ scan: () => [] } as never, 'self');
+  const whenTaken = incomingRanges.whenTaken.bind(incomingRanges);
+  let kept = 0;
+  incomingRanges.whenTaken = (range, done) => {
+    const giveUp = whenTaken(range, done);
+    kept += 1;
+    return () => {
+      giveUp();
+      kept -= 1;
+    };
+  };
+  const server = new MemberServer({
+    ...{ clock: timers, timers, incomingRanges, ready: () => true, ownership: { refusal: () => notReceivedYet } },
+    ...{ self: 'self', options: { requestBytes } },
+    topology: () => ({
+      epoch: 1,
+      keyspaceById: () => ({ id: 1, since: 1, sloppy }),
+      moveOf: () => ({ owners: ['self'], step: { from: 'giver' } }),
+    }),
+    stateOf: (member: string) => (member === 'giver' ? giver : 'alive'),
+  } as unknown as Parts);
+  const answers: Message[] = [];
+  const ask = (message: Message, from = 'other'): void => {
+    const asked = { from, keyspaceId: 1, epoch: 1, message, deadline: 1000, traceparent: undefined, isRepair: false };
+    server.serve(asked, (answer) => answers.push(answer));
+  };
+  return { timers, answers, ask, kept: () => kept };
+}
+
+it.each([
+  ['others can stand in for the owner', true, 'alive', read],
+  ['the member that has the range is down', false, 'down', read],
+  ['it is for a repair', false, 'alive', repair],
+])('a request for a range that is not taken in time is refused, and not kept, if %s', (_, sloppy, giver, message) => {
+  const { timers, answers, ask, kept } = takingMember(sloppy, giver);
+  ask(message);
+  expect([answers.length, kept()]).toEqual([0, 1]);
+  timers.advance(300);
+  expect([answers, kept()]).toEqual([[notReceivedYet], 0]);
+});
+
+it('requests that wait for a range have a limit in bytes, and no member uses up what is for all', () => {
+  const { timers, answers, ask, kept } = takingMember(true);
+  for (let n = 0; n < 20; n += 1) ask(write);
+  const ofOne = kept();
+  expect(ofOne).toBeGreaterThan(1);
+  expect(ofOne * record.value.length).toBeLessThan(requestBytes);
+  expect(answers).toEqual(Array.from({ length: 20 - ofOne }, () => notReceivedYet));
+  ask(write, 'third');
+  expect(kept()).toBe(ofOne + 1);
+  timers.advance(300);
+  expect([answers.length, kept()]).toEqual([21, 0]);
+  for (let n = 0; n < 20; n += 1) ask(write);
+  expect(kept()).toBe(ofOne);
+});
+
+it.each([
+  ['at once for the member that takes it over', true, 4],
+  ['in its own time for other owners', false, 0],
+])('a range that is to be compared is counted %s', async (_, isReceiver, scans) => {
+  let left = 3;
+  const scanIn = vi.fn(() => (left -= 1) >= 0);
+  const server = new MemberServer({
+    ...{ clock: { monotonicMs: () => 0 }, options: { requestBytes }, ready: () => true },
+    ownership: { givesTo: () => isReceiver, owns: () => true, refusal: () => undefined },
+    topology: () => ({ epoch: 1, keyspaceById: () => ({ id: 1, since: 1 }) }),
+    trees: { of: () => ({ complete: false }), scanIn },
+  } as unknown as Parts);
+  const answers: Message[] = [];
+  const tree = { level: 0, nodes: [], hashes: new Uint8Array(0), watermark: zeroStamp };
+  const message = { type: 'tree-compare', partition: 1, ...tree } as const;
+  const asked = { from: 'other', keyspaceId: 1, epoch: 1, deadline: 1000, traceparent: undefined, isRepair: false };
+  server.serve({ ...asked, message }, (answer) => answers.push(answer));
+  await setImmediate();
+  expect(scanIn).toHaveBeenCalledTimes(scans);
+  expect(answers).toMatchObject([{ code: 'NOT_READY' }]);
+});

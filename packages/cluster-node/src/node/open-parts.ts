@@ -1,0 +1,105 @@
+/** Opens a member's folder: its identity, its storage, and the topology that it remembers. */
+import { StorageEngine } from '@kv/lsm-storage/core';
+import type { Identity, TopologyState } from '@kv/wire';
+import { ClusterNodeError } from '../base/errors.ts';
+import { type ClusterNodeOptions, defaultOptions } from '../base/options.ts';
+import type { ClusterNodePorts } from '../base/ports.ts';
+import { type FollowingClock, storageClock } from '../cluster/clocks/certain-time.ts';
+import { forgetGenerations, type GivenAddresses } from '../cluster/membership/address-book.ts';
+import { checkSame, raiseGeneration, readIdentity } from '../cluster/membership/identity.ts';
+import { forgetOthers } from '../cluster/membership/incarnations.ts';
+import { hasLeft } from '../cluster/membership/membership.ts';
+import { checkTopologyConfig, type TopologyConfig } from '../cluster/topology/topology-config.ts';
+import { recallTopology } from '../cluster/topology/topology-store.ts';
+import { readDotActor } from '../replica/dot-actor.ts';
+import { loadTrees } from '../replica/trees/saved-trees.ts';
+import type { SavedTree } from '../replica/trees/trees-file.ts';
+
+export interface ClusterNodeConfig {
+  /** That makes the cluster; of a member that joined one, what was agreed on with it. */
+  readonly topology: TopologyConfig | TopologyState;
+  /** Which of the topology's members this is. */
+  readonly nodeId: string;
+  /** The cluster's founding id, a UUID: it tells clusters apart that were made from the same topology. Default: not known. */
+  readonly founding?: string | undefined;
+  /** Where the others reach this member. It may differ at each start. Default: its address in `topology`. */
+  readonly address?: string | undefined;
+  /** Addresses at which this member also looks for members that it cannot reach. Default: none. */
+  readonly seeds?: readonly string[] | undefined;
+  /** This member's first start: it may have no identity yet. Default false. */
+  readonly create?: boolean | undefined;
+  /**
+   * All members' folders were restored from copies of different moments: this one forgets how far it saw the others come, and so
+   * lets them serve on older folders. Whatever was written after the oldest copy may be missing. Default false.
+   */
+  readonly restored?: boolean | undefined;
+  readonly options?: Partial<ClusterNodeOptions> | undefined;
+}
+
+export interface NodeParts {
+  readonly topology: TopologyState;
+  readonly addresses: GivenAddresses;
+  readonly identity: Identity;
+  readonly founding: string | undefined;
+  readonly engine: StorageEngine;
+  readonly storageClock: FollowingClock;
+  readonly options: ClusterNodeOptions;
+  readonly dotActor: string;
+  /** The member takes them out, so that a tree is freed when its range goes. */
+  readonly savedTrees: SavedTree[];
+}
+
+/**
+ * @param make makes the member. If it fails, the storage is closed: some data of the member is read only here, and may be damaged
+ * @throws as `ClusterNode.open` does
+ */
+export async function openParts<Member>(
+  ports: ClusterNodePorts,
+  config: ClusterNodeConfig,
+  make: (opened: NodeParts) => Member,
+): Promise<Member> {
+  const { topology: origin, nodeId, founding, create = false, restored = false, options: given } = config;
+  if (!('epoch' in origin)) checkTopologyConfig(origin);
+  const { clusterId } = origin;
+  const self = origin.members.find(({ id }) => id === nodeId);
+  if (self === undefined) {
+    throw new ClusterNodeError('NOT_A_MEMBER', `${nodeId} is not a member of cluster ${clusterId}`);
+  }
+  // The topology that a member got when it joined is older than the stored one, but an operator may have changed a file.
+  const configured = new Map('epoch' in origin ? [] : origin.members.map(({ id, address }) => [id, address]));
+  const atJoin = 'epoch' in origin ? origin.members.map(({ address }) => address) : [];
+  const addresses = { own: config.address ?? self.address, configured, seeds: config.seeds ?? [], atJoin };
+  const set = Object.entries(given ?? {}).filter(([, value]) => value !== undefined);
+  const options: ClusterNodeOptions = { ...defaultOptions, ...Object.fromEntries(set) };
+  const expected = { clusterId, nodeId, create };
+  const previous = await readIdentity(ports.fileSystem, expected);
+  const { fileSystem, jobs, codec } = ports;
+  const clock = storageClock(ports, options);
+  const engine = await StorageEngine.open(
+    { fileSystem, manifest: await ports.openManifest(), jobs, codec, clock },
+    options.storage,
+  );
+  try {
+    const savedTrees = previous === undefined ? [] : await loadTrees(ports, engine, previous);
+    const identity = await raiseGeneration(fileSystem, engine, expected, previous);
+    if (restored) await Promise.all([forgetOthers(engine), forgetGenerations(engine)]);
+    const topology = await recallTopology(engine, origin);
+    checkSame('cluster', clusterId, topology.clusterId);
+    if (!topology.members.some(({ id }) => id === nodeId)) throw hasLeft(nodeId);
+    const dotActor = await readDotActor(engine, nodeId, ports.clock.wallMs());
+    return make({
+      topology,
+      addresses,
+      identity,
+      founding,
+      engine,
+      storageClock: clock,
+      options,
+      dotActor,
+      savedTrees,
+    });
+  } catch (error) {
+    await engine.close();
+    throw error;
+  }
+}

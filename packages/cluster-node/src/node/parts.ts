@@ -1,0 +1,182 @@
+/**
+ * Wires a member together. Only this layer knows all parts: each class declares the ones that it needs, under the names that they have here.
+ *
+ * The parts are made from top to bottom. So a constructor may read only the parts above it, but methods may read all of them.
+ */
+import type { BatchOperation, Codec, StorageEngine } from '@kv/lsm-storage/core';
+import { HedgeBudget, type HybridLogicalClock, LatencyTracker } from '@kv/quorum';
+import { Alarm, type Identity } from '@kv/wire';
+import type { Basics } from '../base/basics.ts';
+import { createDurations, type Durations } from '../base/count-requests.ts';
+import { type Counters, createCounters } from '../base/counters.ts';
+import type { MemberState } from '../base/member-state.ts';
+import { namedLog } from '../base/named-log.ts';
+import type { ClusterNodeOptions } from '../base/options.ts';
+import type { Clock, ClusterNodePorts, Log, Random, Timers, Transport } from '../base/ports.ts';
+import { RecurringFaults } from '../base/recurring-faults.ts';
+import { StorageFailures } from '../base/storage-failures.ts';
+import { TimeSlices } from '../base/time-slices.ts';
+import { Handshake } from '../cluster/calls/handshake.ts';
+import { PeerRequests } from '../cluster/calls/peer-requests.ts';
+import { BallotCeiling } from '../cluster/clocks/ballot-ceiling.ts';
+import { BallotSource } from '../cluster/clocks/ballot-source.ts';
+import { MemberClocks } from '../cluster/clocks/member-clocks.ts';
+import { readCeiling, type StampSource } from '../cluster/clocks/stamp-source.ts';
+import { clusterService } from '../cluster/cluster-service.ts';
+import { TopologyAcceptor } from '../cluster/consensus/topology-acceptor.ts';
+import { TopologyChanger } from '../cluster/consensus/topology-changer.ts';
+import { TopologyFollower } from '../cluster/consensus/topology-follower.ts';
+import { AddressBook } from '../cluster/membership/address-book.ts';
+import { Incarnations } from '../cluster/membership/incarnations.ts';
+import { Membership } from '../cluster/membership/membership.ts';
+import type { Service } from '../cluster/service.ts';
+import type { PlacedTopology } from '../cluster/topology/places.ts';
+import { TopologyStore } from '../cluster/topology/topology-store.ts';
+import { coordinatorService } from '../coordinator/coordinator-service.ts';
+import { Coordinator } from '../coordinator/coordinator.ts';
+import { Scanner } from '../coordinator/scan/page-scan.ts';
+import { StrongCoordinator } from '../coordinator/strong/strong-coordinator.ts';
+import type { AcceptorStore } from '../replica/acceptor-store.ts';
+import { Deletions } from '../replica/ranges/deletions.ts';
+import type { IncomingRanges } from '../replica/ranges/incoming-ranges.ts';
+import type { Losses } from '../replica/ranges/losses.ts';
+import type { RangeOwnership } from '../replica/ranges/range-ownership.ts';
+import type { Watermarks } from '../replica/ranges/watermarks.ts';
+import { replicaService } from '../replica/replica-service.ts';
+import { Replica } from '../replica/replica.ts';
+import { RangeTrees } from '../replica/trees/range-trees.ts';
+import { AccessControl } from '../services/access/access-control.ts';
+import { RecordCopy } from '../services/anti-entropy/record-copy.ts';
+import { Repairer } from '../services/anti-entropy/repairer.ts';
+import { antiEntropyService } from '../services/anti-entropy/service.ts';
+import { BackupBarrier } from '../services/backup/backup-barrier.ts';
+import { HintReplayer } from '../services/handoff/hint-replayer.ts';
+import type { HintStore } from '../services/handoff/hint-store.ts';
+import { DirtyRanges, openHints } from '../services/handoff/hinted-handoff.ts';
+import { handoffService } from '../services/handoff/service.ts';
+import { Healer } from '../services/healing/healer.ts';
+import { PurgeServer } from '../services/purge/purge-round.ts';
+import { Purger } from '../services/purge/purger.ts';
+import { purgeService } from '../services/purge/service.ts';
+import { MovePlans } from '../services/rebalance/move-plans.ts';
+import { Rebalancer } from '../services/rebalance/rebalancer.ts';
+import { rebalanceService } from '../services/rebalance/service.ts';
+import { Scaling } from '../services/scaling/scaling.ts';
+import { TransferThrottle } from '../services/throttle/transfer-throttle.ts';
+import { MemberServer } from './member-server.ts';
+import type { NodeParts } from './open-parts.ts';
+import { type AllStrategies, completeStrategies, type Strategies } from './strategies.ts';
+
+/** What a member is made from. */
+export interface Given {
+  readonly ports: ClusterNodePorts;
+  readonly opened: NodeParts;
+  readonly strategies: Strategies;
+  /** False until this member has made sure that it may serve. */
+  readonly ready: () => boolean;
+  /** Stops this member before the port of that name is called. */
+  readonly fatal: (error: unknown) => void;
+}
+
+/** The fields of a class are set before the body of its constructor runs: so what the parts are made from comes from a class above. */
+abstract class Basis {
+  protected readonly given: Given;
+
+  constructor(given: Given) {
+    this.given = given;
+  }
+}
+
+export class Parts extends Basis implements Basics {
+  readonly ready: () => boolean = this.given.ready;
+  readonly fatal: (error: unknown) => void = this.given.fatal;
+  readonly strategies: AllStrategies = completeStrategies(this.given.strategies);
+  readonly clock: Clock = this.given.ports.clock;
+  readonly timers: Timers = this.given.ports.timers;
+  readonly slices: TimeSlices = new TimeSlices(this);
+  readonly random: Random = this.given.ports.random;
+  readonly transport: Transport = this.given.ports.transport;
+  readonly framePool?: ClusterNodePorts['framePool'] | undefined = this.given.ports.framePool;
+  readonly codec: Codec = this.given.ports.codec;
+  readonly diskSpace?: ClusterNodePorts['diskSpace'] | undefined = this.given.ports.diskSpace;
+  readonly tracer?: ClusterNodePorts['tracer'] = this.given.ports.tracer;
+  readonly options: ClusterNodeOptions = this.given.opened.options;
+  readonly identity: Identity = this.given.opened.identity;
+  readonly self: string = this.identity.nodeId;
+  readonly dotActor: string = this.given.opened.dotActor;
+  readonly engine: StorageEngine = this.strategies.engine(this.given.opened.engine);
+  /** The one that this member goes by at the moment. */
+  readonly topology = (): PlacedTopology => this.store.current;
+  /** Tells members by their names in place of their ids. */
+  readonly log: Log = namedLog(this.given.ports.log, (member) => this.topology().member(member)?.name ?? member);
+  readonly counters: Counters = createCounters();
+  readonly durations: Durations = createDurations();
+  readonly faults: RecurringFaults = new RecurringFaults(this);
+  readonly handshake: Handshake = new Handshake(this.identity, this.codec, this.given.opened.founding);
+  readonly alarm: Alarm = new Alarm(this);
+  readonly latencies: LatencyTracker = new LatencyTracker();
+  readonly hedges: HedgeBudget = new HedgeBudget(this.options.standInShare);
+  readonly backupBarrier: BackupBarrier = new BackupBarrier(this);
+  readonly failures: StorageFailures = new StorageFailures(this);
+  readonly deletions: Deletions = new Deletions();
+  readonly hlc: HybridLogicalClock = this.strategies.clock(readCeiling(this.engine));
+  readonly clocks: MemberClocks = new MemberClocks(this);
+  readonly stamps: StampSource = this.clocks.stamps;
+  readonly corrected: Clock = this.clocks.corrected;
+  readonly deadlineClock = (): number => this.corrected.wallMs();
+  /** What is believed of a member at this moment. */
+  readonly stateOf = (member: string): MemberState => this.membership.stateOf(member);
+  /** Drives the moves, and decides how many members there should be: the first voter that this member believes alive. */
+  readonly leader = (): string | undefined => this.topology().state.voters.find((id) => this.stateOf(id) === 'alive');
+  readonly peers: PeerRequests = new PeerRequests(this);
+  readonly ownership: RangeOwnership = this.strategies.ownership(this.engine, this.self, this.topology);
+  readonly incomingRanges: IncomingRanges = this.ownership.incomingRanges;
+  readonly store: TopologyStore = new TopologyStore(this, this.given.opened.topology);
+  readonly follower: TopologyFollower = new TopologyFollower(this);
+  readonly voter: TopologyAcceptor = new TopologyAcceptor(this);
+  readonly changer: TopologyChanger = new TopologyChanger(this);
+  readonly agree: TopologyChanger['agree'] = this.changer.agree;
+  readonly watermarks: Watermarks = this.strategies.watermarks(this);
+  readonly losses: Losses = this.strategies.losses(this.engine);
+  readonly ceiling: BallotCeiling = new BallotCeiling(this);
+  readonly trees: RangeTrees = new RangeTrees(this, this.given.opened.savedTrees.splice(0));
+  readonly replica: Replica = new Replica(this);
+  readonly incarnations: Incarnations = new Incarnations(this);
+  readonly addresses: AddressBook = new AddressBook(this, this.given.opened.addresses);
+  readonly membership: Membership = new Membership(this);
+  readonly acceptors: AcceptorStore = this.strategies.acceptorStore(this);
+  readonly ballots: BallotSource = new BallotSource(this);
+  readonly strong: StrongCoordinator = new StrongCoordinator(this);
+  readonly records: RecordCopy = new RecordCopy(this);
+  readonly repairer: Repairer = new Repairer(this);
+  readonly dirtyRanges: DirtyRanges = new DirtyRanges(this);
+  readonly hints: HintStore = openHints(this);
+  readonly replayer: HintReplayer = new HintReplayer(this);
+  readonly purges: PurgeServer = new PurgeServer(this);
+  readonly purger: Purger = new Purger(this);
+  readonly access: AccessControl = new AccessControl(this);
+  readonly coordinator: Coordinator = new Coordinator(this);
+  readonly scanner: Scanner = new Scanner(this);
+  /** One for all ranges that this member takes over. */
+  readonly throttle: TransferThrottle = new TransferThrottle(this);
+  readonly rebalancer: Rebalancer = new Rebalancer(this);
+  readonly scaling: Scaling = new Scaling(this, this.given.ports.autoscaler);
+  readonly plans: MovePlans = new MovePlans(this);
+  readonly ownRecords = (): BatchOperation[] => this.services.flatMap((service) => service.ownRecords?.() ?? []);
+  /** Each hook of the services is called in this order. */
+  readonly services: readonly Service[] = [
+    clusterService(this),
+    replicaService(this),
+    coordinatorService(this),
+    antiEntropyService(this),
+    handoffService(this),
+    purgeService(this),
+    new Healer(this),
+    rebalanceService(this),
+    this.scaling,
+    this.access,
+    // Last: it releases the writes that waited for an epoch, and these must find the hash tree of their range.
+    { onTopology: () => this.follower.follow() },
+  ];
+  readonly server: MemberServer = new MemberServer(this);
+}

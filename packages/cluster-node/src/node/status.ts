@@ -1,0 +1,131 @@
+/** What a member tells of itself and of what it believes of the others. */
+import type { StorageStats } from '@kv/lsm-storage/core';
+import { defaultFounding, type TopologyKeyspace, type TopologyMember } from '@kv/wire';
+import type { Counters } from '../base/counters.ts';
+import type { DiskSpace } from '../base/ports.ts';
+import type { ClockOffset } from '../cluster/clocks/clock-offsets.ts';
+import { type KeyspaceView, viewKeyspace } from '../cluster/topology/data-centres.ts';
+import type { RepairDebt } from '../services/anti-entropy/repairer.ts';
+import { type HintStatus, hintStatus } from '../services/handoff/hinted-handoff.ts';
+import type { PurgeDebt } from '../services/purge/purger.ts';
+import type { ScalingStatus } from '../services/scaling/scaling.ts';
+import { type CanLose, canLose } from './can-lose.ts';
+import type { Parts } from './parts.ts';
+
+export interface NodeStatus {
+  readonly clusterId: string;
+  /** A UUID that changes when the cluster is founded anew on empty folders; all zero if the founders drew none. */
+  readonly founding: string;
+  readonly id: string;
+  readonly name: string;
+  readonly address: string;
+  readonly generation: number;
+  readonly epoch: number;
+  readonly partitions: number;
+  /** Whether it serves requests. */
+  readonly ready: boolean;
+  /** How far the hybrid logical clock is ahead of the wall clock, in milliseconds. */
+  readonly clockAheadMs: number;
+  /** What the clock that deadlines and stamps of clients are held against is ahead of the wall clock; negative: behind. */
+  readonly clockCorrectionMs: number;
+  /** Of the other members' wall clocks from this one's, as far as they are known. */
+  readonly clockOffsets: readonly ClockOffset[];
+  readonly members: readonly MemberStatus[];
+  readonly canLose: CanLose;
+  readonly keyspaces: readonly KeyspaceView[];
+  readonly storage: StorageStats;
+  /** Milliseconds since this member heard from a majority of the voters; absent while it does. */
+  readonly cutOffForMs?: number;
+  /** Milliseconds since this member began to refuse writes because its disk is full; absent while there is room. */
+  readonly diskFullForMs?: number;
+  /** Bytes of the disk that holds this member's folder. Absent: the member cannot ask its disk. */
+  readonly disk?: DiskSpace;
+  /** The range and the other owner with whom it was compared the longest ago; absent when nobody else owns anything. */
+  readonly repairDebt?: RepairDebt;
+  /** Whether it serves, and has been compared with every other owner that was up since it started. */
+  readonly caughtUp: boolean;
+  /** The range whose deletions could not be forgotten for the longest time, and who holds them back; absent when none does. */
+  readonly purgeDebt?: PurgeDebt;
+  /** Ranges with damaged data on this member's disk that are not restored from their other owners yet. */
+  readonly lostRanges: number;
+  /** What is kept here for owners that are away, and what was handed over since this member started. */
+  readonly hints: readonly HintStatus[];
+  /** Bytes that requests coordinated here hold at the moment. */
+  readonly requestBytes: number;
+  readonly scaling: ScalingStatus;
+  readonly counters: Counters;
+}
+
+export interface MemberStatus extends TopologyMember {
+  /** The answering member's opinion. A member that was not heard since it started is `down` to it. */
+  readonly state: 'alive' | 'suspect' | 'down';
+  /** Its part of all stored copies of the first keyspace, 0 to 1. */
+  readonly share: number;
+  /** Copies of partitions that it holds for the first keyspace. */
+  readonly copies: number;
+  /** Whether it is one of those of whom a majority decides about the topology. */
+  readonly voter: boolean;
+  /** As last heard; absent when it was not heard since the answering member started. */
+  readonly generation?: number;
+}
+
+export function statusOf(parts: Parts, requestBytes: number): NodeStatus {
+  const { identity, clock, clocks, repairer, membership } = parts;
+  const { cutOffForMs } = parts.access;
+  const diskFullForMs = parts.failures.room.fullForMs;
+  const disk = parts.failures.room.space;
+  const repairDebt = repairer.debt();
+  const purgeDebt = parts.purger.debt();
+  const ready = parts.ready();
+  const topology = parts.topology();
+  const { clusterId, partitions, members, keyspaces } = topology.state;
+  const [keyspace] = keyspaces;
+  const self = topology.member(identity.nodeId);
+  return {
+    clusterId,
+    founding: parts.handshake.founding ?? defaultFounding,
+    id: identity.nodeId,
+    name: self?.name ?? '',
+    address: parts.addresses.given.own,
+    generation: identity.generation,
+    epoch: topology.epoch,
+    partitions,
+    ready,
+    clockAheadMs: Math.max(0, parts.hlc.latest.ms - clock.wallMs()),
+    clockCorrectionMs: Math.round(clocks.offsets.correctionMs),
+    clockOffsets: clocks.offsets.all(),
+    members: members.map((member) => memberStatus(member, parts, keyspace)),
+    canLose: canLose(topology, (member) => membership.stateOf(member) === 'alive'),
+    keyspaces: keyspaces.map((each) => viewKeyspace(topology.state, each)),
+    storage: parts.engine.stats(),
+    ...(cutOffForMs !== undefined && { cutOffForMs }),
+    ...(diskFullForMs !== undefined && { diskFullForMs }),
+    ...(disk !== undefined && { disk }),
+    ...(repairDebt !== undefined && { repairDebt }),
+    caughtUp: ready && repairer.caughtUp,
+    ...(purgeDebt !== undefined && { purgeDebt }),
+    lostRanges: parts.losses.ranges.length,
+    hints: hintStatus(parts),
+    requestBytes,
+    scaling: parts.scaling.status(),
+    counters: { ...parts.counters },
+  };
+}
+
+function memberStatus(
+  member: TopologyMember,
+  { addresses, identity, topology, membership }: Parts,
+  keyspace: TopologyKeyspace | undefined,
+): MemberStatus {
+  const { id } = member;
+  const state = membership.stateOf(id);
+  const generation = id === identity.nodeId ? identity.generation : membership.viewOf(id)?.generation;
+  return {
+    ...member,
+    ...(keyspace === undefined ? { share: 0, copies: 0 } : topology().shareOf(id, keyspace)),
+    address: addresses.of(id),
+    state: state === 'unheard' ? 'down' : state,
+    voter: topology().state.voters.includes(id),
+    ...(generation !== undefined && { generation }),
+  };
+}

@@ -1,0 +1,94 @@
+/**
+ * The parts of a member that the simulator replaces from outside to plant a bug, and so to prove that its checkers would
+ * find one. Production always runs the defaults: no option, flag or message reaches this.
+ */
+import type { Decide, StorageEngine } from '@kv/lsm-storage/core';
+import {
+  HybridLogicalClock,
+  mergeSiblings,
+  ReadOperation,
+  RegisterRead,
+  type ReplicaPlan,
+  type Voters,
+  WriteOperation,
+  writeSibling,
+} from '@kv/quorum';
+import { compareMetas } from '@kv/wire';
+import type { Factory } from '../base/basics.ts';
+import { ClockOffsets } from '../cluster/clocks/clock-offsets.ts';
+import { recallLives } from '../cluster/membership/incarnations.ts';
+import { votersOf } from '../cluster/topology/voters.ts';
+import { changeOnce } from '../coordinator/strong/register-change.ts';
+import { AcceptorStore } from '../replica/acceptor-store.ts';
+import { Losses } from '../replica/ranges/losses.ts';
+import { RangeOwnership } from '../replica/ranges/range-ownership.ts';
+import { Watermarks } from '../replica/ranges/watermarks.ts';
+import type { SiblingStrategies } from '../replica/sibling-decisions.ts';
+import { RangeTree } from '../replica/trees/range-tree.ts';
+import { isNewerVersion } from '../services/anti-entropy/exchange-driver.ts';
+import { HintStore } from '../services/handoff/hint-store.ts';
+import { PurgeRound } from '../services/purge/purge-round.ts';
+import { RangeReceiver, type RangeReceiverJob } from '../services/rebalance/range-receiver.ts';
+import { Takeover, type TakeoverDependencies, withOldNames } from './deprecated.ts';
+
+export class AllStrategies {
+  /** The storage engine as the member's parts see it. */
+  readonly engine = (opened: StorageEngine): StorageEngine => opened;
+  /** Which of two records of a key a replica keeps. */
+  readonly decide: Decide = (current, incoming) =>
+    current === undefined || compareMetas(incoming, current) > 0 ? 'replace' : 'keep';
+  readonly siblings: SiblingStrategies = {
+    merge: (a, b) => mergeSiblings(a, b),
+    write: (set, write) => writeSibling(set, write),
+  };
+  readonly readOperation = <Value>(plan: ReplicaPlan, startedAt: number): ReadOperation<Value> =>
+    new ReadOperation(plan, startedAt);
+  readonly writeOperation: Factory<typeof WriteOperation> = (plan, version, startedAt) =>
+    new WriteOperation(plan, version, startedAt);
+  readonly purgeRound: Factory<typeof PurgeRound> = (...given) => new PurgeRound(...given);
+  readonly watermarks: Factory<typeof Watermarks> = (...given) => new Watermarks(...given);
+  readonly losses: Factory<typeof Losses> = (...given) => new Losses(...given);
+  readonly recallLives: typeof recallLives = recallLives;
+  readonly hintStore: Factory<typeof HintStore> = (...given) => new HintStore(...given);
+  readonly clock: Factory<typeof HybridLogicalClock> = (...given) => new HybridLogicalClock(...given);
+  readonly clockOffsets: Factory<typeof ClockOffsets> = (...given) => new ClockOffsets(...given);
+  readonly rangeTree: Factory<typeof RangeTree> = (...given) => new RangeTree(...given);
+  /** Of two versions that an exchange found, as trees count them, whether the first is to go where the second is. */
+  readonly isNewer: typeof isNewerVersion = isNewerVersion;
+  readonly acceptorStore: Factory<typeof AcceptorStore> = (...given) => new AcceptorStore(...given);
+  readonly registerRead = <Value>(voters: Voters): RegisterRead<Value> => new RegisterRead(voters);
+  readonly changeOnce: typeof changeOnce = changeOnce;
+  readonly ownership: Factory<typeof RangeOwnership> = (...given) => new RangeOwnership(...given);
+  readonly rangeReceiver: Factory<typeof RangeReceiver> = (...given) => new RangeReceiver(...given);
+  readonly votersOf: typeof votersOf = votersOf;
+}
+
+interface OldNames {
+  /** @deprecated Use `ownership`. */
+  readonly standing: AllStrategies['ownership'];
+  /** @deprecated Use `rangeReceiver`. */
+  readonly takeover: (dependencies: TakeoverDependencies, job: RangeReceiverJob) => RangeReceiver;
+}
+
+/** Strategies that are newer than release 0.1.0. Programs for that release do not give them. */
+type Later = 'engine' | 'recallLives' | 'clockOffsets' | 'ownership' | 'rangeReceiver' | 'votersOf';
+
+export type Strategies = Omit<AllStrategies, Later> & Partial<Pick<AllStrategies, Later> & OldNames>;
+
+const defaults = new AllStrategies();
+
+export const defaultStrategies: AllStrategies & OldNames = {
+  ...defaults,
+  standing: defaults.ownership,
+  takeover: (dependencies, job) => new Takeover(dependencies, job),
+};
+
+/** Fills in the strategies that a program has left out, or has replaced under their old names. */
+export function completeStrategies({ standing, takeover, ...given }: Strategies): AllStrategies {
+  const all = { ...defaults, ...given };
+  if (standing !== undefined && standing !== defaultStrategies.standing) all.ownership = standing;
+  if (takeover !== undefined && takeover !== defaultStrategies.takeover) {
+    all.rangeReceiver = (dependencies, job) => takeover(withOldNames(dependencies), job);
+  }
+  return all;
+}

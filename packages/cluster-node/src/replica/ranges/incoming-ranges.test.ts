@@ -1,0 +1,27 @@
+import { encodeTakingKey, encodeTakingRecord } from '@kv/wire';
+import { expect, it } from 'vitest';
+import { IncomingRanges } from './incoming-ranges.ts';
+
+const range = { partition: 1, keyspaceId: 1 };
+const stored = { key: encodeTakingKey(1, 1), value: encodeTakingRecord({ since: 5, state: 'copied' }) };
+
+it('only those who still wait hear that a range is taken', async () => {
+  const engine = { scan: () => [stored], batch: () => Promise.resolve() };
+  const incomingRanges = new IncomingRanges(engine as never, 'self');
+  const told: string[] = [];
+  const giveUp = incomingRanges.whenTaken(range, () => told.push('first'));
+  incomingRanges.whenTaken(range, () => told.push('second'));
+  giveUp();
+  await incomingRanges.note(range, { since: 5, state: 'taken' });
+  expect(told).toEqual(['second']);
+});
+
+it('a range does not count as taken if its copy began anew while this was being stored', async () => {
+  let written = (): void => undefined;
+  const batch = (): Promise<void> => new Promise((done) => (written = done));
+  const incomingRanges = new IncomingRanges({ scan: () => [stored], batch } as never, 'self');
+  const noted = incomingRanges.note(range, { since: 5, state: 'taken' });
+  incomingRanges.begin(range, 5);
+  written();
+  expect([await noted, incomingRanges.of(range)]).toEqual([false, { since: 5, state: 'copying' }]);
+});

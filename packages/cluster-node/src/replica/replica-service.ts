@@ -1,0 +1,106 @@
+/** Serves the reads, writes, votes and scans that coordinators send to an owner. */
+import type { RegisterValue, ReplicaReadReply } from '@kv/wire';
+import type { Uses } from '../base/basics.ts';
+import { isRecordMeta } from '../base/record.ts';
+import { refusal } from '../base/refusals.ts';
+import { atOwner, type Reply, type Requirements } from '../cluster/calls/handler.ts';
+import type { Service } from '../cluster/service.ts';
+import type { AcceptorStore } from './acceptor-store.ts';
+import { dotActorRecord } from './dot-actor.ts';
+import type { IncomingRanges } from './ranges/incoming-ranges.ts';
+import type { Watermarks } from './ranges/watermarks.ts';
+import type { Replica } from './replica.ts';
+import { type ReadReplyParts, replyWithRead } from './reply-with-read.ts';
+import { refusalOf, type RequestCheckParts } from './request-checks.ts';
+import { scanReplica } from './scan/replica-scanner.ts';
+import type { RangeTrees } from './trees/range-trees.ts';
+
+interface ReplicaServiceParts extends RequestCheckParts, ReadReplyParts, Uses<'counters' | 'dotActor' | 'engine'> {
+  readonly acceptors: AcceptorStore;
+  readonly replica: Replica;
+  readonly incomingRanges: IncomingRanges;
+  readonly trees: RangeTrees;
+  readonly watermarks: Watermarks;
+}
+
+const eventual: Requirements = { ...atOwner, kinds: ['plain', 'siblings'], otherwise: 'WRONG_MODE' };
+const strong: Requirements = { ...atOwner, kinds: ['strong'], otherwise: 'WRONG_MODE' };
+const wholeEventual: Requirements = { ...eventual, needsWhole: true };
+const wholeStrong: Requirements = { ...strong, needsWhole: true };
+
+export function replicaService(parts: ReplicaServiceParts): Service {
+  const { acceptors, dotActor, replica, incomingRanges, topology, trees, watermarks } = parts;
+  return {
+    handlers: {
+      'replica-write': {
+        requires: wholeEventual,
+        serve: (message, place, reply) => replica.write(place, message, reply, refusing(reply)),
+      },
+      'repair-write': {
+        requires: eventual,
+        serve: (message, place, reply) => replica.write(place, message, reply, refusing(reply), message.watermark),
+      },
+      'replica-read': {
+        requires: wholeEventual,
+        returnsValues: true,
+        serve({ want }, place, reply, request) {
+          replyWithRead(
+            parts,
+            () => replica.read(place, want),
+            reply,
+            () => refusalOf(parts, request, wholeEventual),
+          );
+        },
+        isValidReply: isValidReadReply,
+      },
+      prepare: {
+        requires: wholeStrong,
+        serve: (message, place, reply) => acceptors.serve(place, message, reply, refusing(reply)),
+        isValidReply: (reply) => reply.outcome !== 'promised' || isReadable(reply.accepted?.value),
+      },
+      accept: {
+        // Lost records do no harm here: the proposer knows all that was accepted before, and this member's old promises are sealed.
+        requires: strong,
+        serve: (message, place, reply) => acceptors.serve(place, message, reply, refusing(reply)),
+      },
+      'register-query': {
+        requires: wholeStrong,
+        returnsValues: true,
+        serve({ want }, place, reply, request) {
+          replyWithRead(
+            parts,
+            () => acceptors.query(place, want, place),
+            reply,
+            () => refusalOf(parts, request, wholeStrong),
+          );
+        },
+        isValidReply: (reply) => isReadable(reply.accepted?.value),
+      },
+      'replica-scan': {
+        requires: { ...atOwner, needsWhole: true },
+        returnsValues: true,
+        serve(message, range, reply) {
+          const keyspace = topology().keyspaceById(range.keyspaceId);
+          if (keyspace !== undefined) replyWithRead(parts, () => scanReplica(parts, range, message, keyspace), reply);
+        },
+      },
+    },
+    onTopology(current, changed) {
+      trees.follow(current, changed);
+      watermarks.follow(current);
+    },
+    ownRecords: () => [...watermarks.restated(), ...incomingRanges.restated(), dotActorRecord(dotActor)],
+  };
+}
+
+export function isValidReadReply(reply: ReplicaReadReply): boolean {
+  return reply.found === 'absent' || isRecordMeta(reply.meta);
+}
+
+function isReadable(accepted: RegisterValue | undefined): boolean {
+  return accepted === undefined || isRecordMeta(accepted.meta);
+}
+
+function refusing(reply: Reply): (code: string) => void {
+  return (code) => reply(refusal(code));
+}

@@ -1,0 +1,85 @@
+/**
+ * What must hold before this member serves anything that it is asked, by others or by itself. A refusal means that nothing was
+ * done, and its code tells whoever asked what to do.
+ */
+import { isSiblingSetMeta, type Message, recordMetaIn, type Refusal, type TopologyKeyspace } from '@kv/wire';
+import type { Uses } from '../base/basics.ts';
+import { kindOf } from '../base/keyspace-kind.ts';
+import type { Range } from '../base/range.ts';
+import { isRecordMeta } from '../base/record.ts';
+import { refusal } from '../base/refusals.ts';
+import type { InboundRequest, Requirements } from '../cluster/calls/handler.ts';
+import { isPlausibleBallot } from '../cluster/clocks/ballot-source.ts';
+import type { PlacedTopology } from '../cluster/topology/places.ts';
+import type { Topology } from '../cluster/topology/topology.ts';
+import { type Losses, lostRefusal } from './ranges/losses.ts';
+import type { RangeOwnership } from './ranges/range-ownership.ts';
+import { recordsIn } from './ranges/range-records.ts';
+import { storageRange } from './scan/scan-range.ts';
+
+export interface RequestCheckParts extends Uses<'hlc' | 'ready'> {
+  readonly losses: Losses;
+  readonly ownership: RangeOwnership;
+  readonly topology: () => PlacedTopology;
+}
+
+/** Messages about ranges and their keys. */
+type Placed = Extract<Message, { readonly partition: number }>;
+
+export function refusalOf(here: RequestCheckParts, asked: InboundRequest, needed: Requirements): Refusal | undefined {
+  const { keyspaceId, from, isRepair } = asked;
+  const message = asked.message as Placed;
+  if (!here.ready()) return refusal('NOT_READY', 'this member is still starting');
+  const topology = here.topology();
+  const { epoch = topology.epoch } = asked;
+  if (epoch > topology.epoch) {
+    return refusal('EPOCH_AHEAD', `this member is at epoch ${topology.epoch}, the request at ${epoch}`);
+  }
+  const keyspace = topology.keyspaceById(keyspaceId);
+  if (keyspace === undefined) return refusal('UNKNOWN_KEYSPACE', `there is no keyspace with id ${keyspaceId}`);
+  if (epoch < keyspace.since) {
+    const changed = `keyspace ${keyspace.name} changed in epoch ${keyspace.since}`;
+    return refusal('EPOCH_TOO_OLD', `${changed}, the request was planned in epoch ${epoch}`);
+  }
+  const range = { partition: message.partition, keyspaceId };
+  const isForReceiver = needed.orReceiver && here.ownership.givesTo(from, range);
+  const moved = needed.servedBy !== 'owner' || isForReceiver ? undefined : here.ownership.refusal(range, epoch);
+  if (moved !== undefined) return moved;
+  // What this member asks itself is well-formed.
+  const misplaced =
+    from === undefined || isForReceiver ? undefined : misplacement(here, topology, keyspace, message, needed);
+  if (misplaced !== undefined) return misplaced;
+  return needed.needsWhole && !isRepair && isLost(here.losses, range, keyspace, message) ? lostRefusal : undefined;
+}
+
+function misplacement(
+  { ownership, hlc }: RequestCheckParts,
+  topology: Topology,
+  keyspace: TopologyKeyspace,
+  message: Placed,
+  { servedBy, kinds, otherwise }: Requirements,
+): Refusal | undefined {
+  const { partition } = message;
+  const isThere = !('key' in message) || topology.partitionOf(message.key) === partition;
+  if (servedBy === 'owner' && !(isThere && ownership.owns({ partition, keyspaceId: keyspace.id }))) {
+    return refusal('NOT_AN_OWNER', `this member does not own the keys of partition ${partition} that it was asked for`);
+  }
+  const kind = kindOf(keyspace);
+  if (!kinds.includes(kind)) return refusal(otherwise, `keyspace ${keyspace.name} is ${kind}, ${message.type} is not`);
+  if (!isThere) return refusal('MALFORMED', `the key is not in partition ${partition}`);
+  const meta = 'meta' in message ? message.meta : message.type === 'accept' ? recordMetaIn(message.value) : undefined;
+  if (meta !== undefined && !(isRecordMeta(meta) && isSiblingSetMeta(meta) === (kind === 'siblings'))) {
+    return refusal('MALFORMED', 'the record meta is not one that this keyspace understands');
+  }
+  if ('ballot' in message && !isPlausibleBallot(message.ballot, hlc.latest)) {
+    return refusal('MALFORMED', `the ballot ${message.ballot.counter} is too far ahead of this member's clock`);
+  }
+  return undefined;
+}
+
+function isLost(losses: Losses, range: Range, keyspace: TopologyKeyspace, message: Placed): boolean {
+  const { partition, keyspaceId } = range;
+  if ('key' in message) return losses.covers({ partition, keyspaceId, key: message.key });
+  if (message.type !== 'replica-scan') return false;
+  return losses.meets(range, storageRange(range, message, recordsIn(keyspace)));
+}

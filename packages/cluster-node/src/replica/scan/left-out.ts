@@ -1,0 +1,74 @@
+/**
+ * An owner leaves deleted keys out of its answer to a scan. It still sends one in 64 of them, the landmarks. The hash of the key decides
+ * which, so owners with the same data send the same keys.
+ *
+ * An owner of a strong keyspace may have a deletion that was never agreed on. So before each entry it also sends a digest of the
+ * deletions that it left out there, and the coordinator compares the digests of all owners.
+ */
+import { digestEntry, hashKey } from '@kv/anti-entropy';
+import { acceptedKindIn } from '@kv/wire';
+import { isDeletion, isExpired } from '../../base/record.ts';
+import type { RangeRecords } from '../ranges/range-records.ts';
+
+/** A power of two. */
+const deletionsToLandmark = 64;
+const laneBytes = 4;
+
+export const digestBytes: number = 2 * laneBytes;
+
+export class OmittedKeys {
+  readonly #records: RangeRecords;
+  /** Milliseconds since 1970: what has expired by then is dead. */
+  readonly #deadBy: number;
+  readonly #lanes: number[] = [];
+  #high = 0;
+  #low = 0;
+  /** Entries that were left out. */
+  passed = 0;
+  /** Entries that were told though they are dead. */
+  landmarks = 0;
+
+  constructor(records: RangeRecords, deadBy: number) {
+    this.#records = records;
+    this.#deadBy = deadBy;
+  }
+
+  /** Whether an entry is left out; to be asked of all, in their order. */
+  readonly passes = (storageKey: Uint8Array, meta: Uint8Array): boolean => {
+    const { areRegisters, versionIn } = this.#records;
+    const kind = areRegisters ? acceptedKindIn(meta) : this.#isDead(meta) ? 'deletion' : 'value';
+    const keyHash = kind === 'deletion' ? hashKey(storageKey) : undefined;
+    const isLandmark = keyHash !== undefined && (keyHash.low & (deletionsToLandmark - 1)) === 0;
+    if (isLandmark) this.landmarks += 1;
+    if (isLandmark || kind === 'value') {
+      if (areRegisters) this.#endGap();
+      return false;
+    }
+    this.passed += 1;
+    // A key that has only a promise has no value yet, and no deletion: it is left out without a digest.
+    if (areRegisters && keyHash !== undefined) {
+      const { high, low } = digestEntry(keyHash, versionIn(meta) as Uint8Array);
+      this.#high ^= high;
+      this.#low ^= low;
+    }
+    return true;
+  };
+
+  /** As the answer tells them; `undefined`: there were none. To be asked once, at the end. */
+  digests(): Uint8Array | undefined {
+    this.#endGap();
+    if (this.passed === 0 || this.#lanes.every((lane) => lane === 0)) return undefined;
+    const view = new DataView(new ArrayBuffer(this.#lanes.length * laneBytes));
+    for (const [index, lane] of this.#lanes.entries()) view.setInt32(index * laneBytes, lane);
+    return new Uint8Array(view.buffer);
+  }
+
+  #isDead(meta: Uint8Array): boolean {
+    return isDeletion(meta) || isExpired({ meta }, this.#deadBy);
+  }
+
+  #endGap(): void {
+    this.#lanes.push(this.#high, this.#low);
+    this.#high = this.#low = 0;
+  }
+}

@@ -1,0 +1,101 @@
+import { HashTree, type Listing } from '@kv/anti-entropy';
+import { CrashableFileSystem } from '@kv/lsm-storage/contract';
+import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
+import { zeroStamp } from '@kv/quorum';
+import { encodeRecordMeta, type MoveStep, versionBytesOfMeta } from '@kv/wire';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { defaultStrategies } from '../../node/strategies.ts';
+import { MemoryManifest } from '../../testing/memory-manifest.ts';
+import { Deletions } from '../ranges/deletions.ts';
+import { versionedRecords } from '../ranges/range-records.ts';
+import { RangeTrees } from './range-trees.ts';
+
+const range = { partition: 0, keyspaceId: 1 };
+const version = { ms: 1, counter: 0, actor: '0'.repeat(32) };
+const meta = encodeRecordMeta({ kind: 'value', version, codec: 0, rawLength: 0, contentType: '' });
+/** More than a listing looks at, and more than two pieces of a count. */
+const keys = Array.from({ length: 10_500 }, (_, number) => Uint8Array.of(number >> 8, number & 0xff));
+const numberOf = ([high = 0, low = 0]: Uint8Array): number => (high << 8) | low;
+const all = { includes: () => true, after: undefined, through: undefined, limit: 1024 };
+let engine: StorageEngine;
+let trees: RangeTrees;
+let phase: MoveStep['phase'];
+/** Each step of a read waits for this. */
+let beforeStep: () => Promise<void>;
+
+beforeEach(async () => {
+  phase = 'copying';
+  beforeStep = () => Promise.resolve();
+  const ports = { fileSystem: new CrashableFileSystem(), manifest: new MemoryManifest(), jobs: inlineJobs };
+  engine = await StorageEngine.open({
+    ...ports,
+    codec: noCodec,
+    clock: { now: () => 0, pause: () => new Promise(() => 0) },
+  });
+  const value = new Uint8Array(0);
+  await engine.batch(keys.map((key) => ({ type: 'put', key: versionedRecords.storageKey(range, key), meta, value })));
+  const keyspace = { id: 1, mode: 'eventual' };
+  const topology = {
+    state: { partitions: 1, keyspaces: [keyspace] },
+    keyspaceById: () => keyspace,
+    holds: () => true,
+    moveOf: () => ({ step: { phase } }),
+  };
+  trees = new RangeTrees({
+    deletions: new Deletions(),
+    ready: () => true,
+    slices: { do: (step: () => unknown) => beforeStep().then(step) },
+    ...{ engine, strategies: defaultStrategies, topology: () => topology, options: { repairTreeLevels: 1 } },
+    watermarks: { of: () => ({ watermark: zeroStamp }) },
+  } as unknown as ConstructorParameters<typeof RangeTrees>[0]);
+});
+
+afterEach(() => engine.close());
+
+function erase(): Promise<void> {
+  const { gte, lt } = versionedRecords.rangeOf(range);
+  return engine.deleteRange(gte, lt);
+}
+
+function summary({ entries, through }: Listing): unknown {
+  return { entries: entries.length, through: through && numberOf(through) };
+}
+
+it('a range is counted once, however many callers wait for its pieces', async () => {
+  const count = async (): Promise<void> => {
+    while (await trees.scanIn(range));
+  };
+  await Promise.all([count(), count()]);
+  const expected = new HashTree({ levels: 1 });
+  for (const key of keys) expected.replace(key, undefined, versionBytesOfMeta(meta));
+  expect(trees.toSave().map(({ tree }) => tree.toBytes())).toEqual([expected.toBytes()]);
+});
+
+it('a piece that was being read when a recount began is not counted', async () => {
+  await Promise.all([trees.scanIn(range), erase(), trees.recount(range)]);
+  while (await trees.scanIn(range));
+  expect(trees.toSave().map(({ tree }) => tree.entries)).toEqual([0]);
+});
+
+it('a listing ends at its limit, at its last key, or when it has looked at too many keys', async () => {
+  const rare = { ...all, includes: (key: Uint8Array) => numberOf(key) % 1000 === 0 };
+  expect(summary(await trees.list(range, all))).toEqual({ entries: 1024, through: 1023 });
+  expect(summary(await trees.list(range, { ...all, through: keys[599] }))).toEqual({ entries: 600 });
+  expect(summary(await trees.list(range, rare))).toEqual({ entries: 11, through: 10_239 });
+  expect(summary(await trees.list(range, { ...all, after: keys[10_239] }))).toEqual({ entries: 260 });
+});
+
+it('a listing has the keys that were stored at the call, even if the range is erased meanwhile', async () => {
+  const listing = trees.list(range, all);
+  const erased = erase();
+  beforeStep = () => erased;
+  expect(summary(await listing)).toEqual({ entries: 1024, through: 1023 });
+});
+
+it('reads give way to requests, unless requests wait for the handover of the range', async () => {
+  const iterator = vi.spyOn(engine, 'iterator');
+  await trees.scanIn(range);
+  phase = 'handing-over';
+  await trees.list(range, all);
+  expect(iterator.mock.calls.map(([options]) => options?.background)).toEqual([true, false]);
+});

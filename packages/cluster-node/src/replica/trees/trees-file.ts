@@ -1,0 +1,87 @@
+/** Reads and writes the file of saved hash trees, one tree at a time. Drawn in docs/formats/hash-trees.md. */
+import { HashTree } from '@kv/anti-entropy';
+import { type FileSystem, type StorageFile, withFile } from '@kv/lsm-storage/core';
+import {
+  decodeTreeRecord,
+  decodeTreesHeader,
+  encodeTreeRecord,
+  encodeTreesHeader,
+  treesFieldBytes,
+  type TreesOrigin,
+  treesRecordBytes,
+} from '@kv/wire';
+import type { Range } from '../../base/range.ts';
+
+export interface SavedTree {
+  readonly range: Range;
+  readonly tree: HashTree;
+  /** The range may hold records that can be purged. */
+  readonly hasDeletions: boolean;
+}
+
+export interface TreesFile {
+  readonly origin: TreesOrigin;
+  readonly trees: readonly SavedTree[];
+}
+
+export const treesFileName = 'hash-trees';
+const temporaryName = `${treesFileName}.tmp`;
+/** Records are gathered until they are worth a write. */
+const writeBytes = 1024 * 1024;
+
+/** The file gets its name only when all of it is durable. */
+export async function writeTreesFile(fileSystem: FileSystem, { origin, trees }: TreesFile): Promise<void> {
+  await withFile(fileSystem, temporaryName, 'create', async (file) => {
+    const header = encodeTreesHeader({ origin, trees: trees.length });
+    let records = [header];
+    let [start, end] = [0, header.length];
+    for (const { range, tree, hasDeletions } of trees) {
+      if (end - start >= writeBytes) {
+        await file.write(start, records);
+        [records, start] = [[], end];
+      }
+      const record = encodeTreeRecord({ ...range, hasDeletions, hashes: tree.toBytes() });
+      records.push(record);
+      end += record.length;
+    }
+    await file.write(start, records);
+    await file.sync();
+  });
+  await fileSystem.rename(temporaryName, treesFileName);
+  await fileSystem.syncDirectory('');
+}
+
+/** Resolves to `undefined` if there is no such file. @throws StorageError, WireError or AntiEntropyError if it is unreadable or damaged */
+export async function readTreesFile(fileSystem: FileSystem): Promise<TreesFile | undefined> {
+  if (!(await fileSystem.exists(treesFileName))) return undefined;
+  return withFile(fileSystem, treesFileName, 'read', async (file) => {
+    const next = await recordsOf(file);
+    const { origin, trees: count } = decodeTreesHeader(await next());
+    const trees: SavedTree[] = [];
+    while (trees.length < count) {
+      const { partition, keyspaceId, hasDeletions, hashes } = decodeTreeRecord(await next());
+      trees.push({ range: { partition, keyspaceId }, tree: HashTree.fromBytes(hashes), hasDeletions });
+    }
+    return { origin, trees };
+  });
+}
+
+/** Also removes what an interrupted write has left. */
+export async function removeTreesFile(fileSystem: FileSystem): Promise<void> {
+  for (const name of [treesFileName, temporaryName]) if (await fileSystem.exists(name)) await fileSystem.remove(name);
+}
+
+/** Returns a function that reads the next record. Each read also brings the length of the record behind it. */
+async function recordsOf(file: StorageFile): Promise<() => Promise<Uint8Array>> {
+  const size = await file.size();
+  let position = 0;
+  let start = await file.read(0, treesFieldBytes);
+  return async () => {
+    const length = treesRecordBytes(start);
+    // A damaged length must not ask for more memory than the file has bytes.
+    const bytes = await file.read(position, Math.min(length + treesFieldBytes, size - position));
+    position += length;
+    start = bytes.subarray(length);
+    return bytes.subarray(0, length);
+  };
+}

@@ -1,0 +1,75 @@
+/** What a change of the tokens makes of the topology: the next epoch, or why there is none. */
+import { type AccessEntry, bytesOfAccess, type TopologyState } from '@kv/wire';
+import { RequestError } from '../../base/errors.ts';
+import { accessFaults, maxTokens } from '../../cluster/topology/token-limits.ts';
+
+export type AccessChange =
+  | { readonly kind: 'create'; readonly entry: AccessEntry }
+  | { readonly kind: 'revoke'; readonly id: string }
+  /** Another token gets the same rights, for as long; the one before is valid until then. */
+  | {
+      readonly kind: 'rotate';
+      readonly id: string;
+      readonly to: Pick<AccessEntry, 'id' | 'sha256' | 'createdMs'>;
+      readonly untilMs: number;
+    };
+
+/** A topology travels in one frame. */
+const maxBytes = 256 * 1024;
+
+/**
+ * @returns the same state if the change was made already
+ * @throws RequestError UNKNOWN_TOKEN, TOKEN_REPLACED, TOO_MANY_TOKENS, INVALID_TOKEN
+ */
+export function changeAccess(state: TopologyState, change: AccessChange): TopologyState {
+  const { access: before = [] } = state;
+  const access = changed(before, change);
+  if (access === before) return state;
+  const [fault] = accessFaults(access);
+  if (fault !== undefined) throw new RequestError('INVALID_TOKEN', fault);
+  if (access.length > maxTokens || bytesOfAccess(access) > maxBytes) {
+    const detail = `a cluster has at most ${maxTokens} tokens, and ${maxBytes / 1024} KiB of what they may do`;
+    throw new RequestError('TOO_MANY_TOKENS', `${detail}: revoke some first`);
+  }
+  return { ...state, epoch: state.epoch + 1, access };
+}
+
+function changed(access: readonly AccessEntry[], change: AccessChange): readonly AccessEntry[] {
+  if (change.kind === 'revoke') {
+    const left = access.filter(({ id }) => id !== change.id);
+    return left.length === access.length ? access : left;
+  }
+  const { id, createdMs } = change.kind === 'create' ? change.entry : change.to;
+  if (access.some((entry) => entry.id === id)) return access;
+  const next = change.kind === 'create' ? [...access, change.entry] : rotated(access, change);
+  return next.filter(({ expiresMs = Number.POSITIVE_INFINITY }) => expiresMs > createdMs);
+}
+
+function rotated(
+  access: readonly AccessEntry[],
+  { id, to, untilMs }: AccessChange & { kind: 'rotate' },
+): AccessEntry[] {
+  const before = access.find((entry) => entry.id === id);
+  if (before === undefined) throw new RequestError('UNKNOWN_TOKEN', `there is no token ${id}`);
+  const next = access.findLast((entry) => replaces(entry, before));
+  if (next !== undefined) {
+    throw new RequestError('TOKEN_REPLACED', `token ${id} was replaced by ${next.id}: rotate that one`);
+  }
+  const { expiresMs, createdMs } = before;
+  const lifetime = expiresMs === undefined ? {} : { expiresMs: to.createdMs + (expiresMs - createdMs) };
+  const replaced = { ...before, expiresMs: Math.min(untilMs, expiresMs ?? untilMs) };
+  return [...access.map((entry) => (entry === before ? replaced : entry)), { ...before, ...to, ...lifetime }];
+}
+
+/**
+ * Whether the token has the rights of one that was made before, and lives longer. Replacing the earlier one again would give a token
+ * that lives only as long as it overlaps.
+ */
+function replaces(entry: AccessEntry, before: AccessEntry): boolean {
+  const lifetimeOf = ({ createdMs, expiresMs = Number.POSITIVE_INFINITY }: AccessEntry): number =>
+    expiresMs - createdMs;
+  const rightsOf = ({ name, admin, metrics, grants }: AccessEntry): string =>
+    JSON.stringify([name, admin, metrics, grants.map(({ verbs, keyspace, prefix }) => [verbs, keyspace, prefix])]);
+  const isLater = entry !== before && entry.createdMs >= before.createdMs;
+  return isLater && lifetimeOf(entry) > lifetimeOf(before) && rightsOf(entry) === rightsOf(before);
+}

@@ -1,0 +1,195 @@
+/** The same rights over frames and over the methods: each request needs the same, whichever way it comes. */
+import { setImmediate } from 'node:timers/promises';
+import {
+  type AccessEntry,
+  changeIdAt,
+  type ChangeKeyspace,
+  decodeFrame,
+  encodeFrame,
+  type Message,
+  type Verb,
+} from '@kv/wire';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { RequestError } from '../../base/errors.ts';
+import { type DataMember, guardedMember } from '../../node/guarded-member.ts';
+import { TestCluster } from '../../testing/test-cluster.ts';
+import type { TestMember } from '../../testing/test-member.ts';
+
+const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
+const key = bytesOf('a/1');
+const value = { value: bytesOf('x'), contentType: 'text/plain' };
+const content = { ...value, codec: 0, rawLength: 1 };
+const version = { ms: 1, counter: 0, actor: '0'.repeat(32) };
+const ignore = (): void => undefined;
+
+let cluster: TestCluster;
+let member: TestMember;
+beforeAll(async () => {
+  cluster = await TestCluster.start({
+    turn: () => setImmediate(),
+    members: 1,
+    keyspaces: [
+      { name: 'strong', replicas: 1, mode: 'strong' },
+      { name: 'siblings', replicas: 1, conflict: 'siblings' },
+    ],
+  });
+  member = cluster.members[0]!;
+  await cluster.elapse(500);
+});
+afterAll(() => cluster.close());
+
+/** A new token with these rights. */
+async function tokenFor(rights: Partial<AccessEntry>): Promise<{ readonly token: string }> {
+  const { access } = member.node!;
+  const id = `t${access.entries.length}`;
+  const entry = { id, name: id, sha256: '0'.repeat(64), createdMs: 0, admin: false, metrics: false, grants: [] };
+  const outcomes: string[] = [];
+  access.change({ kind: 'create', entry: { ...entry, ...rights } }, 1000, ({ outcome }) => outcomes.push(outcome));
+  await cluster.elapse(200);
+  expect(outcomes).toEqual(['changed']);
+  return { token: id };
+}
+
+interface Operation {
+  readonly name: string;
+  readonly needs: readonly Verb[] | 'admin' | 'any';
+  readonly keyspace?: 1 | 2 | 3;
+  readonly message: Message;
+  /** Absent: only frames can ask for it. */
+  readonly call?: (guarded: DataMember) => void;
+}
+
+const put = { type: 'put', ...value } as const;
+const change = { type: 'change', key, condition: { type: 'none' }, wantCurrent: false } as const;
+const scan = { type: 'scan', prefix: bytesOf('a/'), limit: 10 } as const;
+const create: ChangeKeyspace['change'] = { kind: 'create', name: 'more', settings: {} };
+const at = (keyspace: string) => ({ keyspace, key });
+
+const operations: readonly Operation[] = [
+  {
+    name: 'get',
+    needs: ['get'],
+    message: { type: 'get', key, want: 'value' },
+    call: (guarded) => guarded.get(at('default'), ignore),
+  },
+  {
+    name: 'put',
+    needs: ['put'],
+    message: { type: 'put', key, ...content },
+    call: (guarded) => guarded.put({ ...at('default'), ...value }, ignore, ignore),
+  },
+  {
+    name: 'delete',
+    needs: ['delete'],
+    message: { type: 'delete', key },
+    call: (guarded) => guarded.delete(at('default'), ignore, ignore),
+  },
+  {
+    name: 'scan',
+    needs: ['scan', 'get'],
+    message: { ...scan, values: true },
+    call: (guarded) => guarded.scan({ keyspace: 'default', prefix: scan.prefix }, ignore),
+  },
+  {
+    name: 'scan of keys',
+    needs: ['scan'],
+    message: { ...scan, values: false },
+    call: (guarded) => guarded.scan({ keyspace: 'default', prefix: scan.prefix, values: false }, ignore),
+  },
+  {
+    name: 'change to a value',
+    needs: ['put'],
+    keyspace: 2,
+    message: { ...change, to: { ...put, ...content } },
+    call: (guarded) => guarded.change({ ...at('strong'), to: put }, ignore, ignore),
+  },
+  {
+    name: 'change to none',
+    needs: ['delete'],
+    keyspace: 2,
+    message: { ...change, to: { type: 'delete' } },
+    call: (guarded) => guarded.change({ ...at('strong'), to: { type: 'delete' } }, ignore, ignore),
+  },
+  {
+    name: 'addition',
+    needs: ['put', 'get'],
+    keyspace: 2,
+    message: { ...change, to: { type: 'add', by: 1 } },
+    call: (guarded) => guarded.change({ ...at('strong'), to: { type: 'add', by: 1 } }, ignore, ignore),
+  },
+  {
+    name: 'change that is told what stood in its way',
+    needs: ['delete', 'get'],
+    keyspace: 2,
+    message: { ...change, to: { type: 'delete' }, wantCurrent: true },
+  },
+  { name: 'get of siblings', needs: ['get'], keyspace: 3, message: { type: 'get-siblings', key } },
+  { name: 'put of a sibling', needs: ['put'], keyspace: 3, message: { type: 'put-sibling', key, content } },
+  { name: 'delete of siblings', needs: ['delete'], keyspace: 3, message: { type: 'put-sibling', key } },
+  { name: 'topology', needs: 'any', message: { type: 'topology-request' } },
+  {
+    name: 'change of a keyspace',
+    needs: 'admin',
+    message: { type: 'change-keyspace', id: '00000000-0000-7000-8000-000000000000', change: create },
+    call: (guarded) => guarded.changeKeyspace({ change: create, timeoutMs: 1 }, ignore),
+  },
+  { name: 'message of members', needs: 'admin', message: { type: 'replica-read', partition: 0, key, want: 'version' } },
+];
+
+/** Whether the member begins with it, by a frame and by a call. */
+function begins({ message, call, keyspace = 1 }: Operation, caller: { readonly token: string }): boolean[] {
+  const keyspaceId = message.type === 'topology-request' || message.type === 'change-keyspace' ? 0 : keyspace;
+  const header = { operationId: 1, epoch: 1, keyspaceId, deadlineMs: 0, stamp: version };
+  let answer: Message | undefined;
+  const reply = (frame: Uint8Array): void => void (answer = decodeFrame(frame).message);
+  member.node!.serve(encodeFrame(header, message), reply, undefined, caller);
+  const isServed = !(answer?.type === 'error' && answer.code === 'FORBIDDEN');
+  if (call === undefined) return [isServed];
+  try {
+    call(guardedMember(member.node!, member.node!.access, caller));
+    return [isServed, true];
+  } catch (error) {
+    if (error instanceof RequestError && error.code === 'FORBIDDEN') return [isServed, false];
+    throw error;
+  }
+}
+
+describe('over frames and over methods', () => {
+  const all = ['get', 'put', 'delete', 'scan'] as const;
+  const inside = { keyspace: '', prefix: Buffer.from('a/').toString('hex') };
+
+  it.each(operations)('a $name needs $needs', async (operation) => {
+    const { needs } = operation;
+    const each = (isAllowed: boolean): boolean[] =>
+      operation.call === undefined ? [isAllowed] : [isAllowed, isAllowed];
+    const verbs = typeof needs === 'string' ? [] : needs;
+    const withVerbs = async (some: readonly Verb[], where = inside): Promise<boolean[]> =>
+      begins(operation, await tokenFor({ grants: [{ ...where, verbs: some }], metrics: true }));
+    expect(await withVerbs(verbs)).toEqual(each(needs !== 'admin'));
+    for (const missing of verbs) expect(await withVerbs(all.filter((verb) => verb !== missing))).toEqual(each(false));
+    if (verbs.length > 0) expect(await withVerbs(all, { ...inside, prefix: '6162' })).toEqual(each(false));
+    if (verbs.length > 0) expect(await withVerbs(all, { ...inside, keyspace: 'other' })).toEqual(each(false));
+    expect(begins(operation, await tokenFor({ admin: true }))).toEqual(each(true));
+  });
+
+  it('whoever changes a keyspace by a frame is written down', async () => {
+    const caller = await tokenFor({ admin: true });
+    const id = changeIdAt(cluster.time.wallMs(), '0'.repeat(19));
+    const header = { operationId: 1, epoch: 1, keyspaceId: 0, deadlineMs: 1000, stamp: version };
+    const change = { kind: 'create', name: 'noted', settings: {} } as const;
+    const message = encodeFrame(header, { type: 'change-keyspace', id, change });
+    member.node!.serve(message, ignore, undefined, caller);
+    await cluster.elapse(500);
+    expect(member.logged).toContain('audit');
+  });
+
+  it('a keyspace that there is not any more is told as such, whatever the token may do', async () => {
+    const caller = await tokenFor({ grants: [{ verbs: all, keyspace: 'shop', prefix: '' }] });
+    const header = { operationId: 1, epoch: 1, keyspaceId: 77, deadlineMs: 0, stamp: version };
+    const answers: Message[] = [];
+    const reply = (frame: Uint8Array): void => void answers.push(decodeFrame(frame).message);
+    member.node!.serve(encodeFrame(header, { type: 'get', key, want: 'value' }), reply, undefined, caller);
+    await cluster.elapse(500);
+    expect(answers).toMatchObject([{ type: 'error', code: 'UNKNOWN_KEYSPACE' }]);
+  });
+});

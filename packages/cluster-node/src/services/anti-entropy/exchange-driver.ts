@@ -1,0 +1,166 @@
+/**
+ * Compares a range with another owner and repairs the differences, or answers an owner that does so. The newer version goes to the owner
+ * that has an older one or none. So the newest version stays, in whatever order things happen. Two sets of siblings may each have writes
+ * that the other lacks. Then the set of the other owner is merged here, and the result is merged there.
+ */
+import {
+  AntiEntropyError,
+  compareKeys,
+  compareWith,
+  type Difference,
+  Exchange,
+  type HashTree,
+  queryOf,
+} from '@kv/anti-entropy';
+import { type Stamp, zeroStamp } from '@kv/quorum';
+import { differInCountingDeadlines, type Message, type TreeCompare, type TreeList, versionOfBytes } from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
+import type { PlannedKey, Range } from '../../base/range.ts';
+import { refusal } from '../../base/refusals.ts';
+import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { PlacedTopology } from '../../cluster/topology/places.ts';
+import { kindIn } from '../../cluster/topology/ranges.ts';
+import type { Losses } from '../../replica/ranges/losses.ts';
+import type { Watermarks } from '../../replica/ranges/watermarks.ts';
+import type { RangeTrees } from '../../replica/trees/range-trees.ts';
+import type { RecordCopy } from './record-copy.ts';
+
+export interface ExchangeParts extends Uses<'counters' | 'self'> {
+  readonly peers: PeerRequests;
+  readonly records: RecordCopy;
+  readonly strategies: { readonly isNewer: typeof isNewerVersion };
+  readonly topology: () => PlacedTopology;
+  readonly trees: RangeTrees;
+  readonly watermarks: Watermarks;
+}
+
+/** Repairs under way at once: repair is never urgent enough to be in the way. */
+const repairsAtOnce = 8;
+
+/** `undefined`: there is none. */
+export function isNewerVersion(ours: Uint8Array | undefined, theirs: Uint8Array | undefined): boolean {
+  return theirs === undefined || (ours !== undefined && compareKeys(ours, theirs) > 0);
+}
+
+/**
+ * Finds what differs in the range at another member. False: it could not be compared to the end.
+ * @param ask has the other member answer
+ * @param take gets the differences, and the purge watermark that the other told first; it may have a higher one by now
+ * @throws StorageError when what it has to list is damaged here
+ */
+export async function compareRange(
+  { trees, watermarks }: { readonly trees: RangeTrees; readonly watermarks: Watermarks },
+  range: Range,
+  ask: (message: TreeCompare | TreeList) => Promise<Message>,
+  take: (differences: readonly Difference[], theirWatermark: Stamp) => Promise<void>,
+): Promise<boolean> {
+  const { partition } = range;
+  const counted = trees.of(range);
+  if (counted?.complete !== true) return false;
+  const { tree } = counted;
+  const exchange = new Exchange(tree);
+  let theirWatermark = zeroStamp;
+  for (let effects = exchange.start(); ; ) {
+    for (const effect of effects) if (effect.type === 'different') await take(effect.differences, theirWatermark);
+    const next = effects.at(-1);
+    if (next?.type !== 'request') return next?.type === 'done' && next.outcome !== 'refused';
+    let { request } = next;
+    if (request.type === 'list') {
+      request = exchange.withOwnPage(request, await trees.list(range, queryOf(request, tree)));
+    }
+    const { watermark } = watermarks.of(range);
+    const answer = await ask(
+      request.type === 'list'
+        ? { ...request, type: 'tree-list', partition }
+        : { ...request, type: 'tree-compare', partition, watermark },
+    );
+    if (answer.type === 'tree-compare-reply') {
+      if (theirWatermark === zeroStamp) theirWatermark = answer.watermark;
+      effects = exchange.receive({ ...answer, type: 'compared' });
+    } else if (answer.type === 'tree-list-reply') {
+      effects = exchange.receive({ through: undefined, ...answer, type: 'listed' });
+    } else return false;
+  }
+}
+
+/**
+ * Compares the range with another owner, and repairs what differs. Whether all that was written before the call is with both.
+ * @throws StorageError when what it has to list is damaged here
+ */
+export async function repairWith(parts: ExchangeParts, range: Range, peer: string): Promise<boolean> {
+  const { counters, peers, records, self, strategies, topology, watermarks } = parts;
+  let isRepaired = true;
+  const recordKeyOf = (key: Uint8Array): PlannedKey => ({ ...range, key, epoch: topology().epoch });
+  const send = (key: Uint8Array): Promise<boolean> => {
+    counters.exchangeRepairsSent += 1;
+    return records.copy(recordKeyOf(key), self, peer, watermarks.of(range).watermark);
+  };
+  const take = (key: Uint8Array, theirWatermark: Stamp): Promise<boolean> => {
+    counters.exchangeRepairsFetched += 1;
+    return records.copy(recordKeyOf(key), peer, self, theirWatermark);
+  };
+  const repair = async ({ key, ours, theirs }: Difference, theirWatermark: Stamp): Promise<boolean> => {
+    if (ours === undefined || theirs === undefined || kindIn(topology(), range) !== 'siblings') {
+      if (ours !== undefined && theirs !== undefined && differInCountingDeadlines(ours, theirs)) return true;
+      return strategies.isNewer(ours, theirs) ? send(key) : take(key, theirWatermark);
+    }
+    // Once their set is merged with ours they lack something, unless theirs was all of it.
+    if (!(await take(key, theirWatermark))) return false;
+    return (await records.holds(self, recordKeyOf(key), theirs)) || send(key);
+  };
+  const repairAll = async (differences: readonly Difference[], theirWatermark: Stamp): Promise<void> => {
+    const left = differences.values();
+    const repairOn = async (): Promise<void> => {
+      for (const difference of left) if (!(await repair(difference, theirWatermark))) isRepaired = false;
+    };
+    await Promise.all(Array.from({ length: repairsAtOnce }, repairOn));
+  };
+  const ask = async (message: TreeCompare | TreeList): Promise<Message> => {
+    const answer = await peers.answerOf({ to: peer, keyspaceId: range.keyspaceId, message });
+    if (answer.type === 'tree-compare-reply') watermarks.raise(range, answer.watermark);
+    return answer;
+  };
+  return (await compareRange(parts, range, ask, repairAll)) && isRepaired;
+}
+
+export interface AnswerParts extends Uses<'hlc'> {
+  readonly losses: Losses;
+  readonly topology: () => PlacedTopology;
+  readonly trees: RangeTrees;
+  readonly watermarks: Watermarks;
+}
+
+/** Answers another owner that compares its tree with this member's. @throws StorageError when the keys cannot be read */
+export async function answerTree(parts: AnswerParts, range: Range, message: TreeCompare | TreeList): Promise<Message> {
+  const counted = parts.trees.of(range);
+  if (counted?.complete !== true) return refusal('NOT_READY', 'this member has not counted all that it stores');
+  try {
+    if (message.type === 'tree-compare') return compared(parts, range, message, counted.tree);
+    return await listed(parts, range, message, counted.tree);
+  } catch (error) {
+    if (error instanceof AntiEntropyError) return refusal('MALFORMED', error.message);
+    throw error;
+  }
+}
+
+function compared({ losses, watermarks }: AnswerParts, range: Range, message: TreeCompare, tree: HashTree): Message {
+  const { watermark } = watermarks.of(range);
+  // After a comparison both owners use the higher watermark, so that neither of them brings back purged records.
+  watermarks.raise(range, message.watermark);
+  const { levels, differing } = compareWith({ ...message, type: 'compare' }, tree);
+  // A scan takes equal trees for equal copies, but this tree does not count lost records. So at level 1 all nodes are reported as
+  // different. Repair finds the real differences one level further down.
+  const isLacking = message.level === 1 && losses.of(range).length > 0;
+  return { type: 'tree-compare-reply', levels, differing: isLacking ? message.nodes : differing, watermark };
+}
+
+async function listed(parts: AnswerParts, range: Range, message: TreeList, tree: HashTree): Promise<Message> {
+  const { hlc, topology, trees } = parts;
+  // The lists of strong keyspaces have ballots in place of versions.
+  const hasVersions = kindIn(topology(), range) !== 'strong';
+  const query = queryOf({ after: undefined, through: undefined, ...message, type: 'list' }, tree);
+  const listing = await trees.list(range, query);
+  // The stamp of the frame must not be below a version inside it.
+  if (hasVersions) for (const { version } of listing.entries) hlc.merge(versionOfBytes(version));
+  return { ...listing, type: 'tree-list-reply' };
+}

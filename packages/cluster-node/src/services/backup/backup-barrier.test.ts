@@ -1,0 +1,90 @@
+import { expect, it } from 'vitest';
+import { TestCluster } from '../../testing/test-cluster.ts';
+import type { TestMember } from '../../testing/test-member.ts';
+
+const turn = () => new Promise<void>((resolve) => setImmediate(resolve));
+const bytes = (text: string) => new TextEncoder().encode(text);
+
+async function started(): Promise<TestCluster> {
+  const keyspaces = [{ name: 'strong', replicas: 3, mode: 'strong' as const }];
+  const cluster = await TestCluster.start({ turn, members: 4, keyspaces });
+  await cluster.elapse(1000);
+  return cluster;
+}
+
+/** Asks for a put, a delete and a change, and tells which of them were answered. */
+function writeAt({ node }: TestMember): string[] {
+  const answered: string[] = [];
+  const done = (result: { outcome: string }): void => void answered.push(result.outcome);
+  const refused = ({ code }: { code: string }): void => void answered.push(code);
+  const [value, contentType] = [bytes('1'), 'text/plain'];
+  node?.put({ keyspace: 'default', key: bytes('a'), value, contentType }, done, refused);
+  node?.delete({ keyspace: 'default', key: bytes('b') }, done, refused);
+  node?.change({ keyspace: 'strong', key: bytes('a'), to: { type: 'put', value, contentType } }, done, refused);
+  node?.delete({ keyspace: 'none', key: bytes('b') }, done, refused);
+  return answered;
+}
+
+it('hold back the writes that come to the member, and nothing else', async () => {
+  const cluster = await started();
+  const [member, other] = cluster.members as [TestMember, TestMember];
+  await member.node?.copies.hold(60_000);
+  const answered = writeAt(member);
+  await cluster.elapse(1000);
+  expect(answered).toEqual([]);
+  expect(await cluster.get(member, 'a')).toMatchObject({ outcome: 'absent' });
+  expect(await cluster.put(other, 'a', 'other')).toMatchObject({ outcome: 'applied' });
+  expect(member.node?.copies.release()).toBe(true);
+  await cluster.elapse(500);
+  expect(answered.sort()).toEqual(['UNKNOWN_KEYSPACE', 'applied', 'applied', 'applied']);
+  await cluster.close();
+});
+
+it('let writes go on when the time is over, and say so', async () => {
+  const cluster = await started();
+  const [member] = cluster.members as [TestMember];
+  await member.node?.copies.hold(500);
+  const answered = writeAt(member);
+  await cluster.elapse(1000);
+  expect(answered).toHaveLength(4);
+  expect(member.node?.copies.release()).toBe(false);
+  await cluster.close();
+});
+
+it('are dated by stamps, each later than the last, also where these are ahead of all clocks', async () => {
+  const cluster = await TestCluster.start({ turn, members: 2 });
+  await cluster.elapse(1000);
+  const [first, wrong] = cluster.members as [TestMember, TestMember];
+  wrong.clockAheadMs = 3_600_000;
+  const { version } = await cluster.put(wrong, 'key', 'value');
+  wrong.clockAheadMs = 0;
+  await cluster.elapse(5000);
+  // The manifest of these tests cannot be copied, which fails only later.
+  const before = await first.node?.copies.make('before').decided;
+  const after = await first.node?.copies.make('after').decided;
+  expect(before).toBeGreaterThanOrEqual(version.ms);
+  expect(after).toBeGreaterThan(before ?? Infinity);
+  await cluster.elapse(5000);
+  expect(wrong.node?.copies.stampedMs).toBeGreaterThan(after ?? Infinity);
+  await cluster.close();
+});
+
+it('keep hints until they are made: the owner may have been copied before it got them', async () => {
+  const cluster = await started();
+  const { owners, others } = cluster.placesOf('key');
+  const [away, second, third] = owners as [TestMember, TestMember, TestMember];
+  const [standIn] = others as [TestMember];
+  for (const member of [second, third, standIn]) cluster.cut(away, member);
+  await cluster.elapse(10_000);
+  await cluster.put(second, 'key', 'value', { w: 3, sloppy: true });
+  const hints = (): number => standIn.node?.status().hints.reduce((sum, { count }) => sum + count, 0) ?? 0;
+  expect(hints()).toBe(1);
+  await standIn.node?.copies.hold(60_000);
+  cluster.heal();
+  await cluster.elapse(30_000);
+  expect(hints()).toBe(1);
+  standIn.node?.copies.release();
+  await cluster.elapse(10_000);
+  expect(hints()).toBe(0);
+  await cluster.close();
+});

@@ -1,0 +1,113 @@
+import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
+import { decodeFrame } from '@kv/wire';
+import { expect, it } from 'vitest';
+import { TestCluster } from '../../testing/test-cluster.ts';
+import type { TestMember } from '../../testing/test-member.ts';
+import { storedValues } from './stored-values.ts';
+
+const turn = () => new Promise<void>((resolve) => setImmediate(resolve));
+const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
+const keyspaces = [
+  { name: 'strong', replicas: 3, mode: 'strong' },
+  { name: 'carts', replicas: 3, conflict: 'siblings' },
+] as const;
+
+/** What the members' disks hold of the keyspace, at a time from now. */
+async function valuesOf(cluster: TestCluster, name: string, laterMs = 0): Promise<string[]> {
+  const clock = { now: () => cluster.time.wallMs(), pause: turn };
+  const stores = await Promise.all(
+    cluster.members.map(({ disk: fileSystem, manifest }) =>
+      StorageEngine.open({ fileSystem, manifest, jobs: inlineJobs, codec: noCodec, clock }, { readOnly: true }),
+    ),
+  );
+  const keyspace = ['default', 'strong', 'carts'].indexOf(name) + 1;
+  const [mode, conflict] = [
+    name === 'strong' ? name : 'eventual',
+    name === 'carts' ? 'siblings' : 'last-write-wins',
+  ] as const;
+  const found: string[] = [];
+  const from = { stores, keyspace: { id: keyspace, mode, conflict }, partitions: 64, codec: noCodec };
+  for await (const { key, value } of storedValues({ ...from, nowMs: cluster.time.wallMs() + laterMs })) {
+    found.push(`${text(key)}=${text(value)}`);
+  }
+  for (const store of stores) await store.close();
+  return found.sort();
+}
+
+it('are the newest that any member has, with what it keeps for others', async () => {
+  const cluster = await TestCluster.start({ turn, members: 5, keyspaces });
+  await cluster.elapse(1000);
+  const [first, second] = cluster.members as [TestMember, TestMember];
+  for (const key of ['kept', 'deleted', 'changed']) {
+    await cluster.put(first, key, 'old');
+    await cluster.change(first, key, 'old');
+  }
+  await cluster.put(first, 'mortal', 'old');
+  await cluster.put(first, 'mortal', 'short', { ttlMs: 60_000 });
+  const { version: _, ...read } = await cluster.put(first, 'cart', 'milk', { keyspace: 'carts' });
+  expect(read.outcome).toBe('applied');
+  await cluster.put(second, 'cart', 'bread', { keyspace: 'carts' });
+  await cluster.put(second, 'gone', 'milk', { keyspace: 'carts' });
+  const { context } = (await cluster.get(second, 'gone', { keyspace: 'carts' })) as { context: Uint8Array };
+  await cluster.delete(second, 'gone', { keyspace: 'carts', context });
+
+  // All owners are away: only others hear of it, who keep it for them.
+  const { owners, others } = cluster.placesOf('hinted');
+  for (const owner of owners) for (const member of cluster.members) if (member !== owner) cluster.cut(owner, member);
+  await cluster.elapse(10_000);
+  await cluster.put(others[0] as TestMember, 'hinted', 'only a hint', { w: 2, sloppy: true });
+  cluster.heal();
+  await cluster.close();
+  expect(await valuesOf(cluster, 'default')).toContain('hinted=only a hint');
+  for (const member of cluster.members) await cluster.open(member);
+  for (const { node } of cluster.members) node?.start();
+  await cluster.elapse(10_000);
+
+  // The third owner of each key misses what follows.
+  await cluster.kill(cluster.members[2] as TestMember);
+  await cluster.elapse(10_000);
+  await cluster.put(first, 'changed', 'new', { sloppy: false });
+  await cluster.delete(first, 'deleted', { sloppy: false });
+  await cluster.change(first, 'changed', 'new');
+  await cluster.change(first, 'deleted', undefined);
+  await cluster.close();
+  expect(await valuesOf(cluster, 'default')).toEqual(['changed=new', 'hinted=only a hint', 'kept=old', 'mortal=short']);
+  expect(await valuesOf(cluster, 'default', 60_000)).not.toContain('mortal=short');
+  expect(await valuesOf(cluster, 'default', 60_000)).not.toContain('mortal=old');
+  expect(await valuesOf(cluster, 'strong')).toEqual(['changed=new', 'kept=old']);
+  expect(await valuesOf(cluster, 'carts')).toEqual(['cart=bread', 'cart=milk']);
+});
+
+it('are there although members whose clocks were ahead gave their bytes back too early', async () => {
+  const cluster = await TestCluster.start({ turn });
+  await cluster.elapse(1000);
+  const [first, second] = cluster.members as [TestMember, TestMember];
+  await cluster.put(first, 'mortal', 'value', { ttlMs: 60_000, w: 3 });
+  for (const member of [first, second]) await cluster.dropExpired(member, cluster.time.wallMs() + 120_000);
+  await cluster.close();
+  expect(await valuesOf(cluster, 'default')).toEqual(['mortal=value']);
+});
+
+it('are none that were deleted and forgotten while a new member copied their range', async () => {
+  const options = { purgeAfterMs: 20_000, purgeIntervalMs: 2000, repairIntervalMs: 3_600_000, expiredKeptMs: 1000 };
+  const cluster = await TestCluster.start({ turn, options });
+  await cluster.elapse(1000);
+  const owners = [...cluster.members];
+  const [first] = owners as [TestMember];
+  const keys = Array.from({ length: 60 }, (_, key) => `key ${key}`);
+  for (const key of keys) await cluster.put(first, key, 'old');
+  // The new member gets the pages, but never hears of later changes.
+  for (const owner of owners) {
+    owner.intercept = (frame, from) => {
+      const isOwner = owners.some(({ id }) => id === from);
+      if (isOwner || decodeFrame(frame).message.type !== 'tree-compare') owner.node?.receive(from, frame);
+    };
+  }
+  await cluster.addMember();
+  await cluster.elapse(5000);
+  for (const key of keys) await cluster.delete(first, key);
+  await cluster.elapse(60_000);
+  expect(first.node?.counters.deletionsPurged).toBeGreaterThan(10);
+  await cluster.close();
+  expect(await valuesOf(cluster, 'default')).toEqual([]);
+});

@@ -1,0 +1,194 @@
+/** What a keyspace held, read from the copies of its members' storage: of each key what a read of all its owners would have found. */
+import { compareKeys } from '@kv/anti-entropy';
+import type { BatchOperation, Codec, Decide, StorageEngine } from '@kv/lsm-storage/core';
+import { mergeSiblings } from '@kv/quorum';
+import {
+  copyBytes,
+  decodeHintKey,
+  decodeRegisterValue,
+  decodeSiblings,
+  decodeTakingRecord,
+  encodeDataKey,
+  encodeSiblings,
+  encodeTakingKey,
+  hintRange,
+  hintsOfRange,
+  isSiblingSetMeta,
+  type KeyRange,
+  storageKinds,
+  type TopologyKeyspace,
+  versionOfMeta,
+} from '@kv/wire';
+import { kindOf } from '../../base/keyspace-kind.ts';
+import { openRecord, type StoredRecord, type WrittenValue } from '../../base/record.ts';
+import { foundIn } from '../../coordinator/siblings/stored-set.ts';
+import { type RangeRecords, recordsIn, registers, versionedRecords } from '../../replica/ranges/range-records.ts';
+
+type Store = Pick<StorageEngine, 'getSync' | 'iterator'>;
+
+export interface StoredKeyspace {
+  /** Of all members. */
+  readonly stores: readonly Store[];
+  readonly keyspace: Pick<TopologyKeyspace, 'id' | 'mode' | 'conflict'>;
+  /** Of the cluster. */
+  readonly partitions: number;
+  readonly codec: Codec;
+  /** Milliseconds since 1970: values whose time to live was over by then are gone. */
+  readonly nowMs: number;
+  /** Told of a store that cannot be read any further in a partition: it is left out there, unless this throws. Default: it throws. */
+  readonly unreadable?: ((damage: Damage) => void) | undefined;
+}
+
+interface Damage {
+  /** Place of the store in `stores`. */
+  readonly store: number;
+  readonly partition: number;
+  readonly error: unknown;
+}
+
+export interface StoredValue extends WrittenValue {
+  readonly key: Uint8Array;
+}
+
+/** Siblings are told one after the other, under the same key. @throws StorageError for damage */
+export async function* storedValues(from: StoredKeyspace): AsyncGenerator<StoredValue, undefined> {
+  for (let partition = 0; partition < from.partitions; partition += 1) {
+    for await (const { key, records } of recordsByKey(sourcesOf(from, partition))) {
+      for (const value of valuesIn(records, from)) yield { ...value, key };
+    }
+  }
+  return undefined;
+}
+
+type KeyedRecord = StoredRecord & Pick<StoredValue, 'key'>;
+type Source = AsyncGenerator<KeyedRecord, undefined>;
+
+/** Where records of the partition are: with their owners, and as hints with those who keep them for an owner. */
+function sourcesOf({ stores, keyspace, unreadable }: StoredKeyspace, partition: number): Source[] {
+  const { id } = keyspace;
+  const range = recordsIn(keyspace).rangeOf({ partition, keyspaceId: id });
+  return stores.flatMap((store, index) => {
+    const failed = (error: unknown): void => {
+      if (unreadable === undefined) throw error;
+      unreadable({ store: index, partition, error });
+    };
+    const own: KeyRange[] = [];
+    const owners = new Set<string>();
+    try {
+      if (!isCopying(store, partition, id)) own.push(range);
+      const hints = store.iterator({ ...hintsOfRange(partition, id), values: false, now: anyDeadline });
+      for (const { key } of hints) owners.add(decodeHintKey(key).intendedOwner);
+    } catch (error) {
+      failed(error);
+    }
+    const hinted = Array.from(owners, (owner) => hintRange({ partition, keyspaceId: id, intendedOwner: owner }));
+    return [...own, ...hinted].map((each) => recordsFrom(store, each, failed));
+  });
+}
+
+/**
+ * Whether the member was still copying the range to become an owner. Its records may have been deleted since, and the owners may have
+ * forgotten the deletions. The owners have all other records.
+ */
+function isCopying(store: Store, partition: number, keyspaceId: number): boolean {
+  const record = store.getSync(encodeTakingKey(partition, keyspaceId));
+  return record !== undefined && decodeTakingRecord(record).state === 'copying';
+}
+
+/** What has expired here may be newer than what another copy has. */
+const anyDeadline = 0;
+const noBytes = new Uint8Array(0);
+
+/** Records of one member in the order of their keys, as far as they can be read. */
+async function* recordsFrom(store: Store, range: KeyRange, failed: (error: unknown) => void): Source {
+  try {
+    const entries = store.iterator({ ...range, tombstones: true, now: anyDeadline });
+    for await (const { key, meta, value = noBytes } of entries) {
+      yield { key: key.subarray(range.gte.length), meta, value };
+    }
+  } catch (error) {
+    failed(error);
+  }
+  return undefined;
+}
+
+async function* recordsByKey(
+  sources: readonly Source[],
+): AsyncGenerator<{ readonly key: Uint8Array; readonly records: readonly StoredRecord[] }, undefined> {
+  /** The next record of each source that has not ended. */
+  const heads = new Map<Source, KeyedRecord>();
+  const advance = async (source: Source): Promise<void> => {
+    const { value } = await source.next();
+    if (value === undefined) heads.delete(source);
+    else heads.set(source, value);
+  };
+  for (const source of sources) await advance(source);
+  while (heads.size > 0) {
+    const { key } = [...heads.values()].reduce((a, b) => (compareKeys(b.key, a.key) < 0 ? b : a));
+    const found = [...heads].filter(([, head]) => compareKeys(head.key, key) === 0);
+    for (const [source] of found) await advance(source);
+    yield { key, records: found.map(([, record]) => record) };
+  }
+  return undefined;
+}
+
+/** @param records of one key, one at least */
+function valuesIn(records: readonly StoredRecord[], { keyspace, codec, nowMs }: StoredKeyspace): WrittenValue[] {
+  if (kindOf(keyspace) === 'siblings') {
+    const set = records.map(decodeSiblings).reduce((a, b) => mergeSiblings(a, b));
+    return foundIn(set, codec, nowMs);
+  }
+  // Whatever was agreed on in a strong keyspace was accepted under the highest ballot, or follows from it.
+  const { areRegisters, compare, versionIn } = recordsIn(keyspace);
+  // Some members may have the same record without its bytes: their clocks were ahead, so they removed the bytes too early.
+  const newest = records.reduce((a, b) => ((compare(b.meta, a.meta) || b.value.length - a.value.length) > 0 ? b : a));
+  if (versionIn(newest.meta) === undefined) return [];
+  const found = openRecord(areRegisters ? decodeRegisterValue(newest.value) : newest, codec, nowMs);
+  if (found === undefined) return [];
+  const { contentType, deadline } = found.meta;
+  return [{ contentType, value: found.value, deadline }];
+}
+
+/**
+ * Copies what members wrote after their backups, up to a given time, into one store. {@link storedValues} reads this store beside the
+ * backups.
+ * Nothing is removed from the store: of each key the newest record counts. If a member gave up or forgot a record, there is a newer one
+ * elsewhere.
+ * @param untilMs milliseconds since 1970: later writes are left out
+ */
+export async function replayLog(
+  operations: readonly BatchOperation[],
+  into: Pick<StorageEngine, 'apply'>,
+  untilMs: number,
+): Promise<void> {
+  const writes: Promise<unknown>[] = [];
+  for (const operation of operations) {
+    if (operation.type === 'delete-range') continue;
+    const { meta = noBytes, key } = operation;
+    const place = meta.length === 0 ? undefined : recordKeyOf(key);
+    if (place === undefined || versionOfMeta(meta).ms > untilMs) continue;
+    const record = { meta, value: operation.type === 'put' ? operation.value : noBytes };
+    const { compare } = key[0] === storageKinds.acceptor ? registers : versionedRecords;
+    writes.push(into.apply(place, record, unlessOlder(record, compare)));
+  }
+  await Promise.all(writes);
+}
+
+/**
+ * The storage key of a record from the log. A hint is stored where its owner would have the record. `undefined`: the entry is no record.
+ */
+function recordKeyOf(key: Uint8Array): Uint8Array | undefined {
+  if (key[0] === storageKinds.data || key[0] === storageKinds.acceptor) return key;
+  if (key[0] !== storageKinds.hint) return undefined;
+  const { partition, keyspaceId, key: ofUser } = decodeHintKey(key);
+  return encodeDataKey(partition, keyspaceId, ofUser);
+}
+
+function unlessOlder(record: StoredRecord, compare: RangeRecords['compare']): Decide {
+  return (current, incoming, currentValue) => {
+    if (current === undefined) return 'replace';
+    if (!isSiblingSetMeta(incoming)) return compare(incoming, current) > 0 ? 'replace' : 'keep';
+    const known = { meta: copyBytes(current), value: copyBytes(currentValue() ?? noBytes) };
+    return encodeSiblings(mergeSiblings(decodeSiblings(known), decodeSiblings(record)));
+  };
+}

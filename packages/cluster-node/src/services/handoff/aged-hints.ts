@@ -1,0 +1,119 @@
+/**
+ * Hints past their age go: after so long an absence repair is cheaper. But a hint may be all that is left of a write that was
+ * acknowledged sloppily while its owners were away. So one goes only once every other owner that is alive holds what it
+ * says, and at least one does; while none is alive it stays, whatever its age.
+ *
+ * Hints for a former owner of the range are handled in the same way, at any age. The member that took its place may not know the write
+ * either, so each present owner must hold it before the hint goes.
+ */
+import { compareVersions } from '@kv/quorum';
+import { versionOfMeta } from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
+import { nameOfRange, rangeNamed } from '../../base/range.ts';
+import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { Membership } from '../../cluster/membership/membership.ts';
+import type { PlacedTopology } from '../../cluster/topology/places.ts';
+import { ownersIn } from '../../cluster/topology/ranges.ts';
+import { belowWatermark } from '../../replica/ranges/watermarks.ts';
+import type { BackupBarrier } from '../backup/backup-barrier.ts';
+import type { HintMeta, HintsOfRange, HintStore } from './hint-store.ts';
+
+export interface AgedHintsParts extends Uses<'corrected' | 'ready'> {
+  readonly backupBarrier: BackupBarrier;
+  readonly hints: HintStore;
+  readonly membership: Membership;
+  readonly peers: PeerRequests;
+  readonly topology: () => PlacedTopology;
+}
+
+/** Hints read at once: their metas, not their values. */
+const readAtOnce = 64;
+/** After a pass it rests for so many times as long, for an owner may not take a hint for days; but no longer than this. */
+const restFactor = 4;
+const longestRestMs = 30_000;
+
+export class AgedHints {
+  readonly #parts: AgedHintsParts;
+  /** When the next pass may begin, in monotonic milliseconds; `Infinity` while a pass is under way. */
+  #nextPassAt = 0;
+
+  constructor(parts: AgedHintsParts) {
+    this.#parts = parts;
+  }
+
+  /** Begins a pass over all groups that may hold aged hints, one hint after the other. */
+  tick(): void {
+    const { backupBarrier, hints, corrected, topology } = this.#parts;
+    if (backupBarrier.areHeld || corrected.monotonicMs() < this.#nextPassAt) return;
+    const aged = hints.ledger.aged(corrected.wallMs());
+    const groups = aged.map(({ owner, range }) => ({ ...rangeNamed(range), intendedOwner: owner }));
+    if (topology().state.elastic !== undefined) groups.push(...hints.groups.filter((group) => this.#isOrphan(group)));
+    if (groups.length > 0) void this.#settleAll(groups);
+  }
+
+  #isOrphan(group: HintsOfRange): boolean {
+    const owners = ownersIn(this.#parts.topology(), group);
+    return owners.length > 0 && !owners.includes(group.intendedOwner);
+  }
+
+  async #settleAll(groups: readonly HintsOfRange[]): Promise<void> {
+    const { corrected, ready } = this.#parts;
+    const startedAt = corrected.monotonicMs();
+    this.#nextPassAt = Number.POSITIVE_INFINITY;
+    for (const group of groups) {
+      if (ready() && this.#holders(group).length > 0) await this.#settle(group);
+    }
+    const now = corrected.monotonicMs();
+    this.#nextPassAt = now + Math.min(longestRestMs, restFactor * (now - startedAt));
+  }
+
+  async #settle(group: HintsOfRange): Promise<void> {
+    const { hints, corrected, ready } = this.#parts;
+    const counted = { owner: group.intendedOwner, range: nameOfRange(group) };
+    const isOrphan = this.#isOrphan(group);
+    hints.ledger.beginLook(counted);
+    let oldestMs = Number.POSITIVE_INFINITY;
+    let dropped = 0;
+    for (let page = await hints.reader.metas(group, undefined, readAtOnce); ; ) {
+      for (const hint of page) {
+        const { ms } = versionOfMeta(hint.meta);
+        const isUnwanted = isOrphan || hints.ledger.isTooOld(ms, corrected.wallMs());
+        if (isUnwanted && (await this.#isHeld(hint)) && hints.drop(hint)) dropped += 1;
+        else oldestMs = Math.min(oldestMs, ms);
+      }
+      if (page.length < readAtOnce || !ready()) break;
+      page = await hints.reader.metas(group, page.at(-1)?.key, readAtOnce);
+    }
+    hints.ledger.endLook(counted, oldestMs);
+    if (dropped > 0 && !isOrphan) hints.tellDropped(group, dropped, 'too-old');
+  }
+
+  /** Owners that may hold the group's hints as well as the intended one, and can be asked now; none if one is missing that has to. */
+  #holders(group: HintsOfRange): readonly string[] {
+    const { membership, topology } = this.#parts;
+    const owners = ownersIn(topology(), group);
+    const alive = owners.filter((owner) => owner !== group.intendedOwner && membership.stateOf(owner) === 'alive');
+    return this.#isOrphan(group) && alive.length < owners.length ? [] : alive;
+  }
+
+  async #isHeld(hint: HintMeta): Promise<boolean> {
+    const answers = await Promise.all(this.#holders(hint).map((owner) => this.#holds(owner, hint)));
+    return answers.length > 0 && answers.every(Boolean);
+  }
+
+  /** Whether the owner holds what the hint says, which it is given if it does not. */
+  async #holds(owner: string, hint: HintMeta): Promise<boolean> {
+    const { hints, peers } = this.#parts;
+    const { partition, keyspaceId, key, meta } = hint;
+    const query = { type: 'replica-read', partition, key, want: 'version', background: true } as const;
+    const held = await peers.answerOf({ to: owner, keyspaceId, message: query });
+    if (held.type === 'error') return false;
+    if (held.found !== 'absent' && compareVersions(versionOfMeta(held.meta), versionOfMeta(meta)) >= 0) return true;
+    const record = await hints.reader.recordOf(hint);
+    if (record === undefined) return false;
+    const message = { type: 'replica-write', partition, key, ...record, background: true } as const;
+    const written = await peers.answerOf({ to: owner, keyspaceId, message });
+    // What it wrote may have been deleted and forgotten since: nobody will ever miss it.
+    return written.type !== 'error' || written.code === belowWatermark.code;
+  }
+}

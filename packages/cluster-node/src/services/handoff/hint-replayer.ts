@@ -1,0 +1,112 @@
+/**
+ * Hands hints over to owners that are back, as writes like any other, each owner at the pace that it takes (see HintWindow).
+ * A hint goes only once its owner acknowledged it, so whatever is interrupted is done again.
+ */
+import { HintWindow } from '@kv/quorum';
+import type { Uses } from '../../base/basics.ts';
+import { rangeNamed } from '../../base/range.ts';
+import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { Membership } from '../../cluster/membership/membership.ts';
+import type { PlacedTopology } from '../../cluster/topology/places.ts';
+import { ownersIn } from '../../cluster/topology/ranges.ts';
+import type { BackupBarrier } from '../backup/backup-barrier.ts';
+import type { Hint, HintStore } from './hint-store.ts';
+
+interface HintReplayerParts extends Uses<'clock' | 'counters' | 'ready'> {
+  readonly backupBarrier: BackupBarrier;
+  readonly hints: HintStore;
+  readonly membership: Membership;
+  readonly peers: PeerRequests;
+  readonly topology: () => PlacedTopology;
+}
+
+/** Hints read at once: few, for their values are in memory until they are handed over. */
+const readAtOnce = 16;
+
+export class HintReplayer {
+  readonly #parts: HintReplayerParts;
+  readonly #windows = new Map<string, HintWindow>();
+  /** By owner to whom hints are being sent: wakes that sending, which waits for room in the window or for the last answers. */
+  readonly #underWay = new Map<string, () => void>();
+  /** How many hints each owner acknowledged, since this member started. */
+  readonly replayed: Map<string, number> = new Map();
+
+  constructor(parts: HintReplayerParts) {
+    this.#parts = parts;
+  }
+
+  tick(): void {
+    const { backupBarrier, hints, topology } = this.#parts;
+    // No hint may go now, and each would be handed over again.
+    if (backupBarrier.areHeld) return;
+    // Those for who does not own the range any more are for {@link AgedHints}.
+    for (const group of hints.groups) {
+      if (topology().keyspaceById(group.keyspaceId) === undefined) hints.dropAll(group, 'unknown-keyspace');
+    }
+    const { owners } = hints.ledger;
+    for (const goOn of this.#underWay.values()) goOn();
+    for (const owner of owners) if (this.#isOpenTo(owner) && !this.#underWay.has(owner)) void this.#replay(owner);
+    for (const owner of this.#windows.keys()) if (!owners.includes(owner)) this.#windows.delete(owner);
+  }
+
+  #isOpenTo(owner: string): boolean {
+    const { membership, ready } = this.#parts;
+    return ready() && membership.stateOf(owner) === 'alive';
+  }
+
+  /** Goes over all that is kept for the owner once: what fails or comes later is for the next time. */
+  async #replay(owner: string): Promise<void> {
+    const window = this.#windows.get(owner) ?? new HintWindow();
+    const turn = (): Promise<void> => new Promise((goOn) => this.#underWay.set(owner, goOn));
+    const mayGo = (hint: Hint): boolean => window.mayStart(sizeOf(hint), this.#parts.clock.monotonicMs());
+    this.#windows.set(owner, window);
+    // From now on no tick begins another replay for the owner.
+    this.#underWay.set(owner, () => undefined);
+    for await (const hint of this.#hintsFor(owner)) {
+      while (this.#isOpenTo(owner) && !mayGo(hint)) await turn();
+      if (!this.#isOpenTo(owner)) break;
+      void this.#hand(hint, window);
+    }
+    while (window.inFlight > 0) await turn();
+    this.#underWay.delete(owner);
+  }
+
+  async *#hintsFor(owner: string): AsyncIterable<Hint> {
+    const { hints, topology } = this.#parts;
+    for (const name of hints.ledger.rangesOf(owner)) {
+      const range = { ...rangeNamed(name), intendedOwner: owner };
+      // As long as it takes the range over, each of them would wait there, and all others for the owner behind them.
+      const isTaking = topology().moveOf(range)?.step?.to === owner;
+      if (isTaking || !ownersIn(topology(), range).includes(owner)) continue;
+      let page: readonly Hint[] = [];
+      do {
+        page = await hints.reader.page(range, page.at(-1)?.key, readAtOnce);
+        yield* page;
+      } while (page.length === readAtOnce);
+    }
+  }
+
+  async #hand(hint: Hint, window: HintWindow): Promise<void> {
+    const { peers, clock, hints, counters } = this.#parts;
+    const { intendedOwner: owner, partition, keyspaceId, key, record } = hint;
+    const startedAt = clock.monotonicMs();
+    const bytes = sizeOf(hint);
+    window.started(bytes);
+    const message = { type: 'replica-write', partition, key, ...record, background: true } as const;
+    const answer = await peers.answerOf({ to: owner, keyspaceId, message });
+    if (answer.type === 'error') {
+      window.failed(bytes, clock.monotonicMs());
+      if (answer.code === 'BELOW_WATERMARK') hints.dropRefused(hint);
+    } else {
+      window.succeeded(bytes, clock.monotonicMs() - startedAt);
+      counters.hintsReplayed += 1;
+      this.replayed.set(owner, (this.replayed.get(owner) ?? 0) + 1);
+      hints.remove(hint);
+    }
+    this.#underWay.get(owner)?.();
+  }
+}
+
+function sizeOf({ key, record }: Hint): number {
+  return key.length + record.meta.length + record.value.length;
+}

@@ -1,0 +1,380 @@
+/**
+ * The hints that this member keeps: records for owners that were away when they were written, durable like any other
+ * record, and counted. Of the records for one key and one owner the highest version stays, as it would at the owner.
+ */
+import type { Decide, IteratorOptions, KeyedMeta, ReadOptions } from '@kv/lsm-storage/core';
+import {
+  compareStamps,
+  type HintAdmission,
+  HintLedger,
+  type HintLimits,
+  type Stamp,
+  type Version,
+  zeroStamp,
+} from '@kv/quorum';
+import {
+  compareMetas,
+  decodeHintKey,
+  decodeRecordMeta,
+  encodeHintKey,
+  type HintKey,
+  hintRange,
+  hintsFrom,
+  hintsOfAll,
+  hintsOfRange,
+  isTombstoneMeta,
+  type ReplicaReadReply,
+  versionOfMeta,
+} from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
+import { nameOfRange, type Range, rangeNamed, type RecordKey } from '../../base/range.ts';
+import type { StoredRecord } from '../../base/record.ts';
+import type { WriteFailure } from '../../base/storage-failures.ts';
+import type { Watermarks } from '../../replica/ranges/watermarks.ts';
+import { nothing } from '../../replica/write-record.ts';
+import type { BackupBarrier } from '../backup/backup-barrier.ts';
+import { type Hint, type HintMeta, HintReader, hintsBehind, type HintsOfRange, newestOf } from './hint-reader.ts';
+
+/** Why a hint was not kept, or is not any more. */
+export type DropCause = 'full' | 'too-old' | 'unknown-owner' | 'unknown-keyspace' | 'rotten';
+
+/** Its `clock` is corrected by the other members' clocks. */
+export interface HintStoreDependencies extends Uses<'clock' | 'counters' | 'engine' | 'failures' | 'hlc'> {
+  readonly watermarks: Watermarks;
+  readonly decide: Decide;
+  /** Of the cluster. Default: as many as there can be. */
+  readonly partitions?: number;
+  /** Hints up to it are refused in every range. Default: none. */
+  readonly sealedUpTo?: () => Stamp;
+  /** Whether nothing new is kept. Default: it is, as long as there is room. */
+  readonly isClosed?: () => boolean;
+  readonly copies?: Pick<BackupBarrier, 'areHeld'>;
+  /** Hears of every range for which hints of an owner are not kept: their owner has to be repaired. */
+  readonly dropped: (range: Range, intendedOwner: string, cause: DropCause) => void;
+}
+
+/** Why nothing was kept: for want of room, for its age, because its range was sealed above it, or as any write fails. */
+export type KeepFailure = 'HINTS_FULL' | 'HINT_TOO_OLD' | 'BELOW_WATERMARK' | WriteFailure;
+
+interface KeepCallbacks {
+  /** The version that is then kept, durably: the offered one or a newer one. */
+  readonly kept: (held: Version) => void;
+  readonly failed: (failure: KeepFailure) => void;
+}
+
+export type { Hint, HintMeta, HintsOfRange };
+
+export class HintStore {
+  readonly ledger: HintLedger;
+  readonly reader: HintReader;
+  readonly #dependencies: HintStoreDependencies;
+  /** Partitions of which some hints could not be read when this member started, or rotted since. */
+  readonly #uncounted = new Set<number>();
+  /** Hints that were dropped, by the owner that they were for. */
+  readonly #dropped = new Map<string, number>();
+  /** Names of the groups that {@link dropAll} is erasing. They take no hints meanwhile. */
+  readonly #deleteRanges = new Set<string>();
+  /** Writes under way, by partition. The ledger counts them already, but no read finds them yet. */
+  readonly #writing = new Map<number, number>();
+  /** Writes, losses and counts so far, by partition. A count is valid only if this number did not change during its reads. */
+  readonly #changes = new Map<number, number>();
+  readonly #count = ({ key, meta }: KeyedMeta): void => void this.#replace(decodeHintKey(key), undefined, meta);
+
+  /** Counts what is there, by the metas alone. To be made before the first write. */
+  constructor(dependencies: HintStoreDependencies, limits: HintLimits) {
+    this.#dependencies = dependencies;
+    this.ledger = new HintLedger(limits);
+    this.reader = new HintReader(dependencies, this.ledger);
+    if (this.#look(hintsOfAll, this.#count)) return;
+    // Each partition by itself: only the hints of those in which the damage lies are missed.
+    const { partitions = maxPartitions } = dependencies;
+    for (let partition = 0; partition < partitions; partition += 1) this.#uncounted.add(partition);
+    this.recount(this.#uncounted);
+  }
+
+  keep(hint: HintKey & ReadOptions, record: StoredRecord, { kept, failed }: KeepCallbacks): void {
+    const { engine, clock, counters, hlc, failures, watermarks, sealedUpTo } = this.#dependencies;
+    const [bytes, version] = [bytesOf(hint.key, record.meta), versionOfMeta(record.meta)];
+    const admit = (): HintAdmission =>
+      this.#dependencies.isClosed?.() === true || this.#deleteRanges.has(nameOfGroup(hint))
+        ? 'full'
+        : this.ledger.admit(hint.intendedOwner, bytes, version.ms, clock.wallMs());
+    let admission = admit();
+    const refuse = (cause: 'full' | 'too-old'): void => {
+      this.tellDropped(hint, 1, cause);
+      failed(cause === 'full' ? 'HINTS_FULL' : 'HINT_TOO_OLD');
+    };
+    if (admission !== 'admitted') return refuse(admission);
+    let undo: (() => void) | undefined;
+    let isBelow = false;
+    const decide: Decide = (current, incoming, currentValue) => {
+      const decision = this.#dependencies.decide(current, incoming, currentValue);
+      if (decision === 'keep') return decision;
+      // The write may have been deleted, and its tombstone purged since.
+      const seals = [watermarks.of(hint).hintsSealed, sealedUpTo?.() ?? zeroStamp];
+      isBelow = seals.some((sealed) => compareStamps(version, sealed) <= 0);
+      // The store may have been closed or filled while this write waited for the disk.
+      admission = admit();
+      if (isBelow || admission !== 'admitted') return 'keep';
+      const meta = decision === 'replace' ? incoming : decision.meta;
+      const missing = isTombstoneMeta(meta) ? undefined : failures.room.missing;
+      if (missing !== undefined) throw missing;
+      undo = this.#replace(hint, current, meta);
+      return decision;
+    };
+    const isKept = ({ meta }: { meta: Uint8Array }): void => {
+      if (isBelow) {
+        counters.writesBelowWatermark += 1;
+        return failed('BELOW_WATERMARK');
+      }
+      if (admission !== 'admitted') return refuse(admission);
+      counters.hintsKept += 1;
+      const held = versionOfMeta(meta);
+      hlc.merge(held);
+      kept(held);
+    };
+    const offer = { ...nothing, meta: record.meta, value: record.value };
+    const write = engine.apply(encodeHintKey(hint), offer, decide, { needs: 'meta', deadlineMs: hint.deadlineMs });
+    failures.follow(this.#written(hint, write), isKept, (failure) => {
+      undo?.();
+      if (failure === 'BUSY') refuse('full');
+      else failed(failure);
+    });
+  }
+
+  /**
+   * Hints of these ranges may have rotted, nobody knows for whom they were. The ranges are told of, and nobody takes their
+   * hints for counted until {@link HintStore.countAgain}.
+   */
+  lost(ranges: readonly Range[], ownersOf: (range: Range) => readonly string[]): void {
+    for (const range of ranges) {
+      this.#uncounted.add(range.partition);
+      add(this.#changes, range.partition, 1);
+      for (const owner of ownersOf(range)) this.#dependencies.dropped(range, owner, 'rotten');
+    }
+  }
+
+  /**
+   * Counts the hints of a partition again, since damage may have taken some. Resolves to false, and leaves the ledger as it is, if a
+   * hint cannot be read or the partition's hints change meanwhile.
+   */
+  async countAgain(partition: number): Promise<boolean> {
+    if (this.#isWritten(partition)) return false;
+    const changes = this.#changes.get(partition);
+    const found = await this.reader.allIn(hintsOfPartition(partition));
+    if (found === undefined || this.#changes.get(partition) !== changes) return false;
+    for (const group of this.groups) if (group.partition === partition) this.ledger.cleared(groupOf(group));
+    for (const hint of found) this.#replace(hint, undefined, hint.meta);
+    this.#uncounted.delete(partition);
+    add(this.#changes, partition, 1);
+    return true;
+  }
+
+  /** As {@link countAgain}, for the start of a member: it blocks, and counts the hints before any damage too. */
+  recount(partitions: ReadonlySet<number>): boolean {
+    if ([...partitions].some((partition) => this.#isWritten(partition))) return false;
+    for (const group of this.groups) if (partitions.has(group.partition)) this.ledger.cleared(groupOf(group));
+    let isWhole = true;
+    for (const partition of partitions) {
+      if (this.#look(hintsOfPartition(partition), this.#count)) this.#uncounted.delete(partition);
+      else isWhole = false;
+    }
+    return isWhole;
+  }
+
+  /**
+   * Calls `show` for each hint under these storage keys, until `show` returns false. Returns false in this case, and if a hint cannot be
+   * read: repair restores its write.
+   */
+  #look(range: IteratorOptions, show: (stored: KeyedMeta) => unknown): boolean {
+    const { engine, failures } = this.#dependencies;
+    try {
+      for (const stored of engine.scanMeta(range)) if (show(stored) === false) return false;
+      return true;
+    } catch (error) {
+      // Damaged hints must not keep a member from starting.
+      failures.ofRead(error);
+      return false;
+    }
+  }
+
+  /** All for whom something is kept, range by range. */
+  get groups(): HintsOfRange[] {
+    const { ledger } = this;
+    return ledger.owners.flatMap((intendedOwner) =>
+      ledger.rangesOf(intendedOwner).map((name) => ({ ...rangeNamed(name), intendedOwner })),
+    );
+  }
+
+  /**
+   * Has the ledger count the hint with the meta `after` in place of the one with `before`; `undefined`: there is none. What it returns
+   * undoes exactly that: writes that fail together are undone in any order, so a count may be too low in between.
+   */
+  #replace(hint: HintKey, before: Uint8Array | undefined, after: Uint8Array | undefined): () => void {
+    const group = groupOf(hint);
+    const [old, next] = [before, after].map(
+      (meta) => meta && { bytes: bytesOf(hint.key, meta), ms: versionOfMeta(meta).ms },
+    );
+    const change = (from: typeof old, to: typeof old): void => {
+      if (from !== undefined) this.ledger.removed(group, from.bytes);
+      if (to !== undefined) this.ledger.added(group, to.bytes, to.ms);
+    };
+    // Damage may have hidden the old hint from the count.
+    const counted = this.#uncounted.has(hint.partition) && !this.ledger.has(group) ? undefined : old;
+    change(counted, next);
+    return () => change(next, counted);
+  }
+
+  /** Whether a hint of the range up to the stamp is kept for anybody, or may be. Writes that were acknowledged before count. */
+  async keepsUpTo(range: Range, upTo: Stamp): Promise<boolean> {
+    // The partition may be readable by now. If not, the healer hears of its damage once more.
+    const isCounted = !this.#uncounted.has(range.partition) || (await this.countAgain(range.partition));
+    return !isCounted || !(await this.reader.areAbove(range, upTo));
+  }
+
+  /**
+   * The hint goes, unless a newer one took its place meanwhile. False: none may go now. What cannot be removed is handed over again, and
+   * then removed: a failure here changes nothing.
+   */
+  drop({ meta, ...hint }: HintMeta): boolean {
+    if (this.#dependencies.copies?.areHeld === true) return false;
+    let undo: (() => void) | undefined;
+    const decide: Decide = (current) => {
+      if (current === undefined || compareMetas(current, meta) !== 0) return 'keep';
+      undo = this.#replace(hint, current, undefined);
+      return nothing;
+    };
+    const write = this.#dependencies.engine.apply(encodeHintKey(hint), nothing, decide, {
+      needs: 'meta',
+      background: true,
+    });
+    const ended = write.catch(() => undo?.());
+    void this.#written(hint, ended);
+    return true;
+  }
+
+  /** The owner refuses it for good: what it wrote may have been deleted and forgotten since. */
+  dropRefused({ record, ...hint }: Hint): void {
+    if (this.drop({ ...hint, meta: record.meta })) this.tellDropped(hint, 1, 'too-old');
+  }
+
+  /** The owner has it: the hint goes like any other that is dropped. */
+  remove({ record, ...hint }: Hint): void {
+    this.drop({ ...hint, meta: record.meta });
+  }
+
+  /** Erases all hints of the group. They count until they are gone: earlier writes may still change them, and the erasure may fail. */
+  dropAll(hints: HintsOfRange, cause: 'unknown-owner' | 'unknown-keyspace'): void {
+    const { gte, lt } = hintRange(hints);
+    const name = nameOfGroup(hints);
+    if (this.#deleteRanges.has(name)) return;
+    this.#deleteRanges.add(name);
+    const erased = this.#dependencies.engine
+      .deleteRange(gte, lt)
+      .then(() => this.tellDropped(hints, this.ledger.cleared(groupOf(hints)), cause))
+      .finally(() => this.#deleteRanges.delete(name));
+    this.#written(hints, erased).catch(() => undefined);
+  }
+
+  #written<Result>({ partition }: Range, write: Promise<Result>): Promise<Result> {
+    add(this.#changes, partition, 1);
+    add(this.#writing, partition, 1);
+    return write.finally(() => add(this.#writing, partition, -1));
+  }
+
+  #isWritten(partition: number): boolean {
+    return (this.#writing.get(partition) ?? 0) > 0;
+  }
+
+  /** So many hints of the group were not kept, or are not any more, though their owner has not got them. */
+  tellDropped(hints: HintsOfRange, count: number, cause: DropCause): void {
+    const { counters, dropped } = this.#dependencies;
+    counters.hintsDropped += count;
+    this.#dropped.set(hints.intendedOwner, this.droppedFor(hints.intendedOwner) + count);
+    dropped(hints, hints.intendedOwner, cause);
+  }
+
+  /** Hints for the owner that were dropped since this member started. */
+  droppedFor(owner: string): number {
+    return this.#dropped.get(owner) ?? 0;
+  }
+
+  get droppedOwners(): readonly string[] {
+    return [...this.#dropped.keys()];
+  }
+
+  /** @deprecated It blocks: use `reader.newest`. */
+  read(place: RecordKey): ReplicaReadReply {
+    return hintReply(this.newest(place, this.ledger.owners));
+  }
+
+  /** @deprecated It blocks: use `reader.newest`. */
+  newest(place: RecordKey, owners: readonly string[]): StoredRecord | undefined {
+    const { engine } = this.#dependencies;
+    const entries = owners.map((intendedOwner) => engine.getEntrySync(encodeHintKey({ ...place, intendedOwner })));
+    return newestOf(entries.map((entry) => entry?.value && { meta: entry.meta, value: entry.value }));
+  }
+
+  /** @deprecated It blocks: use `reader.recordOf`. */
+  recordOf(hint: HintKey): StoredRecord | undefined {
+    try {
+      return this.newest(hint, [hint.intendedOwner]);
+    } catch (error) {
+      this.#dependencies.failures.ofRead(error);
+      return undefined;
+    }
+  }
+
+  /** @deprecated It blocks: use `reader.page`. */
+  *of(hints: HintsOfRange, after: Uint8Array | undefined, limit: number): Iterable<Hint> {
+    for (const { key, meta, value } of this.#dependencies.engine.scan(hintsBehind(hints, after, limit))) {
+      if (value !== undefined) yield { ...decodeHintKey(key), record: { meta, value } };
+    }
+  }
+
+  /** @deprecated It blocks: use `reader.metas`. */
+  metasOf(hints: HintsOfRange, after: Uint8Array | undefined, limit: number): HintMeta[] {
+    const found: HintMeta[] = [];
+    this.#look(hintsBehind(hints, after, limit), ({ key, meta }) => found.push({ ...decodeHintKey(key), meta }));
+    return found;
+  }
+
+  /** @deprecated It blocks: use {@link keepsUpTo}. */
+  holdsUpTo(range: Range, upTo: Stamp): boolean {
+    const isAbove = ({ meta }: KeyedMeta): boolean => compareStamps(versionOfMeta(meta), upTo) > 0;
+    const isCounted = !this.#uncounted.has(range.partition) || this.recount(new Set([range.partition]));
+    return !isCounted || !this.#look(hintsOfRange(range.partition, range.keyspaceId), isAbove);
+  }
+}
+
+const maxPartitions = 65_536;
+
+function hintsOfPartition(partition: number): IteratorOptions {
+  const { gte, lt } = hintsFrom(partition);
+  return { gte, lt: partition + 1 < maxPartitions ? hintsFrom(partition + 1).gte : lt };
+}
+
+function add(counts: Map<number, number>, partition: number, more: number): void {
+  counts.set(partition, (counts.get(partition) ?? 0) + more);
+}
+
+export function hintReply(record: StoredRecord | undefined): ReplicaReadReply {
+  const type = 'replica-read-reply';
+  return record === undefined ? { type, found: 'absent' } : { type, found: 'value', ...record };
+}
+
+function groupOf(hint: HintsOfRange): { owner: string; range: string } {
+  return { owner: hint.intendedOwner, range: nameOfRange(hint) };
+}
+
+function nameOfGroup(hints: HintsOfRange): string {
+  return `${nameOfRange(hints)} ${hints.intendedOwner}`;
+}
+
+/** As an account of the room that a hint takes: known from its meta alone, so that starting reads no values. */
+function bytesOf(key: Uint8Array, meta: Uint8Array): number {
+  const record = decodeRecordMeta(meta);
+  return hintOverheadBytes + key.length + meta.length + (record.kind === 'value' ? record.rawLength : 0);
+}
+
+const hintOverheadBytes = 32;

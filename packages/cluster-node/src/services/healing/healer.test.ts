@@ -1,0 +1,139 @@
+import { setImmediate } from 'node:timers/promises';
+import { CorruptionError } from '@kv/lsm-storage/core';
+import { dataRange, hintsOfRange } from '@kv/wire';
+import { expect, it, vi } from 'vitest';
+import { createCounters } from '../../base/counters.ts';
+import type { Range } from '../../base/range.ts';
+import { StorageFailures } from '../../base/storage-failures.ts';
+import { firstTopology } from '../../cluster/topology/first-topology.ts';
+import { RingTopology } from '../../cluster/topology/ring-topology.ts';
+import type { Parts } from '../../node/parts.ts';
+import { VirtualTime } from '../../testing/virtual-time.ts';
+import { Healer } from './healer.ts';
+
+it('looks into a file whose damage was met before it was made, as that of hints is', () => {
+  const log = { info: () => undefined, warn: () => undefined, error: () => undefined };
+  const failures = new StorageFailures({ log, counters: createCounters() } as never);
+  failures.ofRead(new CorruptionError('early.run', 0, 'rotten'));
+  const looked: string[] = [];
+  const lossOf = (file: string): Promise<never> => {
+    looked.push(file);
+    return new Promise(() => undefined);
+  };
+  const engine = { stats: () => ({}), lossOf };
+  new Healer({ clock: new VirtualTime(), engine, failures } as unknown as Parts).tick();
+  expect(looked).toEqual(['early.run']);
+});
+
+it('compares no further range while damage is cut out: what is about to go still counts', async () => {
+  const compared: number[] = [];
+  let confirm = (_: boolean): void => undefined;
+  const files = new Set<string>();
+  const parts = {
+    self: 'a',
+    ready: () => true,
+    clock: new VirtualTime(),
+    options: { healAfterMs: 0 },
+    topology: () => ({ keyspaceById: () => ({ mode: 'eventual' }), owners: () => ['a', 'b'], moveOf: () => undefined }),
+    ownership: { answersFor: () => true },
+    membership: { stateOf: () => 'alive' },
+    ceiling: { seal: { ms: 1, counter: 0 } },
+    losses: { ranges: [1, 2].map((partition) => ({ partition, keyspaceId: 1 })) },
+    engine: { stats: () => ({}), lossOf: () => new Promise(() => undefined) },
+    failures: { damagedFiles: files },
+    repairer: {
+      isCounted: () => true,
+      compare: ({ partition }: Range, _: string, done: typeof confirm) => {
+        compared.push(partition);
+        confirm = done;
+      },
+    },
+  };
+  const healer = new Healer(parts as unknown as Parts);
+  healer.tick();
+  await setImmediate();
+  files.add('damaged.run');
+  healer.tick();
+  confirm(true);
+  await setImmediate();
+  expect(compared).toEqual([1]);
+});
+
+/** Parts of a member with one damaged file, which has records of one range. */
+function partsWithDamage(replicas: number, more: object): Parts {
+  const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
+  const topology = new RingTopology(
+    firstTopology({
+      clusterId: idOf(0),
+      partitions: 8,
+      members: [1, 2].map((n) => ({ id: idOf(n), name: `m${n}`, address: `m:${n}` })),
+      keyspaces: [{ id: 1, name: 'default', replicas }],
+    }),
+  );
+  const { gte: from, lt: to } = dataRange(5, 1);
+  const parts = {
+    self: topology.owners(topology.keyspaceById(1)!, 5)[0],
+    ready: () => true,
+    clock: new VirtualTime(),
+    counters: createCounters(),
+    log: { warn: () => undefined },
+    topology: () => topology,
+    engine: {
+      stats: () => ({}),
+      lossOf: async () => ({ runs: [1], ranges: [{ from, to }] }),
+      cutOut: async () => undefined,
+    },
+    failures: { damagedFiles: new Set(['damaged.run']) },
+    hints: { lost: () => undefined },
+    losses: { add: async () => undefined },
+    rebalancer: { restartCopies: async () => new Set() },
+    incomingRanges: { isTaking: () => false },
+    trees: { of: () => ({}), recount: async () => undefined, reread: () => undefined },
+    ...more,
+  };
+  return parts as unknown as Parts;
+}
+
+it('a range that is given up while damage is cut out of it does not count as lost', async () => {
+  const added: number[] = [];
+  const losses = { add: async (lost: readonly unknown[]) => void added.push(lost.length) };
+  const trees = { of: () => undefined, recount: async () => undefined, reread: () => undefined };
+  new Healer(partsWithDamage(2, { losses, trees })).tick();
+  await setImmediate();
+  expect(added).toEqual([1, 0]);
+});
+
+it('counts hints again only after the cut: before it, those with damaged values would still count', async () => {
+  const { gte: from, lt: to } = hintsOfRange(5, 1);
+  let endCut = (): void => undefined;
+  const engine = {
+    stats: () => ({}),
+    lossOf: async () => ({ runs: [1], ranges: [{ from, to }] }),
+    cutOut: () => new Promise<void>((resolve) => (endCut = resolve)),
+  };
+  const hints = { lost: () => undefined, countAgain: vi.fn(async () => true) };
+  const healer = new Healer(partsWithDamage(2, { engine, hints, losses: { add: async () => undefined, ranges: [] } }));
+  const tickTwice = async (): Promise<void> => {
+    for (let tick = 0; tick < 2; tick += 1) {
+      healer.tick();
+      await setImmediate();
+    }
+  };
+  await tickTwice();
+  expect(hints.countAgain).not.toHaveBeenCalled();
+  endCut();
+  await setImmediate();
+  await tickTwice();
+  expect(hints.countAgain.mock.calls).toEqual([[5]]);
+});
+
+it.each([
+  ['is not cut out', false, 'storage-not-healed'],
+  ['is cut out if the member is still taking the range over', true, 'storage-cut-out'],
+])('damage to the only copy of a range %s', async (_, isTaking, event) => {
+  const logged: string[] = [];
+  const log = { warn: (each: string) => void logged.push(each) };
+  new Healer(partsWithDamage(1, { log, incomingRanges: { isTaking: () => isTaking } })).tick();
+  await setImmediate();
+  expect(logged).toEqual([event]);
+});

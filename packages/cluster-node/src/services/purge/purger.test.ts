@@ -1,0 +1,67 @@
+import { setImmediate } from 'node:timers/promises';
+import { expect, it } from 'vitest';
+import type { Parts } from '../../node/parts.ts';
+import type { PurgeRoundDependencies } from './purge-round.ts';
+import { Purger } from './purger.ts';
+
+it('deletions are not forgotten by the owners of a moment ago, for another one may lack them', () => {
+  const range = { partition: 1, keyspaceId: 1 };
+  const owners = ['a', 'b'];
+  let compare: PurgeRoundDependencies['compare'] | undefined;
+  const parts = {
+    self: 'a',
+    clock: { monotonicMs: () => 0 },
+    clocks: { certain: { nowMs: () => 9 } },
+    backupBarrier: { areHeld: false },
+    deletions: { ranges: [range], has: () => true },
+    options: { purgeAfterMs: 1, purgeIntervalMs: 0 },
+    repairer: { compare: (_: unknown, __: unknown, done: (confirmed: boolean) => void) => done(true) },
+    strategies: {
+      purgeRound: (dependencies: PurgeRoundDependencies) => {
+        ({ compare } = dependencies);
+        return { start: () => undefined };
+      },
+    },
+    topology: () => ({ state: { members: [] }, keyspaceById: () => ({}), owners: () => [...owners] }),
+    watermarks: { of: () => ({ watermark: { ms: 0, counter: 0 } }) },
+  } as unknown as Parts;
+  new Purger(parts).tick();
+  const told: boolean[] = [];
+  compare?.(range, 'b', (isConfirmed) => told.push(isConfirmed));
+  owners.push('c');
+  compare?.(range, 'b', (isConfirmed) => told.push(isConfirmed));
+  expect(told).toEqual([true, false]);
+});
+
+it('a sweep takes more and more time until it is over, or deletions might come more quickly than they go', async () => {
+  const range = { partition: 1, keyspaceId: 1 };
+  let [now, pieces] = [0, 0];
+  const purger = new Purger({
+    self: 'a',
+    clock: { monotonicMs: () => now },
+    clocks: { certain: { nowMs: () => 0 } },
+    backupBarrier: { areHeld: false },
+    deletions: { ranges: [range], has: () => true, forget: () => undefined },
+    options: { purgeAfterMs: 1, purgeIntervalMs: 0 },
+    ready: () => true,
+    slices: { do: async (step: () => unknown) => step() },
+    topology: () => ({ state: { members: [] }, keyspaceById: () => ({ mode: 'eventual' }), owners: () => ['a'] }),
+    trees: {
+      spentIn: () => {
+        pieces += 1;
+        now += 4;
+        return { spent: [], through: Uint8Array.of(1) };
+      },
+    },
+    watermarks: { of: () => ({ watermark: { ms: 1, counter: 0 } }) },
+  } as unknown as Parts);
+  const perTick: number[] = [];
+  for (let tick = 0; tick < 1000; tick += 1) {
+    now = tick * 250;
+    pieces = 0;
+    purger.tick();
+    await setImmediate();
+    perTick.push(pieces);
+  }
+  expect([perTick[0], perTick[999]]).toEqual([2, 14]);
+});

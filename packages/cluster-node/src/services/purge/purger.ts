@@ -1,0 +1,227 @@
+/**
+ * Forgets deletions for good, where that is safe: has the watermarks of the ranges that this member is the first owner of raised,
+ * one range at a time, and sweeps those that it owns. An absent member holds a watermark back however long it is away, so that
+ * what it still has never comes back to life (the purge by age alone of Cassandra's `gc_grace_seconds` is what this replaces).
+ */
+import { compareStamps, maxStampCounter, type Stamp, zeroStamp } from '@kv/quorum';
+import type { Factory, Uses } from '../../base/basics.ts';
+import { numberOfRange, type Range, rangeNumbered } from '../../base/range.ts';
+import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
+import type { Membership } from '../../cluster/membership/membership.ts';
+import type { PlacedTopology } from '../../cluster/topology/places.ts';
+import { ownersIn } from '../../cluster/topology/ranges.ts';
+import type { Topology } from '../../cluster/topology/topology.ts';
+import { isSame } from '../../cluster/topology/voters.ts';
+import type { Deletions } from '../../replica/ranges/deletions.ts';
+import { recordsIn } from '../../replica/ranges/range-records.ts';
+import type { Watermarks } from '../../replica/ranges/watermarks.ts';
+import type { RangeTrees } from '../../replica/trees/range-trees.ts';
+import { forgetRecord } from '../../replica/write-record.ts';
+import type { Repairer } from '../anti-entropy/repairer.ts';
+import type { BackupBarrier } from '../backup/backup-barrier.ts';
+import type { HeldBack, PurgeRound, PurgeServer } from './purge-round.ts';
+
+interface PurgerParts
+  extends Uses<'clock' | 'counters' | 'engine' | 'failures' | 'log' | 'options' | 'ready' | 'self' | 'slices'> {
+  readonly clocks: MemberClocks;
+  readonly backupBarrier: BackupBarrier;
+  readonly deletions: Deletions;
+  readonly membership: Membership;
+  readonly peers: PeerRequests;
+  readonly purges: PurgeServer;
+  readonly repairer: Repairer;
+  readonly strategies: { readonly purgeRound: Factory<typeof PurgeRound> };
+  readonly topology: () => PlacedTopology;
+  readonly trees: RangeTrees;
+  readonly watermarks: Watermarks;
+}
+
+/** A range whose deletions cannot be forgotten at the moment, and on whose account. */
+export interface PurgeDebt extends Range, HeldBack {
+  /** Milliseconds since it was held back first. */
+  readonly ageMs: number;
+}
+
+/** What this member knows of the purging of one range. */
+interface Purging {
+  /** When its next round is due, in monotonic milliseconds. */
+  dueAt: number;
+  /** Who holds its watermark back, and since when. */
+  debt: (HeldBack & { readonly sinceMs: number }) | undefined;
+  /** Up to where it was swept last: below that there was nothing left. */
+  swept: Stamp;
+}
+
+/** The longest time until a watermark that was held back is tried again. */
+const retryMs = 60_000;
+/** Milliseconds that a sweep takes in its first tick. */
+const firstSweepMs = 5;
+/**
+ * Milliseconds by which this time grows in each further tick: if deletions come more quickly than they are removed, the disk fills up. With
+ * this a sweep has half of the time after ten minutes. Higher: tombstones take less room; lower: a sweep of much data slows requests less.
+ */
+const moreSweepMs = 0.05;
+/** Entries that are looked through in one turn. */
+const sweptAtOnce = 256;
+
+export class Purger {
+  readonly #parts: PurgerParts;
+  readonly #ranges = new Map<number, Purging>();
+  #round: PurgeRound | undefined;
+  #isSweeping = false;
+  /** The range that the sweep is looking through. */
+  #sweptRange: Range | undefined;
+  #sweepMs = firstSweepMs;
+  #sweepUntil = 0;
+  /** Has the sweep that waits for its next turn go on. */
+  #sweepOn: () => void = () => undefined;
+
+  constructor(parts: PurgerParts) {
+    this.#parts = parts;
+  }
+
+  tick(): void {
+    if (this.#parts.backupBarrier.areHeld) return;
+    this.#beginRound();
+    this.#sweepMs = this.#isSweeping ? this.#sweepMs + moreSweepMs : firstSweepMs;
+    this.#sweepUntil = this.#parts.clock.monotonicMs() + this.#sweepMs;
+    if (this.#isSweeping) this.#sweepOn();
+    else void this.#sweepAll();
+  }
+
+  /** The rest of an interrupted sweep may hold deletions, and the saved hash trees must say so. */
+  stop(): void {
+    if (this.#sweptRange !== undefined) this.#parts.deletions.note(this.#sweptRange);
+  }
+
+  /** The one that is held back the longest, as far as this member knows; `undefined`: none is. */
+  debt(): PurgeDebt | undefined {
+    const now = this.#parts.clock.monotonicMs();
+    const debts = Array.from(this.#ranges, ([number, { debt }]) => debt && { ...rangeNumbered(number), ...debt });
+    const [first] = debts.filter((debt) => debt !== undefined).sort((a, b) => a.sinceMs - b.sinceMs);
+    if (first === undefined) return undefined;
+    const { sinceMs, ...debt } = first;
+    return { ...debt, ageMs: Math.max(0, now - sinceMs) };
+  }
+
+  #beginRound(): void {
+    const range = this.#round === undefined ? this.#nextRange() : undefined;
+    const { counters, topology, clocks, options, purges: server, repairer, strategies } = this.#parts;
+    const upTo = { ms: Math.trunc(clocks.certain.nowMs() - options.purgeAfterMs), counter: maxStampCounter };
+    if (range === undefined || upTo.ms <= 0) return;
+    const owners = ownersIn(topology(), range);
+    // A member that has become one of them since was not asked, and may lack a deletion that these would forget.
+    const areAll = (): boolean => isSame(ownersIn(topology(), range), owners);
+    const compare: Repairer['compare'] = (asked, peer, done) =>
+      repairer.compare(asked, peer, (confirmed) => done(confirmed && areAll()));
+    const canCompare: Repairer['isCounted'] = (asked) => repairer.isCounted(asked);
+    const dependencies = { ...this.#parts, requestTimeoutMs: options.requestTimeoutMs, server, compare, canCompare };
+    const members = topology().state.members.map(({ id }) => id);
+    const plan = { range, upTo, members, owners };
+    this.#round = strategies.purgeRound(dependencies, plan, (heldBack) => {
+      this.#round = undefined;
+      counters[heldBack === undefined ? 'watermarksRaised' : 'watermarksHeldBack'] += 1;
+      this.#ended(range, heldBack);
+    });
+    this.#round.start();
+  }
+
+  /** Forgets what is no keyspace any more. */
+  follow(topology: Topology): void {
+    for (const number of this.#ranges.keys()) {
+      if (topology.keyspaceById(rangeNumbered(number).keyspaceId) === undefined) this.#ranges.delete(number);
+    }
+  }
+
+  /** Of the ranges with deletions that this member is the first owner of, the one that is due the longest. */
+  #nextRange(): Range | undefined {
+    const { clock, deletions, self, topology } = this.#parts;
+    const now = clock.monotonicMs();
+    let next: { readonly range: Range; readonly dueAt: number } | undefined;
+    for (const range of deletions.ranges) {
+      const [first] = ownersIn(topology(), range);
+      if (first === undefined) continue;
+      const { dueAt } = this.#of(range);
+      if (dueAt > now) continue;
+      if (first !== self) this.#ask(first, range);
+      else if (next === undefined || dueAt < next.dueAt) next = { range, dueAt };
+    }
+    for (const [number, purging] of this.#ranges) {
+      if (purging.debt !== undefined && !deletions.has(rangeNumbered(number))) purging.debt = undefined;
+    }
+    return next?.range;
+  }
+
+  #of(range: Range): Purging {
+    const number = numberOfRange(range);
+    const known = this.#ranges.get(number);
+    if (known !== undefined) return known;
+    const dueAt = this.#parts.clock.monotonicMs() + this.#parts.options.purgeIntervalMs;
+    const purging = { dueAt, debt: undefined, swept: zeroStamp };
+    this.#ranges.set(number, purging);
+    return purging;
+  }
+
+  /** It may hold no deletion of the range itself any more, and then begins no round by itself. */
+  #ask(first: string, range: Range): void {
+    const { membership, peers } = this.#parts;
+    const { partition, keyspaceId } = range;
+    const isAway = membership.stateOf(first) !== 'alive';
+    if (!isAway) peers.tell(first, { type: 'purge-wanted', partition }, { keyspaceId });
+    this.#ended(range, isAway ? { member: first, reason: 'MEMBER_AWAY' } : undefined);
+  }
+
+  /** @param heldBack why the range keeps its deletions for now; `undefined`: nobody is known to hold them back */
+  #ended(range: Range, heldBack: HeldBack | undefined): void {
+    const { clock, log, options } = this.#parts;
+    const now = clock.monotonicMs();
+    const purging = this.#of(range);
+    if (heldBack !== undefined) {
+      const { member, reason } = heldBack;
+      const isTold = [...this.#ranges.values()].some(({ debt }) => debt?.member === member && debt.reason === reason);
+      if (!isTold) log.warn('purge-held-back', { ...heldBack, ...range });
+    }
+    purging.debt = heldBack && { ...heldBack, sinceMs: purging.debt?.sinceMs ?? now };
+    purging.dueAt = now + Math.min(heldBack ? retryMs : Infinity, options.purgeIntervalMs);
+  }
+
+  /**
+   * Removes old deletions from all ranges whose watermark has risen since their last sweep. Each deletion is removed by a write of its own,
+   * so that hash trees and concurrent reads are always right.
+   */
+  async #sweepAll(): Promise<void> {
+    const { deletions, topology, trees, watermarks } = this.#parts;
+    this.#isSweeping = true;
+    for (const range of deletions.ranges) {
+      const { watermark } = watermarks.of(range);
+      const purging = this.#of(range);
+      if (compareStamps(watermark, purging.swept) === 0) continue;
+      purging.swept = watermark;
+      deletions.forget(range);
+      const keyspace = topology().keyspaceById(range.keyspaceId);
+      if (keyspace === undefined) continue;
+      const records = recordsIn(keyspace);
+      const forget = (key: Uint8Array): Promise<boolean> => forgetRecord(this.#parts, records, { ...range, key });
+      let after: Uint8Array | undefined;
+      this.#sweptRange = range;
+      do {
+        await this.#turn();
+        const { spent, through } = await trees.spentIn(range, after, sweptAtOnce);
+        if ((await Promise.all(spent.map(forget))).includes(false)) deletions.note(range);
+        after = through;
+      } while (after !== undefined);
+      this.#sweptRange = undefined;
+    }
+    this.#isSweeping = false;
+  }
+
+  /** There is none while copies of the storage are made, nor once this member stops. */
+  async #turn(): Promise<void> {
+    const { clock, backupBarrier, ready, slices } = this.#parts;
+    // Requests come in between, also where there is nothing to write.
+    await slices.do(() => undefined);
+    if (ready() && !backupBarrier.areHeld && clock.monotonicMs() < this.#sweepUntil) return;
+    await new Promise<void>((resolve) => (this.#sweepOn = resolve));
+  }
+}

@@ -1,0 +1,78 @@
+/**
+ * The next epoch of a topology in which copies move: every range takes the step that is due. It is a pure function of the topology and
+ * the members' reports, so the member that drives the moves can stop at any moment, and another one can go on.
+ */
+import { type MoveReport, type MoveStep, type MovingRange, type TopologyState, vacant } from '@kv/wire';
+import type { Range } from '../../base/range.ts';
+import { settled } from '../../cluster/topology/next-ring.ts';
+import type { PlacedTopology } from '../../cluster/topology/places.ts';
+import { isInPlace, isOver, nextPlaces, type Situation } from './next-places.ts';
+
+export interface MoveFacts {
+  /** Whether the member answers, as far as is known. */
+  readonly isUp: (member: string) => boolean;
+  /** Whether it has not answered for so long that nobody waits for it. */
+  readonly isAway: (member: string) => boolean;
+  /** Whether the member has reported this of the range's step that began in the epoch `since`. */
+  readonly hasDone: (member: string, range: Range, since: number, what: MoveReport['done']) => boolean;
+}
+
+/** Steps that a member takes part in at once. Fewer: more epochs. More: more ranges that lack a copy if it dies. */
+const maxSteps = 32;
+
+/** The same state if nothing is due. */
+export function advance(topology: PlacedTopology, facts: MoveFacts): TopologyState {
+  const { state } = topology;
+  const { elastic, members } = state;
+  if (elastic === undefined || elastic.moving.length === 0) return state;
+  const epoch = state.epoch + 1;
+  const places = new Map(members.map(({ id }, index) => [id, index]));
+  const idOf = (member: number): string => members[member]?.id ?? '';
+  const busy = new Map<number, number>();
+  const count = ({ from = vacant, to = vacant }: Partial<MoveStep> = {}): void => {
+    for (const member of [from, to]) busy.set(member, (busy.get(member) ?? 0) + 1);
+  };
+  const hasDoneIn =
+    (range: Range): Situation['hasDone'] =>
+    (member, since, what) =>
+      facts.hasDone(idOf(member), range, since, what);
+  for (const range of elastic.moving) {
+    // A step that ends in this epoch makes room for another one in the same epoch.
+    const ends = range.step?.phase === 'handing-over' && isOver(range, hasDoneIn(range));
+    if (range.step !== undefined && !ends) count(range.step);
+  }
+
+  /** Keyspaces of which a range has another number of copies from this epoch on: no request may be two such numbers behind. */
+  const fenced = new Set<number>();
+  const advanced = (range: MovingRange): MovingRange[] => {
+    const { partition, keyspaceId, step } = range;
+    const keyspace = topology.keyspaceById(keyspaceId);
+    // It was dropped meanwhile.
+    if (keyspace === undefined) return [];
+    const goal = topology.goal(keyspace, partition).map((id) => places.get(id) ?? vacant);
+    const mayBegin = (member: number): boolean => !elastic.paused && (busy.get(member) ?? 0) < maxSteps;
+    const situation: Situation = {
+      ...{ epoch, goal },
+      isUp: (member) => facts.isUp(idOf(member)) && (step !== undefined || mayBegin(member)),
+      isAway: (member) => facts.isAway(idOf(member)),
+      hasDone: hasDoneIn(range),
+      areTogether: (one, other) => members[one]?.dataCentre === members[other]?.dataCentre,
+    };
+    const { phase, to = vacant, since = 0 } = step ?? {};
+    // What is not copied yet begins anew after a pause: that has to be felt at once. A member that has told nothing yet may have all.
+    const isStopped = elastic.paused && phase === 'copying' && facts.hasDone(idOf(to), range, since, 'nothing');
+    const next = isStopped ? { owners: range.owners } : nextPlaces(range, situation);
+    if (next === range) return isInPlace(range, goal) ? [] : [range];
+    if (step === undefined) count(next.step);
+    if (next.owners.length !== range.owners.length) fenced.add(keyspaceId);
+    return isInPlace(next, goal) ? [] : [{ partition, keyspaceId, ...next }];
+  };
+
+  const moving = elastic.moving.flatMap(advanced);
+  const isSame = moving.length === elastic.moving.length && moving.every((range, at) => range === elastic.moving[at]);
+  if (isSame) return state;
+  // The pause applies to these moves, not to later ones.
+  const ended = moving.length === 0 && { ringBefore: [], paused: false };
+  const keyspaces = state.keyspaces.map((one) => (fenced.has(one.id) ? { ...one, since: epoch } : one));
+  return settled({ ...state, epoch, keyspaces, elastic: { ...elastic, moving, ...ended } });
+}

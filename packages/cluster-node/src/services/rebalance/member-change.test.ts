@@ -1,0 +1,151 @@
+import { decodeTopologyRecord, encodeTopologyRecord, type TopologyState } from '@kv/wire';
+import { describe, expect, it } from 'vitest';
+import type { MemberState } from '../../base/member-state.ts';
+import { atOnce } from '../../base/time-slices.ts';
+import { firstTopology } from '../../cluster/topology/first-topology.ts';
+import { growRing, withRing } from '../../cluster/topology/next-ring.ts';
+import { changeMembers, type MemberChange } from './member-change.ts';
+import { changePlan } from './move-plans.ts';
+
+const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
+const memberOf = (n: number) => ({ id: idOf(n), name: `m${n}`, address: `m:${n}`, weight: 1 });
+const first = firstTopology({
+  clusterId: idOf(0),
+  partitions: 16,
+  members: [1, 2, 3].map(memberOf),
+  keyspaces: [{ id: 1, name: 'default', replicas: 3 }],
+});
+
+/** Of the fourth member it is known whether it was heard. */
+function changed(state: TopologyState, change: MemberChange, fourth: MemberState = 'unheard'): TopologyState {
+  return changeMembers(state, change, (id) => (id === idOf(4) ? fourth : 'alive'));
+}
+
+describe('a server that joins', () => {
+  const join = (n: number, more: { name?: string; weight?: number; instead?: string } = {}) => {
+    const { instead, ...named } = more;
+    return { kind: 'join', member: { id: idOf(n), address: `m:${n}`, ...named }, instead } as const;
+  };
+
+  it('gets the next free name if it brings none', () => {
+    const { members } = changed(changed(first, join(5)), join(6));
+    expect(members.slice(3)).toMatchObject([
+      { name: 'node-4', weight: 1 },
+      { name: 'node-5', weight: 1 },
+    ]);
+    expect(() => changed(first, join(5, { name: 'm1' }))).toThrow('there is a member m1 already');
+  });
+
+  it('gets the name, the weight and the rack of the member that it replaces, unless it brings its own', () => {
+    const state = { ...first, members: first.members.map((member) => ({ ...member, weight: 2, rack: 'a' })) };
+    const joined = (more = {}) => {
+      const change = join(5, { instead: 'm2', ...more });
+      return changeMembers(state, change, (id) => (id === idOf(2) ? 'down' : 'alive')).members.at(-1);
+    };
+    expect(joined()).toMatchObject({ id: idOf(5), name: 'm2', weight: 2, rack: 'a' });
+    const own = { name: 'mine', weight: 3, rack: 'b' };
+    expect(joined(own)).toMatchObject({ id: idOf(5), ...own });
+  });
+
+  it('has the same fields in the same order at every member, so that no ring is computed twice', () => {
+    const joined = changed(first, join(5));
+    const grown = withRing(joined, atOnce(growRing(joined)));
+    const heard = decodeTopologyRecord(encodeTopologyRecord(grown));
+    const weigh = { kind: 'weigh', name: 'm1', weight: 2 } as const;
+    const { owners } = changed(grown, weigh);
+    expect(changed(heard, weigh).owners).toBe(owners);
+  });
+});
+
+describe('a server that was taken in and did not start', () => {
+  const joined = changed(first, { kind: 'join', member: memberOf(4) });
+  const elsewhere = (port: number) => ({ kind: 'join', member: { ...memberOf(4), address: `m:${port}` } }) as const;
+
+  it('can ask again with another address, but nobody can in its place once it was heard', () => {
+    expect(changed(joined, elsewhere(4))).toBe(joined);
+    expect(changed(joined, elsewhere(9)).members[3]).toEqual({ ...memberOf(4), address: 'm:9' });
+    expect(changed(joined, elsewhere(9), 'alive')).toBe(joined);
+    expect(() => changed(joined, elsewhere(1))).toThrow('m1 listens at m:1 already');
+  });
+
+  it('does not count as down', () => {
+    expect(changed(joined, { kind: 'weigh', name: 'm1', weight: 2 }).epoch).toBe(joined.epoch + 1);
+  });
+
+  it('counts for nobody who wants to leave', () => {
+    expect(() => changed(first, { kind: 'remove', name: 'm3' })).toThrow('or have one take its place');
+    expect(() => changed(joined, { kind: 'leave', name: 'm3' })).toThrow('without m3 there are 2 members for its data');
+    expect(changed(joined, { kind: 'leave', name: 'm4' }).elastic?.leaving).toEqual([3]);
+  });
+});
+
+it('a member that is down cannot leave, also if it has begun to, and the refusal names what removes it', () => {
+  const joined = changed(first, { kind: 'join', member: memberOf(4) });
+  const four = { ...joined, ...atOnce(growRing(joined)) };
+  const leave = { kind: 'leave', name: 'm4' } as const;
+  for (const state of [joined, four, changed(four, leave, 'alive')]) {
+    expect(() => changed(state, leave, 'down')).toThrow(/^m4 is down: .* kv remove m4/);
+  }
+  expect(() => changed(four, leave, 'unheard')).toThrow('m4 is down');
+});
+
+it('a member that leaves and was not heard counts as down while it still has copies', () => {
+  const joined = changed(first, { kind: 'join', member: memberOf(4) });
+  const four = { ...joined, ...atOnce(growRing(joined)) };
+  const leaving = changed(four, { kind: 'leave', name: 'm4' }, 'alive');
+  const giving = withRing(leaving, atOnce(growRing(leaving)));
+  expect(giving.owners).not.toContain(3);
+  expect(() => changed(giving, { kind: 'weigh', name: 'm1', weight: 2 })).toThrow('m4 is down');
+});
+
+it('servers whose joining was called off get nothing when another one joins, though there are fewer members than copies', () => {
+  const keyspaces = [{ id: 1, name: 'default', replicas: 1 }];
+  const single = firstTopology({ clusterId: idOf(0), partitions: 16, members: [memberOf(1)], keyspaces });
+  const join = (state: TopologyState, n: number) => changed(state, { kind: 'join', member: memberOf(n) });
+  const joined = join(join(single, 2), 3);
+  const growing = withRing(joined, atOnce(growRing(joined)));
+  expect(growing.keyspaces).toMatchObject([{ replicas: 3 }]);
+  const another = join(changePlan(growing, 'call-off'), 4);
+  expect(another.elastic?.leaving).toEqual([1, 2]);
+  expect(new Set(atOnce(growRing(another)).owners)).toEqual(new Set([0, 3]));
+});
+
+it('no server joins or leaves where more ranges would move than a topology can name', () => {
+  const state = { ...first, partitions: 65_536, keyspaces: [...first.keyspaces, ...first.keyspaces] };
+  const refusal = expect.objectContaining({ code: 'NOT_SUPPORTED' }) as Error;
+  expect(() => changed(state, { kind: 'join', member: memberOf(4) })).toThrow(refusal);
+});
+
+describe('another weight', () => {
+  const keyspaces = [{ id: 1, name: 'default', replicas: 1 }];
+  const weigh = (name: string) => ({ kind: 'weigh', name, weight: 2 }) as const;
+  const members = [1, 2, 3, 4, 5, 6].map(memberOf);
+  const six = firstTopology({ clusterId: idOf(0), partitions: 64, members, keyspaces });
+
+  it('makes a ring that is not computed again when other members were agreed with first', () => {
+    const { owners } = changed(six, weigh('m2'), 'alive');
+    expect(changed({ ...six, epoch: six.epoch + 1 }, weigh('m2'), 'alive').owners).toBe(owners);
+    expect(changed(six, weigh('m3'), 'alive').owners).not.toEqual(owners);
+  });
+
+  it('can be asked for again after its moves were called off', () => {
+    const partOf = ({ owners }: TopologyState): number => owners.filter((owner) => owner === 1).length;
+    const heavier = changed(six, weigh('m2'), 'alive');
+    // Two sevenths of 64.
+    expect([18, 19]).toContain(partOf(heavier));
+    expect(changed(heavier, weigh('m2'), 'alive')).toBe(heavier);
+    const calledOff = changePlan(heavier, 'call-off');
+    expect(partOf(calledOff)).toBe(partOf(six));
+    const again = changed(calledOff, weigh('m2'), 'alive');
+    expect([18, 19]).toContain(partOf(again));
+    expect(changed(again, weigh('m2'), 'alive')).toBe(again);
+  });
+
+  it('gives a new member no part of the ring: that comes later, together with more copies', () => {
+    const single = firstTopology({ clusterId: idOf(0), partitions: 16, members: [memberOf(1)], keyspaces });
+    const joined = changed(single, { kind: 'join', member: memberOf(4) });
+    const heavier = changed(joined, weigh('m1'), 'alive');
+    expect(new Set(heavier.owners)).toEqual(new Set([0]));
+    expect(atOnce(growRing(heavier)).keyspaces).toMatchObject([{ replicas: 2 }]);
+  });
+});

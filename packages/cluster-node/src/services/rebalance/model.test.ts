@@ -1,0 +1,131 @@
+import type { Ballot } from '@kv/quorum';
+import { describe, expect, it } from 'vitest';
+import type { ModelOptions } from '../../testing/rebalance-model/model-cluster.ts';
+import { type Changes, type Epoch, ModelMember } from '../../testing/rebalance-model/model-member.ts';
+import { played } from '../../testing/rebalance-model/played.ts';
+import type { Rule } from '../../testing/rebalance-model/rules.ts';
+
+const still = { deaths: false, resizes: false } as const;
+const troubled = { deaths: true, resizes: true } as const;
+const three = { ...still, copies: 3, keys: 1 } as const;
+
+/** For each rule an order of events in which everything depends on it: the number of a run, and what of it is not left to chance. */
+const decisive: readonly (readonly [Rule, number, Partial<ModelOptions>])[] = [
+  ['a giver stops', 8, three],
+  ['a giver goes by the epoch that it answers for', 215, three],
+  ['a giver has the epoch on disk before it answers', 229, three],
+  ['a giver erases only what was taken', 43, {}],
+  ['a giver compares with nobody any more', 136, { ...three, mode: 'plain', trouble: 0.02 }],
+  ['a receiver answers only what it has taken', 1, {}],
+  ['a receiver looks once more', 43, {}],
+  ['a receiver fills a place from a majority', 850, { ...three, deaths: true, trouble: 0.1, members: 5 }],
+  ['a receiver takes answers only to what it does now', 67, {}],
+  ['a receiver has its note on disk before it reports', 264, three],
+  ['a death fences the keyspace', 261, { ...three, deaths: true }],
+  ['another number of copies fences the keyspace', 6, { ...three, resizes: true, copies: 1, members: 3 }],
+  ['a request is checked when it is decided', 15, three],
+  ['a report counts for its own step', 168, three],
+  ['a handed over place is never given back', 358, three],
+  ['owners that have no majority take a dropped copy without a round', 10, { ...three, ...troubled, mode: 'strong' }],
+];
+
+describe('a copy that moves', () => {
+  it('is never lost and never stale, whatever the order of events', () => {
+    for (let seed = 0; seed < 150; seed += 1) expect(played(seed), `run ${seed}`).toEqual([]);
+  });
+
+  it('arrives although members die while the number of copies changes', () => {
+    for (let seed = 0; seed < 100; seed += 1)
+      expect(played(seed, { ...troubled, members: 6 }), `run ${seed}`).toEqual([]);
+  });
+
+  it.each(decisive)('is so only because %s', (without, seed, asked) => {
+    expect(played(seed, asked)).toEqual([]);
+    expect(played(seed, { ...asked, without })).not.toEqual([]);
+  });
+});
+
+describe('what chance hardly ever brings about', () => {
+  const first: Epoch = { epoch: 1, owners: [0, 1, 2], goal: [0, 1, 2], since: 1, gone: [] };
+  const step = { kind: 'relieve', phase: 'copying', since: 2, from: 0, to: 3 } as const;
+  const copying: Epoch = { ...first, epoch: 2, goal: [3, 1, 2], step };
+  const ballot = (counter: number): Ballot => ({ counter, proposer: '' });
+  const begun = (without?: Rule): ModelMember[] => {
+    const members = [0, 1, 2, 3].map((id) => new ModelMember(id, first, without));
+    for (const member of members) member.adopt(copying);
+    return members;
+  };
+
+  it.each([
+    [undefined, 'outbid'],
+    ['a receiver takes the promises', 'accepted'],
+  ] as const)(
+    'a proposer that the giver had promised to overtake is not accepted by the receiver; without %s',
+    (rule, reply) => {
+      const [giver, , , receiver] = begun(rule) as [ModelMember, ModelMember, ModelMember, ModelMember];
+      giver.propose('a', { type: 'accept', ballot: ballot(1), value: [1] });
+      receiver.copy(giver.disk);
+      // The register looks the same afterwards.
+      giver.propose('a', { type: 'prepare', ballot: ballot(3) });
+      receiver.take(giver.disk.marks);
+      receiver.copy(giver.disk);
+      const late: Changes = [1, 2];
+      expect(receiver.propose('a', { type: 'accept', ballot: ballot(2), value: late }).type).toBe(reply);
+    },
+  );
+
+  it.each([
+    [undefined, 'too-old'],
+    ['a receiver takes watermark and seals', undefined],
+  ] as const)(
+    'a write that was deleted and forgotten does not come back through the receiver; without %s',
+    (rule, refusal) => {
+      const [giver, , , receiver] = begun(rule) as [ModelMember, ModelMember, ModelMember, ModelMember];
+      giver.store('a', { version: 8, isDeleted: true });
+      giver.raise(10);
+      receiver.take(giver.disk.marks);
+      receiver.copy(giver.disk);
+      expect(receiver.store('a', { version: 5, isDeleted: false })).toBe(refusal);
+    },
+  );
+
+  it('what the receiver has of a giver that died may have been deleted and forgotten: only a whole copy of another is right', () => {
+    const [giver, other, , receiver] = begun() as [ModelMember, ModelMember, ModelMember, ModelMember];
+    for (const owner of [giver, other]) owner.store('a', { version: 5, isDeleted: false });
+    receiver.copy(giver.disk);
+    for (const owner of [giver, other]) owner.store('a', { version: 8, isDeleted: true });
+    for (const owner of [giver, other]) owner.raise(10);
+    receiver.add(other.disk);
+    expect(receiver.disk.plain['a']).toBeDefined();
+    receiver.copy(other.disk);
+    expect(receiver.disk.plain['a']).toBeUndefined();
+  });
+
+  it('a majority of those who are left may make a change look agreed on that another one knows to be overtaken', () => {
+    // Of five, the first is dead; two accepted a change, a third another one under a higher ballot, by the dead one's promise.
+    const [, changed, unchanged, overtaken] = begun() as [ModelMember, ModelMember, ModelMember, ModelMember];
+    const receiver = new ModelMember(4, first, undefined);
+    changed.propose('a', { type: 'accept', ballot: ballot(1), value: [1] });
+    overtaken.propose('a', { type: 'accept', ballot: ballot(2), value: [2] });
+    receiver.copy(unchanged.disk);
+    receiver.add(changed.disk);
+    expect(receiver.disk.registers['a']?.accepted?.value).toEqual([1]);
+    receiver.add(overtaken.disk);
+    expect(receiver.disk.registers['a']?.accepted?.value).toEqual([2]);
+  });
+
+  it.each([
+    [undefined, 'planned-too-early'],
+    ['a range is fenced where it came to', undefined],
+  ] as const)('a late request is not answered for a place that answered it before; without %s', (rule, refusal) => {
+    // The first member gives its place to the fourth, and gets that of the second, which has answered by then.
+    const [member] = begun(rule) as [ModelMember];
+    member.adopt({ ...first, epoch: 4, owners: [3, 1, 2] });
+    const back = { kind: 'relieve', phase: 'copying', since: 5, from: 1, to: 0 } as const;
+    member.adopt({ ...first, epoch: 5, owners: [3, 1, 2], step: back });
+    member.write({ taking: { since: 5, state: 'taken' } });
+    member.adopt({ ...first, epoch: 7, owners: [3, 0, 2] });
+    expect(member.refusal(1)).toBe(refusal);
+    expect(member.refusal(7)).toBeUndefined();
+  });
+});

@@ -1,0 +1,281 @@
+import { setImmediate } from 'node:timers/promises';
+import type { MoveReport, MovesTold, TopologyState } from '@kv/wire';
+import { expect, it } from 'vitest';
+import { atOnce, type Steps, TimeSlices } from '../../base/time-slices.ts';
+import { firstTopology } from '../../cluster/topology/first-topology.ts';
+import { ownersInSteps, resized, still, withRing } from '../../cluster/topology/next-ring.ts';
+import { RingTopology } from '../../cluster/topology/ring-topology.ts';
+import { VirtualTime } from '../../testing/virtual-time.ts';
+import { advance } from './advance.ts';
+import { MoveLeader, type MoveLeaderParts } from './move-leader.ts';
+
+const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
+const memberOf = (n: number) => ({ id: idOf(n), name: `m${n}`, address: `m:${n}`, weight: 1 });
+const clusterOf = (members: readonly number[], partitions = 8): TopologyState =>
+  firstTopology({
+    clusterId: idOf(0),
+    partitions,
+    members: members.map(memberOf),
+    keyspaces: [{ id: 1, name: 'default', replicas: 3 }],
+  });
+
+it('a member that drives again does not go by what it was told when it drove before', () => {
+  const first = clusterOf([1, 2, 3, 4]);
+  // The fourth one has given everything up, and may go once it keeps no hints.
+  const state = { ...first, owners: first.owners.map((_, n) => n % 3), elastic: { ...still, leaving: [3] } };
+  const agreed: TopologyState[] = [];
+  let [now, isFirstUp] = [0, false];
+  const mover = new MoveLeader({
+    self: idOf(2),
+    clock: { monotonicMs: () => now, wallMs: () => now },
+    topology: () => new RingTopology(state),
+    stateOf: (member: string) => (member === idOf(1) && !isFirstUp ? 'down' : 'alive'),
+    leader: () => idOf(isFirstUp ? 1 : 2),
+    incarnations: { knows: () => true },
+    agree: (next: (current: TopologyState) => TopologyState) => agreed.push(next(state)),
+  } as unknown as MoveLeaderParts);
+  const tick = (): void => {
+    now += 250;
+    mover.tick();
+  };
+  const told = { reports: [], hintsLeft: 0 } as unknown as MovesTold;
+  mover.hear(idOf(4), told);
+  isFirstUp = true;
+  tick();
+  isFirstUp = false;
+  tick();
+  expect(agreed).toEqual([]);
+  mover.hear(idOf(4), told);
+  tick();
+  expect(agreed.map(({ members }) => members.length)).toEqual([3]);
+});
+
+it('a member that could not leave gives up its part once fewer copies are wanted', async () => {
+  let [now, state]: [number, TopologyState] = [0, { ...clusterOf([1, 2, 3]), elastic: { ...still, leaving: [2] } }];
+  const mover = new MoveLeader({
+    self: idOf(1),
+    clock: { monotonicMs: () => (now += 1000) },
+    topology: () => new RingTopology(state),
+    stateOf: () => 'alive',
+    leader: () => idOf(1),
+    ready: () => false,
+    slices: { run: async (steps: Steps<unknown>) => atOnce(steps) },
+    agree: (next: (current: TopologyState) => TopologyState, _: number, done: (result: object) => void) => {
+      state = next(state);
+      done({ outcome: 'changed' });
+    },
+  } as unknown as MoveLeaderParts);
+  mover.tick();
+  await setImmediate();
+  expect(state.owners).toContain(2);
+  state = { ...state, keyspaces: state.keyspaces.map((keyspace) => ({ ...keyspace, replicas: 2 })) };
+  mover.tick();
+  await setImmediate();
+  expect(state.owners).not.toContain(2);
+});
+
+it('a member that leaves does not go because it kept no hints earlier', () => {
+  const first = { ...clusterOf([1, 2, 3, 4]), elastic: still };
+  let [now, state]: [number, TopologyState] = [0, first];
+  const agreed: TopologyState[] = [];
+  const mover = new MoveLeader({
+    self: idOf(1),
+    clock: { monotonicMs: () => now, wallMs: () => now },
+    topology: () => new RingTopology(state),
+    stateOf: () => 'alive',
+    leader: () => idOf(1),
+    incarnations: { knows: () => true },
+    agree: (next: (current: TopologyState) => TopologyState) => agreed.push(next(state)),
+  } as unknown as MoveLeaderParts);
+  const told: MovesTold = { type: 'moves-told', reports: [], hintsLeft: 0 };
+  mover.tick();
+  // The mover found nothing to do. It also ignores reports that arrive before it looks again.
+  mover.hear(idOf(4), told);
+  mover.tick();
+  now += 250;
+  const owners = first.owners.map((_, n) => n % 3);
+  state = { ...first, epoch: first.epoch + 1, owners, elastic: { ...still, leaving: [3] } };
+  mover.tick();
+  expect(agreed).toEqual([]);
+  mover.hear(idOf(4), told);
+  now += 250;
+  mover.tick();
+  expect(agreed.map(({ members }) => members.length)).toEqual([3]);
+});
+
+it.each([
+  ['stays a member while it is down: it may keep hints', 'down', []],
+  ['goes at once if it never started', 'unheard', [3]],
+])('a leaving member that the driving member has never met %s', (_, seen, left) => {
+  const first = clusterOf([1, 2, 3, 4]);
+  const state = { ...first, owners: first.owners.map((__, n) => n % 3), elastic: { ...still, leaving: [3] } };
+  const agreed: TopologyState[] = [];
+  new MoveLeader({
+    self: idOf(1),
+    clock: { monotonicMs: () => 0, wallMs: () => 0 },
+    topology: () => new RingTopology(state),
+    stateOf: (member: string) => (member === idOf(4) ? seen : 'alive'),
+    leader: () => idOf(1),
+    incarnations: { knows: () => false },
+    agree: (next: (current: TopologyState) => TopologyState) => agreed.push(next(state)),
+  } as unknown as MoveLeaderParts).tick();
+  expect(agreed.map(({ members }) => members.length)).toEqual(left);
+});
+
+/** With the first steps of all moves. */
+const begun = (state: TopologyState): TopologyState =>
+  advance(new RingTopology(state), { isUp: () => true, isAway: () => false, hasDone: () => false });
+
+/** A fourth member has begun to copy its part. */
+function begunToJoin(): TopologyState {
+  const first = clusterOf([1, 2, 3]);
+  const joined = { ...first, members: [...first.members, memberOf(4)] };
+  return begun(withRing(joined, { owners: atOnce(ownersInSteps(joined)) }));
+}
+
+it('a member that drives again forgets which members were silent when it drove before', () => {
+  const topology = new RingTopology(begunToJoin());
+  let [now, isFirstUp, epochs] = [0, false, 0];
+  const mover = new MoveLeader({
+    self: idOf(2),
+    clock: { monotonicMs: () => now, wallMs: () => now },
+    topology: () => topology,
+    stateOf: (member: string) => (!isFirstUp && [idOf(1), idOf(4)].includes(member) ? 'down' : 'alive'),
+    leader: () => idOf(isFirstUp ? 1 : 2),
+    agree: () => (epochs += 1),
+  } as unknown as MoveLeaderParts);
+  const epochsAt = (second: number, isUp = false): number => {
+    now = 1000 * second;
+    isFirstUp = isUp;
+    mover.tick();
+    return epochs;
+  };
+  // The first and the fourth member were heard at the 10th second, so their silence begins anew at the 60th.
+  expect([epochsAt(0), epochsAt(10, true), epochsAt(60), epochsAt(80)]).toEqual([0, 0, 0, 0]);
+  // Now the moves no longer wait for the fourth member to copy its part.
+  expect(epochsAt(90)).toBe(1);
+});
+
+it('a member that drives again computes the ring anew, also for the same member: it joined then, and is to leave now', async () => {
+  const first = clusterOf([1, 2, 3]);
+  let state: TopologyState = { ...first, members: [...first.members, memberOf(4)], elastic: still };
+  let [isFirstUp, answer] = [false, (): void => undefined];
+  const mover = new MoveLeader({
+    ...{ self: idOf(2), ready: () => true, stateOf: () => 'alive' },
+    clock: { monotonicMs: () => 0, wallMs: () => 0 },
+    topology: () => new RingTopology(state),
+    leader: () => idOf(isFirstUp ? 1 : 2),
+    slices: { run: (steps: Steps<unknown>) => Promise.resolve(atOnce(steps)) },
+    agree: (next: (current: TopologyState) => TopologyState, _: number, done: (result: object) => void) => {
+      state = next(state);
+      answer = () => done({ outcome: 'changed' });
+    },
+  } as unknown as MoveLeaderParts);
+  mover.tick();
+  await setImmediate();
+  expect(state.owners).toContain(3);
+  // Before all members go by this ring, the first one is back, and drives the moves until they are over.
+  isFirstUp = true;
+  answer();
+  isFirstUp = false;
+  state = { ...state, elastic: { ...still, leaving: [3] } };
+  mover.tick();
+  await setImmediate();
+  expect(state.owners).not.toContain(3);
+});
+
+/** The first member drives moves from there on. */
+function drivenFrom(first: TopologyState) {
+  const steps = (first.elastic?.moving ?? []).filter(({ step }) => step !== undefined);
+  const time = { now: 0 };
+  let [epochs, state] = [0, first];
+  const mover = new MoveLeader({
+    self: idOf(1),
+    clock: { monotonicMs: () => time.now, wallMs: () => time.now },
+    topology: () => new RingTopology(state),
+    stateOf: () => 'alive',
+    leader: () => idOf(1),
+    ready: () => true,
+    agree: (next: (current: TopologyState) => TopologyState, _: number, done: (result: object) => void) => {
+      state = next(state);
+      epochs += 1;
+      done({ outcome: 'changed' });
+    },
+  } as unknown as MoveLeaderParts);
+  /** These members have done so many of the first steps. Returns how many epochs there were since. */
+  const told = (members: readonly number[], done: MoveReport['done'], count: number): number => {
+    const reports = steps.slice(0, count).map(({ partition, keyspaceId, step }) => {
+      return { partition, keyspaceId, since: step?.since ?? 0, done, bytesLeft: 0 };
+    });
+    for (const member of members) mover.hear(idOf(member), { type: 'moves-told', reports, hintsLeft: 0 });
+    mover.tick();
+    return epochs;
+  };
+  return { steps: steps.length, time, told };
+}
+
+it('an epoch is for half of the steps that are under way, or for what is over after a second', () => {
+  const { steps, time, told } = drivenFrom(begunToJoin());
+  expect(steps).toBeGreaterThan(3);
+  const copied = (count: number): number => told([4], 'copied', count);
+  const half = Math.ceil(steps / 2);
+  expect([1, half, 1 + half, steps].map(copied)).toEqual([1, 1, 2, 2]);
+  time.now += 1000;
+  expect(copied(steps)).toBe(3);
+});
+
+it('a copy that is dropped is one step, however many members take what only that one had', () => {
+  const first = clusterOf([1, 2, 3]);
+  const { steps, told } = drivenFrom(begun(resized(first, first, 1, 2)));
+  expect(steps).toBe(8);
+  // Once the first one is over, seven are left.
+  expect([1, 4, 5].map((count) => told([1, 2, 3], 'taken', count))).toEqual([1, 1, 2]);
+});
+
+it('where nothing is due, that is found out four times a second, however often members tell something', () => {
+  const topology = new RingTopology(begunToJoin());
+  let [now, looks] = [0, 0];
+  const mover = new MoveLeader({
+    self: idOf(1),
+    clock: { monotonicMs: () => now, wallMs: () => now },
+    topology: () => topology,
+    stateOf: (member: string) => {
+      looks += Number(member === idOf(1));
+      return 'alive';
+    },
+    leader: () => idOf(1),
+    incarnations: { knows: () => true },
+  } as unknown as MoveLeaderParts);
+  mover.tick();
+  const once = looks;
+  expect(once).toBeGreaterThan(0);
+  for (; now < 1000; now += 10) mover.tick();
+  expect(looks).toBe(4 * once);
+});
+
+it('a ring that is yet to be computed when the member stops is not agreed on', async () => {
+  const first = clusterOf([1, 2, 3, 4, 5, 6, 7, 8], 256);
+  const topology = new RingTopology({ ...first, members: [...first.members, memberOf(9)], elastic: still });
+  const agreed = async (isStopped: boolean): Promise<number> => {
+    const timers = new VirtualTime();
+    let [now, epochs, isReady] = [0, 0, true];
+    // The first steps take long: after each of them other work has its turn.
+    const clock = { monotonicMs: () => (now = Math.min(100, now + 10)), wallMs: () => now };
+    const ready = (): boolean => isReady;
+    const mover = new MoveLeader({
+      ...{ self: idOf(1), clock, ready, slices: new TimeSlices({ clock, ready, timers }) },
+      topology: () => topology,
+      stateOf: () => 'alive',
+      leader: () => idOf(1),
+      agree: () => (epochs += 1),
+    } as unknown as MoveLeaderParts);
+    mover.tick();
+    isReady = !isStopped;
+    for (let turn = 0; turn < 20; turn += 1) {
+      await setImmediate();
+      timers.advance(0);
+    }
+    return epochs;
+  };
+  expect([await agreed(true), await agreed(false)]).toEqual([0, 1]);
+});

@@ -1,0 +1,274 @@
+/** What moves or would move, told for people; and moves that are paused, resumed or called off. */
+import { idealCopies } from '@kv/hash-ring';
+import { type Elastic, type TopologyKeyspace, type TopologyState, vacant } from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
+import { RequestError } from '../../base/errors.ts';
+import type { StateOf } from '../../base/member-state.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
+import type { TopologyChanger } from '../../cluster/consensus/topology-changer.ts';
+import type { AddressBook } from '../../cluster/membership/address-book.ts';
+import { centresOf } from '../../cluster/topology/data-centres.ts';
+import { growRing, still, withRing } from '../../cluster/topology/next-ring.ts';
+import { copiesWanted, type PlacedTopology } from '../../cluster/topology/places.ts';
+import { RingTopology } from '../../cluster/topology/ring-topology.ts';
+import { changeMembers, changeMembersInSteps, type MemberChange } from './member-change.ts';
+import type { Rebalancer } from './rebalancer.ts';
+import { explainStall, stalledAfterMs } from './stall.ts';
+
+export interface MovePlan {
+  readonly epoch: number;
+  /** `moving`: copies move, or a member that is to leave is not gone yet. */
+  readonly state: 'still' | 'moving' | 'paused';
+  /**
+   * Copies of partitions, over all keyspaces: those that are still to move, those that have moved, and how many at least would have to move
+   * for these members to have their shares. If lost copies are made anew, or a keyspace gets another number of copies, only copies that
+   * this member saw move count as moved.
+   */
+  readonly copies: { readonly left: number; readonly moved: number; readonly ideal: number };
+  /** About, by the size of the copies that the answering member has; absent where it has none. */
+  readonly bytesLeft?: number;
+  /** About, by the time that the copies before took. Absent until this member has seen one move, and while they are paused or stalled. */
+  readonly secondsLeft?: number;
+  readonly members: readonly MemberPlan[];
+  /** Names of members that have a part in a move and do not answer: the move waits for them. */
+  readonly waitingFor: readonly string[];
+  /** Present once no step has begun or ended for 30 s, unless the moves are paused. `because` is a sentence for people. */
+  readonly stalled?: { readonly seconds: number; readonly because: string };
+}
+
+export interface MemberPlan {
+  readonly name: string;
+  readonly isLeaving: boolean;
+  /** Its part of all copies of the first keyspace, 0 to 1. */
+  readonly shareBefore: number;
+  readonly shareAfter: number;
+}
+
+export type PlanChange = 'pause' | 'resume' | 'call-off';
+
+interface MovePlansParts extends Uses<'clock' | 'engine' | 'ready' | 'self' | 'slices'> {
+  readonly addresses: AddressBook;
+  readonly agree: TopologyChanger['agree'];
+  readonly changer: TopologyChanger;
+  readonly handshake: Handshake;
+  readonly rebalancer: Rebalancer;
+  readonly stateOf: StateOf;
+  readonly topology: () => PlacedTopology;
+}
+type Done = Parameters<TopologyChanger['agree']>[2];
+
+export class MovePlans {
+  readonly #parts: MovePlansParts;
+  /** Of the plan that was described last. */
+  #before: PlacedTopology | undefined;
+  /** The first epoch that this member knows of the moves to the present ring. `undefined`: no copy moves. */
+  #first: PlacedTopology | undefined;
+  /** The first epoch of these moves since the last pause, and when it came. `undefined`: no copy moves, or the moves are paused. */
+  #begun: { readonly ms: number; readonly topology: PlacedTopology } | undefined;
+  /** The moves as this member saw them last, and when they last changed, in monotonic milliseconds. */
+  #progress: { readonly ms: number; readonly topology: PlacedTopology };
+
+  constructor(parts: MovePlansParts) {
+    this.#parts = parts;
+    this.#progress = { ms: parts.clock.monotonicMs(), topology: parts.topology() };
+  }
+
+  follow(topology: PlacedTopology): void {
+    const { elastic = still, owners } = topology.state;
+    const isSame = movesIn(topology) === movesIn(this.#progress.topology);
+    this.#progress = { ms: isSame ? this.#progress.ms : this.#parts.clock.monotonicMs(), topology };
+    const isSameRing = this.#first?.state.owners.every((owner, partition) => owner === owners[partition]) === true;
+    if (elastic.moving.length === 0) this.#first = undefined;
+    else if (!isSameRing) this.#first = topology;
+    if (elastic.moving.length === 0 || elastic.paused) this.#begun = undefined;
+    else if (!isSameRing || this.#begun === undefined) this.#begun = { ms: this.#parts.clock.monotonicMs(), topology };
+  }
+
+  /** What is under way. */
+  current(): MovePlan {
+    const described = this.#describe(this.#parts.topology());
+    const { left, moved, ideal } = described.copies;
+    const movedSince = (topology: PlacedTopology): number => leftToDo(topology).left - left;
+    // The rings before and after are the same if lost copies are made anew, or a keyspace gets another number of copies.
+    const seen = this.#first === undefined ? 0 : movedSince(this.#first);
+    const plan = { ...described, copies: { left, moved: Math.max(moved, seen), ideal } };
+    const stalled = this.#stallOf(plan);
+    if (stalled !== undefined) return { ...plan, stalled };
+    if (this.#begun === undefined) return plan;
+    const lately = movedSince(this.#begun.topology);
+    const tookMs = this.#parts.clock.monotonicMs() - this.#begun.ms;
+    return lately > 0 ? { ...plan, secondsLeft: Math.round((tookMs * left) / lately / 1000) } : plan;
+  }
+
+  /** What would move if the members changed so. Rejects with the RequestError by which that is refused. */
+  async preview(change: MemberChange): Promise<MovePlan> {
+    const { handshake, slices, topology } = this.#parts;
+    const { state } = topology();
+    const next = await this.#changed(state, change);
+    handshake.checkReaders(state, next);
+    const grown = await slices.run(growRing(next));
+    return this.#describe(new RingTopology(withRing(next, grown)));
+  }
+
+  /** As `ClusterNode.changeMembers`. */
+  changeMembers(change: MemberChange, timeoutMs: number, done: Done): void {
+    const { addresses, agree, changer, clock, stateOf, topology } = this.#parts;
+    const deadline = clock.monotonicMs() + timeoutMs;
+    const next = (current: TopologyState): TopologyState => {
+      // A new server may take an address that a member has left, and must learn where the members are now.
+      const present = addresses.applyTo(current);
+      const changed = changeMembers(present, change, stateOf);
+      return changed === present ? current : changed;
+    };
+    const decide = (): void => {
+      const leftMs = deadline - clock.monotonicMs();
+      if (change.kind === 'recover') void changer.recover(change.lost, next, leftMs).then(done);
+      else agree(next, leftMs, done);
+    };
+    // The change is made in one turn, when the voters have answered: its ring is known by then. They may allow what is refused here.
+    void this.#changed(topology().state, change).then(decide, decide);
+  }
+
+  /** @throws RequestError NOT_READY */
+  #changed(state: TopologyState, change: MemberChange): Promise<TopologyState> {
+    const { addresses, ready, slices, stateOf } = this.#parts;
+    if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
+    return slices.run(changeMembersInSteps(addresses.applyTo(state), change, stateOf));
+  }
+
+  change(change: PlanChange, timeoutMs: number, done: Done): void {
+    this.#parts.agree((current) => changePlan(current, change), timeoutMs, done);
+  }
+
+  #stallOf({ state, waitingFor }: MovePlan): MovePlan['stalled'] {
+    const { clock, rebalancer, stateOf, topology } = this.#parts;
+    const ms = clock.monotonicMs() - this.#progress.ms;
+    if (state !== 'moving' || ms < stalledAfterMs) return undefined;
+    const isUp = (member: string): boolean => stateOf(member) === 'alive';
+    const because = explainStall(topology(), { isUp, waitingFor, failureOf: (range) => rebalancer.failureOf(range) });
+    return { seconds: Math.round(ms / 1000), because };
+  }
+
+  #describe(planned: PlacedTopology): MovePlan {
+    const { self, topology, stateOf, engine } = this.#parts;
+    const { elastic = still, members, keyspaces, epoch } = planned.state;
+    const before = ringBefore(planned, this.#before);
+    this.#before = before;
+    const { missing, left, movers } = leftToDo(planned);
+    const [first] = keyspaces;
+    const shareIn = (ring: PlacedTopology, id: string): number => (first && ring.shareOf(id, first).share) ?? 0;
+    // The moves do not wait for a member that is yet to join.
+    const isUp = (id: string): boolean => topology().member(id) === undefined || stateOf(id) === 'alive';
+    const { memtableBytes, runBytes, valueBytes, garbageBytes } = engine.stats();
+    const bytes = memtableBytes + runBytes + valueBytes - garbageBytes;
+    const own = topology().state.keyspaces.reduce((sum, each) => sum + topology().shareOf(self, each).copies, 0);
+    const [all, ideal] =
+      before === planned ? [0, 0] : [copiesBetween(before, planned), idealBetween(before, planned.state)];
+    const isOver = elastic.moving.length === 0 && elastic.leaving.length === 0;
+    return {
+      epoch,
+      state: isOver ? 'still' : elastic.paused ? 'paused' : 'moving',
+      copies: { left, moved: Math.max(0, all - left), ideal },
+      ...(own > 0 && { bytesLeft: Math.round((missing * bytes) / own) }),
+      members: members.map(({ id, name }, index) => ({
+        name,
+        isLeaving: elastic.leaving.includes(index),
+        shareBefore: shareIn(before, id),
+        shareAfter: shareIn(planned, id),
+      })),
+      waitingFor: members.filter(({ id }) => movers.has(id) && !isUp(id)).map(({ name }) => name),
+    };
+  }
+}
+
+/** A text that changes whenever a step begins, goes on or ends, a member begins to leave, or the moves are paused or resumed. */
+function movesIn({ state: { elastic = still } }: PlacedTopology): string {
+  const { moving, leaving, paused } = elastic;
+  const steps = moving.flatMap(({ step }) => (step === undefined ? [] : `${step.since} ${step.phase}`));
+  return [moving.length, leaving.length, paused, ...steps].join();
+}
+
+/** @throws RequestError NOTHING_MOVES, MEMBER_DOWN; NOT_SUPPORTED where only the number of copies changes */
+export function changePlan(state: TopologyState, change: PlanChange): TopologyState {
+  const { elastic, epoch } = state;
+  if (elastic === undefined || elastic.moving.length === 0) {
+    throw new RequestError('NOTHING_MOVES', 'no copy moves at the moment');
+  }
+  if (change === 'call-off') return calledOff(state, elastic);
+  const paused = change === 'pause';
+  return paused === elastic.paused ? state : { ...state, epoch: epoch + 1, elastic: { ...elastic, paused } };
+}
+
+/** The owners before the moves get their copies again, and members that have joined since are to leave. */
+function calledOff(state: TopologyState, elastic: Elastic): TopologyState {
+  const { ringBefore, leaving, moving } = elastic;
+  if (moving.some(({ owners }) => owners.includes(vacant))) {
+    throw new RequestError('MEMBER_DOWN', 'copies of a lost member are restored: this cannot be called off');
+  }
+  const having = new Set(ringBefore);
+  const newcomers = [...state.members.keys()].filter((index) => !having.has(index));
+  const isDone = state.owners.every((owner, partition) => owner === ringBefore[partition]);
+  if (isDone && newcomers.every((index) => leaving.includes(index)) && leaving.length === newcomers.length) {
+    const isResized = (keyspace: TopologyKeyspace): boolean =>
+      moving.some((range) => range.keyspaceId === keyspace.id && range.owners.length !== copiesWanted(state, keyspace));
+    const resized = newcomers.length > 0 ? undefined : state.keyspaces.find(isResized);
+    if (resized === undefined) return state;
+    const why = `only the number of copies of keyspace ${resized.name} changes`;
+    throw new RequestError('NOT_SUPPORTED', `${why}: give it the replicas that it had before`);
+  }
+  const members = { ...state, elastic: { ...elastic, leaving: newcomers, paused: false } };
+  return withRing(members, { owners: ringBefore });
+}
+
+/**
+ * The ring from which copies are on their way; the topology itself where none are.
+ * @param last what this returned before: most of it is used again if it is the same ring, for it takes long to compute
+ */
+function ringBefore(topology: PlacedTopology, last: PlacedTopology | undefined): PlacedTopology {
+  const { elastic = still, ...state } = topology.state;
+  const { ringBefore: owners, spread } = elastic;
+  return owners.length === 0 ? topology : new RingTopology({ ...state, owners, elastic: { ...still, spread } }, last);
+}
+
+/** Copies that are still to come, and those that go without another one in their place; and who gives or gets one. */
+function leftToDo(topology: PlacedTopology) {
+  let [missing, givenUp] = [0, 0];
+  const movers = new Set<string | undefined>();
+  for (const range of topology.state.elastic?.moving ?? []) {
+    const keyspace = topology.keyspaceById(range.keyspaceId);
+    const { owners, step } = topology.moveOf(range) ?? {};
+    if (keyspace === undefined || owners === undefined) continue;
+    const goal = topology.goal(keyspace, range.partition);
+    const comers = goal.filter((member) => !owners.includes(member));
+    const isGivingUp = step?.kind === 'drop' || owners.length > goal.length;
+    // Every owner takes part where a copy is given up.
+    const givers = owners.filter((member) => isGivingUp || !goal.includes(member));
+    missing += comers.length;
+    givenUp += Number(isGivingUp);
+    for (const member of [step?.from, step?.to, ...comers, ...givers]) movers.add(member);
+  }
+  return { missing, left: missing + givenUp, movers };
+}
+
+function copiesBetween(before: PlacedTopology, after: PlacedTopology): number {
+  const moved = (keyspace: TopologyKeyspace, partition: number): number => {
+    const there = before.goal(keyspace, partition);
+    return after.goal(keyspace, partition).filter((member) => !there.includes(member)).length;
+  };
+  const { keyspaces, owners } = after.state;
+  return keyspaces.reduce(
+    (sum, keyspace) => sum + owners.reduce((all, _, partition) => all + moved(keyspace, partition), 0),
+    0,
+  );
+}
+
+/** What members lack of their shares has to come to them. */
+function idealBetween(before: PlacedTopology, state: TopologyState): number {
+  const { members, keyspaces, partitions, elastic } = state;
+  const staying = members.filter((_, index) => elastic?.leaving.includes(index) !== true);
+  const lacking = (keyspace: TopologyKeyspace): number => {
+    const ideal = idealCopies(staying, partitions, centresOf(state, keyspace) ?? keyspace.replicas);
+    return [...ideal].reduce((sum, [id, copies]) => sum + Math.max(0, copies - before.shareOf(id, keyspace).copies), 0);
+  };
+  return Math.round(keyspaces.reduce((sum, keyspace) => sum + lacking(keyspace), 0));
+}

@@ -1,0 +1,333 @@
+/**
+ * Copies a range from other members to this one: first page by page, then the records that differ by then. Until this member serves the
+ * range, nothing else writes to it here.
+ */
+import type { Difference } from '@kv/anti-entropy';
+import type { BatchOperation, Decide } from '@kv/lsm-storage/core';
+import { compareStamps, type Stamp, zeroStamp } from '@kv/quorum';
+import {
+  type AnswerTo,
+  type CopiedEntry,
+  type CopiedRange,
+  type CopyRange,
+  deadlineOfMeta,
+  decodeRegisterMeta,
+  decodeRegisterValue,
+  isSiblingSetMeta,
+  type KeyRange,
+  type Message,
+  type Question,
+  type TreeCompare,
+  type TreeList,
+} from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
+import type { Range } from '../../base/range.ts';
+import { maxDeadlineMs } from '../../base/time-to-live.ts';
+import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { BallotCeiling } from '../../cluster/clocks/ballot-ceiling.ts';
+import type { PlacedTopology } from '../../cluster/topology/places.ts';
+import { mayGiveWay } from '../../cluster/topology/ranges.ts';
+import type { Deletions } from '../../replica/ranges/deletions.ts';
+import type { IncomingRanges } from '../../replica/ranges/incoming-ranges.ts';
+import { type RangeRecords, sealedBallot } from '../../replica/ranges/range-records.ts';
+import type { Watermarks } from '../../replica/ranges/watermarks.ts';
+import type { Replica } from '../../replica/replica.ts';
+import type { RangeTrees } from '../../replica/trees/range-trees.ts';
+import { nothing, writeRecord } from '../../replica/write-record.ts';
+import { compareRange } from '../anti-entropy/exchange-driver.ts';
+import type { RecordCopy } from '../anti-entropy/record-copy.ts';
+import type { Repairer } from '../anti-entropy/repairer.ts';
+import { smallPageBytes, type TransferThrottle } from '../throttle/transfer-throttle.ts';
+
+export interface RangeCopyDependencies
+  extends Uses<'clock' | 'counters' | 'engine' | 'failures' | 'options' | 'timers'> {
+  readonly ceiling: BallotCeiling;
+  readonly throttle: TransferThrottle;
+  readonly deletions: Deletions;
+  readonly peers: PeerRequests;
+  readonly records: RecordCopy;
+  readonly repairer: Repairer;
+  readonly replica: Replica;
+  readonly incomingRanges: IncomingRanges;
+  readonly topology: () => PlacedTopology;
+  readonly trees: RangeTrees;
+  readonly watermarks: Watermarks;
+}
+
+export interface CopiedStep {
+  readonly range: Range;
+  readonly records: RangeRecords;
+  /** The epoch in which the present step of the move began. */
+  readonly since: number;
+  /** This member already owns the range, and serves it while it copies. */
+  readonly stays?: boolean;
+}
+
+/**
+ * The records that this member takes if they differ from the other member's.
+ * - `as-there`: each record as the other member has it, even if it is older there, or missing.
+ * - `news`: only what is newer there.
+ */
+type Wanted = 'as-there' | 'news';
+
+/** Keys in one request. */
+const maxKeys = 1024;
+/** How long to wait if the range cannot be counted now. */
+const pauseMs = 50;
+const noBytes = new Uint8Array(0);
+
+/** The copy cannot continue now. The next attempt continues from what is on the disk. The message is for operators. */
+export class Interrupted extends Error {}
+
+export class RangeCopy {
+  readonly #dependencies: RangeCopyDependencies;
+  readonly #step: CopiedStep;
+  #isStopped = false;
+
+  constructor(dependencies: RangeCopyDependencies, step: CopiedStep) {
+    this.#dependencies = dependencies;
+    this.#step = step;
+  }
+
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
+  /** Ends the copy: nothing more is written. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Copies all pages. Continues behind the last key that is already here. */
+  async copyPages(from: string, isFirstAttempt: boolean): Promise<void> {
+    const { counters, throttle, failures } = this.#dependencies;
+    // The last attempt failed, and this one may fail too: it must not take the turns of other ranges.
+    let comesLast = !isFirstAttempt;
+    let after = await this.#lastKey();
+    /** Settles when the previous page is stored. That happens while the next page is on its way. */
+    let written: Promise<void> = Promise.resolve();
+    try {
+      for (let isLast = false; !isLast; ) {
+        const page = await throttle.giveWay(async () => {
+          // As for what clients write: the storage engine needs some room itself.
+          const { missing } = failures.room;
+          if (missing !== undefined) throw missing;
+          const next = await this.#askPage(from, { keys: [], maxBytes: throttle.pageBytes, ...(after && { after }) });
+          if (after === undefined) counters.copiesTaken += 1;
+          await written;
+          written = this.#append(next.entries);
+          // The next `await written` reports a failure.
+          written.catch(() => undefined);
+          return next;
+        }, comesLast);
+        comesLast = false;
+        after = page.entries.at(-1)?.key ?? after;
+        isLast = page.isLast;
+      }
+    } finally {
+      // The next attempt continues behind the last stored key. So this attempt must not end before its last page is stored.
+      await written;
+    }
+  }
+
+  /** Waits until the hash tree has counted the range. */
+  async count(): Promise<void> {
+    const { repairer, trees } = this.#dependencies;
+    const { range } = this.#step;
+    while (!repairer.isCounted(range)) {
+      const goesOn = await trees.scanIn(range);
+      if (!goesOn && !repairer.isCounted(range)) await this.#pause();
+    }
+  }
+
+  /**
+   * Has the other member adopt the present epoch, so that it decides nothing more by an earlier one. Then takes over its purge watermark,
+   * seals and promises: from then on this member refuses what the other one would refuse.
+   * @returns the storage keys of the range that the other member has lost
+   */
+  async handOver(from: string): Promise<readonly KeyRange[]> {
+    const { watermarks, ceiling } = this.#dependencies;
+    const { range, records, since } = this.#step;
+    const message = { type: 'hand-over', partition: range.partition, since } as const;
+    const { watermark, sealed, hintsSealed, lost } = await this.#ask(from, message);
+    // This member's ballot ceiling must cover the promises too: if its disk loses them, it promises as much again.
+    const promise = (done: (durable: boolean) => void): void => {
+      const covered = (): void => done(true);
+      ceiling.cover(sealedBallot(sealed), covered, () => done(false));
+    };
+    const seal = (upTo: Stamp, kind: 'seal' | 'sealHints'): Promise<boolean> =>
+      new Promise((done) => {
+        // A seal at zero refuses no write, so it needs no record on the disk.
+        if (compareStamps(upTo, zeroStamp) === 0) done(true);
+        else watermarks[kind](range, upTo, done);
+      });
+    const held = [
+      new Promise<boolean>((done) => watermarks.raise(range, watermark, done)),
+      seal(sealed, 'seal'),
+      seal(hintsSealed, 'sealHints'),
+      ...(records.areRegisters ? [new Promise(promise)] : []),
+    ];
+    if ((await Promise.all(held)).includes(false)) throw new Interrupted();
+    return lost;
+  }
+
+  /** Compares the range with the other member's, and takes what differs. Resolves to the number of keys that differed. */
+  async look(from: string, wanted: Wanted = 'as-there'): Promise<number> {
+    let different = 0;
+    const ask = (message: TreeCompare | TreeList): Promise<Message> => this.#ask(from, message);
+    const take = async (differences: readonly Difference[], theirWatermark: Stamp): Promise<void> => {
+      different += differences.length;
+      await this.#fetch(from, differences, (entries) =>
+        wanted === 'as-there' ? this.#write(entries) : this.#add(entries, theirWatermark),
+      );
+    };
+    if (!(await compareRange(this.#dependencies, this.#step.range, ask, take))) throw new Interrupted();
+    return different;
+  }
+
+  async #lastKey(): Promise<Uint8Array | undefined> {
+    const { engine } = this.#dependencies;
+    const { range, records } = this.#step;
+    const options = { ...records.rangeOf(range), reverse: true, limit: 1, tombstones: true, values: false };
+    for await (const { key } of engine.iterator(options)) return records.keyIn(key);
+    return undefined;
+  }
+
+  async #fetch(
+    from: string,
+    differences: readonly Difference[],
+    take: (entries: readonly CopiedEntry[]) => Promise<void>,
+  ): Promise<void> {
+    // These pages do not wait for their turn, and many ranges may request them at once. So they are small.
+    const maxBytes = smallPageBytes;
+    for (let left = differences.map(({ key }) => key); left.length > 0; ) {
+      const keys = left.slice(0, maxKeys);
+      const { entries } = await this.#askPage(from, { keys, maxBytes });
+      if (entries.length === 0) throw new Interrupted();
+      await take(entries);
+      left = left.slice(entries.length);
+    }
+  }
+
+  /** Adds records to those that are here. A newer record here stays, and sets of siblings are merged. */
+  async #add(entries: readonly CopiedEntry[], readUnder: Stamp): Promise<void> {
+    const { replica } = this.#dependencies;
+    const { range, records, stays } = this.#step;
+    const there = entries.filter(({ meta }) => meta.length > 0);
+    if (records.areRegisters && stays === true) {
+      await Promise.all(there.map((entry) => this.#accept(entry)));
+      return;
+    }
+    if (records.areRegisters) return this.#write(there, (ours, theirs) => records.compare(theirs, ours) > 0);
+    this.#check();
+    const add = ({ key, meta, value = noBytes }: CopiedEntry): Promise<unknown> =>
+      new Promise((done, rejected) => {
+        const failed = (): void => rejected(new Interrupted());
+        replica.write({ ...range, key, background: true }, { meta, value }, done, failed, readUnder);
+      });
+    await Promise.all(there.map(add));
+  }
+
+  /** This member serves the range already. So its acceptor decides, and refuses what its promises forbid. */
+  async #accept({ key, meta, value }: CopiedEntry): Promise<void> {
+    const { records } = this.#dependencies;
+    const { accepted } = decodeRegisterMeta(meta);
+    if (accepted === undefined || value === undefined) return;
+    this.#check();
+    const place = { ...this.#step.range, key };
+    const isTaken = await records.takeFromDropped(place, accepted, decodeRegisterValue(value));
+    if (!isTaken) throw new Interrupted('the owners that stay could not agree on the value of a strong key');
+  }
+
+  /**
+   * Stores entries and updates the hash tree.
+   * @param replaces says whether an entry replaces the record that is stored here
+   */
+  async #write(
+    entries: readonly CopiedEntry[],
+    replaces: (ours: Uint8Array, theirs: Uint8Array) => boolean = () => true,
+  ): Promise<void> {
+    const { range, records } = this.#step;
+    // The copy may end, and the range may be erased, while the engine reads the stored record.
+    const decide: Decide = (ours, theirs) =>
+      !this.#isOver() && (ours === undefined || replaces(ours, theirs)) ? 'replace' : 'keep';
+    const read = { needs: 'meta', background: mayGiveWay(this.#dependencies.topology(), range) } as const;
+    const write = (entry: CopiedEntry): Promise<boolean> =>
+      new Promise((done) => {
+        const offer = { ...nothing, meta: entry.meta, value: entry.value, deadline: deadlineOf(entry, records) };
+        const outcomes = { written: () => done(true), failed: () => done(false) };
+        writeRecord(this.#dependencies, records, { ...range, key: entry.key }, { offer, decide, read, ...outcomes });
+      });
+    if ((await Promise.all(entries.map(write))).includes(false)) throw new Interrupted();
+    this.#check();
+  }
+
+  /** Stores a page in one write. Its keys are behind all that are stored here, so it replaces nothing and needs no reads. */
+  async #append(page: readonly CopiedEntry[]): Promise<void> {
+    const { deletions, engine, trees } = this.#dependencies;
+    const { range, records } = this.#step;
+    this.#check();
+    const entries = page.filter(({ meta }) => meta.length > 0);
+    const operations = entries.map((entry) => operationOf(records.storageKey(range, entry.key), entry, records));
+    const tree = trees.of(range);
+    const notes = entries.map(({ key }) => tree?.writing(key, undefined) ?? false);
+    try {
+      await engine.batch(operations);
+    } catch (error) {
+      entries.forEach(({ key }, at) => tree?.notWritten(key, notes[at] ?? false));
+      throw error;
+    }
+    entries.forEach(({ key, meta }, at) => {
+      tree?.written(key, { before: undefined, after: records.versionIn(meta) }, notes[at] ?? false);
+    });
+    if (!this.#isOver() && entries.some(({ meta }) => records.mayBeSpentLater(meta))) deletions.note(range);
+  }
+
+  /** An answer may come after another step of the range has begun, or after the move has ended. */
+  #isOver(): boolean {
+    const { range, since, stays } = this.#step;
+    return this.#isStopped || (stays !== true && this.#dependencies.incomingRanges.of(range)?.since !== since);
+  }
+
+  #check(): void {
+    if (this.#isOver()) throw new Interrupted();
+  }
+
+  async #askPage(from: string, wanted: Pick<CopyRange, 'after' | 'keys' | 'maxBytes'>): Promise<CopiedRange> {
+    const { range, since } = this.#step;
+    const page = await this.#ask(from, { type: 'copy-range', partition: range.partition, since, ...wanted });
+    for (const { key, value } of page.entries)
+      this.#dependencies.counters.copiedBytes += key.length + (value?.length ?? 0);
+    return page;
+  }
+
+  #ask<Asking extends Question>(to: string, message: Asking): Promise<AnswerTo<Asking>> {
+    const { peers, clock, options } = this.#dependencies;
+    const { keyspaceId } = this.#step.range;
+    return new Promise((answered, rejected) => {
+      if (this.#isStopped) throw new Interrupted();
+      const deadline = clock.monotonicMs() + options.requestTimeoutMs;
+      const failed = (_: unknown, reason: string): void =>
+        rejected(new Interrupted(`${message.type} failed: ${reason}`));
+      peers.ask<Asking>({ to, keyspaceId, message, deadline, answered, failed });
+    });
+  }
+
+  #pause(): Promise<void> {
+    if (this.#isStopped) throw new Interrupted();
+    return new Promise((resolve) => void this.#dependencies.timers.set(pauseMs, resolve));
+  }
+}
+
+/** The write by which the replica or acceptor of the other member stored this entry. */
+function operationOf(key: Uint8Array, entry: CopiedEntry, records: RangeRecords): BatchOperation {
+  const { meta, value } = entry;
+  if (value === undefined) return { type: 'delete', key, meta };
+  return { type: 'put', key, value, meta, deadline: deadlineOf(entry, records) ?? 0 };
+}
+
+/** The time from which the storage engine may drop the value. A register or a set of siblings outlives its values. */
+function deadlineOf({ meta, value }: CopiedEntry, { areRegisters }: RangeRecords): number | undefined {
+  const deadline = value === undefined || areRegisters || isSiblingSetMeta(meta) ? undefined : deadlineOfMeta(meta);
+  return deadline === undefined ? undefined : Math.min(deadline, maxDeadlineMs);
+}

@@ -1,0 +1,262 @@
+import { setImmediate } from 'node:timers/promises';
+import { CrashableFileSystem } from '@kv/lsm-storage/contract';
+import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
+import { zeroStamp } from '@kv/quorum';
+import { type CopiedRange, encodeRecordMeta, type Message, type TakingRecord } from '@kv/wire';
+import { expect, it, vi } from 'vitest';
+import { createCounters } from '../../base/counters.ts';
+import type { Range } from '../../base/range.ts';
+import { TimeSlices } from '../../base/time-slices.ts';
+import { rangesIn } from '../../cluster/topology/ranges.ts';
+import { recordsIn } from '../../replica/ranges/range-records.ts';
+import { RangeTree } from '../../replica/trees/range-tree.ts';
+import { RangeTrees } from '../../replica/trees/range-trees.ts';
+import { MemoryManifest } from '../../testing/memory-manifest.ts';
+import { unsliced, VirtualTime } from '../../testing/virtual-time.ts';
+import { TransferThrottle } from '../throttle/transfer-throttle.ts';
+import { RangeReceiver, type RangeReceiverDependencies } from './range-receiver.ts';
+
+interface Question {
+  readonly to: string;
+  readonly message: Message;
+  readonly answered: (page: CopiedRange) => void;
+  readonly failed: () => void;
+}
+
+const entries = [{ key: Uint8Array.of(1), meta: new Uint8Array(0) }];
+
+/** Of a range that is yet to be copied from this member. */
+function takeoverFrom(
+  from: string | undefined,
+  ask: (question: Question) => void,
+  more: object,
+  partition = 1,
+): RangeReceiver {
+  const dependencies = {
+    counters: createCounters(),
+    throttle: { giveWay: (work: () => Promise<unknown>) => work() },
+    engine: { iterator: () => [], batch: () => Promise.resolve() },
+    clock: { monotonicMs: () => 0 },
+    options: {},
+    incomingRanges: { of: () => ({ since: 5, state: 'copying' }) },
+    peers: { ask },
+    failures: { ofWrite: () => undefined, room: {} },
+    trees: { of: () => undefined, recount: () => Promise.resolve() },
+    repairer: { isCounted: () => true },
+    ...more,
+  } as unknown as RangeReceiverDependencies;
+  const step = { range: { partition, keyspaceId: 1 }, records: recordsIn({ mode: 'eventual' }), from, since: 5 };
+  return new RangeReceiver(dependencies, { ...step, places: 3, epoch: 5 });
+}
+
+it('a page that comes when the step is over is not written: the range is erased already', async () => {
+  let record: TakingRecord | undefined = { since: 5, state: 'copying' };
+  let answer: ((page: CopiedRange) => void) | undefined;
+  const batch = vi.fn(() => Promise.resolve());
+  const takeover = takeoverFrom('a', ({ answered }) => (answer = answered), {
+    engine: { iterator: () => [], batch },
+    incomingRanges: { of: () => record },
+  });
+  takeover.tick('copying');
+  await setImmediate();
+  record = undefined;
+  takeover.copy.stop();
+  answer?.({ type: 'copied-range', entries, isLast: false, busyForMs: 0 });
+  await setImmediate();
+  expect(answer).toBeDefined();
+  expect(batch).not.toHaveBeenCalled();
+});
+
+it('ranges that cannot be copied, for their member is down, leave the turns to the others', async () => {
+  const time = new VirtualTime();
+  let pages = 0;
+  const ask = ({ to, answered, failed }: Question): void => {
+    if (to === 'down') return failed();
+    pages += 1;
+    time.set(10, () => answered({ type: 'copied-range', entries, isLast: false, busyForMs: 0 }));
+  };
+  const throttle = new TransferThrottle({ clock: time, counters: createCounters(), timers: time });
+  const takeovers = ['down', 'down', 'up'].map((from, at) => takeoverFrom(from, ask, { throttle, clock: time }, at));
+  for (let now = 0; now < 5000; now += 50) {
+    // Those that failed are tried again before the turns are over that they took.
+    if (now === 0 || now % 250 === 100) for (const takeover of takeovers) takeover.tick('copying');
+    time.advance(50);
+    await setImmediate();
+  }
+  expect(pages).toBeGreaterThan(10);
+});
+
+it('a range is counted once, however often the other member cannot compare it yet', async () => {
+  const tree = new RangeTree(3);
+  tree.finish();
+  const recount = vi.fn(() => Promise.resolve());
+  let refusals = 0;
+  const ask = ({ message, answered, failed }: Question): void => {
+    if (message.type === 'copy-range') return answered({ type: 'copied-range', entries, isLast: true, busyForMs: 0 });
+    refusals += 1;
+    failed();
+  };
+  const takeover = takeoverFrom('a', ask, {
+    trees: { of: () => tree, recount, scanIn: () => false },
+    repairer: { isCounted: () => true },
+    watermarks: { of: () => ({ watermark: zeroStamp }) },
+  });
+  for (let turn = 0; turn < 5; turn += 1) {
+    takeover.tick('copying');
+    await setImmediate();
+  }
+  expect(refusals).toBe(5);
+  expect(recount).toHaveBeenCalledTimes(1);
+});
+
+/** Parts of a member with a disk, and with hash trees of its records. The range has no other owner. */
+async function partsWithDisk(partitions = 2) {
+  const ports = { fileSystem: new CrashableFileSystem(), manifest: new MemoryManifest() };
+  const clock = { now: () => 0, pause: () => Promise.resolve() };
+  const engine = await StorageEngine.open({ ...ports, jobs: inlineJobs, codec: noCodec, clock });
+  const keyspace = { id: 1, mode: 'eventual' };
+  const state = { partitions, keyspaces: [keyspace] };
+  const topology = {
+    state,
+    keyspaceById: () => keyspace,
+    holds: () => true,
+    moveOf: () => undefined,
+    owners: () => ['self'],
+  };
+  const strategies = { rangeTree: (levels: number) => new RangeTree(levels) };
+  const parts = { self: 'self', engine, strategies, topology: () => topology, options: { repairTreeLevels: 2 } };
+  const trees = new RangeTrees({ ...parts, ...unsliced } as unknown as ConstructorParameters<typeof RangeTrees>[0]);
+  let record: TakingRecord = { since: 5, state: 'copying' };
+  const note = (_: Range, next: TakingRecord): Promise<void> => {
+    record = next;
+    return Promise.resolve();
+  };
+  return {
+    ...parts,
+    trees,
+    incomingRanges: { of: () => record, note },
+    repairer: { isCounted: (range: Range) => trees.of(range)?.complete === true },
+    timers: { set: () => undefined },
+    watermarks: { of: () => ({ watermark: zeroStamp }) },
+  };
+}
+
+it.each(['nothing', 'a failure', 'a recount'])('a copied entry counts once, with %s between pages', async (event) => {
+  const parts = await partsWithDisk();
+  const { engine, trees } = parts;
+  const range = { partition: 1, keyspaceId: 1 };
+  const stored = [1, 2, 3].map((key) => {
+    const version = { ms: key, counter: 0, actor: '0'.repeat(32) };
+    const meta = encodeRecordMeta({ kind: 'value', version, codec: 0, rawLength: 1, contentType: '' });
+    return { key: Uint8Array.of(key), meta, value: Uint8Array.of(key) };
+  });
+  let isStillToCome = event !== 'nothing';
+  /** The requests after the last page. */
+  const compared: Message[] = [];
+  const ask = ({ message, answered, failed }: Question): void => {
+    if (message.type !== 'copy-range') {
+      compared.push(message);
+      return;
+    }
+    const at = message.after?.[0] ?? 0;
+    const page = { entries: stored.slice(at, at + 1), isLast: at === 2, busyForMs: 0 };
+    const answer = (): void => answered({ type: 'copied-range', ...page });
+    if (at !== 1 || !isStillToCome) return answer();
+    isStillToCome = false;
+    if (event === 'a failure') failed();
+    else void trees.recount(range).then(answer);
+  };
+  const count = vi.spyOn(trees.of(range) as RangeTree, 'count');
+  const takeover = takeoverFrom('a', ask, parts);
+  for (let turn = 0; compared.length === 0 && turn < 1000; turn += 1) {
+    takeover.tick('copying');
+    await setImmediate();
+  }
+  const counted = trees.of(range);
+  expect([compared.length, counted?.complete, counted?.tree.entries]).toEqual([1, true, 3]);
+  // Only a recount reads copied entries back.
+  expect(count.mock.calls.some(([found]) => found.length > 0)).toBe(event === 'a recount');
+  await engine.close();
+});
+
+it('a range can be taken over although its only owner was removed while it gave its copy', async () => {
+  const parts = await partsWithDisk();
+  takeoverFrom('a', ({ failed }) => failed(), parts).tick('copying');
+  await setImmediate();
+  const takeover = takeoverFrom(undefined, () => undefined, parts);
+  takeover.tick('copying');
+  await setImmediate();
+  takeover.tick('handing-over');
+  await setImmediate();
+  expect(takeover.state).toBe('taken');
+  await parts.engine.close();
+});
+
+it('records that were erased when the step began are not counted, even if there is no owner to copy from', async () => {
+  const parts = await partsWithDisk();
+  const counted = parts.trees.of({ partition: 1, keyspaceId: 1 });
+  counted?.finish();
+  counted?.written(Uint8Array.of(1), { before: undefined, after: Uint8Array.of(1) }, false);
+  const takeover = takeoverFrom(undefined, () => undefined, parts);
+  for (const phase of ['copying', 'handing-over'] as const) {
+    takeover.tick(phase);
+    await setImmediate();
+  }
+  expect([takeover.state, counted?.tree.entries]).toEqual(['taken', 0]);
+  await parts.engine.close();
+});
+
+it('ranges that are counted after a restart leave time to requests, however many they are', async () => {
+  const parts = await partsWithDisk(32);
+  const timers = new VirtualTime();
+  let now = 0;
+  const iterator = parts.engine.iterator.bind(parts.engine);
+  vi.spyOn(parts.engine, 'iterator').mockImplementation((options) => {
+    const made = iterator(options);
+    made.takeMany = () => {
+      now += 1;
+      return [];
+    };
+    return made;
+  });
+  const slices = new TimeSlices({ clock: { monotonicMs: () => now, wallMs: () => now }, ready: () => true, timers });
+  const trees = new RangeTrees({ ...parts, slices } as unknown as ConstructorParameters<typeof RangeTrees>[0]);
+  const isCounted = (range: Range): boolean => trees.of(range)?.complete === true;
+  const more = { incomingRanges: { of: () => ({ since: 5, state: 'copied' }) }, trees, repairer: { isCounted } };
+  for (let partition = 0; partition < 32; partition += 1) {
+    takeoverFrom('a', () => undefined, more, partition).tick('handing-over');
+  }
+  for (let turn = 1; turn <= 16; turn += 1) {
+    await setImmediate();
+    expect(rangesIn(parts.topology() as never).filter(isCounted)).toHaveLength(2 * turn);
+    timers.advance(0);
+  }
+  await parts.engine.close();
+});
+
+it('an owner that loses records while a vacant place is filled does not count as a whole copy', async () => {
+  const owners = ['self', 'a', 'b', 'c', 'down'];
+  const note = vi.fn(() => Promise.resolve());
+  const takeover = takeoverFrom(undefined, () => undefined, {
+    self: 'self',
+    topology: () => ({ keyspaceById: () => ({}), owners: () => owners }),
+    stateOf: (member: string) => (member === 'down' ? 'down' : 'alive'),
+    incomingRanges: { of: () => ({ since: 5, state: 'copied' }), note },
+  });
+  const damaged = new Set<string>();
+  const lost = [{ gte: Uint8Array.of(1), lt: Uint8Array.of(2) }];
+  vi.spyOn(takeover.copy, 'handOver').mockImplementation((from) => Promise.resolve(damaged.has(from) ? lost : []));
+  const look = vi.spyOn(takeover.copy, 'look').mockImplementation((from) => {
+    damaged.add(from);
+    return Promise.resolve(0);
+  });
+  takeover.tick('handing-over');
+  await setImmediate();
+  expect(look).toHaveBeenCalled();
+  expect(note).not.toHaveBeenCalled();
+  damaged.clear();
+  look.mockResolvedValue(0);
+  takeover.tick('handing-over');
+  await setImmediate();
+  expect(note).toHaveBeenCalledOnce();
+});

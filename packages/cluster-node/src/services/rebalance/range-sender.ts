@@ -1,0 +1,195 @@
+/** Hands copies of ranges over to the members that take them: page by page, as they lie on this one's disk. */
+import type { KeyedEntry } from '@kv/lsm-storage/core';
+import { compareStamps } from '@kv/quorum';
+import {
+  type CopiedEntry,
+  type CopiedRange,
+  type CopyRange,
+  type HandedOver,
+  type HandOver,
+  versionOfMeta,
+} from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
+import type { Range } from '../../base/range.ts';
+import { refusal } from '../../base/refusals.ts';
+import type { Reply } from '../../cluster/calls/handler.ts';
+import type { BallotCeiling } from '../../cluster/clocks/ballot-ceiling.ts';
+import { mayGiveWay } from '../../cluster/topology/ranges.ts';
+import type { TopologyStore } from '../../cluster/topology/topology-store.ts';
+import { type Losses, lostRefusal } from '../../replica/ranges/losses.ts';
+import type { RangeOwnership } from '../../replica/ranges/range-ownership.ts';
+import { type RangeRecords, recordsIn } from '../../replica/ranges/range-records.ts';
+import type { Watermarks } from '../../replica/ranges/watermarks.ts';
+import type { TransferThrottle } from '../throttle/transfer-throttle.ts';
+
+export interface RangeSenderParts extends Uses<'engine' | 'failures' | 'hlc' | 'timers'> {
+  readonly ceiling: BallotCeiling;
+  readonly throttle: TransferThrottle;
+  readonly losses: Losses;
+  readonly ownership: RangeOwnership;
+  readonly store: TopologyStore;
+  readonly watermarks: Watermarks;
+}
+
+/** Entries that are read at once. */
+const pieceEntries = 256;
+/** Named keys that are read side by side. */
+const readsAtOnce = 8;
+/** A page with so many bytes is full, even if the request allows more. */
+const mostBytes = 1024 * 1024;
+/** The last entry may make the page larger, up to so many bytes: they fit into a frame. */
+const maxWithLast = 2 * mostBytes;
+/** Values that have expired are handed over too: coordinators decide what has expired. */
+const anyDeadline = 0;
+const noBytes = new Uint8Array(0);
+
+/** @param from the member that asks; absent: this member */
+export function sendRange(
+  parts: RangeSenderParts,
+  from: string | undefined,
+  range: Range,
+  message: CopyRange | HandOver,
+  reply: Reply,
+): void {
+  const { ownership, store, failures, losses } = parts;
+  const keyspace = store.current.keyspaceById(range.keyspaceId);
+  const { step } = store.current.moveOf(range) ?? {};
+  if (keyspace === undefined || step?.since !== message.since) {
+    return reply(refusal('NOT_AN_OWNER', 'this member knows of no such step of the range'));
+  }
+  if (!ownership.givesTo(from, range)) return reply(refusal('NOT_AN_OWNER', 'the range is not for who asked'));
+  // An owner that has lost records gets them back before it gives its copy. If it helps to fill a place of an eventual keyspace, it only
+  // says what it lacks, because other owners have that.
+  const isStrong = keyspace.mode === 'strong';
+  const mustBeWhole = ownership.owns(range) && (isStrong || step.from !== undefined);
+  if (mustBeWhole && losses.of(range).length > 0) return reply(lostRefusal);
+  const failed = (error: unknown): void =>
+    failures.ofWrite(error, (code) =>
+      reply(refusal(code, 'this member could not read or store what it was asked for')),
+    );
+  if (message.type === 'copy-range') copied(parts, range, recordsIn(keyspace), message).then(reply, failed);
+  else handOver(parts, range, isStrong, reply, failed);
+}
+
+/**
+ * By the epoch in which another member has its place, this member decides nothing for the range. It answers when this epoch is durable, so
+ * that no restart takes it back. The empty batch waits for all writes that were decided before. One turn of the event loop later the hash
+ * tree contains them too.
+ */
+function handOver(
+  parts: RangeSenderParts,
+  range: Range,
+  isStrong: boolean,
+  reply: Reply,
+  failed: (error: unknown) => void,
+): void {
+  const { engine, store, timers } = parts;
+  store.adoptDurably(store.current.state, (stored) => {
+    if (!stored) return reply(refusal('DISK_FULL', 'this member could not make the topology durable'));
+    engine.batch([]).then(() => timers.set(0, () => reply(marksOf(parts, range, isStrong))), failed);
+  });
+}
+
+/** The promises of a strong range are handed over as one seal above all of them: it is always safe to promise more. */
+function marksOf({ watermarks, ceiling, losses }: RangeSenderParts, range: Range, isStrong: boolean): HandedOver {
+  const { watermark, sealed, hintsSealed } = watermarks.of(range);
+  const isHigher = isStrong && compareStamps(ceiling.offered, sealed) > 0;
+  const lost = losses.of(range);
+  return { type: 'handed-over', watermark, sealed: isHigher ? ceiling.offered : sealed, hintsSealed, lost };
+}
+
+/** A page of a copy. It takes at least one entry, however large: a set of siblings may fill a frame alone. */
+class Page {
+  readonly entries: CopiedEntry[] = [];
+  readonly #limit: number;
+  #bytes = 0;
+  #isFull = false;
+
+  constructor(maxBytes: number) {
+    this.#limit = Math.min(maxBytes, mostBytes);
+  }
+
+  get isFull(): boolean {
+    return this.#isFull;
+  }
+
+  get bytesLeft(): number {
+    return this.#limit - this.#bytes;
+  }
+
+  /** Once the page is full it ignores all entries: the next page begins behind the last one that it took. */
+  add(key: Uint8Array, { meta, value }: Pick<KeyedEntry, 'meta' | 'value'>): void {
+    const size = key.length + meta.length + (value?.length ?? 0);
+    this.#isFull ||= this.#bytes + size > maxWithLast && this.entries.length > 0;
+    if (this.#isFull) return;
+    this.#bytes += size;
+    this.#isFull = this.#bytes >= this.#limit;
+    this.entries.push(value === undefined ? { key, meta } : { key, meta, value });
+  }
+}
+
+/** Reads a page as the range is stored at the call: the range may be erased before the reads end. */
+async function copied(
+  parts: RangeSenderParts,
+  range: Range,
+  records: RangeRecords,
+  asked: CopyRange,
+): Promise<CopiedRange> {
+  const { throttle, hlc } = parts;
+  const page = new Page(asked.maxBytes);
+  const read = asked.keys.length > 0 ? readNamed : readNext;
+  const isLast = await read(parts, range, records, asked, page);
+  const { entries } = page;
+  // The stamp of the frame must not be before one inside it.
+  for (const { meta } of entries) if (meta.length > 0) hlc.merge(versionOfMeta(meta));
+  return { type: 'copied-range', entries, isLast, busyForMs: throttle.busyForMs() };
+}
+
+/** Resolves to true if the page has all keys. */
+async function readNamed(
+  { engine, store }: RangeSenderParts,
+  range: Range,
+  records: RangeRecords,
+  { keys }: CopyRange,
+  page: Page,
+): Promise<boolean> {
+  const background = mayGiveWay(store.current, range);
+  const snapshot = engine.snapshot();
+  const read = async (key: Uint8Array) => ({
+    key,
+    stored: await snapshot.getEntry(records.storageKey(range, key), anyDeadline, { background }),
+  });
+  try {
+    for (let at = 0; at < keys.length && !page.isFull; at += readsAtOnce) {
+      const found = await Promise.all(keys.slice(at, at + readsAtOnce).map(read));
+      for (const { key, stored } of found) page.add(key, stored ?? { meta: noBytes, value: undefined });
+    }
+  } finally {
+    snapshot.release();
+  }
+  return page.entries.length === keys.length;
+}
+
+/** Resolves to true if the page reaches the end of the range. */
+async function readNext(
+  { engine, store }: RangeSenderParts,
+  range: Range,
+  records: RangeRecords,
+  { after }: CopyRange,
+  page: Page,
+): Promise<boolean> {
+  const { gte, lt } = records.rangeOf(range);
+  const begin = after === undefined ? { gte } : { gt: records.storageKey(range, after) };
+  const background = mayGiveWay(store.current, range);
+  const iterator = engine.iterator({ ...begin, lt, tombstones: true, now: anyDeadline, background });
+  try {
+    while (!page.isFull) {
+      const piece = await iterator.takeMany(pieceEntries, page.bytesLeft);
+      if (piece.length === 0) return true;
+      for (const each of piece) page.add(records.keyIn(each.key), each);
+    }
+    return false;
+  } finally {
+    iterator.close();
+  }
+}

@@ -1,0 +1,85 @@
+import { setImmediate } from 'node:timers/promises';
+import { decodeFrame } from '@kv/wire';
+import { afterEach, expect, it } from 'vitest';
+import { TestCluster } from '../../testing/test-cluster.ts';
+import type { TestMember } from '../../testing/test-member.ts';
+
+const turn = () => setImmediate();
+const bytesOf = (text: string) => new TextEncoder().encode(text);
+/** Only what is asked for brings owners together. */
+const options = { repairIntervalMs: 3_600_000 };
+
+let cluster: TestCluster;
+afterEach(() => cluster.close());
+
+const movingAt = ({ node }: TestMember): number => node?.topology.state.elastic?.moving.length ?? 0;
+
+async function settled(at: TestMember): Promise<void> {
+  for (let turns = 0; (turns < 30 || movingAt(at) > 0) && turns < 400; turns += 1) await cluster.elapse(100);
+  expect(movingAt(at)).toBe(0);
+}
+
+it('a range is taken over though new keys come more quickly than they are copied', async () => {
+  cluster = await TestCluster.start({ turn, options });
+  await cluster.elapse(100);
+  const [first] = cluster.members as [TestMember];
+  const partitionOf = (key: string): number => first.node?.topology.partitionOf(bytesOf(key)) ?? 0;
+  const partition = partitionOf('key');
+  const waiting = Array.from({ length: 400_000 }, (_, n) => `key ${n}`).filter((key) => partitionOf(key) === partition);
+  const flood = (): void => {
+    for (const key of waiting.splice(0, 150)) {
+      const request = { keyspace: 'default', key: bytesOf(key), value: bytesOf('value'), contentType: 'text/plain' };
+      first.node?.put(
+        request,
+        () => undefined,
+        () => undefined,
+      );
+    }
+  };
+  cluster.tap((message) => {
+    if (message.type === 'tree-compare' && message.partition === partition) flood();
+  });
+  const flooded = waiting.length;
+  // Whichever members own it then: each newcomer takes over a part of all ranges.
+  for (let newcomers = 0; newcomers < 3 && waiting.length === flooded; newcomers += 1) {
+    await cluster.addMember();
+    await settled(first);
+  }
+  expect(waiting.length).toBeLessThan(flooded);
+  expect(waiting.length).toBeGreaterThan(1000);
+});
+
+it('of five copies, a new one knows what two have: with r = 4 it is found, whichever answers', async () => {
+  cluster = await TestCluster.start({ turn, members: 6, options, keyspaces: [{ name: 'five', replicas: 5 }] });
+  await cluster.elapse(100);
+  const topology = cluster.members[0]!.node!.topology;
+  const dead = cluster.members[5] as TestMember;
+  const ownersOf = (key: string): readonly string[] =>
+    topology.owners(topology.keyspace('five')!, topology.partitionOf(bytesOf(key)));
+  const keys = Array.from({ length: 60 }, (_, n) => `key ${n}`).filter((key) => ownersOf(key).includes(dead.id));
+  /** The only other member that gets what is written. */
+  const knower = cluster.members[0] as TestMember;
+  const writes = ['replica-write', 'repair-write', 'hint-write'];
+  for (const member of cluster.members.slice(1, 5)) {
+    member.intercept = (frame, from) => {
+      if (!writes.includes(decodeFrame(frame).message.type)) member.node?.receive(from, frame);
+    };
+  }
+  const known = keys.filter((key) => ownersOf(key).includes(knower.id));
+  for (const key of known) {
+    const request = { keyspace: 'five', w: 2, sloppy: false };
+    expect((await cluster.put(dead, key, 'value', request)).outcome).toBe('applied');
+  }
+  await cluster.kill(dead);
+  await cluster.elapse(20_000);
+  expect((await cluster.changeMembers(knower, { kind: 'remove', name: 'node-6' })).outcome).toBe('changed');
+  await settled(knower);
+  for (const member of cluster.members.slice(1, 5)) {
+    cluster.cut(knower, member);
+    member.intercept = undefined;
+  }
+  for (const key of known) {
+    const read = await cluster.get(cluster.members[1] as TestMember, key, { keyspace: 'five', r: 4, sloppy: false });
+    expect(read, key).toMatchObject({ outcome: 'found' });
+  }
+});

@@ -1,0 +1,164 @@
+import { type MovingRange, type TopologyState, vacant } from '@kv/wire';
+import { describe, expect, it } from 'vitest';
+import type { MemberState } from '../../base/member-state.ts';
+import { firstTopology } from '../../cluster/topology/first-topology.ts';
+import { resized, still } from '../../cluster/topology/next-ring.ts';
+import { RingTopology } from '../../cluster/topology/ring-topology.ts';
+import { advance } from './advance.ts';
+import { changeMembers, type MemberChange, withoutIdle } from './member-change.ts';
+
+const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
+const memberOf = (n: number) => ({ id: idOf(n), name: `m${n}`, address: `m:${n}`, weight: 1 });
+
+function clusterOf(members: number, replicas = 3): TopologyState {
+  return firstTopology({
+    clusterId: idOf(0),
+    partitions: 16,
+    members: Array.from({ length: members }, (_, n) => memberOf(n + 1)),
+    keyspaces: [{ id: 1, name: 'default', replicas }],
+  });
+}
+
+/** By word of the first member, which holds the second one for dead and all others for alive, but for one that it never heard. */
+function changed(
+  state: TopologyState,
+  change: MemberChange,
+  stateOfSecond: MemberState = 'down',
+  unheard?: string,
+): TopologyState {
+  const stateOf = (id: string): MemberState => (id === idOf(2) ? stateOfSecond : id === unheard ? 'down' : 'alive');
+  return changeMembers(state, change, stateOf);
+}
+
+const remove = { kind: 'remove', name: 'm2' } as const;
+const join = { kind: 'join', member: { ...memberOf(7), name: 'm2' }, instead: 'm2' } as const;
+
+describe('a member that owns nothing', () => {
+  it('is none any more if it was to own something and never came', () => {
+    const light = { ...memberOf(8), weight: 0 };
+    const first = { ...clusterOf(3), elastic: still };
+    const second = changed(first, { kind: 'join', member: memberOf(7) });
+    const joined = changed(second, { kind: 'join', member: light });
+    const without = (missing: readonly number[]) =>
+      withoutIdle(joined, { isDrained: () => false, isMissing: (id) => missing.map(idOf).includes(id) });
+    expect(without([])).toBe(joined);
+    const left = without([1, 7, 8]);
+    expect(left).toMatchObject({ epoch: joined.epoch + 1, elastic: { former: [idOf(7)] } });
+    expect(left.members.map(({ name }) => name)).toEqual(['m1', 'm2', 'm3', 'm8']);
+  });
+});
+
+describe('a member that is removed', () => {
+  it('leaves a vacant place wherever it was, is fenced off, and has no vote', () => {
+    const before = clusterOf(5);
+    const after = changed(before, remove);
+    expect(after.members.map(({ name }) => name)).toEqual(['m1', 'm3', 'm4', 'm5']);
+    expect(after.elastic?.former).toEqual([idOf(2)]);
+    expect(after.voters).toEqual([idOf(1), idOf(3), idOf(4)]);
+    expect(after.keyspaces).toMatchObject([{ since: after.epoch }]);
+    const [old, topology] = [new RingTopology(before), new RingTopology(after)];
+    const [keyspace] = after.keyspaces;
+    if (keyspace === undefined) throw new Error('there is one');
+    const isVacated = before.owners.map((_, partition) => {
+      const [owners, now] = [old.owners(keyspace, partition), topology.owners(keyspace, partition)];
+      const places = owners.filter((owner) => owner !== idOf(2));
+      expect(now.filter((owner) => topology.member(owner) !== undefined).sort()).toEqual([...places].sort());
+      expect(topology.goal(keyspace, partition)).not.toContain(idOf(2));
+      return places.length < 3;
+    });
+    expect(isVacated).toContain(true);
+    expect(after.elastic?.moving.filter(({ owners }) => owners.includes(vacant))).toHaveLength(
+      isVacated.filter(Boolean).length,
+    );
+  });
+
+  it('is replaced also while other moves are paused, and the new member votes only if no other can', () => {
+    const before = { ...clusterOf(4), elastic: { ...still, paused: true } };
+    const heir = { ...join.member, id: idOf(0) };
+    const after = changed(before, { ...join, member: heir }, 'down', heir.id);
+    expect(after.elastic?.paused).toBe(false);
+    expect(after.voters).toEqual([idOf(1), idOf(3), idOf(4)]);
+  });
+
+  it('may have an heir of the same name, which gets what it had and nothing else', () => {
+    const before = clusterOf(3);
+    const after = changed(before, join);
+    expect(after.members.map(({ id }) => id)).toEqual([idOf(1), idOf(3), idOf(7)]);
+    expect(after.voters).toEqual([idOf(1), idOf(3), idOf(7)]);
+    const owned = ({ owners, members }: TopologyState, id: string) => owners.map((owner) => members[owner]?.id === id);
+    expect(owned(after, idOf(7))).toEqual(owned(before, idOf(2)));
+    expect(changed(after, join)).toBe(after);
+  });
+
+  it('is refused while it answers, and where members would be too few', () => {
+    expect(() => changed(clusterOf(5), remove, 'alive')).toThrow(expect.objectContaining({ code: 'MEMBER_ALIVE' }));
+    expect(() => changed(clusterOf(3), remove)).toThrow(expect.objectContaining({ code: 'TOO_FEW_MEMBERS' }));
+    expect(() => changed(clusterOf(5), { ...remove, name: 'm9' })).toThrow(
+      expect.objectContaining({ code: 'UNKNOWN_MEMBER' }),
+    );
+  });
+
+  it('does not keep copies from being given up: without it there are enough members for those that stay', () => {
+    const whole = clusterOf(3);
+    let state = changed(resized(whole, whole, 1, 2), remove);
+    const facts = { isUp: () => true, isAway: () => false, hasDone: () => true };
+    for (let epoch = 0; epoch < 4; epoch += 1) state = advance(new RingTopology(state), facts);
+    expect(state).toMatchObject({ keyspaces: [{ replicas: 2 }], elastic: { moving: [] } });
+  });
+
+  it('is refused where what is left may lack something, naming the partitions, unless that is accepted', () => {
+    const whole = clusterOf(5);
+    const range: MovingRange = { partition: 3, keyspaceId: 1, owners: [vacant, 1, 2] };
+    const state = { ...whole, elastic: { ...still, moving: [range] } };
+    expect(() => changed(state, remove)).toThrow(
+      expect.objectContaining({ code: 'DATA_LOSS', message: expect.stringContaining('default (3)') as string }),
+    );
+    const after = changed(state, { ...remove, acceptDataLoss: true });
+    expect(after.elastic?.moving.find(({ partition }) => partition === 3)?.owners).toEqual([vacant, vacant, 1]);
+  });
+
+  it('does not stop another one that is taking a place over, also where something is lost', () => {
+    const step = { kind: 'relieve', phase: 'handing-over', since: 1, from: 0, to: 2 } as const;
+    const range: MovingRange = { partition: 3, keyspaceId: 1, owners: [vacant, 1, 2], step };
+    const state = { ...clusterOf(5), elastic: { ...still, moving: [range] } };
+    const after = changed(state, { ...remove, acceptDataLoss: true });
+    expect(after.elastic?.moving.find(({ partition }) => partition === 3)).toEqual({
+      ...{ partition: 3, keyspaceId: 1 },
+      owners: [vacant, vacant, 1],
+      step: { ...step, to: 1 },
+    });
+  });
+
+  describe('while a copy of a range is dropped', () => {
+    const dropping = (owners: readonly number[], from?: number): TopologyState => {
+      const step = { kind: 'drop', phase: 'handing-over', since: 1, ...(from !== undefined && { from }) } as const;
+      return { ...clusterOf(4, 2), elastic: { ...still, moving: [{ partition: 3, keyspaceId: 1, owners, step }] } };
+    };
+    const refusal = expect.objectContaining({ code: 'DATA_LOSS' }) as Error;
+
+    it('is refused if the dropped copy is lost too: the owner that stays may lack acknowledged writes', () => {
+      expect(() => changed(dropping([0, 1]), remove)).toThrow(refusal);
+      expect(changed(dropping([0, 1], 2), remove).members).toHaveLength(3);
+    });
+
+    it('leaves the range to the dropped copy if no other copy is left', () => {
+      const state = dropping([vacant, 1], 2);
+      expect(() => changed(state, remove)).toThrow(refusal);
+      const after = changed(state, { ...remove, acceptDataLoss: true });
+      // After the removal the third member has the index 1.
+      const moved = { partition: 3, keyspaceId: 1, owners: [1, vacant] };
+      expect(after.elastic?.moving.find(({ partition }) => partition === 3)).toEqual(moved);
+    });
+  });
+
+  it('gives the only copy back to who gave it up for the member, if nothing else is left', () => {
+    const whole = clusterOf(3, 1);
+    const step = { kind: 'relieve', phase: 'handing-over', since: 1, from: 0, to: 1 } as const;
+    const state = { ...whole, elastic: { ...still, moving: [{ partition: 3, keyspaceId: 1, owners: [1], step }] } };
+    const after = changed(state, { ...remove, acceptDataLoss: true });
+    expect(after.elastic?.moving.find(({ partition }) => partition === 3)).toEqual({
+      ...{ partition: 3, keyspaceId: 1 },
+      owners: [0],
+    });
+  });
+});

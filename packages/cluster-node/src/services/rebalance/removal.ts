@@ -1,0 +1,205 @@
+/**
+ * Removes members that are down for good. Their places are vacant until others have filled them from the copies that are left. From that
+ * epoch on, requests that were planned before are refused. So if a removed member is alive after all, its answers count for nothing.
+ */
+import { majority } from '@kv/quorum';
+import { type MoveStep, type MovingRange, type TopologyMember, type TopologyState, vacant } from '@kv/wire';
+import { RequestError } from '../../base/errors.ts';
+import type { StateOf } from '../../base/member-state.ts';
+import type { Steps } from '../../base/time-slices.ts';
+import { ownersInSteps, still, withRing } from '../../cluster/topology/next-ring.ts';
+import { epochsAhead, votersFor, votersOf } from '../../cluster/topology/voters.ts';
+import { type Places, withoutMember } from './next-places.ts';
+
+/** The terms on which members that are down for good are removed. */
+export interface Terms {
+  /** Whether to remove them even if the copies that are left may lack acknowledged writes. */
+  readonly acceptDataLoss?: boolean | undefined;
+}
+
+const maxFormer = 1024;
+
+/**
+ * Returns the next epoch, without the lost members, when most voters are lost for good. All members that are left decide about this epoch,
+ * in place of the voters (see `TopologyChanger.recover`).
+ * @param terms `lost`: names of the lost members
+ * @throws RequestError UNKNOWN_MEMBER, DATA_LOSS; MEMBER_ALIVE also if the voters that are left can decide
+ */
+export function* recovered(
+  state: TopologyState,
+  terms: Terms & { readonly lost: readonly string[] },
+  stateOf: StateOf,
+): Steps<TopologyState> {
+  const gone = terms.lost.map((name) => deadNamed(state, name, stateOf));
+  const isLeft = (voter: string): boolean => !gone.includes(voter);
+  if (votersOf(state).every((set) => 2 * set.filter(isLeft).length > set.length)) {
+    const why = 'most members that decide about the topology are left';
+    throw new RequestError('MEMBER_ALIVE', `${why}: remove or replace the lost ones, one after the other`);
+  }
+  const { elastic = still, epoch } = state;
+  // Nobody leaves now: there are few enough.
+  const kept = { ...state, epoch: epoch + epochsAhead, elastic: { ...elastic, leaving: [], votersBefore: [] } };
+  return yield* withoutDead(kept, gone, terms, stateOf);
+}
+
+/** @throws RequestError UNKNOWN_MEMBER */
+export function memberNamed({ members }: TopologyState, name: string): TopologyMember {
+  const member = members.find((each) => each.name === name);
+  if (member === undefined) throw new RequestError('UNKNOWN_MEMBER', `there is no member ${name}`);
+  return member;
+}
+
+/** Its id. @throws RequestError UNKNOWN_MEMBER, MEMBER_ALIVE */
+export function deadNamed(state: TopologyState, name: string, stateOf: StateOf): string {
+  const { id } = memberNamed(state, name);
+  if (['alive', 'suspect'].includes(stateOf(id))) {
+    throw new RequestError('MEMBER_ALIVE', `${name} answers: have it leave, or stop it first`);
+  }
+  return id;
+}
+
+/**
+ * Returns the next epoch without members that are down for good.
+ * @param gone ids of these members
+ * @param heir id of a new member that gets their part of the data; default: all others share it
+ * @throws RequestError DATA_LOSS
+ */
+export function* withoutDead(
+  state: TopologyState,
+  gone: readonly string[],
+  { acceptDataLoss = false }: Terms,
+  stateOf: StateOf,
+  heir?: string,
+): Steps<TopologyState> {
+  const { members } = state;
+  const dead = [...members.keys()].filter((member) => gone.includes(members[member]?.id ?? ''));
+  const isAlive = (member: string): boolean => stateOf(member) === 'alive';
+  const to = members.findIndex((member) => member.id === heir);
+  const ring =
+    heir === undefined
+      ? yield* ringWithout(state, dead, isAlive)
+      : state.owners.map((owner) => (dead.includes(owner) ? to : owner));
+  const next = withRing(state, { owners: ring });
+  const ranges = next.elastic.moving.map((range) => ({ range, left: leftOf(range, dead) }));
+  const lost = ranges.flatMap(({ range, left }) => (losesNothing(range, left) ? [] : [range]));
+  if (lost.length > 0 && !acceptDataLoss) throw dataLoss(dead, lost, state);
+  const moving = ranges.map(({ range, left }) => {
+    const places = lost.includes(range) ? leftOf(givenBack(range, dead), dead) : left;
+    return { partition: range.partition, keyspaceId: range.keyspaceId, ...places };
+  });
+  const keyspaces = state.keyspaces.map((keyspace) => ({ ...keyspace, since: next.epoch }));
+  // A pause of other moves does not apply to lost copies.
+  const whole = { ...next, keyspaces, elastic: { ...next.elastic, moving, paused: false } };
+  const rest = withoutMembers(whole, (member) => dead.includes(member));
+  const voters = votersFor(rest, isAlive);
+  // A removed member loses its vote; if need be, a member that is not heard at the moment gets it.
+  const isLeft = voters.every((voter) => !gone.includes(voter));
+  return { ...rest, voters: isLeft ? voters : votersFor(rest, () => true) };
+}
+
+/** Of those that are alive, or of all if these are too few. A keyspace may have more copies than there are members left. */
+function* ringWithout(
+  state: TopologyState,
+  dead: readonly number[],
+  isAlive: (member: string) => boolean,
+): Steps<readonly number[]> {
+  const { elastic = still } = state;
+  const leaving = [...new Set([...elastic.leaving, ...dead])];
+  const staying = state.members.filter((_, member) => !leaving.includes(member));
+  const keyspaces = state.keyspaces.map((one) => ({ ...one, replicas: Math.min(one.replicas, staying.length) }));
+  const spread = elastic.spread.flatMap((each) => {
+    const there = staying.filter(({ dataCentre }) => dataCentre === each.dataCentre).length;
+    return there === 0 ? [] : [{ ...each, copies: Math.min(each.copies, there) }];
+  });
+  const left = { ...state, keyspaces, elastic: { ...elastic, leaving, spread } };
+  const ring = yield* ownersInSteps(left, isAlive);
+  return ring.some((owner) => dead.includes(owner)) ? yield* ownersInSteps(left) : ring;
+}
+
+function leftOf({ owners, step }: Places, dead: readonly number[]): Places {
+  return dead.reduce(withoutMember, { owners, ...(step !== undefined && { step }) });
+}
+
+/** True if the copies that are `left` of a range after a removal still hold all that a majority acknowledged. */
+export function losesNothing(before: Places, left: Places): boolean {
+  return isEnough(before, left) && isEnough(withDropped(before), withDropped(left));
+}
+
+/** Whether those who are left know between them all that a majority acknowledged; it does not matter where none of them goes. */
+function isEnough(before: Places, left: Places): boolean {
+  const places = left.owners.length;
+  const whole = wholeCopies(left);
+  return whole >= wholeCopies(before) || whole > places - majority(places);
+}
+
+/** Until the owners that stay have the records of the dropped copy, they may lack acknowledged writes. So its place counts too. */
+function withDropped(places: Places): Places {
+  const { owners, step } = places;
+  return step?.kind === 'drop' ? { owners: [...owners, step.from ?? vacant] } : places;
+}
+
+/** A member that takes a place gets a whole copy only as long as there is a member to take it from. */
+function wholeCopies({ owners, step }: Places): number {
+  const isTaking = (owner: number): boolean => step?.phase === 'handing-over' && step.to === owner;
+  return owners.filter((owner) => owner !== vacant && !(isTaking(owner) && step?.from === undefined)).length;
+}
+
+/**
+ * An old copy is better than none. So a member gets its place back if the member that took this place is gone. A member whose copy is
+ * dropped gets a place if all owners are gone.
+ */
+function givenBack(places: Places, dead: readonly number[]): Places {
+  const { owners, step } = places;
+  const { kind, from, to = vacant, phase } = step ?? {};
+  if (from === undefined || phase !== 'handing-over') return places;
+  const isGone = (owner: number): boolean => owner === vacant || dead.includes(owner);
+  if (kind === 'drop') return owners.every(isGone) ? { owners: owners.with(0, from) } : places;
+  return dead.includes(to) ? { owners: owners.map((owner) => (owner === to ? from : owner)) } : places;
+}
+
+function dataLoss(
+  dead: readonly number[],
+  lost: readonly MovingRange[],
+  { keyspaces, members }: TopologyState,
+): RequestError {
+  const names = dead.map((member) => members[member]?.name).join(', ');
+  const ranges = keyspaces.flatMap((keyspace) => {
+    const partitions = lost.flatMap(({ partition, keyspaceId }) => (keyspaceId === keyspace.id ? [partition] : []));
+    return partitions.length === 0 ? [] : [`${keyspace.name} (${partitions.join(', ')})`];
+  });
+  const why = `without ${names} too few copies are left of these partitions to know all that was acknowledged`;
+  return new RequestError('DATA_LOSS', `${why}: ${ranges.join('; ')}. Start ${names} again, or accept the loss`);
+}
+
+/**
+ * The same topology without members that own nothing in it. They are remembered as former ones. Members are named by their places in the
+ * list, so those that are left get new numbers wherever they are named.
+ */
+export function withoutMembers(state: TopologyState, isGone: (member: number) => boolean): TopologyState {
+  const { members, owners, elastic = still } = state;
+  const left = members.filter((_, member) => !isGone(member));
+  const numbers = members.map((member) => left.indexOf(member));
+  const renumbered = (member: number): number => numbers[member] ?? vacant;
+  const moved = ({ from, to, ...step }: MoveStep): MoveStep => ({
+    ...step,
+    ...(from !== undefined && { from: renumbered(from) }),
+    ...(to !== undefined && { to: renumbered(to) }),
+  });
+  const { moving, leaving, former, ringBefore } = elastic;
+  const gone = members.filter((_, member) => isGone(member)).map(({ id }) => id);
+  return {
+    ...state,
+    members: left,
+    owners: owners.map(renumbered),
+    elastic: {
+      ...elastic,
+      moving: moving.map((range) => {
+        return { ...range, owners: range.owners.map(renumbered), ...(range.step && { step: moved(range.step) }) };
+      }),
+      leaving: leaving.filter((member) => !isGone(member)).map(renumbered),
+      former: [...former, ...gone].slice(-maxFormer),
+      // Copies do not return to a member that is gone, but to the member that has its part now.
+      ringBefore: ringBefore.map((owner, partition) => renumbered(isGone(owner) ? (owners[partition] ?? 0) : owner)),
+    },
+  };
+}

@@ -1,0 +1,56 @@
+/** Explains why a plan makes no progress. Any member can tell this from the topology and from its view of the other members. */
+import type { MoveStep, MovingRange } from '@kv/wire';
+import { still } from '../../cluster/topology/next-ring.ts';
+import type { PlacedTopology } from '../../cluster/topology/places.ts';
+import { votersOf } from '../../cluster/topology/voters.ts';
+
+/** A plan, or one step of it, counts as stalled after so many milliseconds without progress. */
+export const stalledAfterMs = 30_000;
+
+export interface StallFacts {
+  readonly isUp: (member: string) => boolean;
+  /** Names of the members that have a part in a move and do not answer. */
+  readonly waitingFor: readonly string[];
+  /** Why this member's own part of the range's step fails, if it does. */
+  readonly failureOf: (range: MovingRange) => string | undefined;
+}
+
+/** The first cause that applies. A cause that stops all steps comes before one that stops a single step. */
+export function explainStall(topology: PlacedTopology, facts: StallFacts): string {
+  const { state } = topology;
+  const { elastic = still, members, owners } = state;
+  const { isUp, waitingFor } = facts;
+  const short = votersOf(state).find((voters) => 2 * voters.filter(isUp).length <= voters.length);
+  if (short !== undefined) {
+    const silent = short.filter((voter) => !isUp(voter)).map((voter) => topology.member(voter)?.name ?? voter);
+    return `a majority of the voters must agree on each step, but there is no answer from ${silent.join(', ')}`;
+  }
+  if (waitingFor.length > 0) return `there is no answer from ${waitingFor.join(', ')}: start, replace or remove them`;
+  if (elastic.moving.length > 0) return explainSteps(topology, facts);
+  const [leaver = 0] = elastic.leaving.toSorted((a, b) => Number(owners.includes(b)) - Number(owners.includes(a)));
+  const { id = '', name = '' } = members[leaver] ?? {};
+  if (owners.includes(leaver)) {
+    return `too few members would hold the copies without ${name}: add a server, or lower the number of replicas`;
+  }
+  if (!isUp(id)) return `${name} may still keep hints for other members, and does not answer: start or remove it`;
+  if (state.voters.includes(id)) return `${name} is a voter, and too few other members answer to take its vote`;
+  return `${name} is still handing over the hints that it keeps for other members`;
+}
+
+function explainSteps(topology: PlacedTopology, { isUp, failureOf }: StallFacts): string {
+  const { elastic = still, members } = topology.state;
+  const namesOf = (indexes: readonly number[]): string => indexes.flatMap((at) => members[at]?.name ?? []).join(', ');
+  const steps = elastic.moving.filter((range): range is MovingRange & { step: MoveStep } => range.step !== undefined);
+  const range = steps.find((each) => failureOf(each) !== undefined) ?? steps[0];
+  const silent = members.filter(({ id }) => !isUp(id)).map(({ name }) => name);
+  const failure = range && failureOf(range);
+  if (range === undefined || (failure === undefined && silent.length > 0)) {
+    return `too few owners of the ranges that move can answer: there is no answer from ${silent.join(', ')}`;
+  }
+  const { from, to } = range.step;
+  const takers = namesOf(to === undefined ? range.owners : [to]);
+  const source = from === undefined ? 'the other owners' : namesOf([from]);
+  const what = `partition ${range.partition} of keyspace ${topology.keyspaceById(range.keyspaceId)?.name}`;
+  const cause = failure ?? `if this fails, the event move-stalled in the log of ${takers} has the cause`;
+  return `${what} is still being copied from ${source} to ${takers}: ${cause}`;
+}

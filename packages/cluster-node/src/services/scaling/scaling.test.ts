@@ -1,0 +1,188 @@
+import { setImmediate as turn } from 'node:timers/promises';
+import { decodeFrame } from '@kv/wire';
+import { describe, expect, it } from 'vitest';
+import type { ScalingDecision, ScalingSituation } from '../../base/scaling-ports.ts';
+import { TestCluster } from '../../testing/test-cluster.ts';
+import type { TestMember } from '../../testing/test-member.ts';
+
+/** Wants what a test says, and remembers what it was told, and by whom. */
+class Policy {
+  members = 3;
+  /** Of members that start from now on. */
+  acts = true;
+  asked: { readonly by: string; readonly situation: ScalingSituation }[] = [];
+
+  start(acts: boolean): Promise<TestCluster> {
+    this.acts = acts;
+    const decide =
+      (by: string) =>
+      (situation: ScalingSituation): ScalingDecision => {
+        this.asked.push({ by, situation });
+        return { members: this.members, rule: 'load', because: 'the test wants it' };
+      };
+    const scaling = ({ id }: TestMember) => ({ policy: { decide: decide(id) }, acts: this.acts, loop: () => 0.25 });
+    return TestCluster.start({ turn, scaling });
+  }
+
+  get last(): ScalingSituation | undefined {
+    return this.asked.at(-1)?.situation;
+  }
+}
+
+const scalingOf = ({ members }: TestCluster) => members.map(({ node }) => node?.status().scaling);
+
+describe('how many members there should be', () => {
+  it('is decided by one member, which knows the load of all, and told by each', async () => {
+    const policy = new Policy();
+    const cluster = await policy.start(false);
+    await cluster.elapse(2000);
+    for (let key = 0; key < 30; key += 1) await cluster.put(cluster.members[1]!, `key ${key}`, 'value');
+    await cluster.elapse(2000);
+    expect(new Set(policy.asked.map(({ by }) => by))).toEqual(new Set([cluster.members[0]!.id]));
+    expect(policy.last).toMatchObject({ copies: 3, waitingFor: undefined, loads: [{}, {}, { loop: 0.25, disk: 0 }] });
+    const operations = policy.asked.flatMap(({ situation }) => situation.loads.map((load) => load.operations));
+    expect(Math.max(...operations)).toBeGreaterThan(5);
+    const decision = { acts: false, members: 3, rule: 'load', because: 'the test wants it' };
+    const told = { members: 3, wanted: 3, decidedBy: 'node-1', decision };
+    expect(scalingOf(cluster)).toEqual([told, told, told]);
+    await cluster.close();
+  });
+
+  it('changes nothing unless it is to act', async () => {
+    const policy = new Policy();
+    const cluster = await policy.start(false);
+    policy.members = 5;
+    await cluster.elapse(5000);
+    expect(scalingOf(cluster)[2]).toMatchObject({ wanted: 3, decision: { acts: false, members: 5 } });
+    expect(cluster.members[0]!.node?.topology.epoch).toBe(1);
+    expect(cluster.members[0]!.logged.filter((event) => event === 'autoscaler-decided')).toHaveLength(1);
+    await cluster.close();
+  });
+
+  it('is agreed on, with its reason, until there are so many', async () => {
+    const policy = new Policy();
+    const cluster = await policy.start(true);
+    await cluster.elapse(2000);
+    policy.members = 4;
+    await cluster.elapse(5000);
+    const wanted = { members: 3, wanted: 4, decision: { acts: true, members: 4, because: 'the test wants it' } };
+    expect(scalingOf(cluster)).toMatchObject([wanted, wanted, wanted]);
+    expect(policy.last?.waitingFor).toBe('4 members are wanted, and there are 3');
+    await cluster.addMember();
+    await cluster.elapse(1000);
+    expect(policy.last?.waitingFor).toMatch(/node-4 is|copies move/);
+    await cluster.elapse(30_000);
+    expect(policy.last?.waitingFor).toBeUndefined();
+    expect(cluster.members[0]!.node?.topology.state.elastic).toMatchObject({ wanted: 0, moving: [] });
+    policy.members = 3;
+    await cluster.elapse(3000);
+    expect(scalingOf(cluster)[3]).toMatchObject({ members: 4, wanted: 3 });
+    await cluster.changeMembers(cluster.members[0]!, { kind: 'leave', name: 'node-4' });
+    expect(scalingOf(cluster)[0]).toMatchObject({ members: 3, wanted: 3 });
+    await cluster.close();
+  });
+
+  it('waits while a move of copies is paused, and names this reason', async () => {
+    const policy = new Policy();
+    const cluster = await policy.start(false);
+    await cluster.elapse(1000);
+    await cluster.addMember();
+    const { node } = cluster.members[0]!;
+    const isMoving = (): boolean => (node?.topology.state.elastic?.moving.length ?? 0) > 0;
+    for (let turns = 0; !isMoving() && turns < 100; turns += 1) await cluster.elapse(50);
+    node?.plans.change('pause', 5000, () => undefined);
+    await cluster.elapse(10_000);
+    expect(policy.last?.waitingFor).toBe('the move of copies is paused');
+    await cluster.close();
+  });
+
+  it('stays the one that was decided first where agreeing on it takes long', async () => {
+    const policy = new Policy();
+    const cluster = await policy.start(true);
+    await cluster.elapse(2000);
+    for (const member of cluster.members.slice(1)) {
+      member.intercept = (frame, from) => {
+        const isLate = decodeFrame(frame).message.type === 'topology-accept';
+        cluster.time.set(isLate ? 1500 : 0, () => member.node?.receive(from, frame));
+      };
+    }
+    policy.members = 4;
+    await cluster.elapse(1000);
+    policy.members = 5;
+    await cluster.elapse(5000);
+    expect(scalingOf(cluster)[0]).toMatchObject({ wanted: 4, decision: { members: 4 } });
+    await cluster.close();
+  });
+
+  it('is given up when nobody does anything about it, and decided anew', async () => {
+    const policy = new Policy();
+    const cluster = await policy.start(true);
+    policy.members = 6;
+    await cluster.elapse(5000);
+    policy.members = 3;
+    await cluster.elapse(890_000);
+    expect(scalingOf(cluster)[0]).toMatchObject({ wanted: 6 });
+    const others = cluster.members.slice(1);
+    for (const member of others) {
+      member.intercept = (frame, from) => {
+        if (!decodeFrame(frame).message.type.startsWith('topology-')) member.node?.receive(from, frame);
+      };
+    }
+    await cluster.elapse(30_000);
+    expect(scalingOf(cluster)[0]).toMatchObject({ wanted: 6 });
+    for (const member of others) member.intercept = undefined;
+    await cluster.elapse(10_000);
+    expect(scalingOf(cluster)[0]).toMatchObject({ wanted: 3 });
+    expect(cluster.members[0]!.warned.filter((event) => event === 'autoscaler-not-followed')).toHaveLength(1);
+    await cluster.close();
+  });
+
+  it('is taken back when fewer members would not be enough any more', async () => {
+    const policy = new Policy();
+    const cluster = await policy.start(true);
+    policy.members = 2;
+    await cluster.elapse(5000);
+    expect(scalingOf(cluster)[1]).toMatchObject({ members: 3, wanted: 2 });
+    policy.members = 3;
+    for (let step = 0; step < 500; step += 1) {
+      await cluster.elapse(10);
+      // Whoever starts and stops members never sees a number without its reason.
+      for (const told of scalingOf(cluster)) {
+        if (told?.wanted !== 3) expect(told).toMatchObject({ wanted: 2, decision: { members: 2 } });
+      }
+    }
+    expect(scalingOf(cluster)[1]).toMatchObject({ members: 3, wanted: 3 });
+    await cluster.close();
+  });
+
+  it('is taken back by members that are not to act any more', async () => {
+    const policy = new Policy();
+    const cluster = await policy.start(true);
+    policy.members = 5;
+    await cluster.elapse(5000);
+    expect(scalingOf(cluster)[2]).toMatchObject({ wanted: 5 });
+    policy.acts = false;
+    for (const member of cluster.members) {
+      await cluster.kill(member);
+      await cluster.restart(member);
+    }
+    await cluster.elapse(10_000);
+    expect(scalingOf(cluster)[2]).toMatchObject({ wanted: 3, decision: { acts: false, members: 5 } });
+    await cluster.close();
+  });
+
+  it('waits while a member is down, and is decided by another one if that was the one that did', async () => {
+    const policy = new Policy();
+    const cluster = await policy.start(true);
+    await cluster.elapse(2000);
+    await cluster.kill(cluster.members[0]!);
+    policy.members = 5;
+    await cluster.elapse(20_000);
+    expect(policy.asked.at(-1)).toMatchObject({
+      by: cluster.members[1]!.id,
+      situation: { waitingFor: 'node-1 is down' },
+    });
+    expect(scalingOf(cluster)[2]).toMatchObject({ wanted: 3, decidedBy: 'node-2', decision: { members: 3 } });
+    await cluster.close();
+  });
+});

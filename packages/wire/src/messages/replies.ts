@@ -1,0 +1,46 @@
+/** The type of reply that each request between members gets, unless it is refused with `error`. */
+import type { Message } from './message.ts';
+
+const replyTypes = {
+  'gossip-syn': 'gossip-ack',
+  'replica-write': 'replica-write-reply',
+  'repair-write': 'replica-write-reply',
+  'hint-write': 'replica-write-reply',
+  'replica-read': 'replica-read-reply',
+  'hint-read': 'replica-read-reply',
+  'replica-scan': 'replica-scan-reply',
+  prepare: 'prepare-reply',
+  accept: 'accept-reply',
+  'register-query': 'register-query-reply',
+  'sibling-write': 'sibling-write-reply',
+  change: 'change-reply',
+  'tree-compare': 'tree-compare-reply',
+  'tree-list': 'tree-list-reply',
+  'purge-hints': 'purge-reply',
+  'purge-seal': 'purge-reply',
+  'purge-raise': 'purge-reply',
+  'copy-range': 'copied-range',
+  'hand-over': 'handed-over',
+  'load-told': 'scaling-told',
+  'topology-request': 'topology',
+  'topology-prepare': 'topology-reply',
+  'topology-accept': 'topology-reply',
+  'topology-adopt': 'topology-adopted',
+} as const;
+
+/** A request that gets a reply. */
+export type Question = Extract<Message, { readonly type: keyof typeof replyTypes }>;
+export type AnswerTo<Request extends Question> = Extract<
+  Message,
+  { readonly type: (typeof replyTypes)[Request['type']] }
+>;
+
+const replies: ReadonlySet<string> = new Set(['error', ...Object.values(replyTypes)]);
+
+export function isReply({ type }: Message): boolean {
+  return replies.has(type);
+}
+
+export function replyTypeOf({ type }: Question): Message['type'] {
+  return replyTypes[type];
+}
