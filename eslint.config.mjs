@@ -32,6 +32,7 @@ const depConstraints = [
 
 /** The layers inside a project, lowest first, as folders below `src`. Imports may only point downwards. */
 const layersOf = {
+  'packages/lsm-storage': ['core', 'contract', 'node', 'level'],
   'packages/cluster-node': ['base', 'cluster', 'replica', 'coordinator', 'services', 'node'],
 };
 

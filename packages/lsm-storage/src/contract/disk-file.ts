@@ -3,7 +3,7 @@
  * pages differ. After a power loss every differing page is there, or not, or in part.
  */
 
-import { copyBytes } from '../core/bytes.ts';
+import { copyBytes } from '../core/base/bytes.ts';
 import type { Random } from './random.ts';
 import type { Survival } from './survival.ts';
 

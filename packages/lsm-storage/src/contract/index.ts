@@ -7,7 +7,14 @@
  * @packageDocumentation
  */
 export { codecContract } from './codec-contract.ts';
-export * from './crashable-file-system.ts';
+export {
+  CrashableFileSystem,
+  PowerLossError,
+  type DiskCall,
+  type DiskFate,
+  type DiskObserver,
+  type DiskOperation,
+} from './crashable-file-system.ts';
 export { fileSystemContract } from './file-system-contract.ts';
 export { jobsContract, rehearse } from './jobs-contract.ts';
 export { manifestContract, type ManifestHome } from './manifest-contract.ts';

@@ -1,9 +1,10 @@
 /** What the engine relies on in the runner of its background work. */
 
-import { CorruptionError, StorageError } from '../core/errors.ts';
-import type { CompactionJob, FlushJob, Job, JobResult, RunCut, RunPlan } from '../core/jobs/job.ts';
+import { CorruptionError, StorageError } from '../core/base/errors.ts';
+import type { CompactionJob, FlushJob, Job, JobResult, RunPlan } from '../core/ports/job.ts';
 import type { JobControl, Jobs } from '../core/ports/jobs.ts';
-import { codeOf, withSubject, type SubjectFactory, type TestPrimitives } from './primitives.ts';
+import type { RunCut } from '../core/ports/run-damage.ts';
+import { codeOf, type SubjectFactory, type TestPrimitives, withSubject } from './primitives.ts';
 
 /** What a rehearsed job does, by the number of the run that it plans. */
 const SUCCEED = 1;

@@ -4,12 +4,12 @@
  */
 
 import { describe, expect, it } from 'vitest';
-import { CrashableFileSystem, seededRandom, type Random } from '../contract/index.ts';
+import { CrashableFileSystem, type Random, seededRandom } from '../contract/index.ts';
 import { ZstdCodec } from '../node/index.ts';
 import { soak } from '../testing/soak.ts';
 import { bytes, openOn, text } from '../testing/store.ts';
-import { CorruptionError, StorageError } from './errors.ts';
-import type { StorageOptions } from './options.ts';
+import { CorruptionError, StorageError } from './base/errors.ts';
+import type { StorageOptions } from './options/options.ts';
 import type { StorageEngine } from './storage-engine.ts';
 
 const OPTIONS: StorageOptions = {

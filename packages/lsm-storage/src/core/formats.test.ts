@@ -5,7 +5,7 @@ import { CrashableFileSystem } from '../contract/index.ts';
 import { dump } from '../testing/dump.ts';
 import { LoggedMemtable } from '../testing/log.ts';
 import { bytes } from '../testing/store.ts';
-import { segmentFileName } from './file-names.ts';
+import { segmentFileName } from './io/file-names.ts';
 import { KIND_PUT, KIND_TOMBSTONE } from './memtable/log-entry.ts';
 
 describe('formats', () => {

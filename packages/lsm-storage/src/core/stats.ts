@@ -1,15 +1,15 @@
 /** What the engine tells about itself: a snapshot of its size and state, and what it found when it was opened. */
 
+import { isDiskFull } from './base/errors.ts';
 import type { BlockCache } from './cache/block-cache.ts';
 import type { CommitLog } from './commit-log/commit-log.ts';
 import type { GroupCommit } from './commit-log/group-commit.ts';
 import type { GroupLog } from './commit-log/group-log.ts';
 import { tierShape, tiersOf } from './compaction/tiers.ts';
-import { isDiskFull } from './errors.ts';
-import type { CompactionProgress } from './maintenance/compactor.ts';
+import type { ReadQueue } from './io/read-queue.ts';
 import type { Maintenance } from './maintenance/maintenance.ts';
+import type { CompactionProgress } from './options/compaction-progress.ts';
 import type { RunDescription } from './ports/manifest.ts';
-import type { ReadQueue } from './read/read-queue.ts';
 import type { Store } from './store/store.ts';
 
 export interface StorageStats {
@@ -165,29 +165,4 @@ function spaceAmplification(runs: readonly RunDescription[], valueBytes: number)
 
 function sum(numbers: readonly number[]): number {
   return numbers.reduce((total, number) => total + number, 0);
-}
-
-/** Where a point-in-time recovery stopped. */
-export interface RecoveryStop {
-  readonly file: string;
-  readonly offset: number;
-  readonly what: string;
-}
-
-export interface RecoveryReport {
-  /** The log ended as `close` leaves it (or there was none). */
-  readonly cleanShutdown: boolean;
-  readonly segments: number;
-  /** Frames and entries put back into the memtable, and frames that were already in runs. */
-  readonly framesReplayed: number;
-  readonly entriesReplayed: number;
-  readonly framesSkipped: number;
-  /** Bytes of a torn tail cut off from the last segment. */
-  readonly bytesTruncated: number;
-  /** Only after `recovery: 'point-in-time'` met damage: acknowledged writes behind this place are lost here. */
-  readonly stoppedAt: RecoveryStop | undefined;
-  /** Files that keep what a point-in-time recovery set aside: of the log, and runs that the manifest does not name. */
-  readonly lostFiles: readonly string[];
-  /** Files of unfinished flushes and compactions that were removed. */
-  readonly orphansRemoved: number;
 }

@@ -4,11 +4,11 @@ import { CrashableFileSystem } from '../contract/index.ts';
 import { HeldSyncs } from '../testing/held-syncs.ts';
 import { ManualClock } from '../testing/manual-clock.ts';
 import { bytes, codeOf, contentsOf, isSettled, openOn, text, turns, valueAt } from '../testing/store.ts';
-import type { Decide, Offered } from './entry.ts';
-import { StorageError } from './errors.ts';
-import type { CompactionProgress } from './maintenance/compactor.ts';
+import { StorageError } from './base/errors.ts';
+import type { Decide, Offered } from './entries/entry.ts';
+import type { CompactionProgress } from './options/compaction-progress.ts';
 import type { StorageEngine } from './storage-engine.ts';
-import type { BatchOperation } from './write.ts';
+import type { BatchOperation } from './write/write.ts';
 
 const KEY = bytes('key');
 const NONE = new Uint8Array(0);

@@ -6,39 +6,40 @@
  * merged. A read asks the memtables, then the runs from the newest to the oldest.
  */
 
-import { allSteps } from './all-steps.ts';
+import { allSteps } from './base/all-steps.ts';
+import { StorageError } from './base/errors.ts';
 import { BlockCache } from './cache/block-cache.ts';
-import { Checkpoints, type Checkpoint, type CheckpointOptions } from './care/checkpoints.ts';
-import { KeptLog } from './care/kept-log.ts';
-import { cutOut, lossOf, type Loss } from './care/losses.ts';
-import { verifyStore, type CareDependencies, type VerifyOptions, type VerifyReport } from './care/verify.ts';
+import { type Checkpoint, type CheckpointOptions, Checkpoints } from './checkpoint/checkpoints.ts';
+import { KeptLog } from './checkpoint/kept-log.ts';
 import type { CommitLog } from './commit-log/commit-log.ts';
 import { GROUP_BYTES } from './commit-log/frame.ts';
 import { GroupCommit } from './commit-log/group-commit.ts';
 import { GroupLog } from './commit-log/group-log.ts';
-import type { Applied, Decide, Offered } from './entry.ts';
-import { StorageError } from './errors.ts';
-import { LOCK_FILE } from './file-names.ts';
+import type { Applied, Decide, Offered } from './entries/entry.ts';
+import { LOCK_FILE } from './io/file-names.ts';
+import { ReadQueue } from './io/read-queue.ts';
+import { ReadsUnderWay } from './io/reads-under-way.ts';
 import { Maintenance } from './maintenance/maintenance.ts';
 import { Reserve } from './maintenance/reserve.ts';
 import type { Memtable } from './memtable/memtable.ts';
 import { SlabPool } from './memtable/slab-pool.ts';
-import { resolveOptions, type ResolvedOptions, type StorageOptions } from './options.ts';
+import { type ResolvedOptions, resolveOptions, type StorageOptions } from './options/options.ts';
 import { monotonicMsOf, type StorageClock } from './ports/clock.ts';
 import type { FileLock } from './ports/file-system.ts';
 import { inlineJobs } from './ports/jobs.ts';
-import { ReadQueue } from './read/read-queue.ts';
-import { ReadsUnderWay } from './read/reads-under-way.ts';
+import type { StoragePorts } from './ports/storage-ports.ts';
 import { Snapshot } from './read/snapshot.ts';
 import { StoreReads } from './read/store-reads.ts';
 import { recover, type RecoveredStore } from './recovery/recover.ts';
-import { statsOf, type RecoveryReport, type StorageStats } from './stats.ts';
-import type { StoragePorts } from './storage-ports.ts';
-import type { Store } from './store/store.ts';
+import type { RecoveryReport } from './recovery/recovery-report.ts';
+import { cutOut, type Loss, lossOf } from './repair/losses.ts';
+import { type VerifyDependencies, type VerifyOptions, type VerifyReport, verifyStore } from './repair/verify.ts';
+import { statsOf, type StorageStats } from './stats.ts';
 import type { StoreVersion } from './store/store-version.ts';
-import { StoreWriter, type ApplyOptions } from './store-writer.ts';
-import { ValuePacker } from './value-packer.ts';
-import { checkRange, type BatchOperation, type PutOptions } from './write.ts';
+import type { Store } from './store/store.ts';
+import { type ApplyOptions, StoreWriter } from './write/store-writer.ts';
+import { ValuePacker } from './write/value-packer.ts';
+import { type BatchOperation, checkRange, type PutOptions } from './write/write.ts';
 
 export class StorageEngine extends StoreReads {
   /** What was found and done at opening. */
@@ -59,7 +60,7 @@ export class StorageEngine extends StoreReads {
   readonly #groupLog: GroupLog;
   readonly #commits: GroupCommit;
   readonly #maintenance: Maintenance;
-  readonly #care: CareDependencies;
+  readonly #verifying: VerifyDependencies;
   readonly #checkpoints: Checkpoints;
   #closing: Promise<void> | undefined;
 
@@ -80,7 +81,14 @@ export class StorageEngine extends StoreReads {
     const reader = readQueue.reader({ background: true });
     this.#maintenance = new Maintenance({ ...ports, store, log, commits, reader }, options, opened.reserve);
     const { underWay } = this;
-    this.#care = { ...ports, store, log, underWay, readOnly: options.readOnly, assertOpen: () => this.assertOpen() };
+    this.#verifying = {
+      ...ports,
+      store,
+      log,
+      underWay,
+      readOnly: options.readOnly,
+      assertOpen: () => this.assertOpen(),
+    };
     this.#checkpoints = new Checkpoints({
       ...ports,
       store,
@@ -240,7 +248,7 @@ export class StorageEngine extends StoreReads {
   /** Reads the whole store and checks all of it; see {@link VerifyReport}. Writes and reads go on meanwhile. */
   async verify(options: VerifyOptions = {}): Promise<VerifyReport> {
     this.assertOpen();
-    return verifyStore(this.#care, options);
+    return verifyStore(this.#verifying, options);
   }
 
   /**
@@ -251,7 +259,7 @@ export class StorageEngine extends StoreReads {
    */
   async lossOf(file: string, options: VerifyOptions = {}): Promise<Loss> {
     this.assertOpen();
-    return lossOf(this.#care, file, options);
+    return lossOf(this.#verifying, file, options);
   }
 
   /**

@@ -3,8 +3,8 @@ import { CrashableFileSystem, type DiskCall } from '../contract/index.ts';
 import { HeldSyncs } from '../testing/held-syncs.ts';
 import { ManualClock } from '../testing/manual-clock.ts';
 import { bytes, codeOf, contentsOf, isSettled, openOn, turns, valueAt } from '../testing/store.ts';
-import { StorageError } from './errors.ts';
-import type { Job, JobResult } from './jobs/job.ts';
+import { StorageError } from './base/errors.ts';
+import type { Job, JobResult } from './ports/job.ts';
 import type { JobControl, Jobs } from './ports/jobs.ts';
 import type { StorageEngine } from './storage-engine.ts';
 

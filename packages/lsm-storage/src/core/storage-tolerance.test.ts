@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../contract/index.ts';
 import { bytes, contentsOf, openOn } from '../testing/store.ts';
 import { wrapFileSystem } from '../testing/wrapped-file-system.ts';
-import { StorageError } from './errors.ts';
+import { StorageError } from './base/errors.ts';
 import type { FileSystem } from './ports/file-system.ts';
 import type { StorageEngine } from './storage-engine.ts';
 

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { compareBytes } from '../core/bytes.ts';
+import { compareBytes } from '../core/base/bytes.ts';
+import { keyAfter } from '../core/entries/key-ranges.ts';
 import { MAX_KEY_BYTES } from '../core/index.ts';
-import { keyAfter } from '../core/key-ranges.ts';
-import { keyRangeOf, type Bounds } from './data.ts';
+import { type Bounds, keyRangeOf } from './data.ts';
 
 const key = fc.uint8Array({ maxLength: 3, min: 0 }).map((bytes) => bytes.map((byte) => [0, 1, 0xff][byte % 3] ?? 0));
 const bounds = fc.record({ gt: key, gte: key, lt: key, lte: key }, { requiredKeys: [] });

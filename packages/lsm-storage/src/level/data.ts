@@ -1,8 +1,8 @@
 /** Keys, values and bounds as Level hands them over, and as the engine has them. */
 
+import { compareBytes } from '../core/base/bytes.ts';
+import { keyAfter } from '../core/entries/key-ranges.ts';
 import type { KeyRange, ScanRange } from '../core/index.ts';
-import { compareBytes } from '../core/bytes.ts';
-import { keyAfter } from '../core/key-ranges.ts';
 
 /** How Level wants data: a string, a `Buffer`, or a plain `Uint8Array`. */
 export type DataFormat = 'utf8' | 'buffer' | 'view';

@@ -7,7 +7,8 @@
  * many bytes.
  */
 
-import { copyBytes } from '../core/bytes.ts';
+import { copyBytes } from '../core/base/bytes.ts';
+import { coversKey } from '../core/entries/key-ranges.ts';
 import type {
   IteratorOptions,
   KeyedEntry,
@@ -16,9 +17,8 @@ import type {
   StorageEngine,
   StorageIterator,
 } from '../core/index.ts';
-import { coversKey } from '../core/key-ranges.ts';
-import { nextTurn } from '../node/timers.ts';
-import { bytesOf, keyRangeOf, scanRangeOf, type Bounds, type Data } from './data.ts';
+import { nextTurn } from '../node/system/timers.ts';
+import { type Bounds, bytesOf, type Data, keyRangeOf, scanRangeOf } from './data.ts';
 import { LevelError, levelError, throwLevelError } from './level-error.ts';
 import type { LevelSnapshot } from './level-snapshot.ts';
 

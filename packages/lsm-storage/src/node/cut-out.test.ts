@@ -1,11 +1,11 @@
 /** Damage on a real disk is cut out by a worker thread. */
 
-import { open, readFile, readdir, stat } from 'node:fs/promises';
+import { open, readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { CARE_OPTIONS, writeRound } from '../testing/care.ts';
+import { coversKey } from '../core/entries/key-ranges.ts';
+import { FILLED_OPTIONS, writeRound } from '../testing/filled-store.ts';
 import { bytes, contentsOf } from '../testing/store.ts';
-import { coversKey } from '../core/key-ranges.ts';
 import { openStorage } from './open-storage.ts';
 import { temporaryDirectory } from './testing/temporary-directory.ts';
 
@@ -22,7 +22,7 @@ describe('cutting damage out on a disk', { timeout: 60_000 }, () => {
   it('goes on worker threads, and says there too what it met beside the loss', async () => {
     await using directory = await temporaryDirectory();
     const contents = new Map<string, string>();
-    const engine = await openStorage(directory.path, CARE_OPTIONS);
+    const engine = await openStorage(directory.path, FILLED_OPTIONS);
     for (let round = 0; round < 3; round++) {
       await writeRound(engine, round, contents);
       await engine.flush();
@@ -66,7 +66,7 @@ describe('cutting damage out on a disk', { timeout: 60_000 }, () => {
     }
     await engine.close();
 
-    const again = await openStorage(directory.path, CARE_OPTIONS);
+    const again = await openStorage(directory.path, FILLED_OPTIONS);
     expect(contentsOf(again)).toEqual(left);
     await again.close();
   });

@@ -8,15 +8,16 @@
  * @packageDocumentation
  */
 export * from '../core/index.ts';
-export { openManifestFile } from './manifest-file.ts';
-export { openManifestImage } from './manifest-image.ts';
+export { openManifestFile } from './sqlite/manifest-file.ts';
+export { openManifestImage } from './sqlite/manifest-image.ts';
 export { NodeFileSystem } from './node-file-system.ts';
 export { openStorage, systemClock, type OpenStorageOptions } from './open-storage.ts';
-export { readLog, repairStorage, type ReadLogOptions, type RepairStorageOptions } from './care.ts';
-export { SqliteManifest } from './sqlite-manifest.ts';
-export type { SqliteDatabase, SqliteManifestOptions, SqliteStatement } from './sqlite-manifest.ts';
+export { repairStorage, type RepairStorageOptions } from './repair-storage.ts';
+export { readLog, type ReadLogOptions } from './read-log.ts';
+export { SqliteManifest } from './sqlite/sqlite-manifest.ts';
+export type { SqliteDatabase, SqliteManifestOptions, SqliteStatement } from './sqlite/sqlite-manifest.ts';
 export { allocateValue } from './value-memory.ts';
 export { WorkerJobs, type WorkerJobsOptions } from './worker-jobs.ts';
 export { openManifestOnWorker } from './worker-manifest.ts';
 export { ZstdCodec } from './zstd-codec.ts';
-export { diskSpaceOf } from './disk-space.ts';
+export { diskSpaceOf } from './system/disk-space.ts';

@@ -1,6 +1,6 @@
 /** What the engine's thread and a worker thread say to each other, and how results change hands without being copied. */
 
-import type { Job, JobResult } from '../core/jobs/job.ts';
+import type { Job, JobResult } from '../core/ports/job.ts';
 import type { AddedRun, RunPage } from '../core/ports/manifest.ts';
 import type { ThreadError } from './thread-errors.ts';
 

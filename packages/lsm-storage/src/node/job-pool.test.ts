@@ -1,9 +1,9 @@
 import { afterAll, describe, expect, it } from 'vitest';
-import type { Job, JobResult } from '../core/jobs/job.ts';
+import type { Job, JobResult } from '../core/ports/job.ts';
 import { codeOf } from '../testing/store.ts';
 import { CANCELLED, type JobRequest } from './job-messages.ts';
 import { JobPool, MOST_OF_A_KIND } from './job-pool.ts';
-import { CONFESS, LAST_UNTIL_CANCELLED, SUCCEED, rehearsal } from './testing/rehearsals.ts';
+import { CONFESS, LAST_UNTIL_CANCELLED, rehearsal, SUCCEED } from './testing/rehearsals.ts';
 
 const IDLE_MS = 300;
 const pool = new JobPool(new URL('./testing/rehearsing-worker.ts', import.meta.url), IDLE_MS);

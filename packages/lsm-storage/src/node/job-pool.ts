@@ -6,12 +6,12 @@
 import { availableParallelism } from 'node:os';
 import { pathToFileURL } from 'node:url';
 import type { ResourceLimits, WorkerOptions } from 'node:worker_threads';
-import { StorageError } from '../core/errors.ts';
-import type { Job, JobResult } from '../core/jobs/job.ts';
+import { StorageError } from '../core/base/errors.ts';
+import type { Job, JobResult } from '../core/ports/job.ts';
 import type { JobRequest } from './job-messages.ts';
 import { JobThread } from './job-thread.ts';
 import { requireOf } from './package-files.ts';
-import { clearTimeout, setTimeout } from './timers.ts';
+import { clearTimeout, setTimeout } from './system/timers.ts';
 
 /**
  * Threads that flush, and as many that compact, so that no flush waits for a compaction. More than there are processors,

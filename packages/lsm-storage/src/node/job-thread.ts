@@ -1,8 +1,8 @@
 /** One worker thread, which carries out one job at a time and keeps the process alive only while it does. */
 
 import { Worker, type WorkerOptions } from 'node:worker_threads';
-import { StorageError } from '../core/errors.ts';
-import type { JobResult } from '../core/jobs/job.ts';
+import { StorageError } from '../core/base/errors.ts';
+import type { JobResult } from '../core/ports/job.ts';
 import type { JobReply, JobRequest } from './job-messages.ts';
 import { unpackError } from './thread-errors.ts';
 

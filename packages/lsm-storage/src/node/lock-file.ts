@@ -4,14 +4,14 @@
  */
 
 import { ftruncateSync, readFileSync, writeSync } from 'node:fs';
-import { constants, open, stat, type FileHandle } from 'node:fs/promises';
+import { constants, type FileHandle, open, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
-import { StorageError } from '../core/errors.ts';
-import { MANIFEST_FILE } from '../core/file-names.ts';
+import { StorageError } from '../core/base/errors.ts';
 import type { FileLock } from '../core/index.ts';
-import { errnoOf, fileError } from './file-errors.ts';
+import { MANIFEST_FILE } from '../core/io/file-names.ts';
 import { systemLock, type SystemLock } from './system-lock.ts';
+import { errnoOf, fileError } from './system/file-errors.ts';
 
 /** Node closes a handle that nobody refers to, and those of a worker thread when that ends. */
 const held: Set<FileHandle> = new Set();

@@ -1,7 +1,7 @@
 import { constants } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { fileError } from './file-errors.ts';
+import { fileError } from './system/file-errors.ts';
 import { runScript } from './testing/child-process.ts';
 import { faultyEnvironment, whyNoFaultyDisk, writeEmptyPlan } from './testing/faulty-disk.ts';
 import { temporaryDirectory } from './testing/temporary-directory.ts';

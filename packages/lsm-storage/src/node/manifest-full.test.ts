@@ -3,8 +3,8 @@
 import Database from 'better-sqlite3';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { makeDurable } from './manifest-file.ts';
-import { SqliteManifest } from './sqlite-manifest.ts';
+import { makeDurable } from './sqlite/manifest-file.ts';
+import { SqliteManifest } from './sqlite/sqlite-manifest.ts';
 import { edit } from './testing/manifest-edit.ts';
 import { temporaryDirectory } from './testing/temporary-directory.ts';
 

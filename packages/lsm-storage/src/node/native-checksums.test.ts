@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os';
 import { crc32 as native } from 'node:zlib';
 import { expect, it } from 'vitest';
-import { accelerateCrc32, crc32 } from '../core/checksum.ts';
+import { accelerateCrc32, crc32 } from '../core/base/checksum.ts';
 import { NodeFileSystem } from './node-file-system.ts';
 
 it("a store on Node's files uses Node's native checksums, however it is opened", () => {

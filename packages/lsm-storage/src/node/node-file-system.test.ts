@@ -1,12 +1,12 @@
 import { existsSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { fileSystemContract, type Subject } from '../contract/index.ts';
-import type { FileSystem } from '../core/index.ts';
 import { codeOf } from '../contract/primitives.ts';
-import { fileError } from './file-errors.ts';
-import { syncDirectory } from './make-directory.ts';
-import { temporaryDirectory } from './testing/temporary-directory.ts';
+import type { FileSystem } from '../core/index.ts';
 import { NodeFileSystem } from './node-file-system.ts';
+import { fileError } from './system/file-errors.ts';
+import { syncDirectory } from './system/make-directory.ts';
+import { temporaryDirectory } from './testing/temporary-directory.ts';
 
 const inTemporaryDirectory = (blocking: boolean) => async (): Promise<Subject<FileSystem>> => {
   const directory = await temporaryDirectory();

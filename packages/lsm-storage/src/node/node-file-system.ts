@@ -2,15 +2,15 @@
 
 import { resolve, sep } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { accelerateCrc32 } from '../core/checksum.ts';
-import { StorageError } from '../core/errors.ts';
+import { accelerateCrc32 } from '../core/base/checksum.ts';
+import { StorageError } from '../core/base/errors.ts';
 import type { FileLock, FileSystem, OpenMode, StorageFile } from '../core/index.ts';
-import { blockingCalls, pooledCalls, type FileCalls } from './file-calls.ts';
-import { errnoOf, fileError, ignoreUnsupported } from './file-errors.ts';
-import { linkOrCopy } from './link-or-copy.ts';
 import { acquireLockFile, type HeldLock } from './lock-file.ts';
-import { NodeFile } from './node-file.ts';
-import { KeptDescriptor, OpenFiles } from './open-files.ts';
+import { blockingCalls, type FileCalls, pooledCalls } from './system/file-calls.ts';
+import { errnoOf, fileError, ignoreUnsupported } from './system/file-errors.ts';
+import { linkOrCopy } from './system/link-or-copy.ts';
+import { NodeFile } from './system/node-file.ts';
+import { KeptDescriptor, OpenFiles } from './system/open-files.ts';
 
 const FLAGS = { create: 'wx+', modify: 'r+' } as const;
 

@@ -5,9 +5,9 @@
  */
 
 import { StorageEngine, StorageError, type StorageOptions, type StoragePorts } from '../core/index.ts';
-import { openManifestSnapshot } from './manifest-snapshot.ts';
 import { NodeFileSystem } from './node-file-system.ts';
-import { OpenFiles } from './open-files.ts';
+import { openManifestSnapshot } from './sqlite/manifest-snapshot.ts';
+import { OpenFiles } from './system/open-files.ts';
 
 const MOST_ATTEMPTS = 10;
 

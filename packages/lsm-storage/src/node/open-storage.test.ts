@@ -1,4 +1,4 @@
-import { spawn, type ChildProcess } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cp, readdir, rename, rm } from 'node:fs/promises';
 import { createRequire } from 'node:module';
@@ -6,14 +6,14 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { pathToFileURL } from 'node:url';
 import { Worker } from 'node:worker_threads';
-import Database from 'better-sqlite3';
 import { describe, expect, it, vi } from 'vitest';
+import Database from 'better-sqlite3';
 import type { CompactionProgress } from '../core/index.ts';
 import { bytes, codeOf, contentsOf, text } from '../testing/store.ts';
+import { openStorage } from './open-storage.ts';
+import { repairStorage } from './repair-storage.ts';
 import { runScript } from './testing/child-process.ts';
 import { temporaryDirectory } from './testing/temporary-directory.ts';
-import { openStorage } from './open-storage.ts';
-import { repairStorage } from './care.ts';
 
 const WRITER = join(import.meta.dirname, 'testing/writing-process.ts');
 

@@ -2,15 +2,23 @@
 
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { MANIFEST_FILE } from '../core/file-names.ts';
-import { StorageEngine, StorageError, accelerateAllocation, inlineJobs } from '../core/index.ts';
-import type { Jobs, StorageClock, StorageOptions, StoragePorts } from '../core/index.ts';
+import {
+  accelerateAllocation,
+  inlineJobs,
+  type Jobs,
+  type StorageClock,
+  StorageEngine,
+  StorageError,
+  type StorageOptions,
+  type StoragePorts,
+} from '../core/index.ts';
+import { MANIFEST_FILE } from '../core/io/file-names.ts';
 import { codecOf, type Compression } from './compression.ts';
-import { makeDirectory } from './make-directory.ts';
-import { openManifestFile } from './manifest-file.ts';
 import { NodeFileSystem } from './node-file-system.ts';
 import { openForReading } from './open-for-reading.ts';
-import { pause } from './timers.ts';
+import { openManifestFile } from './sqlite/manifest-file.ts';
+import { makeDirectory } from './system/make-directory.ts';
+import { pause } from './system/timers.ts';
 import { allocateValue } from './value-memory.ts';
 import { WorkerJobs } from './worker-jobs.ts';
 

@@ -4,10 +4,10 @@
  */
 
 import { existsSync } from 'node:fs';
-import nodeModule from 'node:module';
 import { dirname, isAbsolute, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { StorageError } from '../core/errors.ts';
+import nodeModule from 'node:module';
+import { StorageError } from '../core/base/errors.ts';
 
 const PACKAGE = '@kv/lsm-storage';
 /** The version in package.json, which a bundle does not contain. */

@@ -6,11 +6,11 @@
 
 import { parentPort } from 'node:worker_threads';
 import { CHUNK_BYTES } from '../core/commit-log/segment-reader.ts';
+import { pacer } from '../core/io/pacer.ts';
 import type { JobPorts } from '../core/jobs/flush.ts';
-import type { Job, JobResult } from '../core/jobs/job.ts';
-import { pacer } from '../core/maintenance/pacer.ts';
 import { SlabPool } from '../core/memtable/slab-pool.ts';
-import { noCodec, type Codec } from '../core/ports/codec.ts';
+import { type Codec, noCodec } from '../core/ports/codec.ts';
+import type { Job, JobResult } from '../core/ports/job.ts';
 import type { JobProgress } from '../core/ports/jobs.ts';
 import { CANCELLED, handover, type JobReply, type JobRequest, type WorkerSettings } from './job-messages.ts';
 import { NodeFileSystem } from './node-file-system.ts';

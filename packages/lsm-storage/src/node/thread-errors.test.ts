@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { CorruptionError, StorageError } from '../core/errors.ts';
+import { CorruptionError, StorageError } from '../core/base/errors.ts';
 import { packError, unpackError } from './thread-errors.ts';
 
 /** As a message to another thread arrives there. */

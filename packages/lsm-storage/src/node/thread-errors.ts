@@ -3,7 +3,7 @@
  * callers decide by: the class, the code, the place of damage, and the errors underneath.
  */
 
-import { CorruptionError, StorageError, type StorageErrorCode } from '../core/errors.ts';
+import { CorruptionError, StorageError, type StorageErrorCode } from '../core/base/errors.ts';
 
 export type ThreadError = (
   | { readonly type: 'corruption'; readonly file: string; readonly offset: number; readonly what: string }

@@ -5,13 +5,13 @@
 
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { StorageError } from '../core/errors.ts';
-import type { Job, JobResult } from '../core/jobs/job.ts';
+import { StorageError } from '../core/base/errors.ts';
+import type { Job, JobResult } from '../core/ports/job.ts';
 import type { JobControl, Jobs } from '../core/ports/jobs.ts';
 import { CANCELLED, type WorkerSettings } from './job-messages.ts';
 import { JobPool } from './job-pool.ts';
 import { workerEntry } from './package-files.ts';
-import { clearInterval, setInterval } from './timers.ts';
+import { clearInterval, setInterval } from './system/timers.ts';
 
 export interface WorkerJobsOptions extends WorkerSettings {
   /** The file that a thread begins with, for tests; default: the one that carries jobs out. */

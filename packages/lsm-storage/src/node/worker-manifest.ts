@@ -5,13 +5,13 @@
 
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { MessageChannel, receiveMessageOnPort, Worker, type MessagePort } from 'node:worker_threads';
-import { StorageError } from '../core/errors.ts';
+import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads';
+import { StorageError } from '../core/base/errors.ts';
 import type { Manifest, ManifestEdit, ManifestState, Opening, RunPage } from '../core/index.ts';
 import { loaderOptions } from './job-pool.ts';
-import { openManifestFile } from './manifest-file.ts';
 import type { ManifestCall, ManifestMethod, ManifestReply, OpenManifest } from './manifest-messages.ts';
 import { workerEntry } from './package-files.ts';
+import { openManifestFile } from './sqlite/manifest-file.ts';
 import { unpackError } from './thread-errors.ts';
 
 /** A blocked caller cannot hear that the thread has crashed, so it gives up after so long. */

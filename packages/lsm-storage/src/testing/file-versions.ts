@@ -1,7 +1,7 @@
 /** Files of another format version than this engine writes, as that version would have written them. */
 
 import type { CrashableFileSystem } from '../contract/index.ts';
-import { crc32 } from '../core/checksum.ts';
+import { crc32 } from '../core/base/checksum.ts';
 
 /** Gives a file's header another version and the checksum that goes with it. */
 export function giveVersion(disk: CrashableFileSystem, path: string, version: number): void {

@@ -1,7 +1,7 @@
 /** What a store has by its log alone, as it is kept for somebody from the first write on. */
 
-import { noCodec, readLogFiles, type FileSystem, type StorageEngine } from '../core/index.ts';
-import { subdirectory } from '../core/care/subdirectory.ts';
+import { subdirectory } from '../core/checkpoint/subdirectory.ts';
+import { type FileSystem, noCodec, readLogFiles, type StorageEngine } from '../core/index.ts';
 import { carryOut } from './carry-out.ts';
 
 export async function keptContents(

@@ -5,10 +5,10 @@
 
 import { expect } from 'vitest';
 import { CrashableFileSystem } from '../contract/index.ts';
+import { coversKey } from '../core/entries/key-ranges.ts';
 import type { KeyRange, StorageEngine, StorageOptions } from '../core/index.ts';
-import { coversKey } from '../core/key-ranges.ts';
-import { CARE_OPTIONS, filesOf } from './care.ts';
-import { bytes, openOn, text, type StoreOverrides } from './store.ts';
+import { filesOf, FILLED_OPTIONS } from './filled-store.ts';
+import { bytes, openOn, type StoreOverrides, text } from './store.ts';
 
 type Layer = ReadonlyMap<string, string | undefined>;
 
@@ -70,7 +70,7 @@ async function write(engine: StorageEngine, layer: Iterable<readonly [string, st
 /** `oldest`: nothing lies under the middle layer. */
 export async function layeredStore(oldest = false): Promise<Layers> {
   const disk = new CrashableFileSystem();
-  const engine = await openOn(disk, CARE_OPTIONS);
+  const engine = await openOn(disk, FILLED_OPTIONS);
   const lower = oldest ? new Map<string, string>() : lowerLayer();
   const middle = middleLayer();
   if (!oldest) {
@@ -106,7 +106,7 @@ export async function openLayers(
   options: StorageOptions = {},
 ): Promise<{ disk: CrashableFileSystem; engine: StorageEngine }> {
   const clone = disk.clone();
-  return { disk: clone, engine: await openOn(clone, { ...CARE_OPTIONS, ...options }, overrides) };
+  return { disk: clone, engine: await openOn(clone, { ...FILLED_OPTIONS, ...options }, overrides) };
 }
 
 /** What must be read once these ranges were lost of the middle layer: of their keys, what the upper layer has. */

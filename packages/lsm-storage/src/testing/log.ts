@@ -1,9 +1,9 @@
 /** A commit log and the memtable that is logged in it, without an engine around them. */
 
-import type { FileSystem } from '../core/index.ts';
 import { CommitLog } from '../core/commit-log/commit-log.ts';
 import { FRAME_HEADER_BYTES } from '../core/commit-log/frame.ts';
-import { hashKey } from '../core/key-hash.ts';
+import { hashKey } from '../core/entries/key-hash.ts';
+import type { FileSystem } from '../core/index.ts';
 import { KIND_PUT, KIND_TOMBSTONE } from '../core/memtable/log-entry.ts';
 import { Memtable } from '../core/memtable/memtable.ts';
 import { SlabPool } from '../core/memtable/slab-pool.ts';

@@ -2,16 +2,16 @@
 
 import type { CrashableFileSystem } from '../contract/index.ts';
 import { BlockCache } from '../core/cache/block-cache.ts';
-import { hashKey } from '../core/key-hash.ts';
-import type { RunPlan } from '../core/jobs/job.ts';
-import { noCodec, type Codec } from '../core/ports/codec.ts';
+import { hashKey } from '../core/entries/key-hash.ts';
+import { BytesPart, type FoundEntry, type KeyRange, type RunEntry } from '../core/entries/versioned-entry.ts';
+import { type Codec, noCodec } from '../core/ports/codec.ts';
+import type { RunPlan } from '../core/ports/job.ts';
 import type { AddedRun } from '../core/ports/manifest.ts';
 import { writeRun } from '../core/sorted-run/run-writer.ts';
 import { SortedRun } from '../core/sorted-run/sorted-run.ts';
 import { ValueFile } from '../core/value-file/value-file.ts';
-import { BytesPart, type FoundEntry, type KeyRange, type RunEntry } from '../core/versioned-entry.ts';
-import { openManifestImage } from '../node/manifest-image.ts';
-import type { SqliteManifest } from '../node/sqlite-manifest.ts';
+import { openManifestImage } from '../node/sqlite/manifest-image.ts';
+import type { SqliteManifest } from '../node/sqlite/sqlite-manifest.ts';
 import { bytes, text } from './store.ts';
 
 export const PLAN: RunPlan = {

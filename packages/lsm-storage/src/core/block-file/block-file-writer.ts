@@ -3,13 +3,13 @@
  * file is created by the first write, so that a file to which nothing was appended never exists.
  */
 
-import { ByteWriter } from '../byte-writer.ts';
-import { encodeFileHeader } from '../file-header.ts';
+import { ByteWriter } from '../base/byte-writer.ts';
+import type { BlockPointer, StoredBytes } from '../entries/versioned-entry.ts';
+import { encodeFileHeader } from '../io/file-header.ts';
 import type { Codec } from '../ports/codec.ts';
 import type { FileSystem, StorageFile } from '../ports/file-system.ts';
-import type { BlockPointer } from '../versioned-entry.ts';
 import type { BlockFileName, RecordedFile } from './block-file.ts';
-import { blockHeader, storedBytes, type BlockKind, type StoredBytes } from './block.ts';
+import { blockHeader, type BlockKind, storedBytes } from './block.ts';
 import { encodeFooter, footerChecksum } from './file-footer.ts';
 
 /** Bytes gathered for one write: enough to be worth a call, and not so many that encoding them holds up other work. */

@@ -2,13 +2,13 @@ import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
 import { ZstdCodec } from '../../node/zstd-codec.ts';
 import { codeOf } from '../../testing/store.ts';
-import { CorruptionError } from '../errors.ts';
+import { CorruptionError } from '../base/errors.ts';
+import type { BlockPointer } from '../entries/versioned-entry.ts';
 import { noCodec } from '../ports/codec.ts';
-import type { BlockPointer } from '../versioned-entry.ts';
-import { openBlock, storedBytesOf } from './block.ts';
-import { BlockFile, type BlockFileName, type RecordedFile } from './block-file.ts';
 import { BlockFileWriter } from './block-file-writer.ts';
+import { BlockFile, type BlockFileName, type RecordedFile } from './block-file.ts';
 import { BlockWalk, type WalkOptions } from './block-walk.ts';
+import { openBlock, storedBytesOf } from './block.ts';
 import { footerBytes } from './file-footer.ts';
 
 const NAME: BlockFileName = { path: 'file', kind: 'kv-run', number: 5, footerNumbers: 2 };

@@ -1,12 +1,12 @@
 /** The reading side of a block file: file header, blocks one behind the other, footer. Sorted runs and value files. */
 
-import { CorruptionError } from '../errors.ts';
-import { FILE_HEADER_BYTES, checkFileHeader, type FileKind } from '../file-header.ts';
+import { CorruptionError } from '../base/errors.ts';
+import type { BlockPointer } from '../entries/versioned-entry.ts';
+import { checkFileHeader, FILE_HEADER_BYTES, type FileKind } from '../io/file-header.ts';
+import { type DiskReader, unqueued } from '../io/read-queue.ts';
 import type { FileSystem, StorageFile } from '../ports/file-system.ts';
-import { unqueued, type DiskReader } from '../read/read-queue.ts';
-import type { BlockPointer } from '../versioned-entry.ts';
 import type { BlockWindow } from './block-window.ts';
-import { BLOCK_HEADER_BYTES, checkBlock, kindOf, type BlockKind } from './block.ts';
+import { BLOCK_HEADER_BYTES, type BlockKind, checkBlock, kindOf } from './block.ts';
 import { footerBytes, footerChecksum, readFooter } from './file-footer.ts';
 
 /** Which file is meant, and what it must look like. */

@@ -1,25 +1,20 @@
 /** Goes through the blocks of a file from the first to the last, without an index, and checks each of them. */
 
-import { CorruptionError } from '../errors.ts';
-import { FILE_HEADER_BYTES } from '../file-header.ts';
-import { pacedReads, type Pace } from '../maintenance/pacer.ts';
+import { CorruptionError } from '../base/errors.ts';
+import type { BlockPointer } from '../entries/versioned-entry.ts';
+import { FILE_HEADER_BYTES } from '../io/file-header.ts';
+import { type Pace, pacedReads } from '../io/pacer.ts';
+import { ReadAhead } from '../io/read-ahead.ts';
 import type { StorageFile } from '../ports/file-system.ts';
-import { ReadAhead } from '../read-ahead.ts';
-import type { BlockPointer } from '../versioned-entry.ts';
-import { BLOCK_HEADER_BYTES, checkBlock, kindOf, storedLengthOf, type BlockKind } from './block.ts';
+import type { Gap } from '../ports/run-damage.ts';
 import type { BlockFile } from './block-file.ts';
+import { BLOCK_HEADER_BYTES, type BlockKind, checkBlock, kindOf, storedLengthOf } from './block.ts';
 
 export interface WalkedBlock {
   readonly kind: BlockKind;
   readonly pointer: BlockPointer;
   /** The whole block, checked. */
   readonly block: Uint8Array;
-}
-
-/** Blocks that cannot be read: from where the first of them begins to where the last one ends. */
-export interface Gap {
-  readonly from: number;
-  readonly to: number;
 }
 
 export interface WalkOptions {

@@ -3,9 +3,9 @@
  * is mostly close to the last one. As long as it is, more and more of them are read at once, which spares most of the calls.
  */
 
-import { FILE_HEADER_BYTES } from '../file-header.ts';
+import { blockScratch } from '../base/scratch.ts';
+import { FILE_HEADER_BYTES } from '../io/file-header.ts';
 import type { StorageFile } from '../ports/file-system.ts';
-import { blockScratch } from '../scratch.ts';
 
 const MOST_BYTES = 64 * 1024;
 const NO_BYTES: Uint8Array = new Uint8Array(0);

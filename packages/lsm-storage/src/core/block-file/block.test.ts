@@ -2,10 +2,18 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ZstdCodec } from '../../node/zstd-codec.ts';
 import { codeOf } from '../../testing/store.ts';
-import { CorruptionError } from '../errors.ts';
-import { noCodec, type Codec } from '../ports/codec.ts';
-import { MAX_RAW_BYTES, blockHeader, checkBlock, kindOf, openBlock, storedBytes, storedBytesOf } from './block.ts';
-import type { BlockKind } from './block.ts';
+import { CorruptionError } from '../base/errors.ts';
+import { type Codec, noCodec } from '../ports/codec.ts';
+import {
+  blockHeader,
+  type BlockKind,
+  checkBlock,
+  kindOf,
+  MAX_RAW_BYTES,
+  openBlock,
+  storedBytes,
+  storedBytesOf,
+} from './block.ts';
 
 const zstd = new ZstdCodec();
 const place = { file: 'run', offset: 40 };

@@ -5,13 +5,13 @@
  * to another file, with a new checksum, without being decompressed at all. Drawn in docs/formats/sorted-run.md.
  */
 
-import { readU32, type Place } from '../byte-reader.ts';
-import { ownedBytes, ownedCopy, viewOf } from '../bytes.ts';
-import { checksumAt, checksumBehind, crc32 } from '../checksum.ts';
-import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../entry.ts';
-import { CorruptionError, StorageError } from '../errors.ts';
+import { type Place, readU32 } from '../base/byte-reader.ts';
+import { ownedBytes, ownedCopy, viewOf } from '../base/bytes.ts';
+import { checksumAt, checksumBehind, crc32 } from '../base/checksum.ts';
+import { CorruptionError, StorageError } from '../base/errors.ts';
+import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../entries/entry.ts';
+import type { BlockPointer, StoredBytes } from '../entries/versioned-entry.ts';
 import type { Codec } from '../ports/codec.ts';
-import type { BlockPointer } from '../versioned-entry.ts';
 
 export const BLOCK_HEADER_BYTES = 16;
 
@@ -24,12 +24,6 @@ export const MAX_RAW_BYTES: number = MAX_VALUE_BYTES + 4 * MAX_KEY_BYTES;
 export type BlockKind = 'entries' | 'value' | 'ranges';
 
 const KINDS: readonly (BlockKind | undefined)[] = [undefined, 'entries', 'value', 'ranges'];
-
-/** What a block stores of its raw bytes. */
-export interface StoredBytes {
-  readonly bytes: Uint8Array;
-  readonly codec: number;
-}
 
 /** Bytes of a block, its header included. */
 export function wholeBytes(pointer: BlockPointer): number {

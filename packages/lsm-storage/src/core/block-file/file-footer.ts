@@ -6,11 +6,11 @@
  * magic.
  */
 
-import { ByteReader, readU32 } from '../byte-reader.ts';
-import { ByteWriter } from '../byte-writer.ts';
-import { checksumAt } from '../checksum.ts';
-import { CorruptionError } from '../errors.ts';
-import { FORMAT_VERSIONS, type FileKind } from '../file-header.ts';
+import { ByteReader, readU32 } from '../base/byte-reader.ts';
+import { ByteWriter } from '../base/byte-writer.ts';
+import { checksumAt } from '../base/checksum.ts';
+import { CorruptionError } from '../base/errors.ts';
+import { type FileKind, FORMAT_VERSIONS } from '../io/file-header.ts';
 
 const U64_BYTES = 8;
 const CHECKSUM_BYTES = 4;

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem, type DiskCall } from '../../contract/index.ts';
-import { LoggedMemtable, addTo } from '../../testing/log.ts';
+import { addTo, LoggedMemtable } from '../../testing/log.ts';
 import { codeOf } from '../../testing/store.ts';
-import { StorageError } from '../errors.ts';
-import { segmentFileName } from '../file-names.ts';
+import { StorageError } from '../base/errors.ts';
+import { segmentFileName } from '../io/file-names.ts';
 import { readSegment, type SegmentEnd } from './segment-reader.ts';
 
 const put = (name: string, length = 20) => {

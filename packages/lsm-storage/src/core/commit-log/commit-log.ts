@@ -11,8 +11,8 @@
  * What lies behind the last frame is zeros either way, and goes when the segment is sealed.
  */
 
-import { StorageError, isIoError, isShortage } from '../errors.ts';
-import { FILE_HEADER_BYTES } from '../file-header.ts';
+import { isIoError, isShortage, StorageError } from '../base/errors.ts';
+import { FILE_HEADER_BYTES } from '../io/file-header.ts';
 import type { FileSystem, StorageFile } from '../ports/file-system.ts';
 import { encodeSeal, finishGroup } from './frame.ts';
 import { KeptSegments } from './kept-segments.ts';

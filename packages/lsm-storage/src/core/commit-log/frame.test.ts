@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { concatBytes } from '../bytes.ts';
-import { FRAME_HEADER_BYTES, bodyIsIntact, decodeFrameHeader, encodeSeal, finishGroup } from './frame.ts';
+import { concatBytes } from '../base/bytes.ts';
+import { bodyIsIntact, decodeFrameHeader, encodeSeal, finishGroup, FRAME_HEADER_BYTES } from './frame.ts';
 
 /** A frame around a body in parts, as a memtable hands it out: the first part has room in front. */
 function frameOf(

@@ -6,9 +6,9 @@
  * Drawn in docs/formats/commit-log.md.
  */
 
-import { readU32 } from '../byte-reader.ts';
-import { checksumAt, checksumOfParts } from '../checksum.ts';
-import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../entry.ts';
+import { readU32 } from '../base/byte-reader.ts';
+import { checksumAt, checksumOfParts } from '../base/checksum.ts';
+import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../entries/entry.ts';
 
 export const FRAME_HEADER_BYTES = 32;
 

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { bytes, codeOf, turns } from '../../testing/store.ts';
-import { StorageError } from '../errors.ts';
-import { hashKey } from '../key-hash.ts';
+import { StorageError } from '../base/errors.ts';
+import { hashKey } from '../entries/key-hash.ts';
 import { KIND_PUT } from '../memtable/log-entry.ts';
 import { Memtable } from '../memtable/memtable.ts';
 import { SlabPool } from '../memtable/slab-pool.ts';
 import { GROUP_BYTES } from './frame.ts';
-import { GroupCommit, type ClosedGroup, type GroupCommitTarget } from './group-commit.ts';
+import { type ClosedGroup, GroupCommit, type GroupCommitTarget } from './group-commit.ts';
 
 const LAST = 10;
 

@@ -6,7 +6,7 @@
  * their group is acknowledged.
  */
 
-import { StorageError, isDiskFull, isShortage } from '../errors.ts';
+import { isDiskFull, isShortage, StorageError } from '../base/errors.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { LoggedGroup } from './commit-log.ts';
 import { FRAME_HEADER_BYTES } from './frame.ts';

@@ -1,8 +1,8 @@
 /** Hands groups to the log, each memtable's to a segment of its own, and makes them as durable as was asked for. */
 
-import { isShortage } from '../errors.ts';
+import { isShortage } from '../base/errors.ts';
 import type { Memtable } from '../memtable/memtable.ts';
-import type { ResolvedOptions } from '../options.ts';
+import type { ResolvedOptions } from '../options/options.ts';
 import { monotonicMsOf, type StorageClock } from '../ports/clock.ts';
 import type { CommitLog } from './commit-log.ts';
 import type { ClosedGroup, GroupCommit } from './group-commit.ts';

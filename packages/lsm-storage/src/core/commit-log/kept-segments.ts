@@ -6,11 +6,11 @@
  * nothing is taken for the whole, whenever a crash comes.
  */
 
-import { isName } from '../check-arguments.ts';
-import { StorageError, isDiskFull, isShortage } from '../errors.ts';
-import { KEPT_DIRECTORY, KEPT_FILE, segmentFileName, segmentNumbers } from '../file-names.ts';
+import { isName } from '../base/check-arguments.ts';
+import { isDiskFull, isShortage, StorageError } from '../base/errors.ts';
+import { KEPT_DIRECTORY, KEPT_FILE, segmentFileName, segmentNumbers } from '../io/file-names.ts';
+import { sizeOf } from '../io/with-file.ts';
 import type { FileSystem } from '../ports/file-system.ts';
-import { sizeOf } from '../with-file.ts';
 import type { Segment } from './commit-log.ts';
 
 /** The most that is kept for one name: a log that nobody fetches must not fill the disk. */

@@ -1,8 +1,8 @@
 /** Creates segments of the log, and reads from their headers how they were written, and by which opening of the store. */
 
-import { concatBytes } from '../bytes.ts';
-import { encodeFileHeader, FILE_HEADER_BYTES, flagsOf } from '../file-header.ts';
-import { segmentFileName } from '../file-names.ts';
+import { concatBytes } from '../base/bytes.ts';
+import { encodeFileHeader, FILE_HEADER_BYTES, flagsOf } from '../io/file-header.ts';
+import { segmentFileName } from '../io/file-names.ts';
 import type { FileSystem, StorageFile } from '../ports/file-system.ts';
 import { encodeSeal } from './frame.ts';
 

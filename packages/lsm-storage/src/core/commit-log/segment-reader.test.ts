@@ -1,9 +1,9 @@
 import { describe, expect, it, vi } from 'vitest';
 import { CrashableFileSystem, seededRandom } from '../../contract/index.ts';
-import { LoggedMemtable, addTo } from '../../testing/log.ts';
-import { concatBytes } from '../bytes.ts';
-import { FILE_HEADER_BYTES } from '../file-header.ts';
-import { segmentFileName } from '../file-names.ts';
+import { addTo, LoggedMemtable } from '../../testing/log.ts';
+import { concatBytes } from '../base/bytes.ts';
+import { FILE_HEADER_BYTES } from '../io/file-header.ts';
+import { segmentFileName } from '../io/file-names.ts';
 import { CHUNK_BYTES, readSegment, type SegmentEnd } from './segment-reader.ts';
 
 const SEGMENT = 1;

@@ -6,12 +6,12 @@
  * of a write that a crash cut short. Where groups were not synced one by one, nothing is proven.
  */
 
-import { FILE_HEADER_BYTES, checkFileHeader } from '../file-header.ts';
-import { CorruptionError } from '../errors.ts';
-import { segmentFileName } from '../file-names.ts';
+import { CorruptionError } from '../base/errors.ts';
+import { checkFileHeader, FILE_HEADER_BYTES } from '../io/file-header.ts';
+import { segmentFileName } from '../io/file-names.ts';
 import type { SlabPool } from '../memtable/slab-pool.ts';
 import type { StorageFile } from '../ports/file-system.ts';
-import { FRAME_HEADER_BYTES, bodyIsIntact, decodeFrameHeader, type FrameHeader } from './frame.ts';
+import { bodyIsIntact, decodeFrameHeader, FRAME_HEADER_BYTES, type FrameHeader } from './frame.ts';
 import { originOf } from './segment-file.ts';
 
 /** An intact frame; the entries lie in `bytes` from `start` to `end`. */

@@ -1,7 +1,8 @@
 /** What a compaction is to do, and the terms on which it is chosen. */
 
-import type { RunLoss } from '../jobs/job.ts';
+import type { CompactionReason } from '../options/compaction-progress.ts';
 import type { RunDescription } from '../ports/manifest.ts';
+import type { RunLoss } from '../ports/run-damage.ts';
 import type { RangeDeleted } from './range-deleted.ts';
 
 export interface CompactionPlan {
@@ -17,8 +18,6 @@ export interface CompactionPlan {
   /** What is to be cut out of the one input. */
   readonly cut?: RunLoss;
 }
-
-export type CompactionReason = 'tier' | 'garbage' | 'tombstones' | 'manual' | 'damage';
 
 export interface CompactionTerms {
   /**

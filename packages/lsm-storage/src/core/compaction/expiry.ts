@@ -3,8 +3,8 @@
  * are looked at from then on: again and again, but ever more seldom.
  */
 
+import type { DiskReader } from '../io/read-queue.ts';
 import type { RunDescription } from '../ports/manifest.ts';
-import type { DiskReader } from '../read/read-queue.ts';
 
 export interface ExpiringRun {
   readonly description: RunDescription;

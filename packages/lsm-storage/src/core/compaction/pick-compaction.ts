@@ -9,10 +9,10 @@
  * and again, it comes to an end.
  */
 
-import { compareBytes } from '../bytes.ts';
+import { compareBytes } from '../base/bytes.ts';
+import type { KeyRange } from '../entries/versioned-entry.ts';
 import type { RunDescription, ValueFileDescription } from '../ports/manifest.ts';
-import type { KeyRange } from '../versioned-entry.ts';
-import { outputBytes, planOf, type CompactionPlan, type CompactionTerms } from './compaction-plan.ts';
+import { type CompactionPlan, type CompactionTerms, outputBytes, planOf } from './compaction-plan.ts';
 import { garbageOf, planGarbage, planLeftGarbage, shareOf } from './plan-garbage.ts';
 import { planTombstones } from './plan-tombstones.ts';
 import { tierShape, tiersOf } from './tiers.ts';

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { compareBytes } from '../bytes.ts';
-import type { Disposal } from '../jobs/job.ts';
-import type { VersionedEntry } from '../versioned-entry.ts';
+import { compareBytes } from '../base/bytes.ts';
+import type { VersionedEntry } from '../entries/versioned-entry.ts';
+import type { Disposal } from '../ports/job.ts';
 import { disposed } from './purge.ts';
 
 const NOW = 1000;

@@ -4,10 +4,10 @@
  * its version; then, like one that never had a meta, it stays until nothing older is left that it could hide.
  */
 
-import { compareRange } from '../bytes.ts';
-import type { Disposal, PurgeRules } from '../jobs/job.ts';
-import { rangeCovering } from '../key-ranges.ts';
-import type { VersionedEntry } from '../versioned-entry.ts';
+import { compareRange } from '../base/bytes.ts';
+import { rangeCovering } from '../entries/key-ranges.ts';
+import type { VersionedEntry } from '../entries/versioned-entry.ts';
+import type { Disposal, PurgeRules } from '../ports/job.ts';
 
 const NO_META: Uint8Array = new Uint8Array(0);
 

@@ -1,11 +1,11 @@
 /** How much of each run the range tombstones of newer runs delete. */
 
-import { compareBytes } from '../bytes.ts';
-import { mergeRanges, rangeCovering } from '../key-ranges.ts';
-import type { MaybePromise } from '../maybe-promise.ts';
+import { compareBytes } from '../base/bytes.ts';
+import type { MaybePromise } from '../base/maybe-promise.ts';
+import { mergeRanges, rangeCovering } from '../entries/key-ranges.ts';
+import type { KeyRange } from '../entries/versioned-entry.ts';
+import type { DiskReader } from '../io/read-queue.ts';
 import type { RunDescription } from '../ports/manifest.ts';
-import type { DiskReader } from '../read/read-queue.ts';
-import type { KeyRange } from '../versioned-entry.ts';
 
 export interface RangeDeleted {
   /** About how many bytes on disk are deleted, values kept apart included. */

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
-import { LoggedMemtable, addTo } from '../../testing/log.ts';
+import { addTo, LoggedMemtable } from '../../testing/log.ts';
 import { bytes, codeOf, text } from '../../testing/store.ts';
-import { segmentFileName } from '../file-names.ts';
+import { segmentFileName } from '../io/file-names.ts';
 import { noCodec } from '../ports/codec.ts';
+import type { FlushJob } from '../ports/job.ts';
 import type { AddedRun } from '../ports/manifest.ts';
 import { RunScanner } from '../sorted-run/run-scanner.ts';
 import { flushMemtable, type JobPorts } from './flush.ts';
-import type { FlushJob } from './job.ts';
 import { runJob } from './run-job.ts';
 
 const FIRST = 11;

@@ -4,18 +4,18 @@
  * goes, and nothing but numbers has to be handed to another thread.
  */
 
-import { readSegment, type Frame } from '../commit-log/segment-reader.ts';
+import { CorruptionError, StorageError } from '../base/errors.ts';
+import { type Frame, readSegment } from '../commit-log/segment-reader.ts';
 import { disposed } from '../compaction/purge.ts';
-import { CorruptionError, StorageError } from '../errors.ts';
-import { segmentFileName } from '../file-names.ts';
+import { segmentFileName } from '../io/file-names.ts';
+import { withFile } from '../io/with-file.ts';
 import { Memtable } from '../memtable/memtable.ts';
 import { SlabPool } from '../memtable/slab-pool.ts';
+import type { Disposal, FlushJob } from '../ports/job.ts';
 import type { JobControl } from '../ports/jobs.ts';
 import type { AddedRun } from '../ports/manifest.ts';
-import { writeRun, type RunWriter } from '../sorted-run/run-writer.ts';
-import type { FilePorts } from '../storage-ports.ts';
-import { withFile } from '../with-file.ts';
-import type { Disposal, FlushJob } from './job.ts';
+import type { FilePorts } from '../ports/storage-ports.ts';
+import { type RunWriter, writeRun } from '../sorted-run/run-writer.ts';
 
 /** What a job works with. */
 export interface JobPorts extends FilePorts {

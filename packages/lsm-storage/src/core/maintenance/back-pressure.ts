@@ -3,9 +3,9 @@
  * the promise of the write that waits; nothing blocks, and reads are not affected.
  */
 
-import { isDiskFull } from '../errors.ts';
+import { isDiskFull } from '../base/errors.ts';
 import type { Memtable } from '../memtable/memtable.ts';
-import type { ResolvedOptions } from '../options.ts';
+import type { ResolvedOptions } from '../options/options.ts';
 import { monotonicMsOf } from '../ports/clock.ts';
 import type { ReclaimerDependencies } from './reclaimer.ts';
 

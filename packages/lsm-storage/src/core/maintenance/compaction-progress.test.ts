@@ -4,10 +4,10 @@ import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem, type DiskCall } from '../../contract/index.ts';
 import { ManualClock } from '../../testing/manual-clock.ts';
 import { bytes, contentsOf, openOn } from '../../testing/store.ts';
-import { StorageError } from '../errors.ts';
-import type { StorageOptions } from '../options.ts';
+import { StorageError } from '../base/errors.ts';
+import type { CompactionProgress } from '../options/compaction-progress.ts';
+import type { StorageOptions } from '../options/options.ts';
 import type { StorageEngine } from '../storage-engine.ts';
-import type { CompactionProgress } from './compactor.ts';
 
 const OPTIONS: StorageOptions = { memtableBytes: 8 * 1024 * 1024, separateBytes: 1000, scaling: 8 };
 

@@ -3,8 +3,8 @@
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
 import { bytes, openOn } from '../../testing/store.ts';
-import type { PurgeRule } from '../jobs/job.ts';
-import type { StorageOptions } from '../options.ts';
+import type { StorageOptions } from '../options/options.ts';
+import type { PurgeRule } from '../ports/job.ts';
 import type { StorageEngine } from '../storage-engine.ts';
 
 const highest = (): 'replace' => 'replace';

@@ -1,21 +1,22 @@
 /** Merges runs whenever their number, their garbage or their tombstones call for it, one merge at a time. */
 
+import { isDiskFull, StorageError } from '../base/errors.ts';
 import type { GroupCommit } from '../commit-log/group-commit.ts';
-import { outputBytes, planOf, type CompactionPlan } from '../compaction/compaction-plan.ts';
+import { type CompactionPlan, outputBytes, planOf } from '../compaction/compaction-plan.ts';
 import { Expiry } from '../compaction/expiry.ts';
-import { rangeDeletedOf, whollyDeleted, type RangeDeleted } from '../compaction/range-deleted.ts';
 import { pickCompaction, planFull, planRange } from '../compaction/pick-compaction.ts';
 import { isMostlyTombstones } from '../compaction/plan-tombstones.ts';
-import { StorageError, isDiskFull } from '../errors.ts';
-import type { CompactionJob } from '../jobs/job.ts';
-import type { ResolvedOptions } from '../options.ts';
+import { type RangeDeleted, rangeDeletedOf, whollyDeleted } from '../compaction/range-deleted.ts';
+import type { KeyRange } from '../entries/versioned-entry.ts';
+import type { DiskReader } from '../io/read-queue.ts';
+import type { CompactionProgress } from '../options/compaction-progress.ts';
+import type { ResolvedOptions } from '../options/options.ts';
 import type { StorageClock } from '../ports/clock.ts';
+import type { CompactionJob } from '../ports/job.ts';
 import type { JobProgress } from '../ports/jobs.ts';
 import type { AddedRun } from '../ports/manifest.ts';
-import type { DiskReader } from '../read/read-queue.ts';
 import type { SortedRun } from '../sorted-run/sorted-run.ts';
 import type { Store } from '../store/store.ts';
-import type { KeyRange } from '../versioned-entry.ts';
 import type { JobRunner } from './job-runner.ts';
 
 export interface CompactorDependencies {
@@ -28,20 +29,6 @@ export interface CompactorDependencies {
   readonly findRoom: (bytes: number) => Promise<boolean>;
   /** Runs were merged or dropped. */
   readonly done: () => void;
-}
-
-/** How far a compaction has come. */
-export interface CompactionProgress {
-  /** `begun` once, `running` now and then, at last either `ended` or `failed`: nothing has changed then. */
-  readonly stage: 'begun' | 'running' | 'ended' | 'failed';
-  readonly reason: CompactionPlan['reason'];
-  /** The runs that are merged. */
-  readonly inputs: number;
-  /** Bytes read so far of the runs, and of the values that move to another file. */
-  readonly bytesRead: number;
-  /** How many there are to read; a little less is read where values that were to move turn out to be replaced. */
-  readonly bytesTotal: number;
-  readonly bytesWritten: number;
 }
 
 export class Compactor {

@@ -5,13 +5,13 @@
  * segments it replaces removed.
  */
 
+import { isDamage, isDiskFull, isShortage, StorageError } from '../base/errors.ts';
 import type { CommitLog } from '../commit-log/commit-log.ts';
 import type { GroupCommit } from '../commit-log/group-commit.ts';
-import { StorageError, isDamage, isDiskFull, isShortage } from '../errors.ts';
-import type { FlushJob } from '../jobs/job.ts';
 import { flushMemtable } from '../jobs/flush.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { StorageClock } from '../ports/clock.ts';
+import type { FlushJob } from '../ports/job.ts';
 import type { AddedRun } from '../ports/manifest.ts';
 import type { Store } from '../store/store.ts';
 import type { JobRunner } from './job-runner.ts';

@@ -1,21 +1,21 @@
 /** Plans flushes and compactions as the options have it, and has them carried out. */
 
+import { copyBytes, equalBytes } from '../base/bytes.ts';
+import { isIoError, StorageError } from '../base/errors.ts';
 import type { CompactionPlan } from '../compaction/compaction-plan.ts';
-import { copyBytes, equalBytes } from '../bytes.ts';
-import type { CompactionJob, Disposal, FlushJob, Job, PurgeRule, RunPlan } from '../jobs/job.ts';
+import type { KeyRange } from '../entries/versioned-entry.ts';
+import { runFileName, valueFileName } from '../io/file-names.ts';
+import { pacer } from '../io/pacer.ts';
 import type { JobPorts } from '../jobs/flush.ts';
-import { StorageError, isIoError } from '../errors.ts';
-import { runFileName, valueFileName } from '../file-names.ts';
 import { runJob } from '../jobs/run-job.ts';
 import type { Memtable } from '../memtable/memtable.ts';
-import type { ResolvedOptions } from '../options.ts';
+import type { ResolvedOptions } from '../options/options.ts';
+import type { CompactionJob, Disposal, FlushJob, Job, PurgeRule, RunPlan } from '../ports/job.ts';
 import type { JobControl } from '../ports/jobs.ts';
 import type { AddedRun } from '../ports/manifest.ts';
-import type { StoragePorts } from '../storage-ports.ts';
-import type { Store } from '../store/store.ts';
-import type { KeyRange } from '../versioned-entry.ts';
+import type { StoragePorts } from '../ports/storage-ports.ts';
 import type { SortedRun } from '../sorted-run/sorted-run.ts';
-import { pacer } from './pacer.ts';
+import type { Store } from '../store/store.ts';
 
 export interface JobRunnerDependencies extends Omit<StoragePorts, 'manifest'> {
   readonly store: Store;

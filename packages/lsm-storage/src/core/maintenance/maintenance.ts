@@ -1,11 +1,11 @@
 /** What goes on behind the writers' backs: flushes, compactions, and what keeps space on the disk. */
 
+import { StorageError } from '../base/errors.ts';
 import type { CommitLog } from '../commit-log/commit-log.ts';
 import type { GroupCommit } from '../commit-log/group-commit.ts';
-import { StorageError } from '../errors.ts';
-import type { ResolvedOptions } from '../options.ts';
-import type { DiskReader } from '../read/read-queue.ts';
-import type { StoragePorts } from '../storage-ports.ts';
+import type { DiskReader } from '../io/read-queue.ts';
+import type { ResolvedOptions } from '../options/options.ts';
+import type { StoragePorts } from '../ports/storage-ports.ts';
 import type { Store } from '../store/store.ts';
 import { BackPressure } from './back-pressure.ts';
 import { Compactor } from './compactor.ts';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
 import { ManualClock } from '../../testing/manual-clock.ts';
 import { bytes, isSettled, openOn, turns } from '../../testing/store.ts';
-import { StorageError } from '../errors.ts';
+import { StorageError } from '../base/errors.ts';
 import type { StorageEngine } from '../storage-engine.ts';
 
 const VALUE = new Uint8Array(10_000).fill(7);

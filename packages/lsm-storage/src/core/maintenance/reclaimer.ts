@@ -4,9 +4,9 @@
  */
 
 import { bytesWithin } from '../compaction/range-deleted.ts';
+import type { DiskReader } from '../io/read-queue.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { StorageClock } from '../ports/clock.ts';
-import type { DiskReader } from '../read/read-queue.ts';
 import type { Store } from '../store/store.ts';
 import type { Compactor } from './compactor.ts';
 import type { Flusher } from './flusher.ts';

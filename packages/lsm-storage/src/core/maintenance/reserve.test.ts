@@ -4,8 +4,8 @@ import { CrashableFileSystem } from '../../contract/index.ts';
 import { Fault } from '../../testing/fault.ts';
 import { HeldSyncs } from '../../testing/held-syncs.ts';
 import { openOn } from '../../testing/store.ts';
-import { StorageError } from '../errors.ts';
-import { EARLIER_RESERVE_FILE, RESERVE_FILE } from '../file-names.ts';
+import { StorageError } from '../base/errors.ts';
+import { EARLIER_RESERVE_FILE, RESERVE_FILE } from '../io/file-names.ts';
 import type { FileSystem } from '../ports/file-system.ts';
 import { Reserve } from './reserve.ts';
 

@@ -5,15 +5,15 @@
  * From when it is given up until it is whole again, other writes are refused: they would only take what it gave.
  */
 
-import { equalBytes } from '../bytes.ts';
-import { isDiskFull } from '../errors.ts';
-import { EARLIER_RESERVE_FILE, RESERVE_FILE } from '../file-names.ts';
+import { equalBytes } from '../base/bytes.ts';
+import { isDiskFull } from '../base/errors.ts';
 import type { CommitLog } from '../commit-log/commit-log.ts';
 import { KeptSegments } from '../commit-log/kept-segments.ts';
-import type { ResolvedOptions } from '../options.ts';
+import { EARLIER_RESERVE_FILE, RESERVE_FILE } from '../io/file-names.ts';
+import { sizeOf, withFile } from '../io/with-file.ts';
+import type { ResolvedOptions } from '../options/options.ts';
 import type { FileSystem, StorageFile } from '../ports/file-system.ts';
 import type { Store } from '../store/store.ts';
-import { sizeOf, withFile } from '../with-file.ts';
 
 const MIB = 1024 * 1024;
 /** Stores below this have none: a deletion could not free much there. */

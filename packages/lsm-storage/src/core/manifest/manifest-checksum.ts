@@ -4,8 +4,8 @@
  * does not promise.
  */
 
-import { ByteWriter } from '../byte-writer.ts';
-import { checksumOfParts, crc32 } from '../checksum.ts';
+import { ByteWriter } from '../base/byte-writer.ts';
+import { checksumOfParts, crc32 } from '../base/checksum.ts';
 import type { ManifestPosition, RunDescription, RunPage, ValueFileDescription } from '../ports/manifest.ts';
 
 /** Of all that is said of a run, what its entries point to included. */

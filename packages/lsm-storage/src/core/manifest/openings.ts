@@ -4,8 +4,8 @@
  * were written since, however well their numbers and sequences fit.
  */
 
-import { ByteWriter } from '../byte-writer.ts';
-import { crc32 } from '../checksum.ts';
+import { ByteWriter } from '../base/byte-writer.ts';
+import { crc32 } from '../base/checksum.ts';
 import type { Opening } from '../ports/manifest.ts';
 
 /** Of segments that were written before openings had identities. */

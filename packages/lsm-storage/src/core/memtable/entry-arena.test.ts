@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { bytes } from '../../testing/store.ts';
-import { concatBytes } from '../bytes.ts';
-import { CorruptionError } from '../errors.ts';
+import { concatBytes } from '../base/bytes.ts';
+import { CorruptionError } from '../base/errors.ts';
+import { hashKey } from '../entries/key-hash.ts';
 import { EntryArena } from './entry-arena.ts';
-import { hashKey } from '../key-hash.ts';
 import { KIND_PUT, KIND_RANGE, KIND_TOMBSTONE, MAX_DEADLINE } from './log-entry.ts';
 import { SlabPool } from './slab-pool.ts';
 

@@ -4,17 +4,18 @@
  * frame, so that a group is handed to the log without being copied.
  */
 
-import { compareRange, copyRange } from '../bytes.ts';
-import { hashKeyIn } from '../key-hash.ts';
-import type { PackedValue, VersionedEntry } from '../versioned-entry.ts';
+import type { Place } from '../base/byte-reader.ts';
+import { compareRange, copyRange } from '../base/bytes.ts';
+import { hashKeyIn } from '../entries/key-hash.ts';
+import type { PackedValue, VersionedEntry } from '../entries/versioned-entry.ts';
 import {
-  KIND_PACKED_PUT,
-  KIND_PUT,
-  KIND_RANGE,
   checkedLengthAt,
   deadlineAt,
   keyLengthAt,
   keyStartAt,
+  KIND_PACKED_PUT,
+  KIND_PUT,
+  KIND_RANGE,
   kindAt,
   logEntryBytes,
   metaLengthAt,
@@ -23,7 +24,6 @@ import {
   restStartAt,
   writeLogEntry,
 } from './log-entry.ts';
-import type { Place } from '../byte-reader.ts';
 import type { SlabPool } from './slab-pool.ts';
 
 const INITIAL_ENTRIES = 64;

@@ -1,6 +1,6 @@
 /** Steps from key to key of a memtable in one direction: to the neighbour, without searching. */
 
-import type { KeyRange } from '../versioned-entry.ts';
+import type { KeyRange } from '../entries/versioned-entry.ts';
 import type { EntryPlace, OrderedEntries } from './ordered-entries.ts';
 
 const NONE = -1;

@@ -23,10 +23,10 @@
  * Drawn in docs/formats/commit-log.md too.
  */
 
-import { CorruptionError } from '../errors.ts';
-import { readU32, type Place } from '../byte-reader.ts';
-import { MAX_VALUE_BYTES } from '../entry.ts';
-import { PackedValue } from '../versioned-entry.ts';
+import { type Place, readU32 } from '../base/byte-reader.ts';
+import { CorruptionError } from '../base/errors.ts';
+import { MAX_VALUE_BYTES } from '../entries/entry.ts';
+import { PackedValue } from '../entries/versioned-entry.ts';
 
 export const KIND_PUT = 1;
 export const KIND_TOMBSTONE = 2;

@@ -1,10 +1,9 @@
 /** A place in the order of a memtable's entries as of a sequence. It stays valid while the memtable grows. */
 
-import { compareBytes } from '../bytes.ts';
-import type { CursorStart } from '../sorted-run/run-cursor.ts';
-import type { VersionedEntry } from '../versioned-entry.ts';
+import { compareBytes } from '../base/bytes.ts';
+import type { CursorStart, VersionedEntry } from '../entries/versioned-entry.ts';
 import type { EntryWalk } from './entry-walk.ts';
-import { RANGE_DELETED, UNKNOWN, type Memtable } from './memtable.ts';
+import { type Memtable, RANGE_DELETED, UNKNOWN } from './memtable.ts';
 
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 

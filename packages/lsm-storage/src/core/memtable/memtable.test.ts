@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { bytes, text } from '../../testing/store.ts';
-import { hashKey } from '../key-hash.ts';
+import { hashKey } from '../entries/key-hash.ts';
 import { KIND_PUT, KIND_TOMBSTONE } from './log-entry.ts';
 import { MemtableCursor } from './memtable-cursor.ts';
 import { Memtable, RANGE_DELETED, UNKNOWN } from './memtable.ts';

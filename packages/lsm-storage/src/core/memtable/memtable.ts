@@ -3,10 +3,10 @@
  * order for scans. Every version stays until the memtable goes, so that a reader sees the state as of any sequence.
  */
 
-import { copyBytes } from '../bytes.ts';
-import { RangeTombstones } from '../range-tombstones.ts';
-import type { Place } from '../byte-reader.ts';
-import type { VersionedEntry } from '../versioned-entry.ts';
+import type { Place } from '../base/byte-reader.ts';
+import { copyBytes } from '../base/bytes.ts';
+import { RangeTombstones } from '../entries/range-tombstones.ts';
+import type { VersionedEntry } from '../entries/versioned-entry.ts';
 import { EntryArena } from './entry-arena.ts';
 import { EntryWalk } from './entry-walk.ts';
 import { KeyTable } from './key-table.ts';

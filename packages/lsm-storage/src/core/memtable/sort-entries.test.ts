@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { compareBytes } from '../bytes.ts';
+import { compareBytes } from '../base/bytes.ts';
 import { EntryArena } from './entry-arena.ts';
 import { KIND_PUT } from './log-entry.ts';
 import { SlabPool } from './slab-pool.ts';

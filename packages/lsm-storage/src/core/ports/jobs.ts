@@ -3,7 +3,7 @@
  * system and a codec, so that an implementation may run them on another thread.
  */
 
-import type { Job, JobResult } from '../jobs/job.ts';
+import type { Job, JobResult } from './job.ts';
 
 /** How far a job has come. */
 export interface JobProgress {

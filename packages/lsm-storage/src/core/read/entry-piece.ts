@@ -3,14 +3,14 @@
  * read, several at once. Values that lie next to each other in their file take one read.
  */
 
+import { copyBytes } from '../base/bytes.ts';
+import { MOST_BLOCK_BYTES } from '../base/scratch.ts';
 import { wholeBytes } from '../block-file/block.ts';
-import { copyBytes } from '../bytes.ts';
-import type { KeyedEntry } from '../entry.ts';
-import { MOST_BLOCK_BYTES } from '../scratch.ts';
+import type { KeyedEntry } from '../entries/entry.ts';
+import { BytesPart, type FoundEntry, PackedValue, type ValuePointer } from '../entries/versioned-entry.ts';
+import type { DiskReader } from '../io/read-queue.ts';
 import type { StoreVersion } from '../store/store-version.ts';
 import type { ValueFile } from '../value-file/value-file.ts';
-import { BytesPart, PackedValue, type FoundEntry, type ValuePointer } from '../versioned-entry.ts';
-import type { DiskReader } from './read-queue.ts';
 import { readValue, valueFileOf } from './read-value.ts';
 
 const READS_AT_ONCE = 32;

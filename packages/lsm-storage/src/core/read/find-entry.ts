@@ -1,14 +1,14 @@
 /** A lookup in a version as of a sequence. */
 
-import { copyBytes } from '../bytes.ts';
-import { checkBytes } from '../check-arguments.ts';
-import { hashKey } from '../key-hash.ts';
-import type { MaybePromise } from '../maybe-promise.ts';
+import { copyBytes } from '../base/bytes.ts';
+import { checkBytes } from '../base/check-arguments.ts';
+import type { MaybePromise } from '../base/maybe-promise.ts';
+import { hashKey } from '../entries/key-hash.ts';
+import { detached, type FoundEntry } from '../entries/versioned-entry.ts';
+import type { ReadFrom } from '../io/read-queue.ts';
 import { RANGE_DELETED, UNKNOWN } from '../memtable/memtable.ts';
 import type { SortedRun } from '../sorted-run/sorted-run.ts';
 import type { StoreVersion } from '../store/store-version.ts';
-import { detached, type FoundEntry } from '../versioned-entry.ts';
-import type { ReadFrom } from './read-queue.ts';
 
 /** The memtables know nothing of the key, so the runs decide. */
 export const ASK_RUNS: unique symbol = Symbol('ask runs');

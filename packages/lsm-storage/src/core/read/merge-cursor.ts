@@ -4,14 +4,14 @@
  * the first key is found by looking at all of them.
  */
 
-import { compareBytes } from '../bytes.ts';
-import { rangeCovering } from '../key-ranges.ts';
+import { compareBytes } from '../base/bytes.ts';
+import { rangeCovering } from '../entries/key-ranges.ts';
+import type { CursorStart, FoundEntry, KeyRange } from '../entries/versioned-entry.ts';
+import type { DiskReader } from '../io/read-queue.ts';
 import { MemtableCursor } from '../memtable/memtable-cursor.ts';
 import type { RunDescription } from '../ports/manifest.ts';
-import type { CursorStart, RunCursor } from '../sorted-run/run-cursor.ts';
+import type { RunCursor } from '../sorted-run/run-cursor.ts';
 import type { StoreVersion } from '../store/store-version.ts';
-import type { FoundEntry, KeyRange } from '../versioned-entry.ts';
-import type { DiskReader } from './read-queue.ts';
 
 /** Tells in which keys around this one a source deletes all that older ones know; `undefined`: not of this key. */
 type Covers = ((key: Uint8Array) => KeyRange | undefined) | undefined;

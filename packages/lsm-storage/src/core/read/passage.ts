@@ -1,9 +1,9 @@
 /** What a scan passes on its way to the next entry that it shows, noted for other scans: see {@link EmptyStretches}. */
 
-import { copyBytes } from '../bytes.ts';
-import { behind } from '../key-ranges.ts';
-import type { CursorStart } from '../sorted-run/run-cursor.ts';
-import type { Boundary, EmptyStretches, ScanMoment } from './empty-stretches.ts';
+import { copyBytes } from '../base/bytes.ts';
+import { behind } from '../entries/key-ranges.ts';
+import type { CursorStart } from '../entries/versioned-entry.ts';
+import type { Boundary, EmptyStretches, ScanMoment } from '../store/empty-stretches.ts';
 
 /** To pass fewer takes no longer than to look up whether that is needed. */
 const LEAST_PASSED = 32;

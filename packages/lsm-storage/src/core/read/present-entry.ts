@@ -1,12 +1,12 @@
 /** Finds the entry that a decision is made on: the newest one of its key, even if it is not acknowledged yet. */
 
-import { copyBytes } from '../bytes.ts';
-import { andThen, type MaybePromise } from '../maybe-promise.ts';
+import { copyBytes } from '../base/bytes.ts';
+import { andThen, type MaybePromise } from '../base/maybe-promise.ts';
+import type { FoundEntry } from '../entries/versioned-entry.ts';
+import type { ReadFrom } from '../io/read-queue.ts';
 import type { SortedRun } from '../sorted-run/sorted-run.ts';
 import type { StoreVersion } from '../store/store-version.ts';
-import type { FoundEntry } from '../versioned-entry.ts';
 import { ASK_RUNS, findEntry, findInMemtables, findInRuns } from './find-entry.ts';
-import type { ReadFrom } from './read-queue.ts';
 import { readValue } from './read-value.ts';
 
 export interface PresentEntry {

@@ -1,14 +1,14 @@
 /** From an entry as the engine holds it to a value that belongs to the caller. */
 
+import type { Place } from '../base/byte-reader.ts';
+import { ownedCopy } from '../base/bytes.ts';
+import type { MaybePromise } from '../base/maybe-promise.ts';
 import { BlockWindows } from '../block-file/block-window.ts';
 import { openValue } from '../block-file/block.ts';
-import { ownedCopy } from '../bytes.ts';
-import type { Place } from '../byte-reader.ts';
-import type { MaybePromise } from '../maybe-promise.ts';
+import { BytesPart, type FoundEntry, PackedValue, type ValuePointer } from '../entries/versioned-entry.ts';
+import type { ReadFrom } from '../io/read-queue.ts';
 import type { StoreVersion } from '../store/store-version.ts';
 import type { ValueFile } from '../value-file/value-file.ts';
-import { BytesPart, PackedValue, type FoundEntry, type ValuePointer } from '../versioned-entry.ts';
-import type { ReadFrom } from './read-queue.ts';
 
 export function isTombstone({ value, deadline }: FoundEntry, now: number): boolean {
   return value === undefined || (deadline !== 0 && deadline <= now);

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { compareBytes } from '../bytes.ts';
+import { compareBytes } from '../base/bytes.ts';
 import { boundsOf } from './scan-range.ts';
 
 /** Few bytes, the extremes among them, so that keys and bounds meet; as Buffers, whose `slice` shares. */

@@ -1,11 +1,11 @@
 /** What the bounds of a scan come to: where a cursor begins, and where the range ends. */
 
-import { compareBytes, copyBytes } from '../bytes.ts';
-import { checkBytes } from '../check-arguments.ts';
-import type { ScanRange } from '../entry.ts';
-import { StorageError } from '../errors.ts';
-import { prefixEnd } from '../key-ranges.ts';
-import type { CursorStart } from '../sorted-run/run-cursor.ts';
+import { compareBytes, copyBytes } from '../base/bytes.ts';
+import { checkBytes } from '../base/check-arguments.ts';
+import { StorageError } from '../base/errors.ts';
+import type { ScanRange } from '../entries/entry.ts';
+import { prefixEnd } from '../entries/key-ranges.ts';
+import type { CursorStart } from '../entries/versioned-entry.ts';
 
 export interface PrefixedRange extends ScanRange {
   /** Only keys that begin with these bytes; narrows the bounds that are given beside it. */

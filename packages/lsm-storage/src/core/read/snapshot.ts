@@ -3,11 +3,11 @@
  * that a snapshot held for long costs the space of what was replaced since, and up to two memtables of memory.
  */
 
-import { StorageError } from '../errors.ts';
+import { StorageError } from '../base/errors.ts';
+import type { ReadQueue } from '../io/read-queue.ts';
+import type { ReadsUnderWay } from '../io/reads-under-way.ts';
 import type { StorageClock } from '../ports/clock.ts';
 import type { StoreVersion } from '../store/store-version.ts';
-import type { ReadQueue } from './read-queue.ts';
-import type { ReadsUnderWay } from './reads-under-way.ts';
 import type { IteratorSource } from './storage-iterator.ts';
 import { StoreReads } from './store-reads.ts';
 

@@ -6,7 +6,7 @@ import { CrashableFileSystem } from '../../contract/index.ts';
 import { HeldReads } from '../../testing/held-reads.ts';
 import { bytes, codeOf, isSettled, openOn, text } from '../../testing/store.ts';
 import { wrapFileSystem } from '../../testing/wrapped-file-system.ts';
-import type { KeyedEntry } from '../entry.ts';
+import type { KeyedEntry } from '../entries/entry.ts';
 import type { StorageFile } from '../ports/file-system.ts';
 import type { StorageEngine } from '../storage-engine.ts';
 

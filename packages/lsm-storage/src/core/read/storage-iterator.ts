@@ -8,22 +8,21 @@
  * A step that fails may have taken entries already. The next step continues behind them; only `seek` goes back to them.
  */
 
+import { compareBytes, copyBytes } from '../base/bytes.ts';
+import { checkBytes } from '../base/check-arguments.ts';
+import { StorageError } from '../base/errors.ts';
+import type { MaybePromise } from '../base/maybe-promise.ts';
 import { BlockWindows } from '../block-file/block-window.ts';
-import { compareBytes, copyBytes } from '../bytes.ts';
-import { checkBytes } from '../check-arguments.ts';
-import type { KeyedEntry } from '../entry.ts';
-import { StorageError } from '../errors.ts';
-import type { MaybePromise } from '../maybe-promise.ts';
+import type { KeyedEntry } from '../entries/entry.ts';
+import type { CursorStart, FoundEntry } from '../entries/versioned-entry.ts';
+import type { DiskReader, ReadOptions } from '../io/read-queue.ts';
+import type { ReadsUnderWay } from '../io/reads-under-way.ts';
 import type { RunDescription } from '../ports/manifest.ts';
-import type { CursorStart } from '../sorted-run/run-cursor.ts';
 import type { StoreVersion } from '../store/store-version.ts';
-import type { FoundEntry } from '../versioned-entry.ts';
 import { EntryPiece, ownedEntry } from './entry-piece.ts';
 import { MergeCursor } from './merge-cursor.ts';
-import { isTombstone, readValue } from './read-value.ts';
 import { Passage } from './passage.ts';
-import type { DiskReader, ReadOptions } from './read-queue.ts';
-import type { ReadsUnderWay } from './reads-under-way.ts';
+import { isTombstone, readValue } from './read-value.ts';
 import { boundsOf, type PrefixedRange } from './scan-range.ts';
 
 export interface IteratorOptions extends PrefixedRange, ReadOptions {

@@ -3,18 +3,18 @@
  * the memtables, then the runs from the newest to the oldest; what is in memory is answered inside the call.
  */
 
-import { copyBytes } from '../bytes.ts';
-import type { Entry, EntryMeta, KeyedEntry, KeyedMeta } from '../entry.ts';
-import { hashKey } from '../key-hash.ts';
-import type { MaybePromise } from '../maybe-promise.ts';
+import { copyBytes } from '../base/bytes.ts';
+import type { MaybePromise } from '../base/maybe-promise.ts';
+import type { Entry, EntryMeta, KeyedEntry, KeyedMeta } from '../entries/entry.ts';
+import { hashKey } from '../entries/key-hash.ts';
+import type { FoundEntry } from '../entries/versioned-entry.ts';
+import type { ReadFrom, ReadOptions, ReadQueue } from '../io/read-queue.ts';
+import type { ReadsUnderWay } from '../io/reads-under-way.ts';
 import type { StorageClock } from '../ports/clock.ts';
 import type { StoreVersion } from '../store/store-version.ts';
-import type { FoundEntry } from '../versioned-entry.ts';
 import { ASK_RUNS, findEntry, findInMemtables } from './find-entry.ts';
-import type { ReadFrom, ReadOptions, ReadQueue } from './read-queue.ts';
 import { isTombstone, readValue } from './read-value.ts';
-import type { ReadsUnderWay } from './reads-under-way.ts';
-import { StorageIterator, type IteratorOptions } from './storage-iterator.ts';
+import { type IteratorOptions, StorageIterator } from './storage-iterator.ts';
 
 export interface LookupOptions extends ReadOptions {
   /** Default false: a lookup that waits for the disk answers as of its call. True: as of its end, with all writes acknowledged by then. */

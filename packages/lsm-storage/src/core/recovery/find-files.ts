@@ -5,7 +5,7 @@
 
 import type { BlockFileName } from '../block-file/block-file.ts';
 import { originOf } from '../commit-log/segment-file.ts';
-import { FILE_HEADER_BYTES, beginsAs, isWhole, numberIn, type FileKind } from '../file-header.ts';
+import { beginsAs, FILE_HEADER_BYTES, type FileKind, isWhole, numberIn } from '../io/file-header.ts';
 import {
   fileNumberOf,
   runFileName,
@@ -14,11 +14,11 @@ import {
   segmentNumbers,
   valueFileName,
   valueFileNumbers,
-} from '../file-names.ts';
+} from '../io/file-names.ts';
+import { withFile } from '../io/with-file.ts';
 import { identityOf } from '../manifest/openings.ts';
 import type { FileSystem } from '../ports/file-system.ts';
 import type { ManifestState } from '../ports/manifest.ts';
-import { withFile } from '../with-file.ts';
 
 export interface FoundFiles {
   /** The numbers of the segments, ascending. */

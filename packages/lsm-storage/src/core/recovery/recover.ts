@@ -3,19 +3,19 @@
  * it removes the files that the manifest does not name.
  */
 
+import { CorruptionError } from '../base/errors.ts';
 import { CommitLog } from '../commit-log/commit-log.ts';
-import { CorruptionError } from '../errors.ts';
-import { MANIFEST_FILE, segmentFileName } from '../file-names.ts';
+import { MANIFEST_FILE, segmentFileName } from '../io/file-names.ts';
 import { nextOpening } from '../manifest/openings.ts';
 import { Memtable } from '../memtable/memtable.ts';
-import type { ResolvedOptions } from '../options.ts';
+import type { ResolvedOptions } from '../options/options.ts';
 import type { FileSystem } from '../ports/file-system.ts';
 import type { ManifestState } from '../ports/manifest.ts';
 import { SortedRun } from '../sorted-run/sorted-run.ts';
-import type { RecoveryReport } from '../stats.ts';
 import { Store, type StoreDependencies } from '../store/store.ts';
 import { ValueFile } from '../value-file/value-file.ts';
 import { findFiles, type FoundFiles } from './find-files.ts';
+import type { RecoveryReport } from './recovery-report.ts';
 import { replayLog } from './replay-log.ts';
 
 export interface RecoveredStore {

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { CrashableFileSystem, Survival, seededRandom } from '../../contract/index.ts';
+import { CrashableFileSystem, seededRandom, Survival } from '../../contract/index.ts';
 import { giveVersion } from '../../testing/file-versions.ts';
 import { HeldSyncs } from '../../testing/held-syncs.ts';
 import { withoutRoom } from '../../testing/log.ts';
 import { bytes, codeOf, contentsOf, openOn, turns } from '../../testing/store.ts';
 import { wrapFileSystem as wrapFileSystemWith } from '../../testing/wrapped-file-system.ts';
-import { encodeFileHeader, type FileKind } from '../file-header.ts';
-import { segmentFileName, segmentNumbers } from '../file-names.ts';
-import type { StorageOptions } from '../options.ts';
+import { encodeFileHeader, type FileKind } from '../io/file-header.ts';
+import { segmentFileName, segmentNumbers } from '../io/file-names.ts';
+import type { StorageOptions } from '../options/options.ts';
 import type { FileSystem } from '../ports/file-system.ts';
 
 const SEGMENTS: StorageOptions = { memtableBytes: 1 << 20 };

@@ -10,21 +10,21 @@
  * - a gap in the sequences
  */
 
+import { CorruptionError, StorageError } from '../base/errors.ts';
 import type { RecoveredSegments, Segment } from '../commit-log/commit-log.ts';
 import { KeptSegments } from '../commit-log/kept-segments.ts';
-import { readSegment, type Frame, type SegmentEnd } from '../commit-log/segment-reader.ts';
 import { createSegmentFile, originOf } from '../commit-log/segment-file.ts';
-import { CorruptionError, StorageError } from '../errors.ts';
-import { FILE_HEADER_BYTES } from '../file-header.ts';
-import { KEPT_DIRECTORY, MANIFEST_FILE, segmentFileName } from '../file-names.ts';
+import { type Frame, readSegment, type SegmentEnd } from '../commit-log/segment-reader.ts';
+import { FILE_HEADER_BYTES } from '../io/file-header.ts';
+import { KEPT_DIRECTORY, MANIFEST_FILE, segmentFileName } from '../io/file-names.ts';
+import { withFile } from '../io/with-file.ts';
 import { identityOf } from '../manifest/openings.ts';
 import type { Memtable } from '../memtable/memtable.ts';
-import type { ResolvedOptions } from '../options.ts';
+import type { ResolvedOptions } from '../options/options.ts';
 import type { FileSystem, StorageFile } from '../ports/file-system.ts';
 import type { ManifestState } from '../ports/manifest.ts';
-import type { RecoveryReport, RecoveryStop } from '../stats.ts';
-import { withFile } from '../with-file.ts';
 import type { FoundFiles } from './find-files.ts';
+import type { RecoveryReport, RecoveryStop } from './recovery-report.ts';
 import { setAside, setFilesAside } from './set-aside.ts';
 import { UnprovenEnd } from './unproven-end.ts';
 

@@ -1,8 +1,8 @@
 /** Keeps what a point-in-time recovery cannot replay, in `*.lost` files. The engine never reads or removes these. */
 
-import { lostFileName, segmentFileName } from '../file-names.ts';
+import { lostFileName, segmentFileName } from '../io/file-names.ts';
+import { replaceFile, withFile } from '../io/with-file.ts';
 import type { FileSystem } from '../ports/file-system.ts';
-import { replaceFile, withFile } from '../with-file.ts';
 
 /**
  * Sets segments aside and returns the names of their lost files. The first `keptBytes` of the `damaged` segment stay. The

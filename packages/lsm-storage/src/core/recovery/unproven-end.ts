@@ -7,9 +7,9 @@
  * leaves the last group incomplete. Nobody was told that this group is durable.
  */
 
-import { FILE_HEADER_BYTES } from '../file-header.ts';
 import { FRAME_HEADER_BYTES } from '../commit-log/frame.ts';
 import type { Frame } from '../commit-log/segment-reader.ts';
+import { FILE_HEADER_BYTES } from '../io/file-header.ts';
 import type { StorageFile } from '../ports/file-system.ts';
 
 /** Bytes of a file that lie one behind the other in memory too. */

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { compareBytes } from '../bytes.ts';
-import { CorruptionError } from '../errors.ts';
+import { compareBytes } from '../base/bytes.ts';
+import { CorruptionError } from '../base/errors.ts';
 import { BlockIndex, BlockIndexWriter, separatorOf } from './block-index.ts';
 
 const place = { file: 'manifest', offset: 0 };

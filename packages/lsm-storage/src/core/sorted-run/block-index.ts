@@ -5,13 +5,13 @@
  * Drawn in docs/formats/manifest.md.
  */
 
-import { ByteReader, type Place } from '../byte-reader.ts';
-import { ByteWriter } from '../byte-writer.ts';
+import { ByteReader, type Place } from '../base/byte-reader.ts';
+import { ByteWriter } from '../base/byte-writer.ts';
+import { concatBytes, copyBytes, sharedPrefixLength } from '../base/bytes.ts';
+import { CorruptionError } from '../base/errors.ts';
 import { BLOCK_HEADER_BYTES } from '../block-file/block.ts';
 import type { Note } from '../cache/block-cache.ts';
-import { concatBytes, copyBytes, sharedPrefixLength } from '../bytes.ts';
-import { CorruptionError } from '../errors.ts';
-import type { BlockPointer } from '../versioned-entry.ts';
+import type { BlockPointer } from '../entries/versioned-entry.ts';
 import { KeySearch } from './key-search.ts';
 
 const HEAD_BYTES = 12;

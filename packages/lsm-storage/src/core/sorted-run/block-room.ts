@@ -3,9 +3,9 @@
  * cursor may enter the next block before its caller reads the last entry of this one.
  */
 
+import type { Place } from '../base/byte-reader.ts';
+import { viewOf } from '../base/bytes.ts';
 import { openBlockInto, rawLengthOf, storedBytesOf } from '../block-file/block.ts';
-import type { Place } from '../byte-reader.ts';
-import { viewOf } from '../bytes.ts';
 import type { Codec } from '../ports/codec.ts';
 import { EntriesBlock } from './entries-block.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { hashKey } from '../key-hash.ts';
+import { hashKey } from '../entries/key-hash.ts';
 import { BloomFilter } from './bloom-filter.ts';
 
 const KEYS = 20_000;

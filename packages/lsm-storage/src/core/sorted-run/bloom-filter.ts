@@ -7,7 +7,7 @@
  * (0x9E3779B9) before each probe, of which the top nine bits count. Frozen: filters on disk were written so.
  */
 
-import { finish } from '../key-hash.ts';
+import { finish } from '../entries/key-hash.ts';
 
 const BITS_PER_KEY = 10;
 const PROBES = 6;

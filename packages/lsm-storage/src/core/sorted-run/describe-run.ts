@@ -3,8 +3,8 @@
  * this, and one that is there is compared with it.
  */
 
-import { compareBytes } from '../bytes.ts';
-import { CorruptionError } from '../errors.ts';
+import { compareBytes } from '../base/bytes.ts';
+import { CorruptionError } from '../base/errors.ts';
 import type { AddedRun, RunDescription, RunPage } from '../ports/manifest.ts';
 import { RunPagesWriter } from './run-pages.ts';
 import type { RunScanner } from './run-scanner.ts';

@@ -1,8 +1,8 @@
 /** Gathers the entries of a block until it is full, and encodes them together: only then is their prefix known. */
 
-import { ByteWriter } from '../byte-writer.ts';
-import { sharedPrefixLength } from '../bytes.ts';
-import type { RunEntry } from '../versioned-entry.ts';
+import { ByteWriter } from '../base/byte-writer.ts';
+import { sharedPrefixLength } from '../base/bytes.ts';
+import type { RunEntry } from '../entries/versioned-entry.ts';
 import { FLAG_DEADLINE, FLAG_META, FLAG_SEPARATE, FLAG_TOMBSTONE, WIDE_FLAG } from './entries-block.ts';
 
 const NARROW_LIMIT = 2 ** 16;

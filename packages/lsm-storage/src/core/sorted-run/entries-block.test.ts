@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { withValue } from '../../testing/runs.ts';
-import { compareBytes } from '../bytes.ts';
-import { CorruptionError } from '../errors.ts';
-import { hashKey } from '../key-hash.ts';
-import type { RunEntry } from '../versioned-entry.ts';
-import { EntriesBlock } from './entries-block.ts';
+import { compareBytes } from '../base/bytes.ts';
+import { CorruptionError } from '../base/errors.ts';
+import { hashKey } from '../entries/key-hash.ts';
+import type { RunEntry } from '../entries/versioned-entry.ts';
 import { EntriesBlockWriter } from './entries-block-writer.ts';
+import { EntriesBlock } from './entries-block.ts';
 
 const place = { file: 'run', offset: 0 };
 

@@ -6,12 +6,12 @@
  * Where entries begin is checked when the block is opened, what an entry says of its own lengths when it is read.
  */
 
-import { ByteReader, readU32, type Place } from '../byte-reader.ts';
-import { viewOf } from '../bytes.ts';
-import { MAX_KEY_BYTES } from '../entry.ts';
-import { CorruptionError } from '../errors.ts';
-import { hashKey } from '../key-hash.ts';
-import { BytesPart, type FoundEntry, type RunEntry, type ValuePointer } from '../versioned-entry.ts';
+import { ByteReader, type Place, readU32 } from '../base/byte-reader.ts';
+import { viewOf } from '../base/bytes.ts';
+import { CorruptionError } from '../base/errors.ts';
+import { MAX_KEY_BYTES } from '../entries/entry.ts';
+import { hashKey } from '../entries/key-hash.ts';
+import { BytesPart, type FoundEntry, type RunEntry, type ValuePointer } from '../entries/versioned-entry.ts';
 import { HashIndex } from './hash-index.ts';
 import { headOf, headsBelow } from './key-heads.ts';
 

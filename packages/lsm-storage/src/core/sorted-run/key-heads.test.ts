@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { compareBytes } from '../bytes.ts';
-import { headsBelow, headOf } from './key-heads.ts';
+import { compareBytes } from '../base/bytes.ts';
+import { headOf, headsBelow } from './key-heads.ts';
 
 const key = fc.array(fc.constantFrom(0, 1, 127, 128, 255), { maxLength: 6 }).map((bytes) => Uint8Array.from(bytes));
 const head = (bytes: Uint8Array): number => headOf(bytes, 0, bytes.length);

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { compareBytes } from '../bytes.ts';
+import { compareBytes } from '../base/bytes.ts';
 import { KeySearch } from './key-search.ts';
 
 const suffix = fc.array(fc.constantFrom(0, 1, 255), { maxLength: 9 });

@@ -3,7 +3,7 @@
  * and only among equal heads the keys themselves. No object per key.
  */
 
-import { concatBytes } from '../bytes.ts';
+import { concatBytes } from '../base/bytes.ts';
 import { headOf, headsBelow } from './key-heads.ts';
 
 /** Keys in a segment: the heads of each take one line of a processor's cache. A power of two. */

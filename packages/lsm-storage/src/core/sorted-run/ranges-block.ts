@@ -1,15 +1,15 @@
 /** Range tombstones as blocks of a run. Drawn in docs/formats/sorted-run.md. */
 
-import { openBlock } from '../block-file/block.ts';
+import { ByteReader, type Place } from '../base/byte-reader.ts';
+import { ByteWriter } from '../base/byte-writer.ts';
+import { compareBytes, copyBytes } from '../base/bytes.ts';
+import { CorruptionError } from '../base/errors.ts';
 import type { BlockFile } from '../block-file/block-file.ts';
 import { BlockWalk } from '../block-file/block-walk.ts';
-import { ByteReader, type Place } from '../byte-reader.ts';
-import { ByteWriter } from '../byte-writer.ts';
-import { compareBytes, copyBytes } from '../bytes.ts';
-import { CorruptionError } from '../errors.ts';
-import { FILE_HEADER_BYTES } from '../file-header.ts';
+import { openBlock } from '../block-file/block.ts';
+import type { KeyRange } from '../entries/versioned-entry.ts';
+import { FILE_HEADER_BYTES } from '../io/file-header.ts';
 import type { Codec } from '../ports/codec.ts';
-import type { KeyRange } from '../versioned-entry.ts';
 import { runFooterOf } from './run-footer.ts';
 
 const NO_END = 0;

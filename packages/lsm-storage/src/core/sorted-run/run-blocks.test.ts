@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
 import { ZstdCodec } from '../../node/zstd-codec.ts';
-import { PLAN, lookUp, openRun, valueOf, withValue, type RunContents } from '../../testing/runs.ts';
+import { lookUp, openRun, PLAN, type RunContents, valueOf, withValue } from '../../testing/runs.ts';
 import { text } from '../../testing/store.ts';
 import { BlockFile } from '../block-file/block-file.ts';
 import { BlockCache } from '../cache/block-cache.ts';
+import { unqueued } from '../io/read-queue.ts';
 import { noCodec } from '../ports/codec.ts';
-import { unqueued } from '../read/read-queue.ts';
 import { RunBlocks } from './run-blocks.ts';
 import { runFile } from './run-footer.ts';
 

@@ -1,5 +1,9 @@
 /** The pages and blocks of one run, as lookups and cursors come by them: from the cache, the manifest, the file. */
 
+import { equalBytes, viewOf } from '../base/bytes.ts';
+import { andThen, type MaybePromise } from '../base/maybe-promise.ts';
+import { Scratch } from '../base/scratch.ts';
+import type { BlockFile } from '../block-file/block-file.ts';
 import {
   BLOCK_HEADER_BYTES,
   isPlain,
@@ -7,27 +11,22 @@ import {
   rawLengthOf,
   storedBytesOf,
   wholeBytes,
-  type StoredBytes,
 } from '../block-file/block.ts';
-import type { BlockFile } from '../block-file/block-file.ts';
-import { equalBytes, viewOf } from '../bytes.ts';
 import type { BlockCache, CacheSpace, Note } from '../cache/block-cache.ts';
 import type { BlockMemory } from '../cache/block-memory.ts';
-import { FILE_HEADER_BYTES } from '../file-header.ts';
-import { MANIFEST_FILE } from '../file-names.ts';
-import { andThen, type MaybePromise } from '../maybe-promise.ts';
+import type { BlockPointer, StoredBytes } from '../entries/versioned-entry.ts';
+import { FILE_HEADER_BYTES } from '../io/file-header.ts';
+import { MANIFEST_FILE } from '../io/file-names.ts';
+import { ReadAhead } from '../io/read-ahead.ts';
+import type { DiskReader, ReadFrom } from '../io/read-queue.ts';
 import type { Codec } from '../ports/codec.ts';
 import type { Manifest, RunDescription, RunPage } from '../ports/manifest.ts';
-import type { DiskReader, ReadFrom } from '../read/read-queue.ts';
-import { ReadAhead } from '../read-ahead.ts';
-import type { BlockPointer } from '../versioned-entry.ts';
 import type { BlockIndex } from './block-index.ts';
 import { BlockRoom } from './block-room.ts';
 import { EntriesBlock, OVERHEAD_BYTES } from './entries-block.ts';
 import { KeySearch } from './key-search.ts';
-import { OpenPage } from './run-pages.ts';
 import { runFooterOf } from './run-footer.ts';
-import { Scratch } from '../scratch.ts';
+import { OpenPage } from './run-pages.ts';
 
 /** Bytes of memory for the note of a slot. */
 const NOTE_BYTES = 8;

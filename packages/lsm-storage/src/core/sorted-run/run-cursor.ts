@@ -4,24 +4,17 @@
  * or after a wait.
  */
 
+import { compareBytes } from '../base/bytes.ts';
+import type { MaybePromise } from '../base/maybe-promise.ts';
 import { wholeBytes } from '../block-file/block.ts';
-import { compareBytes } from '../bytes.ts';
-import type { MaybePromise } from '../maybe-promise.ts';
-import type { DiskReader, ReadFrom } from '../read/read-queue.ts';
-import type { ReadAhead } from '../read-ahead.ts';
-import type { BlockPointer, FoundEntry } from '../versioned-entry.ts';
+import type { BlockPointer, CursorStart, FoundEntry } from '../entries/versioned-entry.ts';
+import type { ReadAhead } from '../io/read-ahead.ts';
+import type { DiskReader, ReadFrom } from '../io/read-queue.ts';
 import type { BlockIndex } from './block-index.ts';
 import { BlockRoom } from './block-room.ts';
 import type { EntriesBlock } from './entries-block.ts';
 import type { RunBlocks } from './run-blocks.ts';
 import type { OpenPage } from './run-pages.ts';
-
-/** Where a cursor begins: at the first key beyond `key` in its direction, or at `key` itself if `inclusive`. */
-export interface CursorStart {
-  readonly key: Uint8Array | undefined;
-  readonly inclusive: boolean;
-  readonly reverse: boolean;
-}
 
 export class RunCursor {
   readonly #run: RunBlocks;

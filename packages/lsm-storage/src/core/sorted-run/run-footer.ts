@@ -1,21 +1,12 @@
 /** The numbers in the footer of a sorted run, by their names. Drawn in docs/formats/sorted-run.md. */
 
 import type { BlockFile, BlockFileName } from '../block-file/block-file.ts';
-import { runFileName } from '../file-names.ts';
+import { runFileName } from '../io/file-names.ts';
+import type { RunFooter } from '../ports/run-damage.ts';
 
 /** The block file of a run. */
 export function runFile(number: number): BlockFileName {
   return { path: runFileName(number), kind: 'kv-run', number, footerNumbers: 6 };
-}
-
-export interface RunFooter {
-  /** Where the blocks of entries end and those of ranges begin. */
-  readonly entriesEnd: number;
-  readonly entries: number;
-  readonly tombstones: number;
-  readonly ranges: number;
-  readonly firstSequence: number;
-  readonly lastSequence: number;
 }
 
 export function numbersOfFooter(footer: RunFooter): number[] {

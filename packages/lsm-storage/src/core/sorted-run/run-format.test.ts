@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
 import { dump } from '../../testing/dump.ts';
 import { bytes } from '../../testing/store.ts';
-import { runFileName, valueFileName } from '../file-names.ts';
+import { runFileName, valueFileName } from '../io/file-names.ts';
 import { noCodec } from '../ports/codec.ts';
 import { writeRun } from './run-writer.ts';
 

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
-import { blocksOf, rot } from '../../testing/care.ts';
+import { blocksOf, rot } from '../../testing/filled-store.ts';
 import { openRun, type OpenRun } from '../../testing/runs.ts';
 import { bytes, codeOf, text } from '../../testing/store.ts';
-import { CorruptionError, StorageError } from '../errors.ts';
-import { runFileName } from '../file-names.ts';
-import type { RunLoss } from '../jobs/job.ts';
-import { coversKey } from '../key-ranges.ts';
+import { CorruptionError, StorageError } from '../base/errors.ts';
+import { coversKey } from '../entries/key-ranges.ts';
+import { runFileName } from '../io/file-names.ts';
+import type { RunLoss } from '../ports/run-damage.ts';
 
 const PATH = runFileName(1);
 const HEADER = 8;

@@ -3,18 +3,18 @@
  * damaged header not even where the next one begins; the index in the manifest says both.
  */
 
-import { BlockWalk, type Gap } from '../block-file/block-walk.ts';
+import { isDamage, readsWell } from '../base/errors.ts';
 import type { BlockFile } from '../block-file/block-file.ts';
+import { BlockWalk } from '../block-file/block-walk.ts';
 import { openBlock, wholeBytes } from '../block-file/block.ts';
-import { isDamage, readsWell } from '../errors.ts';
-import { FILE_HEADER_BYTES } from '../file-header.ts';
-import type { RunLoss } from '../jobs/job.ts';
-import { keyAfter, mergeRanges } from '../key-ranges.ts';
-import type { Pace } from '../maintenance/pacer.ts';
+import { keyAfter, mergeRanges } from '../entries/key-ranges.ts';
+import type { KeyRange } from '../entries/versioned-entry.ts';
+import { FILE_HEADER_BYTES } from '../io/file-header.ts';
+import type { Pace } from '../io/pacer.ts';
+import { unqueued } from '../io/read-queue.ts';
 import type { Codec } from '../ports/codec.ts';
-import { unqueued } from '../read/read-queue.ts';
 import type { RunDescription } from '../ports/manifest.ts';
-import type { KeyRange } from '../versioned-entry.ts';
+import type { Gap, RunLoss } from '../ports/run-damage.ts';
 import type { BlockIndex } from './block-index.ts';
 import { EntriesBlock } from './entries-block.ts';
 import { readRanges } from './ranges-block.ts';

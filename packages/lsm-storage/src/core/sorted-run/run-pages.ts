@@ -4,11 +4,11 @@
  * small pieces of it, and a run costs no memory but the first key of each page.
  */
 
-import type { Place } from '../byte-reader.ts';
-import { CorruptionError } from '../errors.ts';
-import { hashKey } from '../key-hash.ts';
+import type { Place } from '../base/byte-reader.ts';
+import { CorruptionError } from '../base/errors.ts';
+import { hashKey } from '../entries/key-hash.ts';
+import type { BlockPointer } from '../entries/versioned-entry.ts';
 import type { RunPage } from '../ports/manifest.ts';
-import type { BlockPointer } from '../versioned-entry.ts';
 import { BlockIndex, BlockIndexWriter, separatorOf } from './block-index.ts';
 import { BloomFilter } from './bloom-filter.ts';
 

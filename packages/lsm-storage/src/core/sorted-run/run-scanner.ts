@@ -3,30 +3,23 @@
  * another thread, and for repair. It reads far ahead and checks all that it reads.
  */
 
-import { openBlock, wholeBytes } from '../block-file/block.ts';
+import { CorruptionError } from '../base/errors.ts';
 import { BlockFile, type RecordedFile } from '../block-file/block-file.ts';
-import { BlockWalk, type Gap, type WalkOptions } from '../block-file/block-walk.ts';
-import { CorruptionError } from '../errors.ts';
-import type { Pace } from '../maintenance/pacer.ts';
+import { BlockWalk, type WalkOptions } from '../block-file/block-walk.ts';
+import { openBlock, wholeBytes } from '../block-file/block.ts';
+import type { BlockPointer, KeyRange, RunEntry } from '../entries/versioned-entry.ts';
+import type { Pace } from '../io/pacer.ts';
 import type { Codec } from '../ports/codec.ts';
 import type { RunDescription } from '../ports/manifest.ts';
-import type { FilePorts } from '../storage-ports.ts';
-import type { BlockPointer, KeyRange, RunEntry } from '../versioned-entry.ts';
+import type { KnownRun, RunFooter } from '../ports/run-damage.ts';
+import type { FilePorts } from '../ports/storage-ports.ts';
 import { EntriesBlock } from './entries-block.ts';
 import { readRanges } from './ranges-block.ts';
-import { numbersOfFooter, runFile, runFooterOf, type RunFooter } from './run-footer.ts';
+import { numbersOfFooter, runFile, runFooterOf } from './run-footer.ts';
 
 export interface ScannedBlock {
   readonly pointer: BlockPointer;
   readonly entries: EntriesBlock;
-}
-
-/** What is known of a run beside its blocks of entries, whatever became of its file. */
-export interface KnownRun {
-  readonly footer: RunFooter;
-  readonly tombstones: readonly KeyRange[];
-  /** Where the blocks of entries are that cannot be read. */
-  readonly gaps: readonly Gap[];
 }
 
 export class RunScanner {

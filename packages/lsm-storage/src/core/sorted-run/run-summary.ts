@@ -1,9 +1,9 @@
 /** What is known of a run once all that is in it has passed by: all of its description but what its file has to say. */
 
+import { compareBytes, copyBytes } from '../base/bytes.ts';
 import { wholeBytes } from '../block-file/block.ts';
-import { compareBytes, copyBytes } from '../bytes.ts';
+import type { KeyRange, RunEntry, ValuePointer } from '../entries/versioned-entry.ts';
 import type { RunDescription } from '../ports/manifest.ts';
-import type { KeyRange, ValuePointer, RunEntry } from '../versioned-entry.ts';
 
 type Contents = Omit<RunDescription, 'number' | 'bytes' | 'footerChecksum' | 'firstSequence' | 'lastSequence'>;
 

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { CrashableFileSystem, seededRandom } from '../../contract/index.ts';
 import { ZstdCodec } from '../../node/zstd-codec.ts';
-import { blocksOf } from '../../testing/care.ts';
+import { blocksOf } from '../../testing/filled-store.ts';
 import { PLAN, writeContents } from '../../testing/runs.ts';
-import { runFileName } from '../file-names.ts';
+import { runFileName } from '../io/file-names.ts';
 
 it('data that compresses well comes in longer blocks', async () => {
   const random = seededRandom(3);

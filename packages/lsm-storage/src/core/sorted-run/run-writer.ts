@@ -3,13 +3,13 @@
  * so do range tombstones; the two in any order to each other.
  */
 
+import { copyBytes } from '../base/bytes.ts';
 import { BlockFileWriter } from '../block-file/block-file-writer.ts';
-import { copyBytes } from '../bytes.ts';
-import type { RunPlan } from '../jobs/job.ts';
+import { type KeyRange, PackedValue, type RunEntry, type VersionedEntry } from '../entries/versioned-entry.ts';
+import type { RunPlan } from '../ports/job.ts';
 import type { AddedRun, RunPage } from '../ports/manifest.ts';
-import type { FilePorts } from '../storage-ports.ts';
+import type { FilePorts } from '../ports/storage-ports.ts';
 import { ValueFileWriter } from '../value-file/value-file-writer.ts';
-import { PackedValue, type KeyRange, type RunEntry, type VersionedEntry } from '../versioned-entry.ts';
 import { EntriesBlockWriter } from './entries-block-writer.ts';
 import { encodeRanges } from './ranges-block.ts';
 import { numbersOfFooter, runFile } from './run-footer.ts';

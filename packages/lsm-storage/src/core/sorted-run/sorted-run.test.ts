@@ -3,21 +3,32 @@ import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
 import { ZstdCodec } from '../../node/zstd-codec.ts';
 import { giveVersion } from '../../testing/file-versions.ts';
-import { PLAN, entryOf, lookUp, openRun, rangeOf, valueOf, withValue, writeContents } from '../../testing/runs.ts';
-import type { OpenRun, RunContents } from '../../testing/runs.ts';
+import {
+  entryOf,
+  lookUp,
+  openRun,
+  type OpenRun,
+  PLAN,
+  rangeOf,
+  type RunContents,
+  valueOf,
+  withValue,
+  writeContents,
+} from '../../testing/runs.ts';
 import { bytes, codeOf, text } from '../../testing/store.ts';
 import { BlockCache } from '../cache/block-cache.ts';
-import { runFileName, valueFileName } from '../file-names.ts';
-import { hashKey } from '../key-hash.ts';
+import { hashKey } from '../entries/key-hash.ts';
+import type { CursorStart } from '../entries/versioned-entry.ts';
+import { runFileName, valueFileName } from '../io/file-names.ts';
+import { unqueued } from '../io/read-queue.ts';
 import { noCodec } from '../ports/codec.ts';
 import type { Manifest } from '../ports/manifest.ts';
-import { unqueued } from '../read/read-queue.ts';
 import { ValueFile } from '../value-file/value-file.ts';
 import { describeRun } from './describe-run.ts';
-import type { CursorStart, RunCursor } from './run-cursor.ts';
+import type { RunCursor } from './run-cursor.ts';
 import { RunScanner } from './run-scanner.ts';
 import { writeRun } from './run-writer.ts';
-import { SortedRun, type RunDependencies } from './sorted-run.ts';
+import { type RunDependencies, SortedRun } from './sorted-run.ts';
 
 const anyKey = fc.stringMatching(/^[a-c]{0,5}$/);
 

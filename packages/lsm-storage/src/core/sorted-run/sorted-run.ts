@@ -1,24 +1,25 @@
 /** The reading side of a sorted run: an immutable file of entries, with its index and filters in the manifest. */
 
+import { compareBytes, copyBytes } from '../base/bytes.ts';
+import { CorruptionError } from '../base/errors.ts';
+import { andThen, type MaybePromise } from '../base/maybe-promise.ts';
 import { BlockFile } from '../block-file/block-file.ts';
-import { compareBytes, copyBytes } from '../bytes.ts';
-import { CorruptionError } from '../errors.ts';
-import { MANIFEST_FILE } from '../file-names.ts';
-import type { RunLoss } from '../jobs/job.ts';
-import { coversKey } from '../key-ranges.ts';
-import type { Pace } from '../maintenance/pacer.ts';
+import type { BlockCache } from '../cache/block-cache.ts';
+import { coversKey } from '../entries/key-ranges.ts';
+import { type CursorStart, detached, type FoundEntry, type KeyRange } from '../entries/versioned-entry.ts';
+import { MANIFEST_FILE } from '../io/file-names.ts';
+import type { Pace } from '../io/pacer.ts';
+import type { DiskReader, ReadFrom } from '../io/read-queue.ts';
 import { checksumOfDescription, checksumOfPage } from '../manifest/manifest-checksum.ts';
-import { andThen, type MaybePromise } from '../maybe-promise.ts';
 import type { RunDescription, RunPage } from '../ports/manifest.ts';
-import type { DiskReader, ReadFrom } from '../read/read-queue.ts';
-import type { StoreDependencies } from '../store/store.ts';
-import { detached, type FoundEntry, type KeyRange } from '../versioned-entry.ts';
+import type { RunFooter, RunLoss } from '../ports/run-damage.ts';
+import type { StoragePorts } from '../ports/storage-ports.ts';
 import { examineRun } from './describe-run.ts';
 import type { EntriesBlock } from './entries-block.ts';
 import { readRanges } from './ranges-block.ts';
 import { RunBlocks } from './run-blocks.ts';
-import { RunCursor, type CursorStart } from './run-cursor.ts';
-import { runFile, runFooterOf, type RunFooter } from './run-footer.ts';
+import { RunCursor } from './run-cursor.ts';
+import { runFile, runFooterOf } from './run-footer.ts';
 import { findLoss } from './run-loss.ts';
 import type { OpenPage } from './run-pages.ts';
 import { RunScanner } from './run-scanner.ts';
@@ -29,7 +30,9 @@ const PASSES_BEFORE_SKIPPING = 1024;
 const SAMPLED_BLOCKS = 16;
 const SAMPLED_ENTRIES = 4;
 
-export type RunDependencies = Pick<StoreDependencies, 'fileSystem' | 'manifest' | 'codec' | 'cache'>;
+export interface RunDependencies extends Pick<StoragePorts, 'fileSystem' | 'manifest' | 'codec'> {
+  readonly cache: BlockCache;
+}
 
 export class SortedRun {
   readonly description: RunDescription;

@@ -2,11 +2,11 @@ import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
 import { bytes, openOn, turns, valueAt } from '../../testing/store.ts';
 import { Memtable } from '../memtable/memtable.ts';
-import { noCodec } from '../ports/codec.ts';
 import { SlabPool } from '../memtable/slab-pool.ts';
+import { noCodec } from '../ports/codec.ts';
 import type { StorageEngine } from '../storage-engine.ts';
-import { EmptyStretches } from '../read/empty-stretches.ts';
-import { Lifetimes, StoreVersion, type StorePart } from './store-version.ts';
+import { EmptyStretches } from './empty-stretches.ts';
+import { Lifetimes, type StorePart, StoreVersion } from './store-version.ts';
 
 const newMemtable = (): Memtable => new Memtable(new SlabPool(64, 0), 1);
 

@@ -6,9 +6,9 @@
 
 import type { Memtable } from '../memtable/memtable.ts';
 import type { Codec } from '../ports/codec.ts';
-import type { EmptyStretches } from '../read/empty-stretches.ts';
 import type { SortedRun } from '../sorted-run/sorted-run.ts';
 import type { ValueFile } from '../value-file/value-file.ts';
+import type { EmptyStretches } from './empty-stretches.ts';
 
 export type StorePart = Memtable | SortedRun | ValueFile;
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { hashKey } from '../key-hash.ts';
+import { hashKey } from '../entries/key-hash.ts';
 import { Memtable } from '../memtable/memtable.ts';
 import { SlabPool } from '../memtable/slab-pool.ts';
 import { noCodec } from '../ports/codec.ts';

@@ -3,9 +3,9 @@
  * durable does the version change, and only when nobody reads the files it replaced do they go.
  */
 
+import { isShortage } from '../base/errors.ts';
 import type { BlockCache } from '../cache/block-cache.ts';
-import { isShortage } from '../errors.ts';
-import { runFileName, valueFileName } from '../file-names.ts';
+import { runFileName, valueFileName } from '../io/file-names.ts';
 import { openingsFrom } from '../manifest/openings.ts';
 import { Memtable } from '../memtable/memtable.ts';
 import type { SlabPool } from '../memtable/slab-pool.ts';
@@ -18,11 +18,11 @@ import type {
   RunDescription,
   ValueFileDescription,
 } from '../ports/manifest.ts';
-import { EmptyStretches } from '../read/empty-stretches.ts';
+import type { StoragePorts } from '../ports/storage-ports.ts';
 import { SortedRun } from '../sorted-run/sorted-run.ts';
-import type { StoragePorts } from '../storage-ports.ts';
 import { ValueFile } from '../value-file/value-file.ts';
-import { Lifetimes, StoreVersion, type StorePart, type StoreParts } from './store-version.ts';
+import { EmptyStretches } from './empty-stretches.ts';
+import { Lifetimes, type StorePart, type StoreParts, StoreVersion } from './store-version.ts';
 
 export interface StoreDependencies extends Omit<StoragePorts, 'jobs'> {
   readonly cache: BlockCache;

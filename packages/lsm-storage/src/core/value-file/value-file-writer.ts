@@ -1,10 +1,10 @@
 /** Writes a value file: values one behind the other, each in a block of its own, in the order they are added. */
 
 import { BlockFileWriter } from '../block-file/block-file-writer.ts';
+import type { PackedValue, ValuePointer } from '../entries/versioned-entry.ts';
 import type { Codec } from '../ports/codec.ts';
 import type { FileSystem } from '../ports/file-system.ts';
 import type { ValueFileDescription } from '../ports/manifest.ts';
-import type { PackedValue, ValuePointer } from '../versioned-entry.ts';
 import { valueFile } from './value-file.ts';
 
 export class ValueFileWriter {

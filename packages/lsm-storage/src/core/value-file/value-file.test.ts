@@ -5,13 +5,13 @@ import { ZstdCodec } from '../../node/zstd-codec.ts';
 import { codeOf } from '../../testing/store.ts';
 import { BlockWindow, BlockWindows } from '../block-file/block-window.ts';
 import { BlockCache } from '../cache/block-cache.ts';
-import { valueFileName } from '../file-names.ts';
-import { noCodec, type Codec } from '../ports/codec.ts';
-import { unqueued } from '../read/read-queue.ts';
+import { PackedValue, type ValuePointer } from '../entries/versioned-entry.ts';
+import { valueFileName } from '../io/file-names.ts';
+import { unqueued } from '../io/read-queue.ts';
+import { type Codec, noCodec } from '../ports/codec.ts';
 import type { ValueFileDescription } from '../ports/manifest.ts';
-import { PackedValue, type ValuePointer } from '../versioned-entry.ts';
-import { ValueFile, describeValueFile } from './value-file.ts';
 import { ValueFileWriter } from './value-file-writer.ts';
+import { describeValueFile, ValueFile } from './value-file.ts';
 
 interface Written {
   readonly disk: CrashableFileSystem;

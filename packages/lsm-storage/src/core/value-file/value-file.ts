@@ -4,6 +4,13 @@
  * docs/formats/value-file.md.
  */
 
+import { viewOf } from '../base/bytes.ts';
+import { CorruptionError, isDamage } from '../base/errors.ts';
+import type { MaybePromise } from '../base/maybe-promise.ts';
+import { blockScratch } from '../base/scratch.ts';
+import { BlockFile, type BlockFileName } from '../block-file/block-file.ts';
+import { BlockWalk } from '../block-file/block-walk.ts';
+import type { BlockWindow } from '../block-file/block-window.ts';
 import {
   beginPlainValue,
   BLOCK_HEADER_BYTES,
@@ -14,23 +21,16 @@ import {
   storedLengthOf,
   wholeBytes,
 } from '../block-file/block.ts';
-import { viewOf } from '../bytes.ts';
-import type { BlockMemory } from '../cache/block-memory.ts';
-import { BlockFile, type BlockFileName } from '../block-file/block-file.ts';
-import { BlockWalk } from '../block-file/block-walk.ts';
-import type { BlockWindow } from '../block-file/block-window.ts';
 import type { BlockCache, CacheSpace } from '../cache/block-cache.ts';
-import { CorruptionError, isDamage } from '../errors.ts';
-import { valueFileName } from '../file-names.ts';
-import type { Pace } from '../maintenance/pacer.ts';
-import type { MaybePromise } from '../maybe-promise.ts';
+import type { BlockMemory } from '../cache/block-memory.ts';
+import { PackedValue, type ValuePointer } from '../entries/versioned-entry.ts';
+import { valueFileName } from '../io/file-names.ts';
+import type { Pace } from '../io/pacer.ts';
+import type { DiskReader, ReadFrom } from '../io/read-queue.ts';
 import type { Codec } from '../ports/codec.ts';
 import type { FileSystem } from '../ports/file-system.ts';
 import type { ValueFileDescription } from '../ports/manifest.ts';
-import type { DiskReader, ReadFrom } from '../read/read-queue.ts';
-import { blockScratch } from '../scratch.ts';
-import type { FilePorts } from '../storage-ports.ts';
-import { PackedValue, type ValuePointer } from '../versioned-entry.ts';
+import type { FilePorts } from '../ports/storage-ports.ts';
 
 /** What scans read within the call before one of their reads leaves it, so that others have their turn. */
 const MOST_BYTES_WITHIN = 1024 * 1024;

@@ -4,8 +4,8 @@
  */
 
 import { openSync } from 'node:fs';
-import { isOutOfDescriptors } from '../file-errors.ts';
 import { NodeFileSystem } from '../node-file-system.ts';
+import { isOutOfDescriptors } from '../system/file-errors.ts';
 
 const [, , directory = ''] = process.argv;
 const fileSystem = new NodeFileSystem(directory);

@@ -11,20 +11,20 @@
 
 import { closeSync, existsSync, openSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { RESERVE_FILE } from '../../core/file-names.ts';
+import { RESERVE_FILE } from '../../core/io/file-names.ts';
 import { codeOf } from '../../testing/store.ts';
 import { wrapFileSystem } from '../../testing/wrapped-file-system.ts';
 import {
-  NodeFileSystem,
-  StorageEngine,
-  ZstdCodec,
   inlineJobs,
+  NodeFileSystem,
   openManifestFile,
   openStorage,
+  StorageEngine,
   systemClock,
+  ZstdCodec,
 } from '../index.ts';
 import { takeCrashImage } from './crash-image.ts';
-import { FaultyDisk, type FaultPlan } from './faulty-disk.ts';
+import { type FaultPlan, FaultyDisk } from './faulty-disk.ts';
 
 const [, , directory = ''] = process.argv;
 const disk = new FaultyDisk(process.env['FAULTY_DISK_PLAN'] ?? '');

@@ -1,6 +1,6 @@
 /** Jobs of {@link RehearsingWorker}s, by the number of the run that they plan; any other is as `rehearse` has it. */
 
-import type { CompactionJob } from '../../core/jobs/job.ts';
+import type { CompactionJob } from '../../core/ports/job.ts';
 
 export const SUCCEED = 1;
 export const LAST_UNTIL_CANCELLED = 3;

@@ -1,0 +1,76 @@
+import { describe, expect, it } from 'vitest';
+import { codeOf, turns } from '../../testing/store.ts';
+import { type ReadOptions, ReadQueue } from './read-queue.ts';
+
+function disk(limit: number) {
+  const clock = { now: 0 };
+  const queue = new ReadQueue(limit, () => clock.now);
+  const begun: string[] = [];
+  const ends = new Map<string, () => void>();
+  const read = (name: string, options?: ReadOptions) =>
+    queue.enqueue(() => {
+      begun.push(name);
+      return new Promise((resolve) => ends.set(name, () => resolve(new Uint8Array(0))));
+    }, options);
+  const end = async (...names: string[]) => {
+    for (const name of names) ends.get(name)!();
+    await turns();
+  };
+  return { clock, queue, begun, read, end };
+}
+
+describe('the queue of reads', () => {
+  it('keeps at most its limit in flight, and begins the others in their order', async () => {
+    const { queue, begun, read, end, clock } = disk(2);
+    for (const name of 'abcd') void read(name);
+    expect([begun, queue.inFlight, queue.waiting]).toEqual([['a', 'b'], 2, 2]);
+    clock.now = 5;
+    await end('b');
+    expect(begun).toEqual(['a', 'b', 'c']);
+    expect(queue.counts).toEqual({ diskReads: 1, diskReadMs: 5, droppedReads: 0 });
+  });
+
+  it('leaves three quarters of its reads to requests, even if none waits', () => {
+    const { begun, read } = disk(8);
+    for (const name of 'abcd') void read(name, { background: true });
+    void read('request');
+    expect(begun).toEqual(['a', 'b', 'request']);
+  });
+
+  it('lets requests go first, but always keeps one read of background work going', async () => {
+    const { begun, read, end } = disk(8);
+    for (const name of '12345678') void read(name);
+    for (const name of 'ab') void read(name, { background: true });
+    for (const name of 'xyz') void read(name);
+    await end('1', '2', '3');
+    expect(begun.slice(8)).toEqual(['a', 'x', 'y']);
+    await end('a', '4');
+    expect(begun.slice(11)).toEqual(['b', 'z']);
+  });
+
+  it('drops a read whose deadline passed while it waited', async () => {
+    const { queue, begun, read, end, clock } = disk(1);
+    void read('first');
+    const late = codeOf(() => read('late', { deadlineMs: 10 }));
+    void read('in time', { deadlineMs: 20 });
+    clock.now = 11;
+    await end('first');
+    expect([await late, begun, queue.counts.droppedReads]).toEqual(['READ_DROPPED', ['first', 'in time'], 1]);
+  });
+
+  it('refuses reads with a deadline when it is full, and no others', async () => {
+    const { queue, read } = disk(1);
+    for (let i = 0; i <= 4096; i++) void read('', { deadlineMs: 1 });
+    expect(await codeOf(() => read('', { deadlineMs: 1 }))).toBe('READ_DROPPED');
+    void read('');
+    expect(queue.waiting).toBe(4097);
+  });
+
+  it('goes on after a read has failed', async () => {
+    const { queue, begun, read } = disk(1);
+    const failed = queue.enqueue(() => Promise.reject(new Error('EIO')), undefined);
+    void read('next');
+    await expect(failed).rejects.toThrow('EIO');
+    expect(begun).toEqual(['next']);
+  });
+});

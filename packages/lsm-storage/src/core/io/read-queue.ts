@@ -1,0 +1,166 @@
+/**
+ * Schedules the reads that leave the calling thread. It bounds how many are in flight, lets requests go before background
+ * work, and drops a read whose answer nobody waits for any more.
+ */
+
+import { StorageError } from '../base/errors.ts';
+import type { StorageFile } from '../ports/file-system.ts';
+
+export interface ReadOptions {
+  /** Default false. True: the read waits while reads that are not marked so wait. */
+  readonly background?: boolean | undefined;
+  /**
+   * The time on the engine's monotonic clock after which the answer is useless. The read fails with `READ_DROPPED` if it has not
+   * begun by then, or if the queue is full. Default: it waits as long as it takes.
+   */
+  readonly deadlineMs?: number | undefined;
+}
+
+/** Reads off the calling thread, as {@link StorageFile.read} does. */
+export interface DiskReader {
+  read(file: StorageFile, position: number, length: number, memory?: Uint8Array): Promise<Uint8Array>;
+}
+
+/** How a lookup gets data that is not in memory. `disk`: it reads within the call. With a reader it returns a promise. */
+export type ReadFrom = 'disk' | DiskReader;
+
+/** For jobs and checks, which have a thread or a pace of their own. */
+export const unqueued: DiskReader = { read: (file, position, length, memory) => file.read(position, length, memory) };
+
+/** Bounds the memory of requests that arrive faster than the disk serves them. */
+const MOST_WAITING = 4096;
+/** Background work gets at most this share of the reads in flight. */
+const BACKGROUND_SHARE = 1 / 4;
+
+interface QueuedRead {
+  readonly begin: () => Promise<Uint8Array>;
+  readonly deadlineMs: number;
+  readonly resolve: (bytes: Uint8Array) => void;
+  readonly reject: (error: unknown) => void;
+  next: QueuedRead | undefined;
+}
+
+/** The reads of one priority. */
+class Lane {
+  inFlight = 0;
+  waiting = 0;
+  #first: QueuedRead | undefined;
+  #last: QueuedRead | undefined;
+
+  push(read: QueuedRead): void {
+    if (this.waiting++ === 0) this.#first = read;
+    else (this.#last as QueuedRead).next = read;
+    this.#last = read;
+  }
+
+  /** A read must be waiting. */
+  shift(): QueuedRead {
+    const read = this.#first as QueuedRead;
+    this.#first = read.next;
+    if (--this.waiting === 0) this.#last = undefined;
+    return read;
+  }
+}
+
+export class ReadQueue {
+  /** As the statistics have them, under the same names. */
+  readonly counts: { diskReads: number; diskReadMs: number; droppedReads: number } = {
+    diskReads: 0,
+    diskReadMs: 0,
+    droppedReads: 0,
+  };
+  readonly #limit: number;
+  readonly #monotonicMs: () => number;
+  readonly #requests: Lane = new Lane();
+  readonly #background: Lane = new Lane();
+  /** While it is above 0, background reads go first. */
+  #hurried = 0;
+
+  /** `limit`: how many reads may be in flight. */
+  constructor(limit: number, monotonicMs: () => number) {
+    this.#limit = limit;
+    this.#monotonicMs = monotonicMs;
+  }
+
+  get inFlight(): number {
+    return this.#requests.inFlight + this.#background.inFlight;
+  }
+
+  get waiting(): number {
+    return this.#requests.waiting + this.#background.waiting;
+  }
+
+  reader(options: ReadOptions | undefined): DiskReader {
+    return new QueuedReader(this, options);
+  }
+
+  /** Calls `begin` when it is the read's turn. */
+  enqueue(begin: () => Promise<Uint8Array>, options: ReadOptions | undefined): Promise<Uint8Array> {
+    const lane = options?.background === true ? this.#background : this.#requests;
+    const deadlineMs = options?.deadlineMs ?? Infinity;
+    if (deadlineMs < Infinity && lane.waiting >= MOST_WAITING) {
+      return Promise.reject(this.#dropped(`${MOST_WAITING} reads wait for the disk already`));
+    }
+    return new Promise((resolve, reject) => {
+      lane.push({ begin, deadlineMs, resolve, reject, next: undefined });
+      this.#beginWaiting();
+    });
+  }
+
+  /** Lets background reads go first until the promise resolves, because requests wait for them. */
+  hurryUntil(done: Promise<unknown> | undefined): void {
+    this.#hurried++;
+    void Promise.resolve(done).then(() => this.#hurried--);
+    this.#beginWaiting();
+  }
+
+  #beginWaiting(): void {
+    for (let lane = this.#nextLane(); lane !== undefined; lane = this.#nextLane()) {
+      const read = lane.shift();
+      const now = this.#monotonicMs();
+      if (now > read.deadlineMs) read.reject(this.#dropped('its deadline passed while it waited for the disk'));
+      else void this.#run(read, lane, now);
+    }
+  }
+
+  /** Background work always gets one read, so that repair and moves also end on a disk that is never idle. */
+  #nextLane(): Lane | undefined {
+    if (this.inFlight >= this.#limit) return undefined;
+    const { waiting, inFlight } = this.#background;
+    if (this.#hurried > 0 && waiting > 0) return this.#background;
+    if (this.#requests.waiting > 0 && (waiting === 0 || inFlight > 0 || this.#limit === 1)) return this.#requests;
+    return waiting > 0 && inFlight < this.#limit * BACKGROUND_SHARE ? this.#background : undefined;
+  }
+
+  async #run({ begin, resolve, reject }: QueuedRead, lane: Lane, begunAt: number): Promise<void> {
+    lane.inFlight++;
+    try {
+      resolve(await begin());
+    } catch (error) {
+      reject(error);
+    }
+    lane.inFlight--;
+    this.counts.diskReads++;
+    this.counts.diskReadMs += this.#monotonicMs() - begunAt;
+    this.#beginWaiting();
+  }
+
+  #dropped(why: string): StorageError {
+    this.counts.droppedReads++;
+    return new StorageError('READ_DROPPED', `a read was dropped: ${why}`);
+  }
+}
+
+class QueuedReader implements DiskReader {
+  readonly #queue: ReadQueue;
+  readonly #options: ReadOptions | undefined;
+
+  constructor(queue: ReadQueue, options: ReadOptions | undefined) {
+    this.#queue = queue;
+    this.#options = options;
+  }
+
+  read(file: StorageFile, position: number, length: number, memory?: Uint8Array): Promise<Uint8Array> {
+    return this.#queue.enqueue(() => file.read(position, length, memory), this.#options);
+  }
+}

@@ -1,0 +1,20 @@
+/** What the engine takes from outside. */
+
+import type { StorageClock } from './clock.ts';
+import type { Codec } from './codec.ts';
+import type { FileSystem } from './file-system.ts';
+import type { Jobs } from './jobs.ts';
+import type { Manifest } from './manifest.ts';
+
+export interface StoragePorts {
+  /** Its root is the engine's directory, in which nothing else may be. */
+  readonly fileSystem: FileSystem;
+  /** The engine closes it, also when opening fails. */
+  readonly manifest: Manifest;
+  readonly jobs: Jobs;
+  readonly codec: Codec;
+  readonly clock: StorageClock;
+}
+
+/** What it takes to read and write runs and value files. */
+export type FilePorts = Pick<StoragePorts, 'fileSystem' | 'codec'>;

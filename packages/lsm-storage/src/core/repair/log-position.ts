@@ -1,0 +1,71 @@
+/** From where a commit log still counts, as far as the log itself tells. */
+
+import { originOf } from '../commit-log/segment-file.ts';
+import { readSegment } from '../commit-log/segment-reader.ts';
+import { FILE_HEADER_BYTES, isWhole } from '../io/file-header.ts';
+import { segmentFileName } from '../io/file-names.ts';
+import { withFile } from '../io/with-file.ts';
+import { identityOf } from '../manifest/openings.ts';
+import type { FileSystem } from '../ports/file-system.ts';
+import type { Opening } from '../ports/manifest.ts';
+
+export interface LogPosition {
+  /** `undefined`: there is no log. */
+  readonly oldestSegment: number | undefined;
+  /** Everything up to this sequence was in runs when the log before it went. */
+  readonly flushedSequence: number;
+  /** By what the segments carry. */
+  readonly openings: readonly Opening[];
+}
+
+/**
+ * `segments`: the numbers of all that are there, ascending; `flushedSequence`: up to which the runs reach. Of segments
+ * that were no longer needed some may be left, with gaps behind them that hide nothing; any other gap is for the replay to
+ * find. What the oldest segment begins behind was flushed, also where no run has it: all of it may have been deleted.
+ */
+export async function findLogPosition(
+  fileSystem: FileSystem,
+  segments: readonly number[],
+  flushedSequence: number,
+): Promise<LogPosition> {
+  let [oldestSegment] = segments;
+  let first: number | undefined;
+  let last = 0;
+  const openings: Opening[] = [];
+  for (const [i, segment] of segments.entries()) {
+    const follows = i === 0 || segment === (segments[i - 1] as number) + 1;
+    const found = await describeSegment(fileSystem, segment);
+    const { identity = identityOf(openings, segment) } = found;
+    if (identity !== identityOf(openings, segment)) openings.push({ firstSegment: segment, identity });
+    // A file that does not begin as a segment may be an application's: the log must not begin with it.
+    const mayBegin = !follows && found.identity !== undefined;
+    if (mayBegin && last <= flushedSequence && (found.first ?? 0) <= flushedSequence + 1) {
+      oldestSegment = segment;
+      first = undefined;
+    }
+    first ??= found.first;
+    last = Math.max(last, found.last);
+  }
+  return { oldestSegment, flushedSequence: Math.max(flushedSequence, (first ?? 1) - 1), openings };
+}
+
+interface FoundSegment {
+  readonly first: number | undefined;
+  readonly last: number;
+  /** Of the opening that wrote it; `undefined` if its header is damaged. */
+  readonly identity: number | undefined;
+}
+
+/** Of the frames that can be read; of a seal, the sequence that would have come next is the first. */
+function describeSegment(fileSystem: FileSystem, segment: number): Promise<FoundSegment> {
+  return withFile(fileSystem, segmentFileName(segment), 'read', async (file) => {
+    let first: number | undefined;
+    let last = 0;
+    await readSegment(file, segment, ({ header }) => {
+      first ??= header.firstSequence;
+      last = header.firstSequence + header.entries - 1;
+    });
+    const header = await file.read(0, FILE_HEADER_BYTES);
+    return { first, last, identity: isWhole(header) ? originOf(header).identity : undefined };
+  });
+}

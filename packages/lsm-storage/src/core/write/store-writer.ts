@@ -1,0 +1,206 @@
+/** Checks and judges writes, and gives each its place in the memtable and in the next group of the log. */
+
+import { copyBytes } from '../base/bytes.ts';
+import type { GroupCommit } from '../commit-log/group-commit.ts';
+import type { Applied, Decide, Merged, Offered } from '../entries/entry.ts';
+import { hashKey } from '../entries/key-hash.ts';
+import type { ReadOptions, ReadQueue } from '../io/read-queue.ts';
+import { logEntryBytes } from '../memtable/log-entry.ts';
+import type { StorageClock } from '../ports/clock.ts';
+import {
+  type EntrySearch,
+  presentEntry,
+  type PresentEntry,
+  presentValue,
+  type RunsRead,
+} from '../read/present-entry.ts';
+import type { Store } from '../store/store.ts';
+import type { ValuePacker } from './value-packer.ts';
+import { type Turn, WaitingWrites } from './waiting-writes.ts';
+import {
+  addTo,
+  addVersion,
+  type BatchOperation,
+  checkBatch,
+  checkEntry,
+  checkVersion,
+  copyOperation,
+  makesRoom,
+  type PutOptions,
+} from './write.ts';
+
+export interface ApplyOptions extends ReadOptions {
+  /** The part of the entry to read before `decide` runs. With `meta`, a `decide` that asks for the value blocks on the disk. */
+  readonly needs: 'meta' | 'value';
+}
+
+export interface StoreWriterDependencies {
+  readonly store: Store;
+  readonly commits: GroupCommit;
+  readonly packer: ValuePacker;
+  readonly readQueue: ReadQueue;
+  readonly clock: StorageClock;
+  /** Throws `DISK_FULL` unless the write may be made. */
+  readonly assertRoom: (makesRoom: boolean) => void;
+}
+
+/** A decision that has its place in the order of writes. */
+interface Decided {
+  readonly applied: Applied;
+  readonly acknowledged: Promise<void>;
+}
+
+const NO_BYTES: Uint8Array = new Uint8Array(0);
+
+/** Its methods throw or reject, and resolve when the write is acknowledged. */
+export class StoreWriter {
+  readonly #use: StoreWriterDependencies;
+  readonly #waiting: WaitingWrites = new WaitingWrites((done) => this.#use.readQueue.hurryUntil(done));
+
+  constructor(dependencies: StoreWriterDependencies) {
+    this.#use = dependencies;
+  }
+
+  apply(key: Uint8Array, offered: Offered, decide: Decide, options: ApplyOptions | undefined): Promise<Applied> {
+    checkVersion(key, offered);
+    const { store, readQueue } = this.#use;
+    const from = options === undefined ? 'disk' : readQueue.reader(options);
+    const search = { key, hash: hashKey(key), needsValue: options?.needs === 'value', from } as const;
+    // Also if it is held back: so the reads of all waiting writes run side by side.
+    const entry = presentEntry(store.current, search);
+    const isBackground = options?.background === true;
+    if (entry instanceof Promise) return this.#applyLater(search, offered, decide, isBackground, entry);
+    if (this.#waiting.holdsBack(search.hash)) return this.#applyLater(search, offered, decide, isBackground);
+    const { applied, acknowledged } = this.#decide(search, offered, decide, entry);
+    return acknowledged.then(() => applied);
+  }
+
+  put(key: Uint8Array, value: Uint8Array, options: PutOptions): Promise<void> {
+    const { meta = NO_BYTES, deadline = 0 } = options;
+    checkEntry(key, meta, value, deadline);
+    const hash = hashKey(key);
+    if (this.#waiting.holdsBack(hash))
+      return this.#writeLater([{ ...options, type: 'put', key, value }], this.#waiting.ofKey(hash));
+    return this.#write(key, hash, meta, deadline, value, options.makesRoom);
+  }
+
+  delete(key: Uint8Array): Promise<void> {
+    checkEntry(key, NO_BYTES, NO_BYTES, 0);
+    const hash = hashKey(key);
+    if (this.#waiting.holdsBack(hash)) return this.#writeLater([{ type: 'delete', key }], this.#waiting.ofKey(hash));
+    return this.#write(key, hash, NO_BYTES, 0, undefined);
+  }
+
+  batch(operations: readonly BatchOperation[]): Promise<void> {
+    const bytes = checkBatch(operations);
+    if (this.#waiting.isEmpty) return this.#writeBatch(operations, bytes);
+    return this.#writeLater(operations, this.#waiting.fence());
+  }
+
+  /** Resolves when the writes that wait for the disk now have their place, or have failed; `undefined`: none waits. */
+  waiting(): Promise<unknown> | undefined {
+    return this.#waiting.all();
+  }
+
+  /**
+   * Its promise settles as many microtasks after the acknowledgement as that of a decision within the call. So callers hear of the writes
+   * of one key in the order of the decisions.
+   */
+  #applyLater(
+    search: EntrySearch,
+    { meta, value, deadline, makesRoom }: Offered,
+    decide: Decide,
+    isBackground: boolean,
+    reading?: Promise<RunsRead>,
+  ): Promise<Applied> {
+    const own = { ...search, key: copyBytes(search.key) };
+    const offered = { meta: copyBytes(meta), value: value && copyBytes(value), deadline, makesRoom };
+    return new Promise((resolve, reject) => {
+      const decideOn = (entry: PresentEntry | undefined): void => {
+        const { applied, acknowledged } = this.#decide(own, offered, decide, entry);
+        acknowledged.then(() => resolve(applied), reject);
+      };
+      this.#inTurn(this.#waiting.ofKey(own.hash, isBackground), own, reading, decideOn).catch(reject);
+    });
+  }
+
+  /** Calls `decideOn` with the present entry, once that is read and the earlier writes have their place. */
+  async #inTurn(
+    turn: Turn,
+    search: EntrySearch,
+    reading: Promise<RunsRead> | undefined,
+    decideOn: (entry: PresentEntry | undefined) => void,
+  ): Promise<void> {
+    try {
+      // The turn must not end before the earlier ones, not even by a failed read.
+      if (turn.earlier !== undefined) await Promise.allSettled([turn.earlier, reading]);
+      for (let read = await reading; ; ) {
+        this.#assertNotPoisoned();
+        const entry = presentEntry(this.#use.store.current, search, read);
+        if (!(entry instanceof Promise)) return decideOn(entry);
+        read = await entry;
+      }
+    } finally {
+      turn.end();
+    }
+  }
+
+  async #writeLater(given: readonly BatchOperation[], turn: Turn): Promise<void> {
+    const operations = given.map(copyOperation);
+    try {
+      await turn.earlier;
+      this.#assertNotPoisoned();
+      // Not awaited: the turn ends when the batch has its place, long before it is durable.
+      return this.#writeBatch(operations, checkBatch(operations));
+    } finally {
+      turn.end();
+    }
+  }
+
+  /** Decides and writes within the call. */
+  #decide({ key, hash }: EntrySearch, offered: Offered, decide: Decide, entry: PresentEntry | undefined): Decided {
+    const { store, commits, clock } = this.#use;
+    const isDead = entry === undefined || entry.isTombstone || (entry.deadline !== 0 && entry.deadline <= clock.now());
+    const held = isDead && entry?.meta.length === 0 ? undefined : entry?.meta;
+    const decision = decide(held, offered.meta, () => (isDead ? undefined : presentValue(store.current, key, entry)));
+    if (decision === 'keep') {
+      return { applied: { outcome: 'kept', meta: copyBytes(held ?? NO_BYTES) }, acknowledged: commits.barrier() };
+    }
+    const kept: Merged = decision === 'replace' ? offered : decision;
+    if (kept !== offered) checkVersion(key, kept);
+    const meta = copyBytes(kept.meta);
+    const acknowledged = this.#write(key, hash, meta, kept.deadline ?? 0, kept.value, offered.makesRoom);
+    return { applied: { outcome: decision === 'replace' ? 'replaced' : 'merged', meta }, acknowledged };
+  }
+
+  #write(
+    key: Uint8Array,
+    hash: number,
+    meta: Uint8Array,
+    deadline: number,
+    value: Uint8Array | undefined,
+    makesRoom: boolean = value === undefined,
+  ): Promise<void> {
+    const { commits, packer, assertRoom } = this.#use;
+    assertRoom(makesRoom);
+    const memtable = commits.open();
+    addVersion(memtable, packer, key, hash, meta, deadline, value);
+    if (makesRoom && value !== undefined) memtable.noteDeletion();
+    return commits.wrote(1, logEntryBytes(key, meta, deadline, value ?? NO_BYTES), makesRoom);
+  }
+
+  #writeBatch(operations: readonly BatchOperation[], bytes: number): Promise<void> {
+    const { commits, packer, assertRoom } = this.#use;
+    if (operations.length === 0) return commits.barrier();
+    const freeing = makesRoom(operations);
+    assertRoom(freeing);
+    const memtable = commits.open();
+    for (const operation of operations) addTo(memtable, packer, operation);
+    return commits.wrote(operations.length, bytes, freeing);
+  }
+
+  #assertNotPoisoned(): void {
+    const { poison } = this.#use.commits;
+    if (poison !== undefined) throw poison;
+  }
+}

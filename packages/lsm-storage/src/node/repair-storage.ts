@@ -1,0 +1,25 @@
+/** Repairs a store in a directory on disk. */
+
+import { resolve } from 'node:path';
+import { repair, type RepairReport } from '../core/index.ts';
+import { codecOf, type Compression } from './compression.ts';
+import { NodeFileSystem } from './node-file-system.ts';
+import { openReplacement } from './sqlite/manifest-file.ts';
+
+export interface RepairStorageOptions {
+  /** What the store was written with; default `zstd`. */
+  readonly compression?: Compression;
+}
+
+/** See {@link repair}. The directory must exist, and nobody may have the store open. */
+export async function repairStorage(
+  path: string,
+  { compression = 'zstd' }: RepairStorageOptions = {},
+): Promise<RepairReport> {
+  const directory = resolve(path);
+  return repair({
+    fileSystem: new NodeFileSystem(directory),
+    codec: codecOf(compression),
+    openManifest: async (file) => openReplacement(directory, file),
+  });
+}

@@ -1,0 +1,28 @@
+import { copyFile, mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { edit } from '../testing/manifest-edit.ts';
+import { temporaryDirectory } from '../testing/temporary-directory.ts';
+import { openReplacement } from './manifest-file.ts';
+import { writeLogAgain } from './manifest-log.ts';
+
+it('makes a manifest for the place of another one whole in its file with each commit, not with its close', async () => {
+  await using directory = await temporaryDirectory();
+  const manifest = openReplacement(directory.path, 'new');
+  await manifest.load();
+  await manifest.commit(edit(1, 100));
+  const state = await manifest.load();
+  await copyFile(join(directory.path, 'new'), join(directory.path, 'copy'));
+  const copy = openReplacement(directory.path, 'copy');
+  expect(await copy.load()).toEqual(state);
+  expect(state.runs).toHaveLength(1);
+  await copy.close();
+  await manifest.close();
+});
+
+it('tells with a code of the engine that its write-ahead log cannot be opened', async () => {
+  await using directory = await temporaryDirectory();
+  const path = join(directory.path, 'manifest.db');
+  await mkdir(`${path}-wal`);
+  expect(() => writeLogAgain(path)).toThrow(expect.objectContaining({ code: 'IO_ERROR' }));
+});

@@ -1,0 +1,47 @@
+/**
+ * A manifest whose database lives in memory and whose every commit is put on a file system as one synced file: the
+ * same SQL as in production, on any disk, also a simulated one.
+ */
+
+import { dirname } from 'node:path/posix';
+import Database from 'better-sqlite3';
+import { CorruptionError, type FileSystem } from '../../core/index.ts';
+import { MANIFEST_FILE } from '../../core/io/file-names.ts';
+import { createFile, replaceFile, withFile } from '../../core/io/with-file.ts';
+import { SqliteManifest } from './sqlite-manifest.ts';
+
+/** Reads the image that is there, or begins with an empty one. */
+export async function openManifestImage(fileSystem: FileSystem, path: string = MANIFEST_FILE): Promise<SqliteManifest> {
+  let durable = await readImage(fileSystem, path);
+  return new SqliteManifest(databaseOf(durable, path), {
+    afterCommit: async (committed) => {
+      const image = new Uint8Array(committed.serialize());
+      await replaceFile(fileSystem, path, image);
+      durable = image;
+    },
+    // From memory: without a descriptor the disk cannot be read either.
+    reopen: async () => databaseOf(durable, path),
+    openCopy: (copy) => openManifestImage(fileSystem, copy),
+    copyTo: async (copied, target, finish) => {
+      const copy = databaseOf(new Uint8Array(copied.serialize()), target);
+      finish(copy);
+      await createFile(fileSystem, target, new Uint8Array(copy.serialize()));
+      await fileSystem.syncDirectory(dirname(target));
+    },
+  });
+}
+
+async function readImage(fileSystem: FileSystem, path: string): Promise<Uint8Array | undefined> {
+  if (!(await fileSystem.exists(path))) return undefined;
+  return withFile(fileSystem, path, 'read', async (file) => file.read(0, await file.size()));
+}
+
+/** The database of an image; an empty one if there is no image. */
+function databaseOf(image: Uint8Array | undefined, path: string): Database {
+  if (image === undefined) return new Database(':memory:');
+  try {
+    return new Database(Buffer.from(image));
+  } catch (cause) {
+    throw new CorruptionError(path, 0, 'it is not the image of a database', { cause });
+  }
+}

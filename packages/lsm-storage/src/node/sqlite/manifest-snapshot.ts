@@ -1,0 +1,82 @@
+/**
+ * The manifest of a store that another engine may be writing, as of one commit. SQLite's own locks keep readers out for as
+ * long as the writer lives, so what is read is a private copy: of the database, and of the write-ahead log beside it, out
+ * of which SQLite takes what is committed and not yet in the database.
+ */
+
+import { chmod, copyFile, mkdtemp, readdir, readFile, rm, stat } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import Database from 'better-sqlite3';
+import { type Manifest, StorageError } from '../../core/index.ts';
+import { MANIFEST_FILE } from '../../core/io/file-names.ts';
+import { errnoOf, fileError } from '../system/file-errors.ts';
+import { copiesIn, openAsOneFile } from './manifest-file.ts';
+import { refuseForeignLog, refuseForeignLogOf } from './manifest-log.ts';
+import { withLog } from './sqlite-log.ts';
+import { SqliteManifest } from './sqlite-manifest.ts';
+
+const LOG_FILE = `${MANIFEST_FILE}-wal`;
+
+/** Copies that are thrown away because the database changed meanwhile, which it does once in some hundred commits. */
+const MOST_COPIES = 10;
+
+/**
+ * `NOT_FOUND` if there is no manifest. The copy lies in the system's directory for temporary files, or in memory if
+ * there is no room for it. No file is left when the copy is closed, or when the process ends before that.
+ */
+export async function openManifestSnapshot(directory: string): Promise<Manifest> {
+  try {
+    return await openCopyOnDisk(directory).catch(() => openCopyInMemory(directory));
+  } catch (cause) {
+    throw cause instanceof StorageError ? cause : fileError(cause, `reading ${join(directory, MANIFEST_FILE)}`);
+  }
+}
+
+async function openCopyOnDisk(directory: string): Promise<Manifest> {
+  const copy = await mkdtemp(join(tmpdir(), 'kv-manifest-'));
+  try {
+    await whileUnchanged(directory, async () => {
+      await copyFile(join(directory, MANIFEST_FILE), join(copy, MANIFEST_FILE));
+      await copyLog(join(directory, LOG_FILE), join(copy, LOG_FILE));
+    });
+    // A copy has the permissions of the original, which may be on a read-only disk.
+    for (const name of await readdir(copy)) await chmod(join(copy, name), 0o600);
+    refuseForeignLogOf(join(copy, MANIFEST_FILE));
+    return new SqliteManifest(openAsOneFile(join(copy, MANIFEST_FILE)), copiesIn(directory));
+  } finally {
+    // The open database can be read without its name.
+    await rm(copy, { recursive: true, force: true });
+  }
+}
+
+async function openCopyInMemory(directory: string): Promise<Manifest> {
+  const image = await whileUnchanged(directory, async () => {
+    const database = await readFile(join(directory, MANIFEST_FILE));
+    const log = await readFile(join(directory, LOG_FILE)).catch(() => Buffer.alloc(0));
+    refuseForeignLog(database, log);
+    return withLog(database, log);
+  });
+  return new SqliteManifest(new Database(image), copiesIn(directory));
+}
+
+/** The database must not change while both are copied; its log may: what was appended meanwhile is there or not. */
+async function whileUnchanged<T>(directory: string, copy: () => Promise<T>): Promise<T> {
+  const path = join(directory, MANIFEST_FILE);
+  for (let attempt = 1; attempt <= MOST_COPIES; attempt++) {
+    const before = await stat(path, { bigint: true });
+    const copied = await copy();
+    const after = await stat(path, { bigint: true });
+    if (before.ino === after.ino && before.size === after.size && before.mtimeNs === after.mtimeNs) return copied;
+  }
+  throw new StorageError('IO_ERROR', `${path} changes faster than it can be copied; try again`);
+}
+
+async function copyLog(from: string, to: string): Promise<void> {
+  try {
+    await copyFile(from, to);
+  } catch (cause) {
+    if (errnoOf(cause) !== 'ENOENT') throw cause;
+    await rm(to, { force: true });
+  }
+}

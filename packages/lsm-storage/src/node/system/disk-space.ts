@@ -1,0 +1,34 @@
+import { execFileSync } from 'node:child_process';
+import { statfsSync, type StatsFs } from 'node:fs';
+import { resolve } from 'node:path';
+
+/** A larger `bsize` may be a transfer size, and not the unit of the block counts. */
+const usualBlockBytes = 4096;
+const blockBytesByFolder = new Map<string, number>();
+
+/** Returns the size of the disk on which the folder lies, and the bytes that this user may still fill. */
+export function diskSpaceOf(
+  folder: string,
+  stats: StatsFs = statfsSync(folder),
+): { readonly free: number; readonly total: number } {
+  const blockBytes = blockBytesOf(resolve(folder), stats);
+  return { free: stats.bavail * blockBytes, total: stats.blocks * blockBytes };
+}
+
+/** Linux counts blocks in units of `frsize`, which older releases of Node.js do not tell. On virtiofs `bsize` is 256 times as large. */
+function blockBytesOf(folder: string, { bsize, frsize = 0 }: StatsFs & { readonly frsize?: number }): number {
+  if (frsize > 0) return frsize;
+  if (bsize <= usualBlockBytes || process.platform !== 'linux') return bsize;
+  const bytes = blockBytesByFolder.get(folder) ?? askStat(folder) ?? bsize;
+  blockBytesByFolder.set(folder, bytes);
+  return bytes;
+}
+
+/** Undefined if the system lacks the program `stat`. */
+function askStat(folder: string): number | undefined {
+  try {
+    return Number(execFileSync('stat', ['-f', '-c', '%S', folder], { encoding: 'utf8', stdio: 'pipe' })) || undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,167 @@
+/** An open file of Node: positional reads and writes. */
+
+import { readSync } from 'node:fs';
+import { viewOf } from '../../core/base/bytes.ts';
+import { StorageError } from '../../core/base/errors.ts';
+import type { StorageFile } from '../../core/index.ts';
+import type { FileCalls } from './file-calls.ts';
+import { fileError } from './file-errors.ts';
+import type { Descriptor } from './open-files.ts';
+import { QuickReads } from './quick-reads.ts';
+import { SMALL_WRITE_BYTES, writeSmall } from './small-write.ts';
+import { nextTurn } from './timers.ts';
+
+/** Buffers handed to one call: the kernel takes at most 1024 (IOV_MAX). */
+const BUFFERS_PER_WRITE = 512;
+
+/** Of all files of this thread. */
+const quickReads = new QuickReads(() => performance.now());
+/** Whether the next read was asked about by {@link NodeFile.isQuick}: only of those it matters how long they take. */
+let isTried = false;
+
+export class NodeFile implements StorageFile {
+  readonly path: string;
+  readonly #descriptor: Descriptor;
+  readonly #writable: boolean;
+  readonly #calls: FileCalls;
+  #closed = false;
+
+  constructor(path: string, descriptor: Descriptor, writable: boolean, calls: FileCalls) {
+    this.path = path;
+    this.#descriptor = descriptor;
+    this.#writable = writable;
+    this.#calls = calls;
+  }
+
+  async size(): Promise<number> {
+    return this.#call('asking the size of', (descriptor) => this.#calls.size(descriptor));
+  }
+
+  async read(position: number, length: number, memory?: Uint8Array): Promise<Uint8Array> {
+    return this.#call('reading', async (descriptor) => {
+      const bytes = memory?.subarray(0, length) ?? unwritten(length);
+      let filled = 0;
+      while (filled < length) {
+        const count = await this.#calls.read(descriptor, bytes, filled, position + filled);
+        if (count === 0) break;
+        filled += count;
+      }
+      return filled === length ? bytes : bytes.subarray(0, filled);
+    });
+  }
+
+  readSync(position: number, length: number, memory?: Uint8Array): Uint8Array {
+    this.#assertOpen();
+    try {
+      const descriptor = this.#descriptor.now;
+      const begun = isTried ? performance.now() : 0;
+      const bytes =
+        memory === undefined ? unwritten(length) : memory.length === length ? memory : viewOf(memory, 0, length);
+      let filled = 0;
+      while (filled < length) {
+        const count = readSync(descriptor, bytes, filled, length - filled, position + filled);
+        if (count === 0) break;
+        filled += count;
+      }
+      if (isTried) quickReads.took(performance.now() - begun);
+      isTried = false;
+      return filled === length ? bytes : bytes.subarray(0, filled);
+    } catch (cause) {
+      throw fileError(cause, `reading ${this.path}`);
+    }
+  }
+
+  isQuick(): boolean {
+    // Without a descriptor the read may have to wait for other reads, which it can do only outside the call.
+    isTried = this.#descriptor.isOpen && quickReads.mayTry();
+    return isTried;
+  }
+
+  /** Small writes are done when this returns; their promise still settles a turn later, as that of any other. */
+  async write(position: number, chunks: readonly Uint8Array[]): Promise<void> {
+    this.#assertWritable();
+    let bytes = 0;
+    for (const chunk of chunks) bytes += chunk.length;
+    try {
+      if (bytes > SMALL_WRITE_BYTES) return await this.#writeLarge(position, chunks);
+      writeSmall(this.#descriptor.now, chunks, position);
+    } catch (cause) {
+      throw fileError(cause, `writing ${this.path}`);
+    }
+    if (!this.#calls.blocking) await nextTurn();
+  }
+
+  async truncate(size: number): Promise<void> {
+    this.#assertWritable();
+    await this.#call('truncating', (descriptor) => this.#calls.truncate(descriptor, size));
+  }
+
+  async sync(): Promise<void> {
+    await this.#call('syncing', (descriptor) => this.#calls.syncData(descriptor));
+  }
+
+  async close(): Promise<void> {
+    if (this.#closed) return;
+    this.#closed = true;
+    try {
+      await this.#descriptor.close();
+    } catch (cause) {
+      throw fileError(cause, `closing ${this.path}`);
+    }
+  }
+
+  async #writeLarge(position: number, chunks: readonly Uint8Array[]): Promise<void> {
+    let at = position;
+    for (let start = 0; start < chunks.length; start += BUFFERS_PER_WRITE) {
+      at = await this.#writeAll(at, chunks.slice(start, start + BUFFERS_PER_WRITE));
+    }
+  }
+
+  /** The kernel may write less than it was asked to; the rest follows. Returns the position behind the last byte. */
+  async #writeAll(position: number, chunks: Uint8Array[]): Promise<number> {
+    let at = position;
+    let left = chunks.filter((chunk) => chunk.length > 0);
+    while (left.length > 0) {
+      const written = await this.#calls.write(this.#descriptor.now, left, at);
+      if (written === 0) throw new Error('nothing could be written');
+      at += written;
+      left = behind(left, written);
+    }
+    return at;
+  }
+
+  async #call<T>(doing: string, work: (descriptor: number) => Promise<T>): Promise<T> {
+    this.#assertOpen();
+    try {
+      return await this.#descriptor.during(work);
+    } catch (cause) {
+      throw fileError(cause, `${doing} ${this.path}`);
+    }
+  }
+
+  /** A closed descriptor's number may already belong to another file. */
+  #assertOpen(): void {
+    if (this.#closed) throw new StorageError('IO_ERROR', `${this.path} was closed`);
+  }
+
+  #assertWritable(): void {
+    this.#assertOpen();
+    if (!this.#writable) throw new StorageError('IO_ERROR', `${this.path} was opened for reading only`);
+  }
+}
+
+/** Memory of its own, not zeroed: what is not filled is never shown. */
+function unwritten(length: number): Uint8Array {
+  return new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
+}
+
+/** What is left of chunks when their first bytes are gone. */
+function behind(chunks: readonly Uint8Array[], bytes: number): Uint8Array[] {
+  let gone = bytes;
+  const left: Uint8Array[] = [];
+  for (const chunk of chunks) {
+    if (gone < chunk.length) left.push(chunk.subarray(gone));
+    gone = Math.max(0, gone - chunk.length);
+  }
+  return left;
+}

@@ -1,0 +1,53 @@
+/**
+ * Finds out whether a call of SQLite failed because space or file descriptors were missing. SQLite recognises a full disk, but
+ * not a quota that is used up. If it cannot open or create a file, it does not say why. So the same is tried here, at that
+ * moment.
+ */
+
+import { closeSync, openSync, unlinkSync, writeSync } from 'node:fs';
+import { join } from 'node:path';
+import { isShortage, type StorageError } from '../../core/base/errors.ts';
+import { MANIFEST_FILE, NEW_MANIFEST_FILE, temporaryFileName } from '../../core/io/file-names.ts';
+import { errnoOf, fileError } from './file-errors.ts';
+
+/** More than most edits of a manifest take. */
+const PROBED_BYTES = 1024 * 1024;
+/** What SQLite opens at once: a database, its log, its directory. */
+const PROBED_FILES = 3;
+
+/** `cause`: what SQLite threw in this directory. `undefined`: it had another reason. */
+export function shortageBehind(cause: unknown, directory: string): StorageError | undefined {
+  const code = errnoOf(cause);
+  try {
+    // A crash may leave this file in a checkpoint. With a file of this name the checkpoint counts as unfinished.
+    const probe = join(directory, temporaryFileName(NEW_MANIFEST_FILE));
+    if (code === 'SQLITE_IOERR_WRITE') writeProbe(probe, PROBED_BYTES);
+    if (code.startsWith('SQLITE_CANTOPEN')) {
+      openProbes(directory);
+      writeProbe(probe, 0);
+    }
+  } catch (found) {
+    const error = fileError(found, `using ${join(directory, MANIFEST_FILE)}`);
+    if (isShortage(error)) return error;
+  }
+  return undefined;
+}
+
+function writeProbe(path: string, bytes: number): void {
+  const probe = openSync(path, 'w');
+  try {
+    writeSync(probe, new Uint8Array(bytes));
+  } finally {
+    closeSync(probe);
+    unlinkSync(path);
+  }
+}
+
+function openProbes(directory: string): void {
+  const probes: number[] = [];
+  try {
+    while (probes.length < PROBED_FILES) probes.push(openSync(directory, 'r'));
+  } finally {
+    for (const probe of probes) closeSync(probe);
+  }
+}
