@@ -9,13 +9,14 @@ const depConstraints = [
   { sourceTag: 'layer:protocol', onlyDependOnLibsWithTags: ['pkg:quorum'] },
   { sourceTag: 'layer:client', onlyDependOnLibsWithTags: ['pkg:wire', 'pkg:hash-ring', 'pkg:quorum'] },
   { sourceTag: 'layer:member', onlyDependOnLibsWithTags: ['layer:core', 'layer:protocol'] },
+  { sourceTag: 'layer:host', onlyDependOnLibsWithTags: ['layer:core', 'layer:member'] },
   {
     sourceTag: 'layer:simulation',
     onlyDependOnLibsWithTags: ['layer:core', 'layer:protocol', 'layer:member', 'layer:client'],
   },
   {
     sourceTag: 'layer:app',
-    onlyDependOnLibsWithTags: ['layer:core', 'layer:protocol', 'layer:member', 'layer:client'],
+    onlyDependOnLibsWithTags: ['layer:core', 'layer:protocol', 'layer:member', 'layer:host', 'layer:client'],
   },
   {
     sourceTag: 'layer:outside',
@@ -23,6 +24,7 @@ const depConstraints = [
       'layer:core',
       'layer:protocol',
       'layer:member',
+      'layer:host',
       'layer:client',
       'layer:simulation',
       'layer:outside',

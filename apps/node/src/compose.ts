@@ -7,15 +7,9 @@ import {
   RecurringFaults,
   RequestError,
 } from '@kv/cluster-node';
-import {
-  accelerateAllocation,
-  allocateValue,
-  diskSpaceOf,
-  NodeFileSystem,
-  openManifestOnWorker,
-  WorkerJobs,
-  ZstdCodec,
-} from '@kv/lsm-storage';
+import { accelerateAllocation, allocateValue } from '@kv/lsm-storage';
+import { makeFolder, systemClock, systemRandom, systemTimers, threadPool, whenReady } from '@kv/member-host';
+import { diskPorts } from '@kv/member-host/disk';
 import { scalingPorts } from './autoscaling.ts';
 import type { Config } from './config.ts';
 import { ConnectionRoom } from './connections/connection-room.ts';
@@ -32,19 +26,13 @@ import { LastBackup } from './last-backup.ts';
 import { isLoopback, type ListenAddress } from './listen-address.ts';
 import { type Origin, originOf } from './origin.ts';
 import { checkMemoryBudget } from './memory-budget.ts';
-import { whenReady } from './readiness.ts';
 import type { Credentials } from './security/credentials.ts';
 import { Gate } from './security/gate.ts';
 import { checkSafety } from './security/safe-start.ts';
 import { StartError } from './start-error.ts';
 import { StorageCopy } from './storage-copy.ts';
-import { systemClock } from './system/clock.ts';
 import { createLog, type ProcessLog } from './system/log.ts';
-import { makeFolder } from './system/make-folder.ts';
 import { mostConnections, openFileLimit } from './system/open-files.ts';
-import { systemRandom } from './system/random.ts';
-import { threadPool } from './system/thread-pool.ts';
-import { systemTimers } from './system/timers.ts';
 import { openTracer } from './system/tracer.ts';
 import { tellWeight } from './weight.ts';
 
@@ -77,7 +65,7 @@ const finishWithinMs = 2000;
 /** How long last answers may take to leave. */
 const flushWithinMs = 250;
 
-/** @throws ConfigError, StartError, ClusterNodeError, StorageError: nothing is left running */
+/** @throws ConfigError, StartError, FolderError, ClusterNodeError, StorageError: nothing is left running */
 export async function startNode(config: Config, events: NodeEvents): Promise<RunningNode> {
   const origin = await originOf(config);
   const { self, clusterId } = origin;
@@ -226,7 +214,6 @@ class Node implements RunningNode {
     await this.#founder.found(self, members, config.create);
     const { record } = this.#founder;
     accelerateAllocation(allocateValue);
-    const fileSystem = new NodeFileSystem(config.data);
     const ports = {
       clock: systemClock,
       timers: systemTimers,
@@ -235,11 +222,7 @@ class Node implements RunningNode {
       framePool,
       log: this.log,
       tracer: this.#tracer,
-      fileSystem,
-      diskSpace: () => diskSpaceOf(config.data),
-      openManifest: async () => openManifestOnWorker(config.data),
-      jobs: new WorkerJobs({ directory: config.data, compression: 'zstd' }),
-      codec: new ZstdCodec(),
+      ...diskPorts(config.data),
       autoscaler: scalingPorts(config),
       // If the write fails, the member learns the id again at its next start.
       storeFounding: (learned: string) => void this.#founder.learned(learned).catch(() => undefined),

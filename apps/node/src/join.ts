@@ -8,6 +8,7 @@ import { createServer } from 'node:net';
 import { join as joinPath } from 'node:path';
 import { NodeFileSystem } from '@kv/lsm-storage';
 import { replaceFile } from '@kv/lsm-storage/core';
+import { makeFolder } from '@kv/member-host';
 import { decodeTopologyRecord, type TopologyMember, type TopologyState } from '@kv/wire';
 import { z } from 'zod';
 import { askNode } from './ask-node.ts';
@@ -19,7 +20,6 @@ import type { CredentialFiles } from './security/credentials.ts';
 import { filesOf } from './security/safe-start.ts';
 import { readPem } from './saved-text.ts';
 import { StartError } from './start-error.ts';
-import { makeFolder } from './system/make-folder.ts';
 import { weightIn } from './weight.ts';
 
 const joinFile = 'join.json';

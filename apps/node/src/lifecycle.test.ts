@@ -322,7 +322,7 @@ describe('a node that cannot start', () => {
     const parent = freshFolder();
     writeFileSync(parent, 'a file');
     expect(await failureOf(start({ data: join(parent, 'data'), create: true }))).toContain(
-      `cannot make the folder ${parent}: something that is no folder has that name`,
+      `cannot make the folder ${parent}: something that is no folder has that name (EEXIST)`,
     );
     if (process.getuid?.() === 0) return;
     const sealed = freshFolder();
@@ -339,7 +339,7 @@ it.skipIf(!existsSync('/proc'))('ends where the system has no place for its fold
     const argv = ['--conditions=@kv/source', '--import', 'tsx', main, ...args(place)];
     const limits = { encoding: 'utf8', timeout: 50_000, killSignal: 'SIGKILL' } as const;
     const { status, stderr } = spawnSync(process.execPath, argv, limits);
-    expect(stderr).toBe('node-1: cannot make the folder /proc/nope: /proc takes no folders\n');
+    expect(stderr).toBe('node-1: cannot make the folder /proc/nope: /proc takes no folders (ENOENT)\n');
     expect(status).toBe(1);
   }
 });

@@ -2,12 +2,12 @@
  * From the start of the process to its end: configuration, start, signals, and what whoever started it is told. A node
  * that was started with an IPC channel stops when that channel closes, so that it never outlives its starter.
  */
+import { advisedThreads, threadPool } from '@kv/member-host';
 import { startNode, type RunningNode } from './compose.ts';
 import { type Config, helpText, readConfig } from './config.ts';
 import type { ProcessLog } from './system/log.ts';
 import { withoutEcho } from './system/signals.ts';
 import { spaceOutCollections } from './system/space-out-collections.ts';
-import { advisedThreads, threadPool } from './system/thread-pool.ts';
 
 /** What a starter hears over IPC. */
 export type ProcessMessage =

@@ -4,7 +4,7 @@
  * - `ADDRESS_REFUSED`: it may not listen there.
  * - `ADDRESS_UNAVAILABLE`: it could not: the port is taken, or the machine has no such address.
  * - `UNKNOWN_MEMBER`: the topology has no member of that name.
- * - `FOLDER_UNAVAILABLE`: its data folder cannot be made.
+ * - `FOLDER_UNAVAILABLE`: a file in its data folder cannot be read.
  * - `TLS_INCOMPLETE`: certificate, key and CA belong together, and not all were given.
  * - `TLS_AND_INSECURE`: a certificate was given, and `--insecure`.
  * - `TLS_FILE_UNREADABLE`: it cannot be read, or is not what it should be.

@@ -5,9 +5,9 @@
 import type { Log, LogFields } from '@kv/cluster-node';
 import { closeSync, openSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { makeFolder, usualMode } from '@kv/member-host';
 import { pino, stdSerializers } from 'pino';
 import { LineFile } from './line-file.ts';
-import { makeFolder, usualMode } from './make-folder.ts';
 
 const standardOutput = 1;
 
@@ -24,7 +24,7 @@ export interface ProcessLog extends Log {
   reopen(): void;
 }
 
-/** @throws StartError when the folder of the file cannot be made */
+/** @throws FolderError when the folder of the file cannot be made */
 export function createLog({ level, file, fields }: LogOptions): ProcessLog {
   const options = { level, base: fields, serializers: { error: stdSerializers.err }, messageKey: 'event' };
   let descriptor = file === undefined ? standardOutput : openToAppend(file);

@@ -1,6 +1,6 @@
 /**
- * Divides libuv's thread pool between reads of the disk and everything else, above all the syncs of the log. Its size is fixed before
- * this program runs, so the starter of a node has to set `UV_THREADPOOL_SIZE`.
+ * Divides libuv's thread pool between disk reads and other work, above all syncs of the commit log. The pool's size is fixed before
+ * this program runs, so the program that starts a node has to set `UV_THREADPOOL_SIZE`.
  */
 
 const defaultThreads = 4;
@@ -11,13 +11,13 @@ export const advisedThreads = 40;
 
 export interface ThreadPool {
   readonly threads: number;
-  /** So many reads leave a thread free for every sync. */
+  /** This many concurrent reads leave a thread free for every sync. */
   readonly readsInFlight: number;
 }
 
 export function threadPool(env: NodeJS.ProcessEnv = process.env): ThreadPool {
   const given = env['UV_THREADPOOL_SIZE'];
-  // As libuv reads it.
+  // libuv parses the variable in the same way.
   const threads =
     given === undefined ? defaultThreads : Math.min(maxThreads, Math.max(1, Number.parseInt(given, 10) || 1));
   const reserved = Math.min(maxReservedThreads, Math.ceil(threads / 4));

@@ -10,7 +10,7 @@ describe('readiness', () => {
   it.each([
     ['alone', statusOf(true, 'alive'), 0, true],
     ['not serving', statusOf(false, 'alive'), 60_000, false],
-    ['everybody there', statusOf(true, 'alive', 'alive', 'alive'), 0, true],
+    ['all alive', statusOf(true, 'alive', 'alive', 'alive'), 0, true],
     ['one missing, early', statusOf(true, 'alive', 'alive', 'down'), 4999, false],
     ['one missing, after a while', statusOf(true, 'alive', 'alive', 'down'), 5000, true],
     ['half of them', statusOf(true, 'alive', 'down'), 60_000, false],

@@ -1,11 +1,11 @@
-/** When a node that has just started may say that it is there: it serves, and has heard from those that it can. */
+/** A member that has just started is ready when it serves and sees all members alive, or a majority after a timeout. */
 import type { NodeStatus, Timers } from '@kv/cluster-node';
 
 const pollMs = 50;
-/** A majority is enough after this: somebody may be down for good. */
-const patienceMs = 5000;
+/** After this time a majority is enough, because a member may be down for good. */
+const allAliveTimeoutMs = 5000;
 
-/** Calls `run` once, when the node is ready. Returns what stops the waiting. */
+/** Calls `run` once, when the member is ready. Returns a function that cancels the wait. */
 export function whenReady(status: () => NodeStatus, timers: Timers, run: () => void): () => void {
   let waitedMs = 0;
   let timer = timers.set(0, check);
@@ -23,5 +23,5 @@ export function whenReady(status: () => NodeStatus, timers: Timers, run: () => v
 export function isReady({ ready, members }: NodeStatus, waitedMs: number): boolean {
   if (!ready) return false;
   const alive = members.filter(({ state }) => state === 'alive').length;
-  return alive === members.length || (waitedMs >= patienceMs && alive > members.length / 2);
+  return alive === members.length || (waitedMs >= allAliveTimeoutMs && alive > members.length / 2);
 }
