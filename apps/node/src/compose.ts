@@ -144,7 +144,7 @@ class Node implements RunningNode {
     const most = mostConnections(openFileLimit(), origin.members.length);
     const mostOf = (client: string): number =>
       connectionsPerAddress ?? (isLoopback(client) ? most : Math.ceil(most / 2));
-    const room = new ConnectionRoom({ most, mostOf, closing: (limit) => faults.met('too-many-connections', limit) });
+    const room = new ConnectionRoom({ most, mostOf, closing: (limit) => faults.report('too-many-connections', limit) });
     this.#frames = new FrameServer({
       member: () => this.#member,
       heard: (member) => this.#links.heard(member),

@@ -20,7 +20,7 @@ export type { KeyspaceChangeRequest } from './cluster/consensus/topology-service
 export { maxKeyspaces, rememberedId } from './cluster/topology/change-keyspace.ts';
 export { type CopiesByCentre, type KeyspaceView, viewKeyspace } from './cluster/topology/data-centres.ts';
 export type { NamedKeyspace } from './cluster/topology/keyspace-settings.ts';
-export type { PlacedTopology } from './cluster/topology/places.ts';
+export type { PlacedTopology } from './cluster/topology/topology.ts';
 export { isRestoring, restoringName } from './cluster/topology/restoring-name.ts';
 export * from './cluster/topology/topology-config.ts';
 export type { Topology, TopologySource } from './cluster/topology/topology.ts';
@@ -33,6 +33,7 @@ export type { Reply } from './node/clients/client-server.ts';
 export { ClusterNode } from './node/cluster-node.ts';
 export {
   type Asked,
+  mayBeSpentLater,
   Standing,
   StorageCopies,
   Takeover,
@@ -46,7 +47,7 @@ export { defaultStrategies, type Strategies } from './node/strategies.ts';
 export { IncomingRanges } from './replica/ranges/incoming-ranges.ts';
 export { Losses } from './replica/ranges/losses.ts';
 export { RangeOwnership } from './replica/ranges/range-ownership.ts';
-export { mayBeSpentLater, sealedBallot } from './replica/ranges/range-records.ts';
+export { mayBecomePurgeable, sealedBallot } from './replica/ranges/range-records.ts';
 export { Watermarks, type WatermarksDependencies } from './replica/ranges/watermarks.ts';
 export type { SiblingStrategies } from './replica/sibling-decisions.ts';
 export { RangeTree, type VersionChange, type WriteNote } from './replica/trees/range-tree.ts';

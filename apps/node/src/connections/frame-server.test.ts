@@ -72,7 +72,7 @@ beforeEach(async () => {
     member: () => (present ? member : undefined),
     heard: (from) => heard.push(from),
     faults: {
-      met: (_event, cause, more) => {
+      report: (_event, cause, more) => {
         causes.push(cause);
         reasons.push(String(more?.['reason']));
       },

@@ -22,7 +22,7 @@ export interface FrameServerDependencies {
   /** Undefined until the member is open. */
   member(): ServedMember | undefined;
   /** Connections that broke are told here. */
-  readonly faults: Pick<RecurringFaults, 'met'>;
+  readonly faults: Pick<RecurringFaults, 'report'>;
   /** A frame came from this member. */
   heard(member: string): void;
   /** Told which connections are in use; a connection of a member always is. Default: no limit. */
@@ -163,7 +163,7 @@ export class FrameServer {
     const { faults, nameOf = (id: string) => id } = this.#dependencies;
     const end = who?.role === 'node' ? nameOf(who.nodeId) : (who?.role ?? 'unknown');
     const code = 'code' in error ? String(error.code) : error.message;
-    faults.met('connection-lost', { end, code }, { reason: error.message });
+    faults.report('connection-lost', { end, code }, { reason: error.message });
   }
 
   #receiverFor(

@@ -52,7 +52,7 @@ class Peer {
       serve: () => undefined,
       admission: new Admission(defaultOptions, createCounters()),
     };
-    const faults = { met: () => undefined };
+    const faults = { report: () => undefined };
     this.#frames = new FrameServer({ member: () => member, heard: () => undefined, faults });
   }
 

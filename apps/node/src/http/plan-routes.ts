@@ -99,7 +99,7 @@ function viewRing(topology: ClusterNode['topology'], name: string | undefined): 
     const present = { owners: namesOf(topology.owners(keyspace, partition)) };
     const move = topology.moveOf({ partition, keyspaceId: keyspace.id });
     if (move === undefined) return present;
-    const goal = namesOf(topology.goal(keyspace, partition));
+    const goal = namesOf(topology.targetOwners(keyspace, partition));
     if (move.step === undefined) return { ...present, goal };
     const { kind, phase } = move.step;
     const [from, to] = [move.step.from, move.step.to].map((id) => topology.member(id ?? '')?.name);

@@ -8,7 +8,7 @@ import type { Credentials } from './credentials.ts';
 
 export interface CredentialWatchDependencies {
   readonly changed: (credentials: Credentials) => void;
-  readonly faults: Pick<RecurringFaults, 'met'>;
+  readonly faults: Pick<RecurringFaults, 'report'>;
   readonly log: Pick<Log, 'info'>;
   readonly everyMs?: number;
 }
@@ -45,7 +45,7 @@ export class CredentialWatch {
       }
     } catch (error) {
       // Once may be the moment between one file and the next.
-      if (this.#failed) faults.met('certificate-unusable', {}, { reason: (error as Error).message });
+      if (this.#failed) faults.report('certificate-unusable', {}, { reason: (error as Error).message });
       this.#failed = true;
     }
     this.#remind();
@@ -54,7 +54,7 @@ export class CredentialWatch {
   #remind(): void {
     const { expiresAt, expiring } = this.#current;
     if (expiresAt.getTime() - Date.now() >= soonMs) return;
-    this.#dependencies.faults.met('certificate-expires', { expires: expiresAt.toISOString(), expiring });
+    this.#dependencies.faults.report('certificate-expires', { expires: expiresAt.toISOString(), expiring });
   }
 }
 

@@ -44,7 +44,7 @@ beforeEach(async () => {
     clusterId,
     members: () => [],
     access: () => ({ find: () => drawn.entry as AccessEntry, forbidden: 0 }),
-    faults: { met: (event) => faults.push(event) },
+    faults: { report: (event) => faults.push(event) },
     log,
     clock: { monotonicMs: () => nowMs },
     everyMs: 20,

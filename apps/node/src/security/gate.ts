@@ -23,7 +23,7 @@ export interface GateDependencies {
   readonly members: () => readonly { readonly id: string; readonly address: string }[];
   /** Undefined until the member is open. */
   readonly access: () => Pick<AccessControl, 'find' | 'forbidden'> | undefined;
-  readonly faults: Pick<RecurringFaults, 'met'>;
+  readonly faults: Pick<RecurringFaults, 'report'>;
   readonly log: Pick<Log, 'info'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   /** How often the files are looked at. */
@@ -197,7 +197,7 @@ export class Gate implements ServerTls {
   /** @param fields only told the first time: the other end chooses what they say */
   #count(reason: Refusal, address: string, fields: Readonly<Record<string, string>>): void {
     this.#refusals.set(reason, (this.#refusals.get(reason) ?? 0) + 1);
-    this.#dependencies.faults.met('access-refused', { reason, address }, fields);
+    this.#dependencies.faults.report('access-refused', { reason, address }, fields);
   }
 
   #change(credentials: Credentials): void {

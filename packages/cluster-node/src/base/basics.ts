@@ -52,8 +52,4 @@ export interface Basics {
 export type Uses<Names extends keyof Basics> = Pick<Basics, Names>;
 
 /** A function that makes an object of the class, or of a subclass. */
-export type Factory<Class> = Class extends new (
-  ...given: infer Given
-) => infer Made
-  ? (...given: Given) => Made
-  : never;
+export type Factory<Class> = Class extends new (...args: infer Given) => infer Made ? (...args: Given) => Made : never;

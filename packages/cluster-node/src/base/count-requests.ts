@@ -48,11 +48,11 @@ interface Counting {
 /** @param ms from when this member was asked to its answer */
 export function countRequest({ counters, durations }: Counting, name: RequestCounter, ms: number): void {
   counters[name] += 1;
-  const those = durations[name];
+  const histogram = durations[name];
   let bucket = 0;
   while (ms > (durationBoundsMs[bucket] ?? Number.POSITIVE_INFINITY)) bucket += 1;
-  those.counts[bucket] = (those.counts[bucket] ?? 0) + 1;
-  those.sumMs += ms;
+  histogram.counts[bucket] = (histogram.counts[bucket] ?? 0) + 1;
+  histogram.sumMs += ms;
 }
 
 const readCounters = {

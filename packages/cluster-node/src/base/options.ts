@@ -11,9 +11,9 @@ export class ClusterNodeOptions {
    * A read asks a further owner when no answer settled it for as long as one answer of a hundred takes, but at the latest
    * after this. Shorter: lower tail latency, more load.
    */
-  readonly standInAfterMs: number = 200;
+  readonly hedgeAfterMs: number = 200;
   /** Of all reads, how many may do so, 0 to 1. Higher: lower tail latency; lower: slow owners get less to do. */
-  readonly standInShare: number = 0.05;
+  readonly hedgeShare: number = 0.05;
   /**
    * An owner that has not answered for so long is late, and a sloppy request that lacks its answer counts a fallback in its
    * place. After four times as long, an answered write keeps a hint for the owner. Shorter: sooner writable beside an owner
@@ -92,6 +92,23 @@ export class ClusterNodeOptions {
    */
   readonly refuseCutOffAfterMs: number = Number.POSITIVE_INFINITY;
   readonly storage: Partial<StorageOptions> = {};
+  /** @deprecated Use {@link hedgeAfterMs}. */
+  readonly standInAfterMs: number = this.hedgeAfterMs;
+  /** @deprecated Use {@link hedgeShare}. */
+  readonly standInShare: number = this.hedgeShare;
 }
 
 export const defaultOptions: ClusterNodeOptions = new ClusterNodeOptions();
+
+const oldNames = [
+  ['hedgeAfterMs', 'standInAfterMs'],
+  ['hedgeShare', 'standInShare'],
+] as const;
+
+/** Fills in the defaults. An option that is given under its old name applies unless the new name also differs from its default. */
+export function completeOptions(given: Partial<ClusterNodeOptions> = {}): ClusterNodeOptions {
+  const defined = Object.entries(given).filter(([, value]) => value !== undefined);
+  const options: ClusterNodeOptions = { ...defaultOptions, ...Object.fromEntries(defined) };
+  const renamed = oldNames.filter(([name]) => options[name] === defaultOptions[name]);
+  return { ...options, ...Object.fromEntries(renamed.map(([name, oldName]) => [name, options[oldName]])) };
+}

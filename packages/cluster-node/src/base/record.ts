@@ -118,10 +118,10 @@ export function plainRecord(
 ): StoredRecord | undefined {
   if (isGone(record, nowMs)) return undefined;
   const { meta } = record;
-  const told = plainMeta(meta);
-  if (told === meta) return record;
+  const plain = plainMeta(meta);
+  if (plain === meta) return record;
   const { codec: used, rawLength } = packingOfMeta(meta);
-  return { meta: told, value: unpackValue({ codec: used, rawLength, bytes: record.value }, codec, pool) };
+  return { meta: plain, value: unpackValue({ codec: used, rawLength, bytes: record.value }, codec, pool) };
 }
 
 /**

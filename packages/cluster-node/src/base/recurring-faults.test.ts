@@ -24,7 +24,7 @@ function passMs(ms: number): void {
 describe('a fault that comes again and again', () => {
   it('is logged when it begins, and when it is over', () => {
     for (let times = 0; times < 1000; times += 1) {
-      faults.met('frame-refused', { from: 'a', code: 'MALFORMED' }, { reason: `of frame ${times}` });
+      faults.report('frame-refused', { from: 'a', code: 'MALFORMED' }, { reason: `of frame ${times}` });
       passMs(250);
     }
     expect(lines).toEqual([['warn', 'frame-refused', { from: 'a', code: 'MALFORMED', reason: 'of frame 0' }]]);
@@ -39,9 +39,9 @@ describe('a fault that comes again and again', () => {
   });
 
   it('is news again after it was over', () => {
-    faults.met('frame-refused', { from: 'a' });
+    faults.report('frame-refused', { from: 'a' });
     passMs(61_000);
-    faults.met('frame-refused', { from: 'a' });
+    faults.report('frame-refused', { from: 'a' });
     expect(lines).toEqual([
       ['warn', 'frame-refused', { from: 'a' }],
       ['warn', 'frame-refused', { from: 'a' }],
@@ -50,15 +50,15 @@ describe('a fault that comes again and again', () => {
 
   it('is told apart by its event and its cause', () => {
     for (let times = 0; times < 3; times += 1) {
-      faults.met('frame-refused', { from: 'a' });
-      faults.met('frame-refused', { from: 'b' });
-      faults.met('gossip-refused', { from: 'a' });
+      faults.report('frame-refused', { from: 'a' });
+      faults.report('frame-refused', { from: 'b' });
+      faults.report('gossip-refused', { from: 'a' });
     }
     expect(lines).toHaveLength(3);
   });
 
   it('is remembered with a bounded number of others', () => {
-    for (let n = 0; n < 5000; n += 1) faults.met('frame-refused', { from: `${n}` });
+    for (let n = 0; n < 5000; n += 1) faults.report('frame-refused', { from: `${n}` });
     expect(lines).toHaveLength(1000);
   });
 });

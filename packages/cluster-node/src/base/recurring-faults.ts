@@ -34,7 +34,7 @@ export class RecurringFaults {
    * @param cause fields that tell one cause from another, and name it in both lines
    * @param more only in the first line
    */
-  met(event: string, cause: LogFields, more: LogFields = {}): void {
+  report(event: string, cause: LogFields, more: LogFields = {}): void {
     const name = `${event} ${Object.values(cause).join(' ')}`;
     const now = this.#clock.monotonicMs();
     const known = this.#recurring.get(name);
@@ -45,6 +45,11 @@ export class RecurringFaults {
       this.#recurring.set(name, { event, fields: cause, since: now, last: now, times: 1 });
       this.#log.warn(event, { ...cause, ...more });
     }
+  }
+
+  /** @deprecated Use {@link report}. */
+  met(event: string, cause: LogFields, more?: LogFields): void {
+    this.report(event, cause, more);
   }
 
   /** To be called every few seconds at least. */

@@ -13,10 +13,10 @@ it('a member that lacked file descriptors has room again only when a write succe
     engine: { stats: () => ({ memtableBytes: 0, diskFull: false }) },
     log: { info: nothing, warn: nothing, error: nothing },
   } as unknown as ConstructorParameters<typeof FreeSpace>[0]);
-  room.wasMissing(new StorageError('TOO_MANY_FILES', 'no file can be opened'));
+  room.noteShortage(new StorageError('TOO_MANY_FILES', 'no file can be opened'));
   now = 11_000;
   room.tick();
   expect(room.fullForMs).toBe(11_000);
-  room.wasThere();
+  room.checkRecovery();
   expect(room.fullForMs).toBeUndefined();
 });

@@ -28,71 +28,71 @@ export type WriteFailure = 'BUSY' | 'DISK_FULL' | 'STORAGE_DAMAGED' | 'STORAGE_F
 type Failed = (failure: WriteFailure, error: unknown) => void;
 
 /** How many damaged places are remembered, so that each is logged only once. */
-const maxPlaces = 1000;
+const maxLogged = 1000;
 /**
  * A full disk has room again when it has refused nothing for so long. A single write does not show that: a small one may succeed where a
  * large one fails.
  */
 const quietMs = 10_000;
 /** How long the free space of the disk is remembered before it is looked up again. */
-const lookEveryMs = 100;
+const checkEveryMs = 100;
 /** Room that the storage engine needs to merge files. Only merging frees the room of deleted values. */
 const mergeBytes = 48 * 1024 * 1024;
 /** At most this part of the disk is held back. */
-const maxHeldBack = 1 / 3;
+const maxReservedShare = 1 / 3;
 
 export class StorageFailures {
-  readonly room: FreeSpace;
+  readonly freeSpace: FreeSpace;
   /** Damaged files that the healer has not looked into yet. */
   readonly damagedFiles: Set<string> = new Set();
   readonly #parts: StorageFailuresParts;
-  readonly #told = new Set<string>();
+  readonly #logged = new Set<string>();
 
   constructor(parts: StorageFailuresParts) {
     this.#parts = parts;
-    this.room = new FreeSpace(parts);
+    this.freeSpace = new FreeSpace(parts);
   }
 
-  /** Calls `done` when the write is durable. If it fails, it calls `failed` as {@link ofWrite} does. */
-  follow<Result>(write: Promise<Result>, done?: (result: Result) => void, failed?: Failed): void {
+  /** Calls `done` when the write is durable. If it fails, it calls `failed` as {@link writeFailed} does. */
+  trackWrite<Result>(write: Promise<Result>, done?: (result: Result) => void, failed?: Failed): void {
     const written = (result: Result): void => {
-      this.room.wasThere();
+      this.freeSpace.checkRecovery();
       done?.(result);
     };
-    write.then(written, (error: unknown) => this.ofWrite(error, failed));
+    write.then(written, (error: unknown) => this.writeFailed(error, failed));
   }
 
   /**
    * A write failed. Calls `failed` with what this means. Then, after `STORAGE_FAILED`, the member stops, because its data may be
    * incomplete.
    */
-  ofWrite(error: unknown, failed?: Failed): void {
-    const failure = this.#judge(error);
+  writeFailed(error: unknown, failed?: Failed): void {
+    const failure = this.#classify(error);
     failed?.(failure, error);
     if (failure === 'STORAGE_FAILED') this.#parts.fatal(error);
   }
 
   /** A read failed. Each damaged place is logged only once. */
-  ofRead(error: unknown): void {
+  readFailed(error: unknown): void {
     // The member stopped while the read was under way.
     if (error instanceof StorageError && error.code === 'CLOSED') return;
     const { counters, log } = this.#parts;
     counters.damagedReads += 1;
     if (error instanceof CorruptionError) this.damagedFiles.add(error.file);
-    const place = error instanceof CorruptionError ? `${error.file} ${error.offset}` : String(error);
-    if (this.#told.has(place) || this.#told.size >= maxPlaces) return;
-    this.#told.add(place);
+    const location = error instanceof CorruptionError ? `${error.file} ${error.offset}` : String(error);
+    if (this.#logged.has(location) || this.#logged.size >= maxLogged) return;
+    this.#logged.add(location);
     log.error('storage-damaged', { error });
   }
 
-  #judge(error: unknown): WriteFailure {
+  #classify(error: unknown): WriteFailure {
     if (isDroppedRead(error)) return 'BUSY';
-    if (this.room.wasMissing(error)) return 'DISK_FULL';
+    if (this.freeSpace.noteShortage(error)) return 'DISK_FULL';
     // The engine could not read the present record of the key, and so could not decide: nothing was written. If a write fails on its way to
     // the disk, the engine ends, and fails with another code.
     const isDamage = error instanceof StorageError && (error.code === 'CORRUPTION' || error.code === 'IO_ERROR');
     if (!isDamage) return 'STORAGE_FAILED';
-    this.ofRead(error);
+    this.readFailed(error);
     return 'STORAGE_DAMAGED';
   }
 }
@@ -109,8 +109,10 @@ export function isDroppedRead(error: unknown): boolean {
 export class FreeSpace {
   readonly #parts: FreeSpaceParts;
   /** Of the present shortage: monotonic milliseconds of its first refusal and of its last, and whether the last one lacked space. */
-  #shortage: { readonly since: number; readonly last: number; readonly isOfSpace: boolean } | undefined;
-  #looked: { readonly at: number; readonly missing?: StorageError | undefined } = { at: Number.NEGATIVE_INFINITY };
+  #shortage: { readonly since: number; readonly last: number; readonly isDiskFull: boolean } | undefined;
+  #lastCheck: { readonly at: number; readonly lowSpaceError?: StorageError | undefined } = {
+    at: Number.NEGATIVE_INFINITY,
+  };
 
   constructor(parts: FreeSpaceParts) {
     this.#parts = parts;
@@ -134,44 +136,44 @@ export class FreeSpace {
    * The reason to refuse a write that takes room for long, although the disk is not full yet. The storage engine needs the rest of the room
    * to write its memtables, and to free the room of deleted values. A disk that is filled to the last byte cannot recover.
    */
-  get missing(): StorageError | undefined {
+  get lowSpaceError(): StorageError | undefined {
     const { diskSpace, clock, engine } = this.#parts;
     if (diskSpace === undefined) return undefined;
     const at = clock.monotonicMs();
-    if (at - this.#looked.at >= lookEveryMs) {
+    if (at - this.#lastCheck.at >= checkEveryMs) {
       const { free, total } = diskSpace();
-      const needed = Math.min(2 * engine.stats().memtableBytes + mergeBytes, total * maxHeldBack);
+      const needed = Math.min(2 * engine.stats().memtableBytes + mergeBytes, total * maxReservedShare);
       const found = `the disk has ${free} bytes left, and ${Math.ceil(needed)} are kept for deletions`;
-      this.#looked = { at, missing: free >= needed ? undefined : new StorageError('DISK_FULL', found) };
+      this.#lastCheck = { at, lowSpaceError: free >= needed ? undefined : new StorageError('DISK_FULL', found) };
     }
-    return this.#looked.missing;
+    return this.#lastCheck.lowSpaceError;
   }
 
   /** True if the disk had no room: then the write was not made, and never will be. After any other error this is unknown. */
-  wasMissing(error: unknown): error is StorageError {
+  noteShortage(error: unknown): error is StorageError {
     if (!isShortage(error)) return false;
     const { clock, log, counters } = this.#parts;
     const now = clock.monotonicMs();
-    const isOfSpace = error.code === 'DISK_FULL';
+    const isDiskFull = error.code === 'DISK_FULL';
     counters.diskFullRefusals += 1;
-    if (this.#shortage === undefined) log.error(isOfSpace ? 'disk-full' : 'too-many-open-files', { error });
-    this.#shortage = { since: this.#shortage?.since ?? now, last: now, isOfSpace };
+    if (this.#shortage === undefined) log.error(isDiskFull ? 'disk-full' : 'too-many-open-files', { error });
+    this.#shortage = { since: this.#shortage?.since ?? now, last: now, isDiskFull };
     return true;
   }
 
   /** Notices free space even if nobody writes. Whether files can be opened again is known only when a write succeeds. */
   tick(): void {
-    if (this.#parts.diskSpace !== undefined && this.#shortage?.isOfSpace === true) this.wasThere();
+    if (this.#parts.diskSpace !== undefined && this.#shortage?.isDiskFull === true) this.checkRecovery();
   }
 
   /** A write is durable. */
-  wasThere(): void {
+  checkRecovery(): void {
     if (this.#shortage === undefined) return;
     const { clock, engine, log } = this.#parts;
     const now = clock.monotonicMs();
     if (now - this.#shortage.last < quietMs) return;
     // Writes that make room, such as deletions, succeed on a full disk too.
-    if (this.missing !== undefined || engine.stats().diskFull) return;
+    if (this.lowSpaceError !== undefined || engine.stats().diskFull) return;
     log.info('disk-has-room', { afterMs: Math.round(now - this.#shortage.since) });
     this.#shortage = undefined;
   }

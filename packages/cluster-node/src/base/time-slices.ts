@@ -19,7 +19,7 @@ interface TimeSlicesParts {
 export class TimeSlices {
   readonly #parts: TimeSlicesParts;
   /** The end of the present slice. It resolves in a later turn of the event loop, but never if this member has stopped by then. */
-  #over: Promise<void> | undefined;
+  #sliceEnded: Promise<void> | undefined;
   /** When the present slice ends, in monotonic milliseconds. */
   #until = 0;
 
@@ -37,18 +37,18 @@ export class TimeSlices {
 
   /** One step, as soon as there is time for it. As {@link run}. */
   async do<Result>(step: () => Result): Promise<Result> {
-    while (this.#over !== undefined && this.#parts.clock.monotonicMs() >= this.#until) await this.#over;
-    this.#over ??= this.#begin();
+    while (this.#sliceEnded !== undefined && this.#parts.clock.monotonicMs() >= this.#until) await this.#sliceEnded;
+    this.#sliceEnded ??= this.#begin();
     return step();
   }
 
   #begin(): Promise<void> {
     const { clock, ready, timers } = this.#parts;
     this.#until = clock.monotonicMs() + sliceMs;
-    return new Promise((goOn) => {
+    return new Promise((resume) => {
       timers.set(0, () => {
-        this.#over = undefined;
-        if (ready()) goOn();
+        this.#sliceEnded = undefined;
+        if (ready()) resume();
       });
     });
   }

@@ -22,7 +22,7 @@ export function clusterService(parts: ClusterParts): Service {
     handlers: topologyHandlers(parts),
     start: () => membership.start(),
     tick: () => voter.tick(),
-    onTopology: (topology) => membership.follow(topology),
-    ownRecords: () => [...stored.flatMap((each) => each.restated()), ownerRecord(identity)],
+    onTopology: (topology) => membership.onTopology(topology),
+    ownRecords: () => [...stored.flatMap((each) => each.ownRecords()), ownerRecord(identity)],
   };
 }

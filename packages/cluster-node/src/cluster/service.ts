@@ -1,7 +1,7 @@
 /** A service is one job of a member, with all that the member must do for it. `Parts.services` lists the services. */
 import type { BatchOperation } from '@kv/lsm-storage/core';
 import type { Handlers } from './calls/handler.ts';
-import type { PlacedTopology } from './topology/places.ts';
+import type { PlacedTopology } from './topology/topology.ts';
 
 export interface Service {
   readonly handlers?: Handlers;

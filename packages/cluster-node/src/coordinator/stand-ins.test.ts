@@ -13,7 +13,7 @@ import type { ReplicaCall } from './request/request-driver.ts';
 
 describe('a read that waits', () => {
   const time = new VirtualTime();
-  const patient = { ...defaultOptions, standInAfterMs: 200 };
+  const patient = { ...defaultOptions, hedgeAfterMs: 200 };
   const question = { type: 'replica-read', partition: 1, key: Uint8Array.of(1), want: 'version' } as const;
 
   /** Asks whom it is told to, and never ends by itself. */
@@ -23,7 +23,7 @@ describe('a read that waits', () => {
     lates = 0;
 
     begin(now: number): string[] {
-      this.lateAt = now + patient.standInAfterMs;
+      this.lateAt = now + patient.hedgeAfterMs;
       return [...this.plan.replicas];
     }
 
@@ -58,7 +58,7 @@ describe('a read that waits', () => {
     const dependencies = {
       ...ports,
       self: 'reader',
-      membership: { doubtsAbout: () => 0 },
+      membership: { suspicionOf: () => 0 },
       latencies,
       counters,
       hedges,
@@ -198,7 +198,7 @@ describe.each(reads)('%s', (_, read) => {
   });
 
   it('asks nobody else once other reads have used up what all of them may', async () => {
-    const [reader, owners] = await start({ standInShare: 0 });
+    const [reader, owners] = await start({ hedgeShare: 0 });
     owners.forEach(slowDown);
     const { counters } = reader.node!;
     for (let i = 0; i < 14; i += 1) await plainRead(reader);

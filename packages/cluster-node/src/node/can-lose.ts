@@ -2,8 +2,8 @@
 import { majority } from '@kv/quorum';
 import type { TopologyMember } from '@kv/wire';
 import { dataCentreOf, type DomainOf, largestShare, rackOf } from '../cluster/topology/failure-domains.ts';
-import type { PlacedTopology } from '../cluster/topology/places.ts';
 import { ownersIn } from '../cluster/topology/ranges.ts';
+import type { PlacedTopology } from '../cluster/topology/topology.ts';
 
 /** How many more members can be lost, whichever they are, as the answering member sees it. */
 export interface CanLose {
@@ -55,7 +55,7 @@ export function canLose(topology: PlacedTopology, isUp: (member: string) => bool
 /** The owners of all ranges. Keyspaces with the same copies share their lists, except for ranges that move. */
 function ownerLists(topology: PlacedTopology): (readonly string[])[] {
   const { keyspaces, owners, elastic } = topology.state;
-  const unlike = new Map(keyspaces.map((keyspace) => [topology.goal(keyspace, 0), keyspace]));
+  const unlike = new Map(keyspaces.map((keyspace) => [topology.targetOwners(keyspace, 0), keyspace]));
   const placed = [...unlike.values()].flatMap((each) => owners.map((_, partition) => topology.owners(each, partition)));
   const moving = (elastic?.moving ?? []).filter(({ keyspaceId }) => topology.keyspaceById(keyspaceId) !== undefined);
   return [...placed, ...moving.map((range) => ownersIn(topology, range))];

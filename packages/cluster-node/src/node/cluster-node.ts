@@ -19,7 +19,7 @@ import type {
 import type { TopologyChangeResult } from '../cluster/consensus/topology-changer.ts';
 import type { Refreshed } from '../cluster/consensus/topology-follower.ts';
 import { changeKeyspaces, type KeyspaceChangeRequest } from '../cluster/consensus/topology-service.ts';
-import type { PlacedTopology } from '../cluster/topology/places.ts';
+import type { PlacedTopology } from '../cluster/topology/topology.ts';
 import type { Refused } from '../coordinator/request/request-driver.ts';
 import type { ScanRequest, ScanResult } from '../coordinator/scan/scan-request.ts';
 import { saveTrees } from '../replica/trees/saved-trees.ts';
@@ -131,7 +131,7 @@ export class ClusterNode {
    */
   checkHello(theirs: Hello, dialed?: string): void {
     this.#parts.handshake.check(theirs, this.topology);
-    if (this.#state !== 'stopped') this.#parts.membership.greeted(theirs.nodeId, dialed);
+    if (this.#state !== 'stopped') this.#parts.membership.connected(theirs.nodeId, dialed);
   }
 
   /** Takes in a complete frame from a member. A frame that is malformed or not expected changes nothing. */
@@ -247,7 +247,7 @@ export class ClusterNode {
   #tickLater(): void {
     const { clock, timers, options, clocks, failures, faults, membership, store, peers } = this.#parts;
     this.#ticking = timers.set(options.tickMs, () => {
-      for (const each of [clocks, faults, membership, store, failures.room]) each.tick();
+      for (const each of [clocks, faults, membership, store, failures.freeSpace]) each.tick();
       peers.sweep(clock.monotonicMs());
       for (const service of this.#parts.services) if (this.ready) service.tick?.();
       if (this.#state === 'running') this.#tickLater();

@@ -2,6 +2,7 @@
 import type { TimeSlices } from '../base/time-slices.ts';
 import { IncomingRanges } from '../replica/ranges/incoming-ranges.ts';
 import { RangeOwnership } from '../replica/ranges/range-ownership.ts';
+import { mayBecomePurgeable } from '../replica/ranges/range-records.ts';
 import type { Permission } from '../services/access/access-control.ts';
 import { BackupBarrier } from '../services/backup/backup-barrier.ts';
 import {
@@ -12,6 +13,9 @@ import {
 
 /** @deprecated Use {@link Permission}. */
 export type Asked = Permission;
+
+/** @deprecated Use {@link mayBecomePurgeable}. */
+export const mayBeSpentLater: typeof mayBecomePurgeable = mayBecomePurgeable;
 
 /** @deprecated Use {@link BackupBarrier}. */
 export const StorageCopies: typeof BackupBarrier = BackupBarrier;

@@ -17,7 +17,7 @@ export function receiveFrame(parts: Parts, from: string, bytes: Uint8Array, hasL
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
     counters.framesRefused += 1;
-    faults.met('frame-refused', { from, code: error.code }, { reason: error.message });
+    faults.report('frame-refused', { from, code: error.code }, { reason: error.message });
     return;
   }
   hlc.merge(frame.header.stamp);
@@ -28,7 +28,7 @@ export function receiveFrame(parts: Parts, from: string, bytes: Uint8Array, hasL
 /** This member has left. It refuses requests, and only tells its topology. Answers still end the requests that it had under way. */
 function refuse(parts: Parts, from: string, frame: TracedFrame): void {
   const { header, message } = frame;
-  if (isReply(message)) parts.peers.answer(from, header.operationId, message);
+  if (isReply(message)) parts.peers.receiveReply(from, header.operationId, message);
   else if (message.type === 'topology-request') serve(parts, from, frame);
   else decline(parts, from, frame, 'this member has left the cluster');
 }
@@ -45,21 +45,21 @@ function route(parts: Parts, from: string, frame: TracedFrame): void {
   const { header, message } = frame;
   if (isFormer(store.current, from)) return dismiss(parts, from, frame);
   // What tells of an epoch needs not be asked for it.
-  if (message.type !== 'topology-adopt') follower.heard(from, header.epoch);
+  if (message.type !== 'topology-adopt') follower.noteEpoch(from, header.epoch);
   switch (message.type) {
     case 'gossip-syn':
     case 'gossip-ack':
     case 'gossip-ack2':
       return membership.receive(from, message, header.operationId);
     case 'lives':
-      return membership.hear(from, message);
+      return membership.receiveIncarnations(from, message);
     case 'topology':
-      if (!peers.answer(from, header.operationId, message)) store.adopt(message);
+      if (!peers.receiveReply(from, header.operationId, message)) store.adopt(message);
       return;
     default:
       if (!membership.sharesQuorumWith(from)) holdOff(parts, from, frame);
       else if (message.type === 'relayed-write') relay(parts, frame, message);
-      else if (isReply(message)) peers.answer(from, header.operationId, message);
+      else if (isReply(message)) peers.receiveReply(from, header.operationId, message);
       else serve(parts, from, frame);
   }
 }
@@ -67,7 +67,8 @@ function route(parts: Parts, from: string, frame: TracedFrame): void {
 /** The sender may know that this member's folder is an older copy. Until it has checked this start, the two share no quorum. */
 function holdOff(parts: Parts, from: string, frame: TracedFrame): void {
   const { header, message } = frame;
-  if (isReply(message)) parts.peers.answer(from, header.operationId, message.type === 'error' ? message : tooEarly);
+  if (isReply(message))
+    parts.peers.receiveReply(from, header.operationId, message.type === 'error' ? message : tooEarly);
   else decline(parts, from, frame, 'this member has not heard yet what the sender remembers of it');
 }
 
@@ -83,8 +84,8 @@ function dismiss(parts: Parts, former: string, frame: TracedFrame): void {
   const { message } = frame;
   const { operationId } = frame.header;
   const isAsked = message.type === 'topology-request';
-  peers.tell(former, { type: 'topology', ...store.current.state }, { operationId: isAsked ? operationId : 0 });
-  if (isReply(message)) peers.answer(former, operationId, message.type === 'error' ? message : notCounted);
+  peers.send(former, { type: 'topology', ...store.current.state }, { operationId: isAsked ? operationId : 0 });
+  if (isReply(message)) peers.receiveReply(former, operationId, message.type === 'error' ? message : notCounted);
   else if (!isAsked) decline(parts, former, frame, 'only members of the cluster are served');
 }
 
@@ -99,7 +100,7 @@ function relay(parts: Parts, frame: TracedFrame, { coordinator, others, ...write
     for (const { member, operationId } of others) {
       // The coordinator soon asks those itself that did not get it.
       if (peers.isFull(member)) continue;
-      peers.tell(member, { coordinator, others: [], ...write }, { traceparent, ...header, operationId });
+      peers.send(member, { coordinator, others: [], ...write }, { traceparent, ...header, operationId });
     }
   };
   // They ask this member for an epoch that they do not know.
@@ -125,7 +126,7 @@ function reply(parts: Parts, to: string, operationId: number, answer: Message, r
   // Nobody waits for an answer to what has no number.
   if (operationId === 0) return;
   const isDropped = returnsValues && answer.type !== 'error' && peers.isFull(to);
-  peers.tell(to, isDropped ? tooMuchWaits : answer, { operationId });
+  peers.send(to, isDropped ? tooMuchWaits : answer, { operationId });
 }
 
 const tooMuchWaits = refusal(busy, 'too much waits to be sent to this member already');

@@ -79,12 +79,12 @@ it.each([
   ['in its own time for other owners', false, 0],
 ])('a range that is to be compared is counted %s', async (_, isReceiver, scans) => {
   let left = 3;
-  const scanIn = vi.fn(() => (left -= 1) >= 0);
+  const buildRange = vi.fn(() => (left -= 1) >= 0);
   const server = new MemberServer({
     ...{ clock: { monotonicMs: () => 0 }, options: { requestBytes }, ready: () => true },
     ownership: { givesTo: () => isReceiver, owns: () => true, refusal: () => undefined },
     topology: () => ({ epoch: 1, keyspaceById: () => ({ id: 1, since: 1 }) }),
-    trees: { of: () => ({ complete: false }), scanIn },
+    trees: { of: () => ({ complete: false }), buildRange },
   } as unknown as Parts);
   const answers: Message[] = [];
   const tree = { level: 0, nodes: [], hashes: new Uint8Array(0), watermark: zeroStamp };
@@ -92,6 +92,6 @@ it.each([
   const asked = { from: 'other', keyspaceId: 1, epoch: 1, deadline: 1000, traceparent: undefined, isRepair: false };
   server.serve({ ...asked, message }, (answer) => answers.push(answer));
   await setImmediate();
-  expect(scanIn).toHaveBeenCalledTimes(scans);
+  expect(buildRange).toHaveBeenCalledTimes(scans);
   expect(answers).toMatchObject([{ code: 'NOT_READY' }]);
 });

@@ -3,8 +3,7 @@ import { type AnswerTo, type Message, type Question, replyTypeOf } from '@kv/wir
 import type { Uses } from '../base/basics.ts';
 import type { StateOf } from '../base/member-state.ts';
 import type { Range, RecordKey, RequestedKey } from '../base/range.ts';
-import type { Handler, InboundRequest, Reply } from '../cluster/calls/handler.ts';
-import { failureIn } from '../cluster/calls/reply-failure.ts';
+import { failureIn, type Handler, type InboundRequest, type Reply } from '../cluster/calls/handler.ts';
 import type { Service } from '../cluster/service.ts';
 import { ownersOnly } from '../cluster/topology/keyspace-settings.ts';
 import type { IncomingRanges } from '../replica/ranges/incoming-ranges.ts';

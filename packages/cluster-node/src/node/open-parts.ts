@@ -2,15 +2,15 @@
 import { StorageEngine } from '@kv/lsm-storage/core';
 import type { Identity, TopologyState } from '@kv/wire';
 import { ClusterNodeError } from '../base/errors.ts';
-import { type ClusterNodeOptions, defaultOptions } from '../base/options.ts';
+import { type ClusterNodeOptions, completeOptions } from '../base/options.ts';
 import type { ClusterNodePorts } from '../base/ports.ts';
-import { type FollowingClock, storageClock } from '../cluster/clocks/certain-time.ts';
+import { type ExpiryClock, storageClock } from '../cluster/clocks/certain-time.ts';
 import { forgetGenerations, type GivenAddresses } from '../cluster/membership/address-book.ts';
 import { checkSame, raiseGeneration, readIdentity } from '../cluster/membership/identity.ts';
 import { forgetOthers } from '../cluster/membership/incarnations.ts';
 import { hasLeft } from '../cluster/membership/membership.ts';
 import { checkTopologyConfig, type TopologyConfig } from '../cluster/topology/topology-config.ts';
-import { recallTopology } from '../cluster/topology/topology-store.ts';
+import { loadTopology } from '../cluster/topology/topology-store.ts';
 import { readDotActor } from '../replica/dot-actor.ts';
 import { loadTrees } from '../replica/trees/saved-trees.ts';
 import type { SavedTree } from '../replica/trees/trees-file.ts';
@@ -42,7 +42,7 @@ export interface NodeParts {
   readonly identity: Identity;
   readonly founding: string | undefined;
   readonly engine: StorageEngine;
-  readonly storageClock: FollowingClock;
+  readonly storageClock: ExpiryClock;
   readonly options: ClusterNodeOptions;
   readonly dotActor: string;
   /** The member takes them out, so that a tree is freed when its range goes. */
@@ -69,8 +69,7 @@ export async function openParts<Member>(
   const configured = new Map('epoch' in origin ? [] : origin.members.map(({ id, address }) => [id, address]));
   const atJoin = 'epoch' in origin ? origin.members.map(({ address }) => address) : [];
   const addresses = { own: config.address ?? self.address, configured, seeds: config.seeds ?? [], atJoin };
-  const set = Object.entries(given ?? {}).filter(([, value]) => value !== undefined);
-  const options: ClusterNodeOptions = { ...defaultOptions, ...Object.fromEntries(set) };
+  const options = completeOptions(given);
   const expected = { clusterId, nodeId, create };
   const previous = await readIdentity(ports.fileSystem, expected);
   const { fileSystem, jobs, codec } = ports;
@@ -83,7 +82,7 @@ export async function openParts<Member>(
     const savedTrees = previous === undefined ? [] : await loadTrees(ports, engine, previous);
     const identity = await raiseGeneration(fileSystem, engine, expected, previous);
     if (restored) await Promise.all([forgetOthers(engine), forgetGenerations(engine)]);
-    const topology = await recallTopology(engine, origin);
+    const topology = await loadTopology(engine, origin);
     checkSame('cluster', clusterId, topology.clusterId);
     if (!topology.members.some(({ id }) => id === nodeId)) throw hasLeft(nodeId);
     const dotActor = await readDotActor(engine, nodeId, ports.clock.wallMs());

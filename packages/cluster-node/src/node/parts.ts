@@ -30,8 +30,8 @@ import { AddressBook } from '../cluster/membership/address-book.ts';
 import { Incarnations } from '../cluster/membership/incarnations.ts';
 import { Membership } from '../cluster/membership/membership.ts';
 import type { Service } from '../cluster/service.ts';
-import type { PlacedTopology } from '../cluster/topology/places.ts';
 import { TopologyStore } from '../cluster/topology/topology-store.ts';
+import type { PlacedTopology } from '../cluster/topology/topology.ts';
 import { coordinatorService } from '../coordinator/coordinator-service.ts';
 import { Coordinator } from '../coordinator/coordinator.ts';
 import { Scanner } from '../coordinator/scan/page-scan.ts';
@@ -115,7 +115,7 @@ export class Parts extends Basis implements Basics {
   readonly handshake: Handshake = new Handshake(this.identity, this.codec, this.given.opened.founding);
   readonly alarm: Alarm = new Alarm(this);
   readonly latencies: LatencyTracker = new LatencyTracker();
-  readonly hedges: HedgeBudget = new HedgeBudget(this.options.standInShare);
+  readonly hedges: HedgeBudget = new HedgeBudget(this.options.hedgeShare);
   readonly backupBarrier: BackupBarrier = new BackupBarrier(this);
   readonly failures: StorageFailures = new StorageFailures(this);
   readonly deletions: Deletions = new Deletions();
@@ -176,7 +176,7 @@ export class Parts extends Basis implements Basics {
     this.scaling,
     this.access,
     // Last: it releases the writes that waited for an epoch, and these must find the hash tree of their range.
-    { onTopology: () => this.follower.follow() },
+    { onTopology: () => this.follower.releaseHeld() },
   ];
   readonly server: MemberServer = new MemberServer(this);
 }

@@ -72,8 +72,8 @@ export interface MemberStatus extends TopologyMember {
 export function statusOf(parts: Parts, requestBytes: number): NodeStatus {
   const { identity, clock, clocks, repairer, membership } = parts;
   const { cutOffForMs } = parts.access;
-  const diskFullForMs = parts.failures.room.fullForMs;
-  const disk = parts.failures.room.space;
+  const diskFullForMs = parts.failures.freeSpace.fullForMs;
+  const disk = parts.failures.freeSpace.space;
   const repairDebt = repairer.debt();
   const purgeDebt = parts.purger.debt();
   const ready = parts.ready();

@@ -16,7 +16,7 @@ import {
 import { compareMetas } from '@kv/wire';
 import type { Factory } from '../base/basics.ts';
 import { ClockOffsets } from '../cluster/clocks/clock-offsets.ts';
-import { recallLives } from '../cluster/membership/incarnations.ts';
+import { readIncarnations } from '../cluster/membership/incarnations.ts';
 import { votersOf } from '../cluster/topology/voters.ts';
 import { changeOnce } from '../coordinator/strong/register-change.ts';
 import { AcceptorStore } from '../replica/acceptor-store.ts';
@@ -48,7 +48,7 @@ export class AllStrategies {
   readonly purgeRound: Factory<typeof PurgeRound> = (...given) => new PurgeRound(...given);
   readonly watermarks: Factory<typeof Watermarks> = (...given) => new Watermarks(...given);
   readonly losses: Factory<typeof Losses> = (...given) => new Losses(...given);
-  readonly recallLives: typeof recallLives = recallLives;
+  readonly recallLives: typeof readIncarnations = readIncarnations;
   readonly hintStore: Factory<typeof HintStore> = (...given) => new HintStore(...given);
   readonly clock: Factory<typeof HybridLogicalClock> = (...given) => new HybridLogicalClock(...given);
   readonly clockOffsets: Factory<typeof ClockOffsets> = (...given) => new ClockOffsets(...given);

@@ -170,7 +170,7 @@ describe('an acceptor at rest', () => {
 
   it('counts in the tree of its range what it accepted, and nothing that it only promised', async () => {
     const { store, trees, engine, watermarks, deletions } = await open(new CrashableFileSystem(), new MemoryManifest());
-    while (await trees.scanOn());
+    while (await trees.buildNext());
     const query = { includes: () => true, limit: 10, after: undefined, through: undefined };
     const rootOf = (): string => Buffer.from(trees.of(place)!.tree.hashesOf(0, [0])).toString('hex');
     const empty = rootOf();
@@ -183,7 +183,7 @@ describe('an acceptor at rest', () => {
     expect(rootOf()).toBe(full);
     expect((await trees.list(place, query)).entries).toHaveLength(1);
     const again = treesOf(engine, watermarks, deletions);
-    while (await again.scanOn());
+    while (await again.buildNext());
     expect(Buffer.from(again.of(place)!.tree.hashesOf(0, [0])).toString('hex')).toBe(full);
     await engine.close();
   });
@@ -199,7 +199,7 @@ describe('an acceptor at rest', () => {
     const before = await open(new CrashableFileSystem(), new MemoryManifest());
     await before.engine.put(key, long.value, { meta: long.meta });
     const rootOf = async ({ trees }: Opened): Promise<string> => {
-      while (await trees.scanOn());
+      while (await trees.buildNext());
       return Buffer.from(trees.of(place)!.tree.hashesOf(0, [0])).toString('hex');
     };
     expect(await rootOf(before)).toBe(await rootOf(now));

@@ -45,13 +45,13 @@ import type { RecordKey, RequestedKey } from '../base/range.ts';
 import { tombstoneRecord } from '../base/record.ts';
 import type { WriteFailure } from '../base/storage-failures.ts';
 import type { BallotCeiling } from '../cluster/clocks/ballot-ceiling.ts';
-import type { PlacedTopology } from '../cluster/topology/places.ts';
+import type { PlacedTopology } from '../cluster/topology/topology.ts';
 import type { Deletions } from './ranges/deletions.ts';
 import type { RangeOwnership } from './ranges/range-ownership.ts';
 import { promiseUnder, registers } from './ranges/range-records.ts';
 import type { Watermarks } from './ranges/watermarks.ts';
 import type { RangeTrees } from './trees/range-trees.ts';
-import { nothing, writeRecord } from './write-record.ts';
+import { emptyOffer, writeRecord } from './write-record.ts';
 
 /** What an acceptor may do with a ballot. */
 interface AcceptorRules {
@@ -63,8 +63,8 @@ interface AcceptorRules {
 const ignoringPromises: AcceptorRules = {
   prepare,
   accept: (state, ballot, value) => {
-    const asked = { promised: state.accepted?.ballot, accepted: state.accepted };
-    const { accepted } = accept(asked, ballot, value).state;
+    const requested = { promised: state.accepted?.ballot, accepted: state.accepted };
+    const { accepted } = accept(requested, ballot, value).state;
     const next = accepted === state.accepted ? state : { promised: higherBallot(state.promised, ballot), accepted };
     return { state: next, reply: { type: 'accepted' } };
   },
@@ -100,7 +100,7 @@ interface Stored {
 
 const noBytes = new Uint8Array(0);
 const noVersion: Version = { ms: 0, counter: 0, actor: '0'.repeat(32) };
-const nothingYet: Stored = { version: noVersion, deleted: false, bytes: () => noBytes };
+const noValue: Stored = { version: noVersion, deleted: false, bytes: () => noBytes };
 
 export class AcceptorStore {
   readonly #dependencies: AcceptorStoreDependencies;
@@ -117,26 +117,26 @@ export class AcceptorStore {
    * deletion frees this room again.
    */
   serve(
-    place: RequestedKey,
+    recordKey: RequestedKey,
     request: Prepare | Accept,
     done: (reply: Reply) => void,
     failed: (failure: AcceptorFailure) => void,
   ): void {
-    this.#serve(this.#rules, place, request, done, failed);
+    this.#serve(this.#rules, recordKey, request, done, failed);
   }
 
   /**
    * Stores a value that another owner accepted, unless this acceptor has a newer one. This breaks promises, so it is safe only while the
    * owners of the key cannot form a majority.
    */
-  takeIfNewer(place: RequestedKey, request: Accept, done: (isDurable: boolean) => void): void {
+  takeIfNewer(recordKey: RequestedKey, request: Accept, done: (isDurable: boolean) => void): void {
     const failed = (): void => done(false);
-    this.#serve(ignoringPromises, place, request, () => done(true), failed);
+    this.#serve(ignoringPromises, recordKey, request, () => done(true), failed);
   }
 
   #serve(
     rules: AcceptorRules,
-    place: RequestedKey,
+    recordKey: RequestedKey,
     request: Prepare | Accept,
     done: (reply: Reply) => void,
     failed: (failure: AcceptorFailure) => void,
@@ -149,7 +149,7 @@ export class AcceptorStore {
     const decide: Decide = (current, _, currentValue) => {
       if (offered === undefined) counters.acceptorPrepares += 1;
       else counters.acceptorAccepts += 1;
-      const { watermark, sealed } = watermarks.of(place);
+      const { watermark, sealed } = watermarks.of(recordKey);
       const state = stateOf(current && decodeRegisterMeta(current), sealed, currentValue);
       const step = offered === undefined ? rules.prepare(state, ballot) : rules.accept(state, ballot, offered);
       reply = replyTo(request, step.reply, watermark);
@@ -157,35 +157,41 @@ export class AcceptorStore {
       if (reply.outcome === 'promised' && reply.accepted) hlc.merge(versionOfMeta(reply.accepted.value.meta));
       if (step.state === state) return 'keep';
       const { promised, accepted } = step.state;
-      const { version, deleted, bytes } = accepted?.value ?? nothingYet;
-      const missing = deleted || accepted === state.accepted ? undefined : failures.room.missing;
-      if (missing !== undefined) throw missing;
+      const { version, deleted, bytes } = accepted?.value ?? noValue;
+      const lowSpace = deleted || accepted === state.accepted ? undefined : failures.freeSpace.lowSpaceError;
+      if (lowSpace !== undefined) throw lowSpace;
       return { meta: encodeRegisterMeta({ version, deleted, promised, accepted: accepted?.ballot }), value: bytes() };
     };
     const serve = (): void => {
-      const gone = this.#goneSince(place);
+      const gone = this.#failureAfterWait(recordKey);
       if (gone !== undefined) return failed(gone);
-      const offer = { ...nothing, makesRoom };
+      const offer = { ...emptyOffer, makesRoom };
       // A promise is stored together with the present value, and its reply carries this value.
       const read = {
         needs: offered === undefined ? 'value' : 'meta',
-        deadlineMs: place.deadlineMs,
-        background: place.background,
+        deadlineMs: recordKey.deadlineMs,
+        background: recordKey.background,
       } as const;
-      writeRecord(this.#dependencies, registers, place, { offer, decide, read, written: () => done(reply), failed });
+      writeRecord(this.#dependencies, registers, recordKey, {
+        offer,
+        decide,
+        read,
+        written: () => done(reply),
+        failed,
+      });
     };
     ceiling.cover(ballot, serve, failed, makesRoom);
   }
 
   /** The durable state. Without `options` it reads within the call. Fails with a StorageError. */
-  query(place: RecordKey, want: RegisterWant): RegisterQueryReply;
-  query(place: RecordKey, want: RegisterWant, options: LookupOptions): MaybePromise<RegisterQueryReply>;
-  query(place: RecordKey, want: RegisterWant, options?: LookupOptions): MaybePromise<RegisterQueryReply> {
+  query(recordKey: RecordKey, want: RegisterWant): RegisterQueryReply;
+  query(recordKey: RecordKey, want: RegisterWant, options: LookupOptions): MaybePromise<RegisterQueryReply>;
+  query(recordKey: RecordKey, want: RegisterWant, options?: LookupOptions): MaybePromise<RegisterQueryReply> {
     const { counters, hlc, watermarks } = this.#dependencies;
     counters.acceptorQueries += 1;
-    return andThen(this.#read(place, want, options), (entry): RegisterQueryReply => {
+    return andThen(this.#read(recordKey, want, options), (entry): RegisterQueryReply => {
       const meta = entry && decodeRegisterMeta(entry.meta);
-      const promised = promiseUnder(watermarks.settled(place), meta?.promised);
+      const promised = promiseUnder(watermarks.settled(recordKey), meta?.promised);
       if (meta !== undefined) hlc.merge(meta.version);
       if (meta?.accepted === undefined) return { type: 'register-query-reply', promised, accepted: undefined };
       const stored = entry && 'value' in entry ? entry.value : undefined;
@@ -194,9 +200,13 @@ export class AcceptorStore {
     });
   }
 
-  #read(place: RecordKey, want: RegisterWant, options?: LookupOptions): MaybePromise<Entry | EntryMeta | undefined> {
+  #read(
+    recordKey: RecordKey,
+    want: RegisterWant,
+    options?: LookupOptions,
+  ): MaybePromise<Entry | EntryMeta | undefined> {
     const { engine } = this.#dependencies;
-    const key = encodeAcceptorKey(place.partition, place.keyspaceId, place.key);
+    const key = encodeAcceptorKey(recordKey.partition, recordKey.keyspaceId, recordKey.key);
     if (options === undefined || engine.getEntry === undefined || engine.readMeta === undefined) {
       return want === 'value' ? engine.getEntrySync(key) : engine.getMeta(key);
     }
@@ -204,12 +214,12 @@ export class AcceptorStore {
   }
 
   /** What is written to a keyspace behind its erasure would stay for ever; what is written to a range that was given up is lost. */
-  #goneSince(place: RequestedKey): AcceptorFailure | undefined {
+  #failureAfterWait(recordKey: RequestedKey): AcceptorFailure | undefined {
     const { topology, ownership } = this.#dependencies;
-    const keyspace = topology().keyspaceById(place.keyspaceId);
+    const keyspace = topology().keyspaceById(recordKey.keyspaceId);
     if (keyspace === undefined) return 'UNKNOWN_KEYSPACE';
-    const isOld = place.epoch !== undefined && place.epoch < keyspace.since;
-    return isOld || !ownership.answersFor(place) ? 'EPOCH_TOO_OLD' : undefined;
+    const isOld = recordKey.epoch !== undefined && recordKey.epoch < keyspace.since;
+    return isOld || !ownership.answersFor(recordKey) ? 'EPOCH_TOO_OLD' : undefined;
   }
 }
 
@@ -237,8 +247,8 @@ function storedAs(value: Accept['value']): Stored {
  * To be called while the engine can read the value.
  * @param watermark the purge watermark of the range
  */
-function replyTo({ type: asked }: Prepare | Accept, reply: AcceptorReply<Stored>, watermark: Stamp): Reply {
-  const type = asked === 'prepare' ? 'prepare-reply' : 'accept-reply';
+function replyTo({ type: requested }: Prepare | Accept, reply: AcceptorReply<Stored>, watermark: Stamp): Reply {
+  const type = requested === 'prepare' ? 'prepare-reply' : 'accept-reply';
   if (reply.type === 'outbid') return { type, outcome: 'outbid', promised: reply.promised };
   if (reply.type === 'accepted') return { type: 'accept-reply', outcome: 'accepted' };
   if (reply.accepted !== undefined) {

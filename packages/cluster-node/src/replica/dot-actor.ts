@@ -6,22 +6,22 @@
 import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
 import { systemKey } from '@kv/wire';
 
-const birthKey = systemKey('dot-actor');
+const actorKey = systemKey('dot-actor');
 const memberDigits = 32;
 
 /** Writes the name down, durably, before it is used for the first time. */
 export async function readDotActor(engine: StorageEngine, nodeId: string, wallMs: number): Promise<string> {
-  const known = engine.getSync(birthKey);
+  const known = engine.getSync(actorKey);
   if (known !== undefined) return new TextDecoder().decode(known);
-  const born = Math.trunc(wallMs).toString(16).padStart(12, '0');
-  const actor = `${nodeId.replaceAll('-', '')}${born}`;
-  await engine.put(birthKey, new TextEncoder().encode(actor));
+  const createdAt = Math.trunc(wallMs).toString(16).padStart(12, '0');
+  const actor = `${nodeId.replaceAll('-', '')}${createdAt}`;
+  await engine.put(actorKey, new TextEncoder().encode(actor));
   return actor;
 }
 
 /** As it is, to be written anew: what is stored of it is about to go. */
 export function dotActorRecord(actor: string): BatchOperation {
-  return { type: 'put', key: birthKey, value: new TextEncoder().encode(actor) };
+  return { type: 'put', key: actorKey, value: new TextEncoder().encode(actor) };
 }
 
 /** When the storage of the member was made, in milliseconds since 1970. */

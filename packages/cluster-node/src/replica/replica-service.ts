@@ -25,59 +25,60 @@ interface ReplicaServiceParts extends RequestCheckParts, ReadReplyParts, Uses<'c
 
 const eventual: Requirements = { ...atOwner, kinds: ['plain', 'siblings'], otherwise: 'WRONG_MODE' };
 const strong: Requirements = { ...atOwner, kinds: ['strong'], otherwise: 'WRONG_MODE' };
-const wholeEventual: Requirements = { ...eventual, needsWhole: true };
-const wholeStrong: Requirements = { ...strong, needsWhole: true };
+const intactEventual: Requirements = { ...eventual, needsIntact: true };
+const intactStrong: Requirements = { ...strong, needsIntact: true };
 
 export function replicaService(parts: ReplicaServiceParts): Service {
   const { acceptors, dotActor, replica, incomingRanges, topology, trees, watermarks } = parts;
   return {
     handlers: {
       'replica-write': {
-        requires: wholeEventual,
-        serve: (message, place, reply) => replica.write(place, message, reply, refusing(reply)),
+        requires: intactEventual,
+        serve: (message, recordKey, reply) => replica.write(recordKey, message, reply, refusing(reply)),
       },
       'repair-write': {
         requires: eventual,
-        serve: (message, place, reply) => replica.write(place, message, reply, refusing(reply), message.watermark),
+        serve: (message, recordKey, reply) =>
+          replica.write(recordKey, message, reply, refusing(reply), message.watermark),
       },
       'replica-read': {
-        requires: wholeEventual,
+        requires: intactEventual,
         returnsValues: true,
-        serve({ want }, place, reply, request) {
+        serve({ want }, recordKey, reply, request) {
           replyWithRead(
             parts,
-            () => replica.read(place, want),
+            () => replica.read(recordKey, want),
             reply,
-            () => refusalOf(parts, request, wholeEventual),
+            () => refusalOf(parts, request, intactEventual),
           );
         },
         isValidReply: isValidReadReply,
       },
       prepare: {
-        requires: wholeStrong,
-        serve: (message, place, reply) => acceptors.serve(place, message, reply, refusing(reply)),
+        requires: intactStrong,
+        serve: (message, recordKey, reply) => acceptors.serve(recordKey, message, reply, refusing(reply)),
         isValidReply: (reply) => reply.outcome !== 'promised' || isReadable(reply.accepted?.value),
       },
       accept: {
         // Lost records do no harm here: the proposer knows all that was accepted before, and this member's old promises are sealed.
         requires: strong,
-        serve: (message, place, reply) => acceptors.serve(place, message, reply, refusing(reply)),
+        serve: (message, recordKey, reply) => acceptors.serve(recordKey, message, reply, refusing(reply)),
       },
       'register-query': {
-        requires: wholeStrong,
+        requires: intactStrong,
         returnsValues: true,
-        serve({ want }, place, reply, request) {
+        serve({ want }, recordKey, reply, request) {
           replyWithRead(
             parts,
-            () => acceptors.query(place, want, place),
+            () => acceptors.query(recordKey, want, recordKey),
             reply,
-            () => refusalOf(parts, request, wholeStrong),
+            () => refusalOf(parts, request, intactStrong),
           );
         },
         isValidReply: (reply) => isReadable(reply.accepted?.value),
       },
       'replica-scan': {
-        requires: { ...atOwner, needsWhole: true },
+        requires: { ...atOwner, needsIntact: true },
         returnsValues: true,
         serve(message, range, reply) {
           const keyspace = topology().keyspaceById(range.keyspaceId);
@@ -86,10 +87,10 @@ export function replicaService(parts: ReplicaServiceParts): Service {
       },
     },
     onTopology(current, changed) {
-      trees.follow(current, changed);
+      trees.onTopology(current, changed);
       watermarks.follow(current);
     },
-    ownRecords: () => [...watermarks.restated(), ...incomingRanges.restated(), dotActorRecord(dotActor)],
+    ownRecords: () => [...watermarks.restated(), ...incomingRanges.ownRecords(), dotActorRecord(dotActor)],
   };
 }
 

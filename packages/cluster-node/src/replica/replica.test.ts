@@ -94,7 +94,7 @@ describe('a replica', () => {
     engine.apply = (key, offered, decide, options) =>
       apply(key, offered, (current, incoming) => decide(current, incoming, currentValue), options);
     const failure = new Promise((failed) => replica.write(place, recordAt(2), refuse, failed));
-    vi.spyOn(failures.room, 'missing', 'get').mockReturnValue(new StorageError('DISK_FULL', 'no room'));
+    vi.spyOn(failures.freeSpace, 'lowSpaceError', 'get').mockReturnValue(new StorageError('DISK_FULL', 'no room'));
     expect([await failure, currentValue.mock.calls]).toEqual(['DISK_FULL', []]);
     await engine.close();
   });

@@ -27,7 +27,7 @@ import { versionedRecords } from './ranges/range-records.ts';
 import { belowWatermark, refusedUpTo, type Watermarks } from './ranges/watermarks.ts';
 import { type DottedWrite, dottingDecision, mergingDecision, type SiblingStrategies } from './sibling-decisions.ts';
 import type { RangeTrees } from './trees/range-trees.ts';
-import { Declined, nothing, type Offer, type RecordWrite, writeRecord } from './write-record.ts';
+import { Declined, emptyOffer, type Offer, type RecordWrite, writeRecord } from './write-record.ts';
 
 interface ReplicaParts extends Uses<'counters' | 'engine' | 'failures' | 'hlc'> {
   readonly deletions: Deletions;
@@ -49,7 +49,7 @@ export class Replica {
    * @param readUnder for a record from another owner's repair: the watermark of that owner when it read the record
    */
   write(
-    place: KeyLookup,
+    recordKey: KeyLookup,
     record: StoredRecord,
     done: (reply: ReplicaWriteReply | Refusal) => void,
     failed: (failure: WriteFailure) => void,
@@ -60,17 +60,21 @@ export class Replica {
     const merging = isSiblingSetMeta(record.meta) ? mergingDecision(record, strategies.siblings) : undefined;
     const version = versionOfMeta(record.meta);
     const isTooOld = (): boolean => {
-      const upTo = refusedUpTo(watermarks.of(place), readUnder);
+      const upTo = refusedUpTo(watermarks.of(recordKey), readUnder);
       return compareStamps(version, upTo) <= 0 || merging?.bringsBack(upTo) === true;
     };
     const written = (stored: Uint8Array): void => {
       // If nothing is stored now, the record was purged before, and counts as written.
       const held = stored.length === 0 ? record.meta : stored;
       const outcome = compareMetaVersions(held, record.meta) > 0 ? 'superseded' : 'applied';
-      done({ type: 'replica-write-reply', outcome, version: this.#heardIn(held) });
+      done({ type: 'replica-write-reply', outcome, version: this.#observeVersion(held) });
     };
-    const judge = merging?.decide ?? strategies.decide;
-    this.#apply(place, offered(record), judge, merging !== undefined, isTooOld, { written, failed, declined: done });
+    const choose = merging?.decide ?? strategies.decide;
+    this.#apply(recordKey, offerOf(record), choose, merging !== undefined, isTooOld, {
+      written,
+      failed,
+      declined: done,
+    });
   }
 
   /**
@@ -79,7 +83,7 @@ export class Replica {
    * @param makesRoom it is a deletion: on a full disk it may use what is held back for these
    */
   writeSibling(
-    place: KeyLookup,
+    recordKey: KeyLookup,
     { id, makesRoom }: { readonly id: Version; readonly makesRoom: boolean },
     change: (set: SiblingSet<SiblingValue>) => SiblingSet<SiblingValue>,
     done: (made: DottedWrite | Refusal) => void,
@@ -87,72 +91,72 @@ export class Replica {
   ): void {
     this.#parts.counters.replicaWrites += 1;
     const { decide, given } = dottingDecision(change);
-    const isTooOld = (): boolean => compareStamps(id, this.#parts.watermarks.of(place).sealed) <= 0;
+    const isTooOld = (): boolean => compareStamps(id, this.#parts.watermarks.of(recordKey).sealed) <= 0;
     const written = (): void => {
       const made = given();
       if (made === undefined) throw new TypeError('a decision was made or declined');
-      this.#heardIn(made.record.meta);
+      this.#observeVersion(made.record.meta);
       done(made);
     };
-    this.#apply(place, { ...nothing, makesRoom }, decide, true, isTooOld, { written, failed, declined: done });
+    this.#apply(recordKey, { ...emptyOffer, makesRoom }, decide, true, isTooOld, { written, failed, declined: done });
   }
 
   /** Decides as `judge` does, but refuses a record below the seal of the range, and throws `DISK_FULL` if the disk has no room for it. */
   #apply(
-    place: KeyLookup,
+    recordKey: KeyLookup,
     offer: Offer,
-    judge: Decide,
-    judgesValue: boolean,
+    choose: Decide,
+    needsValue: boolean,
     isTooOld: () => boolean,
     { written, failed, declined }: Required<Omit<RecordWrite, 'offer' | 'decide' | 'read'>>,
   ): void {
     const { counters, failures, watermarks } = this.#parts;
-    const needs = judgesValue || failures.room.missing !== undefined ? 'value' : 'meta';
+    const needs = needsValue || failures.freeSpace.lowSpaceError !== undefined ? 'value' : 'meta';
     const decide: Decide = (current, incoming, currentValue) => {
-      const decision = judge(current, incoming, currentValue);
+      const decision = choose(current, incoming, currentValue);
       if (decision === 'keep') return decision;
       if (isTooOld()) {
         counters.writesBelowWatermark += 1;
         // If nothing is stored and nothing of the record counts any more, it was purged here before: it counts as written.
         const isGone = current === undefined && offer.meta.length > 0;
-        if (isGone && versionedRecords.isSpent(offer.meta, watermarks.of(place).watermark)) return 'keep';
+        if (isGone && versionedRecords.isPurgeable(offer.meta, watermarks.of(recordKey).watermark)) return 'keep';
         throw new Declined(belowWatermark);
       }
       const { meta, value } = decision === 'replace' ? offer : decision;
-      const missing = value && failures.room.missing;
+      const lowSpace = value && failures.freeSpace.lowSpaceError;
       // A deletion frees room, and so does a value that replaces a larger one.
-      if (missing === undefined || isDeletion(meta)) return decision;
+      if (lowSpace === undefined || isDeletion(meta)) return decision;
       // If the disk filled up during the read, the present value is not at hand, and to read it now would block.
-      if (needs === 'meta' || (value?.length ?? 0) >= (currentValue()?.length ?? 0)) throw missing;
+      if (needs === 'meta' || (value?.length ?? 0) >= (currentValue()?.length ?? 0)) throw lowSpace;
       return decision;
     };
-    const read = { needs, deadlineMs: place.deadlineMs, background: place.background } as const;
-    writeRecord(this.#parts, versionedRecords, place, { offer, decide, read, written, failed, declined });
+    const read = { needs, deadlineMs: recordKey.deadlineMs, background: recordKey.background } as const;
+    writeRecord(this.#parts, versionedRecords, recordKey, { offer, decide, read, written, failed, declined });
   }
 
   /** Fails with a StorageError if the record is damaged, or its read was dropped. */
-  read(place: KeyLookup, want: Want): MaybePromise<ReplicaReadReply> {
+  read(recordKey: KeyLookup, want: Want): MaybePromise<ReplicaReadReply> {
     const { counters, engine } = this.#parts;
     counters.replicaReads += 1;
-    const dataKey = encodeDataKey(place.partition, place.keyspaceId, place.key);
+    const dataKey = encodeDataKey(recordKey.partition, recordKey.keyspaceId, recordKey.key);
     if (want === 'version') {
-      const known = engine.readMeta(dataKey, undefined, place);
+      const known = engine.readMeta(dataKey, undefined, recordKey);
       return known instanceof Promise ? known.then((read) => this.#versionReply(read)) : this.#versionReply(known);
     }
-    const entry = engine.getEntry(dataKey, anyDeadline, place);
+    const entry = engine.getEntry(dataKey, anyDeadline, recordKey);
     return entry instanceof Promise ? entry.then((read) => this.#valueReply(read)) : this.#valueReply(entry);
   }
 
   #versionReply(known: EntryMeta | undefined): ReplicaReadReply {
     if (known === undefined) return absent;
-    this.#heardIn(known.meta);
+    this.#observeVersion(known.meta);
     return { type: 'replica-read-reply', found: 'version', meta: known.meta };
   }
 
   #valueReply(entry: Entry | undefined): ReplicaReadReply {
     if (entry === undefined) return absent;
     const { meta, value = noBytes } = entry;
-    this.#heardIn(meta);
+    this.#observeVersion(meta);
     return { type: 'replica-read-reply', found: 'value', meta, value };
   }
 
@@ -160,7 +164,7 @@ export class Replica {
    * The clock hears of every version that leaves, so that the stamp of the frame is never before one inside it. After a
    * restart it may never have heard of a version that it stores: the ceiling on disk covers only stamps issued here.
    */
-  #heardIn(meta: Uint8Array): Version {
+  #observeVersion(meta: Uint8Array): Version {
     const version = versionOfMeta(meta);
     this.#parts.hlc.merge(version);
     return version;
@@ -176,7 +180,7 @@ const noBytes = new Uint8Array(0);
 const anyDeadline = 0;
 
 /** The engine knows a tombstone as one, so that it takes no room for a value and goes when it may; so with deadlines. */
-function offered({ meta, value }: StoredRecord): Offer {
+function offerOf({ meta, value }: StoredRecord): Offer {
   // A set outlives its siblings: it says which writes they had replaced.
   if (isSiblingSetMeta(meta)) return { meta, value, deadline: undefined, makesRoom: isDeletion(meta) };
   const until = deadlineOfMeta(meta);

@@ -33,6 +33,6 @@ export function replyWithRead(
 
 function refusalFor({ failures }: ReadReplyParts, error: unknown): Refusal {
   if (isDroppedRead(error)) return refusal(busy, "this member's disk is too busy to answer in time");
-  failures.ofRead(error);
+  failures.readFailed(error);
   return refusal('STORAGE_DAMAGED', 'this member could not read what it stores of this');
 }

@@ -10,8 +10,7 @@ import { isRecordMeta } from '../base/record.ts';
 import { refusal } from '../base/refusals.ts';
 import type { InboundRequest, Requirements } from '../cluster/calls/handler.ts';
 import { isPlausibleBallot } from '../cluster/clocks/ballot-source.ts';
-import type { PlacedTopology } from '../cluster/topology/places.ts';
-import type { Topology } from '../cluster/topology/topology.ts';
+import type { PlacedTopology, Topology } from '../cluster/topology/topology.ts';
 import { type Losses, lostRefusal } from './ranges/losses.ts';
 import type { RangeOwnership } from './ranges/range-ownership.ts';
 import { recordsIn } from './ranges/range-records.ts';
@@ -24,14 +23,18 @@ export interface RequestCheckParts extends Uses<'hlc' | 'ready'> {
 }
 
 /** Messages about ranges and their keys. */
-type Placed = Extract<Message, { readonly partition: number }>;
+type RangeMessage = Extract<Message, { readonly partition: number }>;
 
-export function refusalOf(here: RequestCheckParts, asked: InboundRequest, needed: Requirements): Refusal | undefined {
-  const { keyspaceId, from, isRepair } = asked;
-  const message = asked.message as Placed;
-  if (!here.ready()) return refusal('NOT_READY', 'this member is still starting');
-  const topology = here.topology();
-  const { epoch = topology.epoch } = asked;
+export function refusalOf(
+  parts: RequestCheckParts,
+  request: InboundRequest,
+  needed: Requirements,
+): Refusal | undefined {
+  const { keyspaceId, from, isRepair } = request;
+  const message = request.message as RangeMessage;
+  if (!parts.ready()) return refusal('NOT_READY', 'this member is still starting');
+  const topology = parts.topology();
+  const { epoch = topology.epoch } = request;
   if (epoch > topology.epoch) {
     return refusal('EPOCH_AHEAD', `this member is at epoch ${topology.epoch}, the request at ${epoch}`);
   }
@@ -42,31 +45,31 @@ export function refusalOf(here: RequestCheckParts, asked: InboundRequest, needed
     return refusal('EPOCH_TOO_OLD', `${changed}, the request was planned in epoch ${epoch}`);
   }
   const range = { partition: message.partition, keyspaceId };
-  const isForReceiver = needed.orReceiver && here.ownership.givesTo(from, range);
-  const moved = needed.servedBy !== 'owner' || isForReceiver ? undefined : here.ownership.refusal(range, epoch);
+  const isForReceiver = needed.orReceiver && parts.ownership.givesTo(from, range);
+  const moved = needed.servedBy !== 'owner' || isForReceiver ? undefined : parts.ownership.refusal(range, epoch);
   if (moved !== undefined) return moved;
   // What this member asks itself is well-formed.
-  const misplaced =
-    from === undefined || isForReceiver ? undefined : misplacement(here, topology, keyspace, message, needed);
-  if (misplaced !== undefined) return misplaced;
-  return needed.needsWhole && !isRepair && isLost(here.losses, range, keyspace, message) ? lostRefusal : undefined;
+  const invalid =
+    from === undefined || isForReceiver ? undefined : validate(parts, topology, keyspace, message, needed);
+  if (invalid !== undefined) return invalid;
+  return needed.needsIntact && !isRepair && isLost(parts.losses, range, keyspace, message) ? lostRefusal : undefined;
 }
 
-function misplacement(
+function validate(
   { ownership, hlc }: RequestCheckParts,
   topology: Topology,
   keyspace: TopologyKeyspace,
-  message: Placed,
+  message: RangeMessage,
   { servedBy, kinds, otherwise }: Requirements,
 ): Refusal | undefined {
   const { partition } = message;
-  const isThere = !('key' in message) || topology.partitionOf(message.key) === partition;
-  if (servedBy === 'owner' && !(isThere && ownership.owns({ partition, keyspaceId: keyspace.id }))) {
+  const isInPartition = !('key' in message) || topology.partitionOf(message.key) === partition;
+  if (servedBy === 'owner' && !(isInPartition && ownership.owns({ partition, keyspaceId: keyspace.id }))) {
     return refusal('NOT_AN_OWNER', `this member does not own the keys of partition ${partition} that it was asked for`);
   }
   const kind = kindOf(keyspace);
   if (!kinds.includes(kind)) return refusal(otherwise, `keyspace ${keyspace.name} is ${kind}, ${message.type} is not`);
-  if (!isThere) return refusal('MALFORMED', `the key is not in partition ${partition}`);
+  if (!isInPartition) return refusal('MALFORMED', `the key is not in partition ${partition}`);
   const meta = 'meta' in message ? message.meta : message.type === 'accept' ? recordMetaIn(message.value) : undefined;
   if (meta !== undefined && !(isRecordMeta(meta) && isSiblingSetMeta(meta) === (kind === 'siblings'))) {
     return refusal('MALFORMED', 'the record meta is not one that this keyspace understands');
@@ -77,7 +80,7 @@ function misplacement(
   return undefined;
 }
 
-function isLost(losses: Losses, range: Range, keyspace: TopologyKeyspace, message: Placed): boolean {
+function isLost(losses: Losses, range: Range, keyspace: TopologyKeyspace, message: RangeMessage): boolean {
   const { partition, keyspaceId } = range;
   if ('key' in message) return losses.covers({ partition, keyspaceId, key: message.key });
   if (message.type !== 'replica-scan') return false;

@@ -42,9 +42,9 @@ export function mergingDecision(
     theirs = orDecline('MALFORMED', () => decodeSiblings(incoming));
     if (current === undefined) return 'replace';
     if (compareKeys(current, incoming.meta) === 0) return 'keep';
-    const ours = held(current, currentValue);
+    const ours = decodeStored(current, currentValue);
     known = ours.context;
-    const merged = stored(merge(ours, theirs));
+    const merged = encodeWithinLimit(merge(ours, theirs));
     if (compareKeys(merged.meta, current) === 0) return 'keep';
     return compareKeys(merged.meta, incoming.meta) === 0 ? 'replace' : merged;
   };
@@ -60,20 +60,20 @@ export function dottingDecision(change: (set: SiblingSet<SiblingValue>) => Sibli
 } {
   let given: DottedWrite | undefined;
   const decide: Decide = (current, _, currentValue) => {
-    const before = current === undefined ? noSiblings : held(current, currentValue);
+    const before = current === undefined ? noSiblings : decodeStored(current, currentValue);
     const set = orDecline('SIBLINGS_TOO_LARGE', () => change(before));
-    given = { record: stored(set), set };
+    given = { record: encodeWithinLimit(set), set };
     return set === before ? 'keep' : given.record;
   };
   return { decide, given: () => given };
 }
 
-function held(meta: Uint8Array, valueOf: () => Uint8Array | undefined): SiblingSet<SiblingValue> {
+function decodeStored(meta: Uint8Array, valueOf: () => Uint8Array | undefined): SiblingSet<SiblingValue> {
   const value = valueOf() ?? new Uint8Array(0);
   return orDecline('STORAGE_DAMAGED', () => decodeSiblings({ meta, value }));
 }
 
-function stored(set: SiblingSet<SiblingValue>): StoredRecord {
+function encodeWithinLimit(set: SiblingSet<SiblingValue>): StoredRecord {
   const record = orDecline('SIBLINGS_TOO_LARGE', () => encodeSiblings(set));
   if (record.value.length <= maxSetBytes) return record;
   const message = `a key's siblings have at most ${maxSetBytes} bytes, got ${record.value.length}`;

@@ -23,7 +23,7 @@ const noBytes = new Uint8Array(0);
 export type Offer = Required<Offered>;
 
 /** What is offered where the decision itself makes what is stored. */
-export const nothing: Offer = { meta: noBytes, value: undefined, deadline: undefined, makesRoom: undefined };
+export const emptyOffer: Offer = { meta: noBytes, value: undefined, deadline: undefined, makesRoom: undefined };
 
 export interface RecordWrite {
   readonly offer: Offer;
@@ -50,10 +50,10 @@ export class Declined extends Error {
 export function writeRecord(
   { deletions, engine, failures, trees }: WriterParts,
   records: RangeRecords,
-  place: RecordKey,
+  recordKey: RecordKey,
   { offer, decide, read, written, failed, declined }: RecordWrite,
 ): void {
-  const tree = trees.of(place);
+  const tree = trees.of(recordKey);
   let change: VersionChange | undefined;
   let note: WriteNote = false;
   let isDeletion = false;
@@ -65,46 +65,46 @@ export function writeRecord(
     const after = next.length === 0 ? undefined : records.versionIn(next);
     if (compareKeys(before ?? noBytes, after ?? noBytes) !== 0) {
       change = { before, after };
-      note = tree?.writing(place.key, before) ?? false;
+      note = tree?.writing(recordKey.key, before) ?? false;
     }
     // A mere promise is none, though it may be forgotten as well: else each new key would ask for a purge.
-    isDeletion = after !== undefined && records.mayBeSpentLater(next);
-    if (isDeletion) deletions.note(place);
+    isDeletion = after !== undefined && records.mayBecomePurgeable(next);
+    if (isDeletion) deletions.note(recordKey);
     return decision;
   };
   const applied = ({ meta }: { readonly meta: Uint8Array }): void => {
-    failures.room.wasThere();
-    if (change !== undefined) tree?.written(place.key, change, note);
+    failures.freeSpace.checkRecovery();
+    if (change !== undefined) tree?.written(recordKey.key, change, note);
     // Once more: a sweep that passed meanwhile has not seen it, and may have forgotten the note.
-    if (isDeletion) deletions.note(place);
+    if (isDeletion) deletions.note(recordKey);
     written(meta);
   };
   const notApplied = (error: unknown): void => {
-    if (change !== undefined) tree?.notWritten(place.key, note);
+    if (change !== undefined) tree?.notWritten(recordKey.key, note);
     if (error instanceof Declined) declined?.(error.refusal);
-    else failures.ofWrite(error, failed);
+    else failures.writeFailed(error, failed);
   };
-  engine.apply(records.storageKey(place, place.key), offer, decideAndNote, read).then(applied, notApplied);
+  engine.apply(records.storageKey(recordKey, recordKey.key), offer, decideAndNote, read).then(applied, notApplied);
 }
 
 /** Deletes a record if nothing of it counts any more, by a write like any other. False: it is still there, or there is a newer one. */
-export function forgetRecord(
+export function purgeRecord(
   parts: WriterParts & Uses<'counters'> & { readonly watermarks: Watermarks },
   records: RangeRecords,
-  place: RecordKey,
+  recordKey: RecordKey,
 ): Promise<boolean> {
-  let isForgotten = false;
+  let isPurged = false;
   const decide: Decide = (current, _, currentValue) => {
-    const { watermark } = parts.watermarks.of(place);
-    isForgotten = current !== undefined && records.isForgettable(current, watermark, currentValue);
-    return isForgotten ? nothing : 'keep';
+    const { watermark } = parts.watermarks.of(recordKey);
+    isPurged = current !== undefined && records.canErase(current, watermark, currentValue);
+    return isPurged ? emptyOffer : 'keep';
   };
   return new Promise((done) => {
     const written = (): void => {
-      if (isForgotten) parts.counters.deletionsPurged += 1;
-      done(isForgotten);
+      if (isPurged) parts.counters.deletionsPurged += 1;
+      done(isPurged);
     };
     const read = { needs: records.areRegisters ? 'value' : 'meta', background: true } as const;
-    writeRecord(parts, records, place, { offer: nothing, decide, read, written, failed: () => done(false) });
+    writeRecord(parts, records, recordKey, { offer: emptyOffer, decide, read, written, failed: () => done(false) });
   });
 }

@@ -67,9 +67,9 @@ export class TestCluster {
       clusterId: '00000000-0000-4000-8000-000000000000',
       partitions: settings.partitions ?? 64,
       members: this.members.map(({ id }, index) => {
-        const place = { dataCentre: settings.dataCentres?.[index], rack: settings.racks?.[index] };
+        const location = { dataCentre: settings.dataCentres?.[index], rack: settings.racks?.[index] };
         const weight = settings.weights?.[index];
-        return { id, name: `node-${index + 1}`, address: `memory:${index + 1}`, weight, ...place };
+        return { id, name: `node-${index + 1}`, address: `memory:${index + 1}`, weight, ...location };
       }),
       keyspaces: [
         { id: 1, name: 'default', replicas: Math.min(3, numbers.length), ...settings.defaultKeyspace },
@@ -107,9 +107,9 @@ export class TestCluster {
   } = {}): Promise<TestMember> {
     const number = this.members.length + 1;
     const member = newMember(number);
-    const place = { id: member.id, name: name ?? `node-${number}`, address: `memory:${number}`, weight: 1, rack };
+    const location = { id: member.id, name: name ?? `node-${number}`, address: `memory:${number}`, weight: 1, rack };
     const first = this.members.find(({ node }) => node !== undefined) as TestMember;
-    const result = await this.changeMembers(first, { kind: 'join', member: place, instead });
+    const result = await this.changeMembers(first, { kind: 'join', member: location, instead });
     if (result.outcome !== 'changed') throw new Error(`the member did not join: ${JSON.stringify(result)}`);
     member.joined = result.topology;
     this.members.push(member);

@@ -5,7 +5,7 @@
  * A replica's reply does not name its key, so it is matched with the request of the same operation id; where that id
  * was used for two keys, as after a restart, the reply is left out.
  */
-import { mayBeSpentLater } from '@kv/cluster-node';
+import { mayBecomePurgeable } from '@kv/cluster-node';
 import { type Ballot, compareBallots, type Receipt, sameVersion, type Version } from '@kv/quorum';
 import {
   compareMetaVersions,
@@ -21,8 +21,8 @@ import {
   versionOfBytes,
   versionOfMeta,
 } from '@kv/wire';
-import type { StampedVersions } from '../checkers/clock-hears.ts';
 import type { AcceptorClaim } from '../checkers/acceptor-memory.ts';
+import type { StampedVersions } from '../checkers/clock-hears.ts';
 import type { ReplicaClaim } from '../checkers/replica-memory.ts';
 import type { World } from '../world/world.ts';
 import { textOf } from './fingerprint.ts';
@@ -138,7 +138,7 @@ class ClaimMatcher {
       this.#mortal.add(id);
       if (message.version !== undefined) this.#listener.mortal(key, message.version);
     } else if (message.type === 'write-reply' && this.#mortal.has(id)) this.#listener.mortal(key, message.version);
-    else if ('meta' in message && message.meta !== undefined && mayBeSpentLater(message.meta)) {
+    else if ('meta' in message && message.meta !== undefined && mayBecomePurgeable(message.meta)) {
       this.#listener.mortal(key, versionOfMeta(message.meta));
     }
   }

@@ -1,7 +1,7 @@
 /** The nodes of one simulated cluster, and what is to be said about all of them. */
 import type { MemberConfig, Topology, TopologyConfig } from '@kv/cluster-node';
-import { noCodec } from '@kv/lsm-storage/core';
 import { ZstdCodec } from '@kv/lsm-storage';
+import { noCodec } from '@kv/lsm-storage/core';
 import { centreOf, homeOf } from '../scenario/data-centres.ts';
 import type { ClusterOptions } from '../scenario/options.ts';
 import type { DiskOptions } from '../world/disk/disk-options.ts';
@@ -186,7 +186,7 @@ const healAfterMs = 12_000;
 function nodeOptions(options: ClusterOptions): SimulatedNode['config']['options'] {
   const {
     requestTimeoutMs,
-    standInAfterMs,
+    standInAfterMs: hedgeAfterMs,
     hintAfterMs,
     hintMaxAgeMs,
     repairIntervalMs,
@@ -199,6 +199,6 @@ function nodeOptions(options: ClusterOptions): SimulatedNode['config']['options'
   const bounds = { requestBytes, requestBytesPerClient: requestBytes, peerQueueBytes };
   const storage = { memtableBytes, blockBytes, scaling, separateBytes, garbageRatio, cacheBytes, readsInFlight };
   const purging = { purgeAfterMs: purge.afterMs, purgeIntervalMs: purge.intervalMs, hintMaxAgeMs };
-  const waits = { requestTimeoutMs, standInAfterMs, hintAfterMs, repairIntervalMs, ...purging };
+  const waits = { requestTimeoutMs, hedgeAfterMs, hintAfterMs, repairIntervalMs, ...purging };
   return { ...waits, ...bounds, repairTreeLevels: 1, expiredKeptMs, healAfterMs, storage };
 }

@@ -2,7 +2,7 @@
  * What the replicas hold in the end, read from their disks by a storage engine of its own: past every cache and
  * cover.
  */
-import { mayBeSpentLater, readTreesFile, type Topology } from '@kv/cluster-node';
+import { mayBecomePurgeable, readTreesFile, type Topology } from '@kv/cluster-node';
 import { openManifestImage } from '@kv/lsm-storage';
 import { type StorageClock, StorageEngine, StorageError } from '@kv/lsm-storage/core';
 import {
@@ -117,7 +117,7 @@ function copyOf(
   const damaged = node.machine.disk.rot.happened;
   const copy = { replica: node.machine.name, keyspaceId, key, ...(damaged && { damaged }) };
   if (entry === undefined) return [{ ...copy, version: undefined, bytes: 'none' }];
-  if (forgets && mayBeSpentLater(entry.meta))
+  if (forgets && mayBecomePurgeable(entry.meta))
     return [{ ...copy, version: undefined, bytes: 'none', deletion: versionOfMeta(entry.meta) }];
   // Of a value with a time to live the bytes may be gone at one replica and not at another: their meta says the same.
   const stored = entry.deadline === 0 && entry.value !== undefined ? [entry.value] : [];

@@ -31,7 +31,7 @@ export interface Requirements {
   /** True if a former owner still serves the member that takes the range over from it. */
   readonly orReceiver: boolean;
   /** True if the request is refused for keys that this member has lost to disk damage. */
-  readonly needsWhole: boolean;
+  readonly needsIntact: boolean;
 }
 
 export const atOwner: Requirements = {
@@ -39,7 +39,7 @@ export const atOwner: Requirements = {
   kinds: ['plain', 'siblings', 'strong'],
   otherwise: 'MALFORMED',
   orReceiver: false,
-  needsWhole: false,
+  needsIntact: false,
 };
 
 export const atAnyMember: Requirements = { ...atOwner, servedBy: 'anybody' };
@@ -51,11 +51,19 @@ export interface Handler<Request extends Message = Message> {
   readonly returnsValues?: boolean;
   /**
    * Calls `reply` at most once.
-   * @param place the range and key of the message. A field that the message lacks is undefined
+   * @param target the range and key of the message. A field that the message lacks is undefined
    */
-  serve(message: Request, place: RequestedKey, reply: Reply, request: InboundRequest): void;
+  serve(message: Request, target: RequestedKey, reply: Reply, request: InboundRequest): void;
   /** Checks another member's reply to this type of message before this member uses it. Default: every reply is valid. */
   isValidReply?(reply: Request extends Question ? AnswerTo<Request> : never): boolean;
 }
 
 export type Handlers = { readonly [Type in MessageType]?: Handler<Extract<Message, { readonly type: Type }>> };
+
+const failures: ReadonlySet<string> = new Set(['rejected', 'unknown', 'unavailable', 'repair-incomplete', 'timed-out']);
+
+/** The failure that an answer reports, for the span of the request; `undefined`: it reports none. */
+export function failureIn(answer: Message): string | undefined {
+  if (answer.type === 'error') return answer.code;
+  return 'outcome' in answer && failures.has(answer.outcome) ? answer.outcome : undefined;
+}

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TopologyChangeResult } from '../consensus/topology-changer.ts';
 import { firstTopology } from '../topology/first-topology.ts';
-import { still } from '../topology/next-ring.ts';
+import { emptyElastic } from '../topology/next-ring.ts';
 import { RingTopology } from '../topology/ring-topology.ts';
 import { Handshake } from './handshake.ts';
 
@@ -19,7 +19,7 @@ it.each([
   const members = [{ id: idOf(1), name: 'm1', address: 'm:1' }];
   const keyspaces = [{ id: 1, name: 'default', replicas: 1 }];
   const first = firstTopology({ clusterId: idOf(0), partitions: 8, members, keyspaces });
-  const later = new RingTopology({ ...first, epoch: 9, elastic: { ...still, former } });
+  const later = new RingTopology({ ...first, epoch: 9, elastic: { ...emptyElastic, former } });
   const check = () => handshakeOf(1).check(handshakeOf(2).hello('node'), later);
   expect(check).toThrow(expect.objectContaining({ code: 'NOT_A_MEMBER', epoch }));
 });
@@ -37,13 +37,13 @@ describe('a topology that gains what only later versions read', () => {
     const handshake = handshakeOf(1);
     const check = (after: Partial<TopologyState>) => () => handshake.checkReaders(first, { ...first, ...after });
     expect(check({ epoch: 2 })).not.toThrow();
-    expect(check({ elastic: still })).toThrow('m2, m3 cannot read');
+    expect(check({ elastic: emptyElastic })).toThrow('m2, m3 cannot read');
     const { features: known, ...hello } = handshakeOf(2).hello('node');
     handshake.check({ ...hello, features: known - features.centres }, new RingTopology(first));
     expect(check({ access: [] })).toThrow(expect.objectContaining({ code: 'MEMBERS_TOO_OLD' }));
     const members = first.members.slice(0, 2);
-    expect(check({ elastic: still, members })).not.toThrow();
-    expect(check({ elastic: { ...still, spread }, members })).toThrow('m2 cannot read');
+    expect(check({ elastic: emptyElastic, members })).not.toThrow();
+    expect(check({ elastic: { ...emptyElastic, spread }, members })).toThrow('m2 cannot read');
   });
 
   it('is refused whatever is changed, until all members are upgraded', async () => {

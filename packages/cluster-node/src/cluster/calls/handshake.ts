@@ -25,7 +25,7 @@ export class Handshake {
   readonly identity: Identity;
   #founding: string | undefined;
   /** The founding id that each member named last. */
-  readonly #named = new Map<string, string | undefined>();
+  readonly #foundings = new Map<string, string | undefined>();
   readonly #codec: Codec;
   /** The features that each member named last. This member is included. */
   readonly #features = new Map<string, number>();
@@ -77,13 +77,13 @@ export class Handshake {
       const epoch = (state.elastic?.former.length ?? 0) > 0 ? topology.epoch : 0;
       throw new ClusterNodeError('NOT_A_MEMBER', `${nodeId} is not a member of cluster ${clusterId}`, { epoch });
     }
-    const needed = neededFor(state);
+    const needed = featuresToRead(state);
     if ((theirs.features & needed) !== needed) {
       const found = `the version that ${member.name} runs cannot read the topology of this cluster`;
       throw new WireError('UNSUPPORTED_VERSION', `${found}: install the version that the other members run`);
     }
     this.#features.set(nodeId, theirs.features);
-    this.#named.set(nodeId, foundingIn(theirs));
+    this.#foundings.set(nodeId, foundingIn(theirs));
   }
 
   /**
@@ -93,17 +93,17 @@ export class Handshake {
    */
   learnFounding(member: string): string | undefined {
     if (this.#founding !== undefined) return undefined;
-    this.#founding = this.#named.get(member);
+    this.#founding = this.#foundings.get(member);
     return this.#founding;
   }
 
   /**
    * @param feature one of `features`, or several: then the member must know all of them
-   * @param unheard the answer for a member that has not said hello yet
+   * @param ifUnknown the answer for a member that has not said hello yet
    */
-  knowsFeature(member: string, feature: number, unheard: boolean): boolean {
+  knowsFeature(member: string, feature: number, ifUnknown: boolean): boolean {
     const known = this.#features.get(member);
-    return known === undefined ? unheard : (known & feature) === feature;
+    return known === undefined ? ifUnknown : (known & feature) === feature;
   }
 
   /**
@@ -112,7 +112,7 @@ export class Handshake {
    * @throws RequestError MEMBERS_TOO_OLD
    */
   checkReaders(before: TopologyState, after: TopologyState): void {
-    const gained = neededFor(after) & ~neededFor(before);
+    const gained = featuresToRead(after) & ~featuresToRead(before);
     if (gained === 0) return;
     const staying = new Set(after.members.map(({ id }) => id));
     const isOld = ({ id }: TopologyMember): boolean => staying.has(id) && !this.knowsFeature(id, gained, false);
@@ -137,6 +137,6 @@ export function foundingIn({ features: known, authentication }: Hello): string |
 }
 
 /** The `features` that a member must have to read it. */
-function neededFor(state: TopologyState): number {
+function featuresToRead(state: TopologyState): number {
   return (hasParts(state) ? features.elastic : 0) | ((state.elastic?.spread.length ?? 0) > 0 ? features.centres : 0);
 }

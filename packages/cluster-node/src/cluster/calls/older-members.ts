@@ -17,7 +17,7 @@ export function downgradeFor(member: string, handshake: Pick<Handshake, 'knowsFe
   if ('background' in message)
     return handshake.knowsFeature(member, features.backgroundRequests, false) ? message : inForeground(message);
   if (handshake.knowsFeature(member, features.shortRegisters | features.sums, false)) return message;
-  const plain = forgettingSums(message);
+  const plain = stripSums(message);
   return handshake.knowsFeature(member, features.shortRegisters, false) ? plain : inLongForm(plain);
 }
 
@@ -38,7 +38,7 @@ export function traceFor(
 }
 
 /** Acceptors may differ in the sums that they remember: a lost sum changes no value, and no operation is made twice for it. */
-function forgettingSums(message: Message): Message {
+function stripSums(message: Message): Message {
   switch (message.type) {
     case 'accept': {
       const register = registerIn(message.value);

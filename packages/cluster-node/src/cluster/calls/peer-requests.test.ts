@@ -43,7 +43,7 @@ describe('PeerRequests', () => {
         handshake: { knowsFeature },
       },
       random: { next: () => 0.999_999_999_9 },
-      clocks: { toTell: () => ({ ms: 5, counter: 6 }) },
+      clocks: { outgoingStamp: () => ({ ms: 5, counter: 6 }) },
       membership: { addressOf: (member: string) => `${member}:1` },
       topology: () => ({ epoch: 9 }),
       options: { ...defaultOptions, peerQueueBytes: 100 },
@@ -75,15 +75,15 @@ describe('PeerRequests', () => {
         ...{ to, keyspaceId: 3, message: write, deadline: 5000, answered: () => ended.push(to) },
         failed: (failure: string) => ended.push(`${to} ${failure}`),
       });
-      peers.askTogether([a, b].map(requestTo), write);
+      peers.askViaRelay([a, b].map(requestTo), write);
       const { header, message } = decodeFrame(sent[0]!.frame);
       if (message.type !== 'relayed-write') throw new Error(`needed a relayed write, got ${message.type}`);
       expect(message).toMatchObject({ ...write, type: 'relayed-write', coordinator: self, others: [{ member: b }] });
       return [header.operationId, message.others[0]!.operationId];
     };
     const [first, second] = together();
-    peers.answer(b, second!, reply);
-    peers.answer(a, first!, reply);
+    peers.receiveReply(b, second!, reply);
+    peers.receiveReply(a, first!, reply);
     expect([ended, sent.length, peers.pending]).toEqual([[b, a], 1, 0]);
     together();
     peers.linkLost(a);
@@ -97,7 +97,7 @@ describe('PeerRequests', () => {
     expect(sent.map(({ to }) => to)).toEqual([a, b]);
     // It may have the write from the first one already.
     const { operationId } = decodeFrame(sent[1]!.frame).header;
-    peers.answer(b, operationId, { type: 'error', code: 'DISK_FULL', message: '' });
+    peers.receiveReply(b, operationId, { type: 'error', code: 'DISK_FULL', message: '' });
     expect(ended.at(-1)).toBe(`${b} unreachable`);
   });
 
@@ -109,7 +109,7 @@ describe('PeerRequests', () => {
       ...{ to, keyspaceId: 3, message: write, deadline: 5000, answered: () => ended.push(to) },
       failed: () => ended.push(to),
     });
-    peers.askTogether(['a', 'b'].map(requestTo), write);
+    peers.askViaRelay(['a', 'b'].map(requestTo), write);
     expect(sent.map(({ to, frame }) => `${to} ${decodeFrame(frame).message.type}`)).toEqual([
       'a replica-write',
       'b replica-write',
@@ -130,9 +130,9 @@ describe('PeerRequests', () => {
     const first = ask('a');
     const second = ask('b');
     expect(first).not.toBe(second);
-    expect(peers.answer('b', first, answer)).toBe(false);
-    expect(peers.answer('b', second, answer)).toBe(true);
-    expect(peers.answer('b', second, answer)).toBe(false);
+    expect(peers.receiveReply('b', first, answer)).toBe(false);
+    expect(peers.receiveReply('b', second, answer)).toBe(true);
+    expect(peers.receiveReply('b', second, answer)).toBe(false);
     expect(ended).toEqual(['b replica-read-reply']);
     expect(peers.pending).toBe(1);
   });
@@ -140,17 +140,17 @@ describe('PeerRequests', () => {
   it('tells a refusal, which did nothing, from an error after which anything is possible', () => {
     const refused = ask('a');
     const broken = ask('b');
-    peers.answer('a', refused, { type: 'error', code: 'NOT_READY', message: '' });
-    peers.answer('b', broken, { type: 'error', code: 'STORAGE_FAILED', message: '' });
+    peers.receiveReply('a', refused, { type: 'error', code: 'NOT_READY', message: '' });
+    peers.receiveReply('b', broken, { type: 'error', code: 'STORAGE_FAILED', message: '' });
     expect(ended).toEqual(['a refused NOT_READY', 'b unreachable STORAGE_FAILED']);
   });
 
   it('can be waited for: for the answer, or the error that says why there is none', async () => {
     const asked = { keyspaceId: 3, message: question, deadline: 1000 };
-    const [own, lost, refused] = ['self', 'a', 'b'].map((to) => peers.answerOf({ ...asked, to }));
+    const [own, lost, refused] = ['self', 'a', 'b'].map((to) => peers.call({ ...asked, to }));
     peers.linkLost('a');
     const { operationId } = decodeFrame(sent.at(-1)!.frame).header;
-    peers.answer('b', operationId, { type: 'error', code: 'NOT_READY', message: 'still starting' });
+    peers.receiveReply('b', operationId, { type: 'error', code: 'NOT_READY', message: 'still starting' });
     expect(await own).toEqual(answer);
     expect(await lost).toMatchObject({ type: 'error', code: 'LINK_LOST' });
     expect(await refused).toMatchObject({ type: 'error', code: 'NOT_READY' });
@@ -169,8 +169,8 @@ describe('PeerRequests', () => {
   });
 
   it('believes no answer to another question, and none that it does not understand', () => {
-    peers.answer('a', ask('a'), { type: 'purge-reply', outcome: 'clear' });
-    peers.answer('a', ask('a'), { type: 'replica-read-reply', found: 'version', meta: Uint8Array.of(99) });
+    peers.receiveReply('a', ask('a'), { type: 'purge-reply', outcome: 'clear' });
+    peers.receiveReply('a', ask('a'), { type: 'replica-read-reply', found: 'version', meta: Uint8Array.of(99) });
     expect(ended).toEqual(['a unreachable MALFORMED', 'a unreachable MALFORMED']);
   });
 

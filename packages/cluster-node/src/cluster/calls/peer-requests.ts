@@ -18,7 +18,8 @@ import {
 import type { Uses } from '../../base/basics.ts';
 import { busy, deadlinePassed } from '../../base/refusals.ts';
 import type { MemberClocks } from '../clocks/member-clocks.ts';
-import { isVacant, type PlacedTopology } from '../topology/places.ts';
+import { isVacant } from '../topology/places.ts';
+import type { PlacedTopology } from '../topology/topology.ts';
 import type { InboundRequest, Reply } from './handler.ts';
 import type { Handshake } from './handshake.ts';
 import { downgradeFor, traceFor } from './older-members.ts';
@@ -44,7 +45,7 @@ interface OpenRequest {
 }
 
 /** What the header of a frame says beside its stamp; what is left out is 0, and the epoch the current one. */
-type TellOptions = { readonly [Field in keyof Omit<FrameHeader, 'stamp'>]?: number | undefined } & {
+type SendOptions = { readonly [Field in keyof Omit<FrameHeader, 'stamp'>]?: number | undefined } & {
   readonly traceparent?: string | undefined;
   /** Whether the member is to answer; default: no. */
   readonly isAsked?: boolean;
@@ -97,11 +98,11 @@ export class PeerRequests {
     }
     const reason = isVacant(to) ? 'NO_MEMBER' : 'key' in message && this.isFull(to) ? busy : undefined;
     if (reason !== undefined) return request.failed('refused', reason);
-    this.#send(request, message);
+    this.#sendRequest(request, message);
   }
 
   /** Sends several members this write by one message, which one of them hands on to the others. Each of them answers. */
-  askTogether(requests: readonly PeerRequest[], write: ReplicaWrite): void {
+  askViaRelay(requests: readonly PeerRequest[], write: ReplicaWrite): void {
     const { self, clock, handshake } = this.#parts;
     const first = requests.find(({ to }) => !this.isFull(to));
     const canForward = requests.every(({ to }) => handshake.knowsFeature(to, features.centres, false));
@@ -116,22 +117,22 @@ export class PeerRequests {
       this.#open.add({ operationId, request, relayed });
       return [{ member: request.to, operationId }];
     });
-    this.#send(first, { coordinator: self, others, ...write, type: 'relayed-write' });
+    this.#sendRequest(first, { coordinator: self, others, ...write, type: 'relayed-write' });
   }
 
-  #send(request: PeerRequest, message: Message): void {
+  #sendRequest(request: PeerRequest, message: Message): void {
     const { to, keyspaceId, epoch, deadline, traceparent } = request;
     const operationId = this.#open.nextId();
     this.#open.add({ operationId, request });
     const deadlineMs = Math.max(1, Math.ceil(deadline - this.#parts.clock.monotonicMs()));
-    this.tell(to, message, { operationId, keyspaceId, epoch, deadlineMs, traceparent, isAsked: true });
+    this.send(to, message, { operationId, keyspaceId, epoch, deadlineMs, traceparent, isAsked: true });
   }
 
   /**
    * The answer, or the error that says why there is none. It never rejects; where this member stops first, it never settles.
    * @param asked without a deadline it has as long as a request that does not say how long it may take
    */
-  answerOf<Asking extends Question>(
+  call<Asking extends Question>(
     asked: Omit<PeerRequest<Asking>, 'answered' | 'failed' | 'deadline'> & { readonly deadline?: number },
   ): Promise<AnswerTo<Asking> | Refusal> {
     const { clock, options } = this.#parts;
@@ -144,10 +145,10 @@ export class PeerRequests {
   }
 
   /** Sends a message that expects no answer, or is one. */
-  tell(
+  send(
     to: string,
     message: Message,
-    { operationId = 0, keyspaceId = 0, deadlineMs = 0, epoch, traceparent, isAsked = false }: TellOptions = {},
+    { operationId = 0, keyspaceId = 0, deadlineMs = 0, epoch, traceparent, isAsked = false }: SendOptions = {},
   ): void {
     const { transport, membership, handshake, clocks, topology, framePool } = this.#parts;
     const address = membership.addressOf(to);
@@ -155,13 +156,13 @@ export class PeerRequests {
     if (address === '') return;
     const trace = traceparent && traceFor(to, handshake, traceparent);
     const planned = epoch ?? topology().epoch;
-    const header = { operationId, keyspaceId, deadlineMs, epoch: planned, stamp: clocks.toTell() };
+    const header = { operationId, keyspaceId, deadlineMs, epoch: planned, stamp: clocks.outgoingStamp() };
     const frame = encodeTraced(header, downgradeFor(to, handshake, message), trace, framePool);
     transport.send(to, address, frame, isAsked);
   }
 
   /** False when nobody waits for this answer from this member: late, duplicated or forged. */
-  answer(from: string, operationId: number, answer: Message): boolean {
+  receiveReply(from: string, operationId: number, answer: Message): boolean {
     const open = this.#open.get(operationId);
     if (open === undefined || open.request.to !== from) return false;
     this.#open.delete(open);
@@ -173,21 +174,21 @@ export class PeerRequests {
 
   linkLost(member: string): void {
     this.#end(({ request }) => request.to === member, 'LINK_LOST');
-    this.#askStraight(({ by }) => by === member);
+    this.#resendDirectly(({ by }) => by === member);
   }
 
   /** Ends requests whose deadline has passed: nearly always, whoever asked has stopped waiting. */
   sweep(now: number): void {
     this.#end(({ request }) => request.deadline < now, deadlinePassed);
-    this.#askStraight(({ at }) => now >= at + this.#parts.options.hintAfterMs);
+    this.#resendDirectly(({ at }) => now >= at + this.#parts.options.hintAfterMs);
   }
 
   /** Whom the request may never have reached, for who was to hand it on is lost or late. */
-  #askStraight(matches: (relayed: NonNullable<OpenRequest['relayed']>) => boolean): void {
+  #resendDirectly(matches: (relayed: NonNullable<OpenRequest['relayed']>) => boolean): void {
     for (const open of this.#open.all()) {
       if (open.relayed === undefined || !matches(open.relayed)) continue;
       this.#open.delete(open);
-      this.ask(triedBefore(open.request));
+      this.ask(asRetry(open.request));
     }
   }
 
@@ -199,7 +200,7 @@ export class PeerRequests {
 }
 
 /** The member that was to hand the write on may have done so. So a refusal no longer means that nothing was done. */
-function triedBefore(request: PeerRequest): PeerRequest {
+function asRetry(request: PeerRequest): PeerRequest {
   const { to, message, keyspaceId, epoch, deadline, traceparent } = request;
   return {
     ...{ to, message, keyspaceId, epoch, deadline, traceparent },

@@ -91,7 +91,7 @@ describe('the ceiling of ballots', () => {
       expect(ended).toContain('20 covered');
       expect(sealedBallot(ceiling.seal).counter).toBeGreaterThan(far);
       expect(writes.map(({ counter }) => counter)).toEqual(writes.map(({ counter }) => counter).sort((a, b) => a - b));
-      const [restated] = ceiling.restated();
+      const [restated] = ceiling.ownRecords();
       expect(restated?.type === 'put' && counterIn(restated.value)).toBeGreaterThan(far);
     }
   });

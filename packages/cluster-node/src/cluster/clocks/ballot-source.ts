@@ -16,7 +16,7 @@ type BallotSourceParts = Uses<'corrected' | 'hlc' | 'identity'>;
 export class BallotSource {
   readonly #parts: BallotSourceParts;
   /** This member, and which of its lives this is: raised durably at every start. */
-  readonly #life: string;
+  readonly #prefix: string;
   #counter = 0;
   #proposers = 0;
 
@@ -25,7 +25,7 @@ export class BallotSource {
     // Each acceptor stores the name with each key: 25 characters in place of the 36 of a UUID.
     const member = BigInt(`0x${nodeId.replaceAll('-', '')}`).toString(36);
     this.#parts = parts;
-    this.#life = `${member}/${generation.toString(36)}/`;
+    this.#prefix = `${member}/${generation.toString(36)}/`;
   }
 
   /**
@@ -40,11 +40,11 @@ export class BallotSource {
       this.#counter = Math.max(this.#counter + 1, byClock);
       return { counter: this.#counter, proposer: '' };
     };
-    return { proposer: `${this.#life}${this.#proposers.toString(36)}`, above };
+    return { proposer: `${this.#prefix}${this.#proposers.toString(36)}`, above };
   }
 }
 
 /** False for a ballot so high that it would lock out all others, by a defect of its proposer. */
-export function isPlausibleBallot({ counter }: Ballot, heard: Stamp): boolean {
-  return counter <= Math.min(heard.ms * ballotsPerMs + maxAhead, maxCounter - ballotsPerMs);
+export function isPlausibleBallot({ counter }: Ballot, latest: Stamp): boolean {
+  return counter <= Math.min(latest.ms * ballotsPerMs + maxAhead, maxCounter - ballotsPerMs);
 }

@@ -37,19 +37,19 @@ export class CertainTime {
   }
 
   /** Most clocks have reached this time. */
-  reached(ms: number): void {
+  advanceTo(ms: number): void {
     if (ms > this.nowMs()) this.#known = { ms, at: this.#parts.clock.monotonicMs() };
   }
 
   /** Has a later life know it, soon. */
-  keep(): void {
+  persistIfDue(): void {
     const { failures, clock } = this.#parts;
-    if (clock.monotonicMs() - this.#written.at < writeEveryMs || failures.room.fullForMs !== undefined) return;
-    failures.follow(this.write());
+    if (clock.monotonicMs() - this.#written.at < writeEveryMs || failures.freeSpace.fullForMs !== undefined) return;
+    failures.trackWrite(this.persist());
   }
 
   /** Has a later life know it as it is now. */
-  async write(): Promise<void> {
+  async persist(): Promise<void> {
     const ms = Math.trunc(this.nowMs());
     if (ms <= this.#written.ms) return;
     this.#written = { ms, at: this.#parts.clock.monotonicMs() };
@@ -57,13 +57,13 @@ export class CertainTime {
   }
 
   /** As it is, to be written anew: what is stored of it is about to go. */
-  restated(): BatchOperation[] {
+  ownRecords(): BatchOperation[] {
     return [{ type: 'put', key: certainKey, value: encodeWholeNumber(Math.trunc(this.nowMs())) }];
   }
 }
 
 /** The storage engine's clock: it drops the bytes of what is expired by it, late rather than early. */
-export interface FollowingClock extends StorageClock {
+export interface ExpiryClock extends StorageClock {
   /** The source of the time. While it is `undefined`, nothing expires: the member's own wall clock may be wrong. */
   certain: CertainTime | undefined;
 }
@@ -71,8 +71,8 @@ export interface FollowingClock extends StorageClock {
 export function storageClock(
   { clock, timers }: Pick<ClusterNodePorts, 'clock' | 'timers'>,
   { expiredKeptMs }: Pick<ClusterNodeOptions, 'expiredKeptMs'>,
-): FollowingClock {
-  const storage: FollowingClock = {
+): ExpiryClock {
+  const storage: ExpiryClock = {
     certain: undefined,
     now: () => Math.max(0, (storage.certain?.nowMs() ?? 0) - expiredKeptMs),
     monotonicMs: () => clock.monotonicMs(),

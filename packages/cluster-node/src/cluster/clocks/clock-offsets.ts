@@ -43,7 +43,7 @@ interface Bounds {
   /** Monotonic milliseconds when the member was asked. */
   readonly at: number;
   /** Since when the two clocks have run evenly, as far as is known. */
-  readonly evenSince: number;
+  readonly steadySince: number;
 }
 
 /** For at least so long a sample counts in any case, though the member's clock may have been set. */
@@ -51,7 +51,7 @@ export const clockSampleKeptMs = 30_000;
 /** The same for each member of a large cluster: gossip asks almost all of them meanwhile (three a second, by chance). */
 const keptMsPerMember = 2000;
 /** Time makes samples wider: how often that is looked at. */
-const judgeEveryMs = 250;
+const recomputeEveryMs = 250;
 /** Of the time since, by which a sample grows wider: more than quartz drifts, or a daemon bends a clock (0.0005). */
 const drift = 0.001;
 
@@ -70,7 +70,7 @@ export class ClockOffsets {
   /** The high bound of the other member whose clock is the latest. */
   #latest = Number.POSITIVE_INFINITY;
   /** Monotonic milliseconds from which on these bounds are to be found anew. */
-  #judgeAgainAt = Number.NEGATIVE_INFINITY;
+  #recomputeAt = Number.NEGATIVE_INFINITY;
 
   /**
    * @param others returns the ids of all other members of the cluster
@@ -80,7 +80,7 @@ export class ClockOffsets {
     this.#clock = clock;
     this.#certain = certain;
     this.#others = others;
-    this.#own = this.#look();
+    this.#own = this.#sampleOwnClock();
   }
 
   /** Takes in a sample; what cannot be one, or is of nobody known, changes nothing. */
@@ -88,9 +88,9 @@ export class ClockOffsets {
     const { sentAt, receivedAt } = sample;
     if (receivedAt < sentAt || !this.#others().includes(member)) return;
     const known = this.#samples.get(member);
-    const heard = boundsOf(sample);
-    this.#samples.set(member, known === undefined ? heard : better(heard, known, receivedAt));
-    this.#judge(receivedAt);
+    const bounds = boundsOf(sample);
+    this.#samples.set(member, known === undefined ? bounds : better(bounds, known, receivedAt));
+    this.#recompute(receivedAt);
   }
 
   /**
@@ -123,43 +123,43 @@ export class ClockOffsets {
 
   /** The latest time that a majority of the members' clocks has surely reached; `-Infinity` while too few members were heard. */
   reachedMs(): number {
-    const now = this.#judgedNow();
+    const now = this.#refreshedNow();
     return Math.max(this.#low + now, Math.min(this.#lowWithOwn + now, this.#clock.wallMs()));
   }
 
   /** Whether so many were heard that they would correct this member's clock if they agreed that it is wrong. */
   get isJudged(): boolean {
-    this.#judgedNow();
+    this.#refreshedNow();
     return this.#high !== Number.POSITIVE_INFINITY;
   }
 
   /** Of the members whose clocks are known. */
   all(): readonly ClockOffset[] {
-    const now = this.#judgedNow();
+    const now = this.#refreshedNow();
     const own = this.#clock.wallMs() - now;
     return Array.from(this.#samples, ([member, sample]) => {
-      const { low, high } = grown(sample, now);
+      const { low, high } = widened(sample, now);
       const [offsetMs, errorMs] = [Math.round((low + high) / 2 - own), Math.ceil((high - low) / 2)];
       return { member, offsetMs, errorMs, ageMs: Math.round(now - sample.at) };
     });
   }
 
   #median(): number {
-    const now = this.#judgedNow();
+    const now = this.#refreshedNow();
     return Math.min(Math.max(this.#clock.wallMs(), this.#low + now), this.#high + now);
   }
 
   /** Monotonic milliseconds, at which the bounds hold: also in a process that stood still for long. */
-  #judgedNow(): number {
+  #refreshedNow(): number {
     const now = this.#clock.monotonicMs();
-    if (now >= this.#judgeAgainAt) this.#judge(now);
+    if (now >= this.#recomputeAt) this.#recompute(now);
     return now;
   }
 
   /** Two majorities share a member, whose sample is in order: so the low bound never exceeds the high one. */
-  #judge(now: number): void {
-    this.#forget(now);
-    const samples = Array.from(this.#samples.values(), (sample) => grown(sample, now));
+  #recompute(now: number): void {
+    this.#dropStaleSamples(now);
+    const samples = Array.from(this.#samples.values(), (sample) => widened(sample, now));
     // The clocks up to this index are a majority of all members.
     const last = Math.floor((this.#others().length + 1) / 2);
     const lows = samples.map(({ low }) => low).sort((a, b) => b - a);
@@ -175,20 +175,20 @@ export class ClockOffsets {
    * heard lately, has run evenly with that since. Where all have jumped, it was the monotonic clock that stood still: as it does
    * while a machine sleeps.
    */
-  #forget(now: number): void {
+  #dropStaleSamples(now: number): void {
     const others = new Set(this.#others());
     const keptMs = Math.max(clockSampleKeptMs, keptMsPerMember * (others.size + 1));
     for (const member of this.#samples.keys()) if (!others.has(member)) this.#samples.delete(member);
     const recent = [...this.#samples.values()].filter(({ at }) => now - at < keptMs);
-    this.#own = better(this.#look(), this.#own, now);
-    const evenSince = Math.min(this.#own.evenSince, ...recent.map((sample) => sample.evenSince));
-    this.#judgeAgainAt = Math.min(now + judgeEveryMs, ...recent.map(({ at }) => at + keptMs));
+    this.#own = better(this.#sampleOwnClock(), this.#own, now);
+    const steadySince = Math.min(this.#own.steadySince, ...recent.map((sample) => sample.steadySince));
+    this.#recomputeAt = Math.min(now + recomputeEveryMs, ...recent.map(({ at }) => at + keptMs));
     for (const [member, { at }] of this.#samples) {
-      if (now - at >= keptMs && at < evenSince) this.#samples.delete(member);
+      if (now - at >= keptMs && at < steadySince) this.#samples.delete(member);
     }
   }
 
-  #look(): Bounds {
+  #sampleOwnClock(): Bounds {
     const clock = this.#clock;
     return boundsOf({ sentAt: clock.monotonicMs(), wallMs: clock.wallMs(), receivedAt: clock.monotonicMs() });
   }
@@ -216,18 +216,18 @@ export function clockAlarm(offsets: ClockOffsets, log: Log, maxMs: number): () =
 
 /** Both clocks may show whole milliseconds only, and so be as much behind what they are. */
 function boundsOf({ sentAt, receivedAt, wallMs }: Omit<ClockSample, 'member'>): Bounds {
-  return { low: wallMs - 1 - receivedAt, high: wallMs + 1 - sentAt, at: sentAt, evenSince: sentAt };
+  return { low: wallMs - 1 - receivedAt, high: wallMs + 1 - sentAt, at: sentAt, steadySince: sentAt };
 }
 
 /** Of two samples that agree the narrower, of two that do not the one asked for later: the clock was set in between. */
 function better(newer: Bounds, older: Bounds, now: number): Bounds {
-  const [a, b] = [grown(newer, now), grown(older, now)];
+  const [a, b] = [widened(newer, now), widened(older, now)];
   if (a.low > b.high || b.low > a.high) return newer.at >= older.at ? newer : older;
   const narrower = a.high - a.low <= b.high - b.low ? newer : older;
-  return { ...narrower, evenSince: older.evenSince };
+  return { ...narrower, steadySince: older.steadySince };
 }
 
-function grown({ low, high, ...sample }: Bounds, now: number): Bounds {
+function widened({ low, high, ...sample }: Bounds, now: number): Bounds {
   const more = Math.max(0, now - sample.at) * drift;
   return { low: low - more, high: high + more, ...sample };
 }

@@ -37,13 +37,13 @@ export abstract class DurableCeiling {
   }
 
   /** Returns the write that stores the ceiling. The healer repeats it before it removes damaged data, which may include the ceiling. */
-  restated(): BatchOperation[] {
+  ownRecords(): BatchOperation[] {
     return [{ type: 'put', key: this.#key, value: encodeWholeNumber(this.written) }];
   }
 
   /** Raises the ceiling to `next`, unless it is above `least` already or will be by a write that is under way. */
-  protected reserve(least: number, next: number): void {
-    if (least >= this.#next) this.#raise(next);
+  protected reserve(min: number, next: number): void {
+    if (min >= this.#next) this.#raise(next);
   }
 
   /**
@@ -62,13 +62,13 @@ export abstract class DurableCeiling {
       this.waiting = waiting.filter(({ number }) => number >= this.ceiling);
       for (const { number, covered } of waiting) if (number < this.ceiling) covered();
     };
-    failures.follow(engine.put(this.#key, encodeWholeNumber(next), { makesRoom }), raised, (failure, error) => {
+    failures.trackWrite(engine.put(this.#key, encodeWholeNumber(next), { makesRoom }), raised, (failure, error) => {
       this.#next = this.ceiling;
-      const goesOn = (each: Waiting): boolean => failure === 'DISK_FULL' && !makesRoom && each.makesRoom;
+      const mayRetry = (each: Waiting): boolean => failure === 'DISK_FULL' && !makesRoom && each.makesRoom;
       const { waiting } = this;
-      this.waiting = waiting.filter(goesOn);
+      this.waiting = waiting.filter(mayRetry);
       if (this.waiting.length > 0) this.#raise(this.written, true);
-      for (const each of waiting) if (!goesOn(each)) each.failed(failure, error);
+      for (const each of waiting) if (!mayRetry(each)) each.failed(failure, error);
     });
   }
 }

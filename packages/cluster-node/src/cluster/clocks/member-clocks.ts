@@ -8,14 +8,15 @@ import { answerHeader, type FrameHeader } from '@kv/wire';
 import type { Factory, Uses } from '../../base/basics.ts';
 import type { Clock } from '../../base/ports.ts';
 import { ownersOnly } from '../topology/keyspace-settings.ts';
-import { type PlacedTopology, settledOthers } from '../topology/places.ts';
+import { otherRingMembers } from '../topology/places.ts';
+import type { PlacedTopology } from '../topology/topology.ts';
 import { CertainTime } from './certain-time.ts';
 import { clockAlarm, type ClockOffsets } from './clock-offsets.ts';
 import { StampSource } from './stamp-source.ts';
 
 interface MemberClocksParts
   extends Uses<'clock' | 'corrected' | 'engine' | 'failures' | 'hlc' | 'log' | 'options' | 'self'> {
-  readonly deletions: { readonly areSome: boolean };
+  readonly deletions: { readonly hasAny: boolean };
   readonly strategies: { readonly clockOffsets: Factory<typeof ClockOffsets> };
   readonly topology: () => PlacedTopology;
 }
@@ -31,7 +32,7 @@ export class MemberClocks {
 
   constructor(parts: MemberClocksParts) {
     const { self, clock, log, topology, options, strategies } = parts;
-    const others = (): string[] => settledOthers(topology().state, self);
+    const others = (): string[] => otherRingMembers(topology().state, self);
     this.#parts = parts;
     this.certain = new CertainTime(parts);
     this.offsets = strategies.clockOffsets(clock, others, this.certain);
@@ -45,16 +46,16 @@ export class MemberClocks {
     this.#alarm();
     // Clients that heard of a stamp this far ahead are let in only by those who heard of it too, and so must the next life.
     if (hlc.latest.ms > this.offsets.correctedMs() + options.maxAheadMs) this.stamps.remember(hlc.latest);
-    this.certain.reached(this.offsets.reachedMs());
+    this.certain.advanceTo(this.offsets.reachedMs());
     // Where nothing is stored that time changes, nothing is written down for it.
-    if (deletions.areSome || topology().state.keyspaces.some(ownersOnly)) this.certain.keep();
+    if (deletions.hasAny || topology().state.keyspaces.some(ownersOnly)) this.certain.persistIfDue();
   }
 
   /** Has the next life begin where this one ends. Nothing is stamped any more. */
   async close(): Promise<void> {
-    this.certain.reached(this.offsets.reachedMs());
+    this.certain.advanceTo(this.offsets.reachedMs());
     await this.stamps.close();
-    await this.certain.write();
+    await this.certain.persist();
   }
 
   /**
@@ -62,7 +63,7 @@ export class MemberClocks {
    * that has expired is deleted for everybody.
    */
   certainMs(): number {
-    this.certain.reached(this.offsets.reachedMs());
+    this.certain.advanceTo(this.offsets.reachedMs());
     return this.certain.nowMs();
   }
 
@@ -70,7 +71,7 @@ export class MemberClocks {
    * The time to tell other members: they order what they stamp behind it, so that it is not ahead of what is certain, but for
    * stamps that there are.
    */
-  toTell(): Stamp {
+  outgoingStamp(): Stamp {
     return this.#parts.hlc.read(this.certain.nowMs());
   }
 
@@ -79,7 +80,7 @@ export class MemberClocks {
    * @param ready whether this member serves: before that it may not have heard yet that its clock is wrong
    */
   headerForClients(ready: boolean): Pick<FrameHeader, 'stamp' | 'deadlineMs'> {
-    if (!ready) return answerHeader(this.toTell(), undefined);
+    if (!ready) return answerHeader(this.outgoingStamp(), undefined);
     const clockMs = this.corrected.wallMs();
     return answerHeader(this.#parts.hlc.read(clockMs), clockMs);
   }

@@ -61,7 +61,7 @@ export class StampSource extends DurableCeiling {
    * What the last life left is known anyway; to reserve above that again would push the clock ahead with every start.
    */
   remember(stamp: Stamp): void {
-    if (compareStamps(stamp, this.#floor) <= 0 || this.#parts.failures.room.fullForMs !== undefined) return;
+    if (compareStamps(stamp, this.#floor) <= 0 || this.#parts.failures.freeSpace.fullForMs !== undefined) return;
     this.#reserveAbove(stamp.ms);
   }
 

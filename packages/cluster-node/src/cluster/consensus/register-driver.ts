@@ -4,7 +4,7 @@ import type { Timer, Timers } from '../../base/ports.ts';
 
 export type AskVoter<Value> = (to: string, answered: (reply: AcceptorReply<Value>) => void, failed: () => void) => void;
 
-interface RegisterDriven<Value, Result> {
+interface RegisterDriverParts<Value, Result> {
   readonly operation: RegisterOperation<Value, Result>;
   readonly timers: Timers;
   /** Called once for each request. Returns the function that sends this request to one voter. */
@@ -13,8 +13,8 @@ interface RegisterDriven<Value, Result> {
 }
 
 /** Returns what to call when the deadline has passed. */
-export function driveRegister<Value, Result>(requestContext: RegisterDriven<Value, Result>): () => void {
-  const { operation, timers } = requestContext;
+export function driveRegister<Value, Result>(parts: RegisterDriverParts<Value, Result>): () => void {
+  const { operation, timers } = parts;
   let pause: Timer | undefined;
   const run = (effects: readonly RegisterEffect<Value, Result>[]): void => {
     let ask: AskVoter<Value> | undefined;
@@ -22,13 +22,13 @@ export function driveRegister<Value, Result>(requestContext: RegisterDriven<Valu
       if (effect.type === 'send') {
         const { to, request } = effect;
         const answered = (reply: AcceptorReply<Value>): void => run(operation.receive(to, request.ballot, reply));
-        ask ??= requestContext.ask(request);
+        ask ??= parts.ask(request);
         ask(to, answered, () => run(operation.fail(to, request.ballot)));
       } else if (effect.type === 'pause') {
         pause = timers.set(effect.milliseconds, () => run(operation.wake(effect.attempt)));
       } else {
         pause?.cancel();
-        requestContext.done(effect.result);
+        parts.done(effect.result);
       }
     }
   };

@@ -29,15 +29,15 @@ const acceptorKey = systemKey('topology-acceptor');
 /** By this time the member that proposed a change has usually told all others of it. */
 const settleAfterMs = 1000;
 /** How long the voters may take: several rounds, also where answers are slow. */
-const shortestMs = 4000;
-const longestMs = 16_000;
+const minTimeoutMs = 4000;
+const maxTimeoutMs = 16_000;
 
 export class TopologyAcceptor {
   readonly #parts: TopologyAcceptorParts;
   /** By the last write that was begun. */
   #state: AcceptorState<TopologyState>;
   /** The accepted epoch of which no member has told this voter. 0 after an attempt to settle it, so that the wait begins again. */
-  #untold = 0;
+  #unsettled = 0;
   /** When to settle this epoch, in monotonic milliseconds. */
   #settleAt = 0;
   #isSettling = false;
@@ -45,7 +45,7 @@ export class TopologyAcceptor {
    * Doubles after each attempt. Voters that try at the same time outbid each other, and they accepted the epoch at the same time. So each
    * of them waits for a random part of this time, and most find the epoch settled by then.
    */
-  #patienceMs = shortestMs;
+  #timeoutMs = minTimeoutMs;
 
   /** Reads what is stored. To be made before the first write. */
   constructor(parts: TopologyAcceptorParts) {
@@ -59,24 +59,24 @@ export class TopologyAcceptor {
     const now = clock.monotonicMs();
     if (this.#isSettling) return;
     if (accepted <= store.current.epoch) {
-      this.#patienceMs = shortestMs;
-    } else if (accepted !== this.#untold) {
-      this.#untold = accepted;
-      this.#settleAt = now + settleAfterMs + random.next() * this.#patienceMs;
+      this.#timeoutMs = minTimeoutMs;
+    } else if (accepted !== this.#unsettled) {
+      this.#unsettled = accepted;
+      this.#settleAt = now + settleAfterMs + random.next() * this.#timeoutMs;
     } else if (now >= this.#settleAt) {
       this.#isSettling = true;
-      agree((current) => current, this.#patienceMs, this.#ended);
+      agree((current) => current, this.#timeoutMs, this.#ended);
     }
   }
 
   readonly #ended = (): void => {
-    this.#patienceMs = Math.min(2 * this.#patienceMs, longestMs);
+    this.#timeoutMs = Math.min(2 * this.#timeoutMs, maxTimeoutMs);
     this.#isSettling = false;
-    this.#untold = 0;
+    this.#unsettled = 0;
   };
 
   /** As it is, to be written anew: what is stored of it is about to go. */
-  restated(): BatchOperation[] {
+  ownRecords(): BatchOperation[] {
     if (this.#state === emptyAcceptor) return [];
     return [{ type: 'put', key: acceptorKey, value: encodeTopologyAcceptor(this.#state) }];
   }

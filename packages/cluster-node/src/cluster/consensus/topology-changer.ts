@@ -9,9 +9,9 @@ import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import type { Handshake } from '../calls/handshake.ts';
 import type { PeerRequests } from '../calls/peer-requests.ts';
-import { RoundTimer } from '../clocks/pace.ts';
+import { RoundTimer } from '../clocks/round-timer.ts';
 import type { TopologyStore } from '../topology/topology-store.ts';
-import { covers, epochsAhead, isSame, type VoterSets, type votersOf, withVotersBefore } from '../topology/voters.ts';
+import { covers, epochsAhead, isSameSet, type VoterSets, type votersOf, withVotersBefore } from '../topology/voters.ts';
 import { driveRegister } from './register-driver.ts';
 import type { TopologyFollower } from './topology-follower.ts';
 
@@ -38,11 +38,11 @@ export type TopologyChangeResult =
   | { readonly outcome: 'unavailable' | 'unknown' };
 
 /** For the answer to reach whoever asked by its deadline, though a member did not say anything. */
-const headStartMs = 50;
+const replyMarginMs = 50;
 /** How often it checks for which members it still waits. Then it also tells those again that refused or could not be reached. */
-const turnMs = 100;
+const pollMs = 100;
 /** A member that has not answered for so long is told again. */
-const againAfterMs = 500;
+const resendAfterMs = 500;
 
 /** `settled`: what was found is decided now, and the change is yet to be made. */
 type Verdict =
@@ -54,12 +54,15 @@ type Verdict =
 type Next = (current: TopologyState) => TopologyState;
 type Done = (result: TopologyChangeResult) => void;
 
-const silentNow = new RequestError('MEMBER_DOWN', 'a member stopped answering, and nothing was changed: ask again');
+const memberWentSilent = new RequestError(
+  'MEMBER_DOWN',
+  'a member stopped answering, and nothing was changed: ask again',
+);
 
 export class TopologyChanger {
   readonly #parts: TopologyChangerParts;
   /** Of all changes together: one that begins anew must not outbid the others sooner than they can end. */
-  readonly #pace = new RoundTimer();
+  readonly #roundTimer = new RoundTimer();
   #operations = 0;
 
   constructor(parts: TopologyChangerParts) {
@@ -87,44 +90,48 @@ export class TopologyChanger {
     const ask = (voters: VoterSets, settles: boolean): void => {
       /** What comes next where not these voters are to decide, but others. */
       let askOthers: (() => void) | undefined;
-      const leave = (others: VoterSets, isFound: boolean, topology: TopologyState): Change<TopologyState, Verdict> => {
+      const switchVoters = (
+        others: VoterSets,
+        isFound: boolean,
+        topology: TopologyState,
+      ): Change<TopologyState, Verdict> => {
         askOthers = () => ask(others, isFound);
         // The voters before never accepted a recovery together. Whoever finds one completes it.
         if (topology.epoch >= known.epoch + epochsAhead) known = topology;
         return { result: { topology }, leave: true };
       };
-      const judge = (found: TopologyState | undefined): Change<TopologyState, Verdict> => {
+      const propose = (found: TopologyState | undefined): Change<TopologyState, Verdict> => {
         // The voters that a recovery names may have accepted less than is known. They are told, or it would be taken back.
         const isMissing = found === undefined ? settles : found.epoch < known.epoch;
         // While the register is empty, only the first epoch is decided: every member made that of its configuration.
         const current = found === undefined || isMissing ? known : found;
-        const told = isMissing && { next: current };
-        const isNews = current.epoch > known.epoch;
-        const judgement = this.#judged(current, next);
-        isProposed ||= isThere(judgement);
-        if (isNews && !covers(voters, setsOf(current))) return leave(setsOf(current), true, current);
-        if (settles || (isNews && setsOf(current).length > 1)) return { ...told, result: { settled: current } };
-        if (judgement.next !== undefined) {
-          if (!covers(voters, setsOf(judgement.next))) return leave(setsOf(judgement.next), false, current);
+        const catchUp = isMissing && { next: current };
+        const isNewer = current.epoch > known.epoch;
+        const evaluated = this.#evaluate(current, next);
+        isProposed ||= isAlreadyMade(evaluated);
+        if (isNewer && !covers(voters, setsOf(current))) return switchVoters(setsOf(current), true, current);
+        if (settles || (isNewer && setsOf(current).length > 1)) return { ...catchUp, result: { settled: current } };
+        if (evaluated.next !== undefined) {
+          if (!covers(voters, setsOf(evaluated.next))) return switchVoters(setsOf(evaluated.next), false, current);
           isProposed = true;
         }
-        return { ...told, ...judgement };
+        return { ...catchUp, ...evaluated };
       };
-      this.#decide(new Voters(...voters), judge, deadline, (result) => {
+      this.#decide(new Voters(...voters), propose, deadline, (result) => {
         if (askOthers !== undefined) return askOthers();
         if (result.outcome !== 'done') {
           // If no voter answers, this member itself may know that an earlier try made the change.
-          const mayBeMade = isProposed || isThere(this.#judged(store.current.state, next));
+          const mayBeMade = isProposed || isAlreadyMade(this.#evaluate(store.current.state, next));
           return done({ outcome: mayBeMade ? 'unknown' : result.outcome });
         }
         const verdict = result.result;
-        if ('topology' in verdict) return this.#tell(verdict.topology, deadline, done);
+        if ('topology' in verdict) return this.#broadcast(verdict.topology, deadline, done);
         if ('settled' in verdict) {
           known = verdict.settled;
           return ask([known.voters], false);
         }
         // Members may not have heard of the epoch that the change was refused for. They are told once, for nobody waits for them.
-        if (result.value !== undefined) this.#tell(result.value, clock.monotonicMs(), () => undefined);
+        if (result.value !== undefined) this.#broadcast(result.value, clock.monotonicMs(), () => undefined);
         // Its own try may be what so many changes came behind.
         const mayBeMade = verdict.error.code === 'OPERATION_FORGOTTEN' && isProposed;
         done(mayBeMade ? { outcome: 'unknown' } : { outcome: 'refused', error: verdict.error });
@@ -147,18 +154,21 @@ export class TopologyChanger {
     try {
       // A change that is not allowed is refused before any member is asked.
       next(store.current.state);
-      const left = await this.#hearAll(lost, deadline);
+      const survivors = await this.#fetchFromAll(lost, deadline);
       const topology = next(store.current.state);
       handshake.checkReaders(store.current.state, topology);
       const change = (found: TopologyState | undefined): Change<TopologyState, TopologyState> => {
-        const result = found === undefined || found.epoch < topology.epoch ? topology : behind(found, topology);
+        const result = found === undefined || found.epoch < topology.epoch ? topology : farAbove(found, topology);
         return { next: result, result };
       };
-      const everyone = new Voters(...left.map((member) => [member]));
+      const everyone = new Voters(...survivors.map((member) => [member]));
       return await new Promise<TopologyChangeResult>((done) =>
         this.#decide(everyone, change, deadline, (decided) => {
-          if (decided.outcome === 'done') this.#tell(decided.result, deadline, done);
-          else done(decided.outcome === 'unknown' ? { outcome: 'unknown' } : { outcome: 'refused', error: silentNow });
+          if (decided.outcome === 'done') this.#broadcast(decided.result, deadline, done);
+          else
+            done(
+              decided.outcome === 'unknown' ? { outcome: 'unknown' } : { outcome: 'refused', error: memberWentSilent },
+            );
         }),
       );
     } catch (error) {
@@ -172,31 +182,32 @@ export class TopologyChanger {
    * @returns the ids of these members
    * @throws RequestError MEMBER_DOWN
    */
-  async #hearAll(lost: readonly string[], deadline: number): Promise<readonly string[]> {
+  async #fetchFromAll(lost: readonly string[], deadline: number): Promise<readonly string[]> {
     const { follower, store } = this.#parts;
-    const ask = ({ id }: TopologyMember): Promise<boolean> => new Promise((done) => follower.ask(id, deadline, done));
-    for (let heard: readonly string[] = []; ; ) {
+    const ask = ({ id }: TopologyMember): Promise<boolean> =>
+      new Promise((done) => follower.fetchFrom(id, deadline, done));
+    for (let fetched: readonly string[] = []; ; ) {
       const members = store.current.state.members.filter(({ name }) => !lost.includes(name));
       const ids = members.map(({ id }) => id);
-      if (isSame(ids, heard)) return ids;
+      if (isSameSet(ids, fetched)) return ids;
       const answers = await Promise.all(members.map(ask));
       const silent = members.filter((_, index) => answers[index] === false).map(({ name }) => name);
       if (silent.length > 0) {
         const why = `${silent.join(', ')} did not answer`;
         throw new RequestError('MEMBER_DOWN', `${why}: all members that are not lost for good have to run`);
       }
-      heard = ids;
+      fetched = ids;
     }
   }
 
   /** What becomes of the change, on top of the epoch that is decided. */
-  #judged(current: TopologyState, next: Next): Change<TopologyState, Verdict> {
+  #evaluate(current: TopologyState, next: Next): Change<TopologyState, Verdict> {
     try {
       const topology = next(current);
       if (topology === current) return { result: { topology } };
-      const whole = withVotersBefore(current, topology);
-      this.#parts.handshake.checkReaders(current, whole);
-      return { next: whole, result: { topology: whole } };
+      const complete = withVotersBefore(current, topology);
+      this.#parts.handshake.checkReaders(current, complete);
+      return { next: complete, result: { topology: complete } };
     } catch (error) {
       if (error instanceof RequestError) return { result: { error } };
       throw error;
@@ -209,9 +220,9 @@ export class TopologyChanger {
    * they serve requests.
    * @param done called once, by the deadline
    */
-  #tell(topology: TopologyState, deadline: number, done: Done): void {
+  #broadcast(topology: TopologyState, deadline: number, done: Done): void {
     const { self, clock, peers, stateOf, timers } = this.#parts;
-    const until = deadline - Math.min(headStartMs, Math.max(0, deadline - clock.monotonicMs()) / 10);
+    const until = deadline - Math.min(replyMarginMs, Math.max(0, deadline - clock.monotonicMs()) / 10);
     const ids = topology.members.map(({ id }) => id);
     /** The members that have not answered, and when to tell them again. */
     const unanswered = new Map(ids.map((id) => [id, Number.POSITIVE_INFINITY]));
@@ -226,7 +237,7 @@ export class TopologyChanger {
       done({ outcome: 'changed', topology, behind: awaited });
     };
     const ask = (to: string): void => {
-      unanswered.set(to, clock.monotonicMs() + againAfterMs);
+      unanswered.set(to, clock.monotonicMs() + resendAfterMs);
       const failed = (): void => {
         if (unanswered.has(to)) unanswered.set(to, 0);
       };
@@ -238,16 +249,16 @@ export class TopologyChanger {
       const message = { type: 'topology-adopt', topology } as const;
       peers.ask({ to, keyspaceId: 0, message, deadline: until, answered, failed });
     };
-    const turn = (): void => {
+    const poll = (): void => {
       endIfOver();
       if (isOver) return;
       const now = clock.monotonicMs();
       for (const [id, at] of [...unanswered]) if (now >= at && mustAnswer(id)) ask(id);
-      timers.set(Math.min(turnMs, until - now), turn);
+      timers.set(Math.min(pollMs, until - now), poll);
     };
     // This member adopts the epoch first, so that its frames to the others name this epoch.
     for (const id of [self, ...ids.filter((each) => each !== self)]) ask(id);
-    turn();
+    poll();
   }
 
   /** Drives one operation of the register. Calls back once, by the deadline. */
@@ -258,14 +269,14 @@ export class TopologyChanger {
     done: (result: RegisterResult<TopologyState, Result>) => void,
   ): void {
     const { identity, random, timers, peers, clock } = this.#parts;
-    const pace = this.#pace;
+    const roundTimer = this.#roundTimer;
     this.#operations += 1;
     const operation = new RegisterOperation(voters, change, {
       proposer: `${identity.nodeId}.${identity.generation}.${this.#operations}`,
       random,
       // As it is when the pause begins: the first answers that a member hears may be those that outbid it.
       get pauseMs() {
-        return 2 * pace.roundMs;
+        return 2 * roundTimer.roundMs;
       },
     });
     let expire = (): void => undefined;
@@ -277,7 +288,7 @@ export class TopologyChanger {
         peers.ask({
           ...{ to, keyspaceId: 0, message: messageOf(request), deadline, failed },
           answered: ({ reply }) => {
-            pace.took(clock.monotonicMs() - askedAt);
+            roundTimer.record(clock.monotonicMs() - askedAt);
             answered(reply);
           },
         });
@@ -291,7 +302,7 @@ export class TopologyChanger {
 }
 
 /** Whether the topology that was judged has the change already. */
-function isThere({ next, result }: Change<TopologyState, Verdict>): boolean {
+function isAlreadyMade({ next, result }: Change<TopologyState, Verdict>): boolean {
   return next === undefined && 'topology' in result;
 }
 
@@ -299,7 +310,7 @@ function isThere({ next, result }: Change<TopologyState, Verdict>): boolean {
  * A member may have accepted a later epoch from an earlier attempt, and a member that was lost since may have built on that one. So the new
  * epoch is far above it.
  */
-function behind({ epoch }: TopologyState, topology: TopologyState): TopologyState {
+function farAbove({ epoch }: TopologyState, topology: TopologyState): TopologyState {
   const next = epoch + epochsAhead;
   return { ...topology, epoch: next, keyspaces: topology.keyspaces.map((keyspace) => ({ ...keyspace, since: next })) };
 }

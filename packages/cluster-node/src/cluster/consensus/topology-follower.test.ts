@@ -48,9 +48,9 @@ describe('TopologyFollower', () => {
   it('fetches a later epoch that comes in the frame right behind the topology that it asked for', () => {
     const outcomes: string[] = [];
     next = { ...current, epoch: 2 };
-    follower.heard('b', 2);
+    follower.noteEpoch('b', 2);
     answer();
-    follower.heard('b', 3);
+    follower.noteEpoch('b', 3);
     follower.hold(
       3,
       () => outcomes.push('served'),
@@ -62,7 +62,7 @@ describe('TopologyFollower', () => {
   it('a topology that makes no ring is told to the connection that brought it, and the next one is fetched', () => {
     const outcomes: string[] = [];
     next = new Error('no ring');
-    follower.heard('b', 2);
+    follower.noteEpoch('b', 2);
     follower.hold(
       2,
       () => outcomes.push('served'),
@@ -70,7 +70,7 @@ describe('TopologyFollower', () => {
     );
     expect(answer).toThrow('no ring');
     expect(outcomes).toEqual(['refused']);
-    follower.heard('b', 2);
+    follower.noteEpoch('b', 2);
     expect(asked.length).toBe(1);
   });
 });

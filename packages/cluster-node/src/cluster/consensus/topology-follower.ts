@@ -11,7 +11,7 @@ import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import type { PeerRequests } from '../calls/peer-requests.ts';
 import type { TopologyStore } from '../topology/topology-store.ts';
-import { isSame } from '../topology/voters.ts';
+import { isSameSet } from '../topology/voters.ts';
 
 export interface TopologyFollowerParts extends Uses<'clock'> {
   readonly peers: PeerRequests;
@@ -29,7 +29,7 @@ const freshForMs = 100;
 const maxWaiting = 1024;
 
 /** @param unheard what to refuse a request with that asks for what is still unknown: too few voters told what they know */
-export type Refreshed = (unheard: RequestError | undefined) => void;
+export type Refreshed = (error: RequestError | undefined) => void;
 
 export class TopologyFollower {
   readonly #parts: TopologyFollowerParts;
@@ -39,7 +39,7 @@ export class TopologyFollower {
   /** Requests that wait for the voters' answers. */
   readonly #waiting: Refreshed[] = [];
   /** What {@link refresh} says while the answers are new. */
-  #unheard: RequestError | undefined;
+  #lastError: RequestError | undefined;
   #freshUntil = Number.NEGATIVE_INFINITY;
 
   constructor(parts: TopologyFollowerParts) {
@@ -51,16 +51,16 @@ export class TopologyFollower {
    * may need it.
    * @param done called once, with whether the member told a topology; never if this member stops first
    */
-  ask(to: string, deadline: number, done: (isTold: boolean) => void): void {
+  fetchFrom(to: string, deadline: number, done: (isFetched: boolean) => void): void {
     const { peers, store } = this.#parts;
     const answered = (topology: TopologyState): void => {
-      let isTold = false;
+      let isFetched = false;
       try {
         store.adopt(topology);
-        isTold = true;
+        isFetched = true;
       } finally {
         // It throws where the topology makes no ring. That ends the connection which brought it, and whoever waits here goes on.
-        done(isTold);
+        done(isFetched);
       }
     };
     const failed = (): void => done(false);
@@ -68,14 +68,14 @@ export class TopologyFollower {
   }
 
   /** A member told its epoch. */
-  heard(from: string, epoch: number): void {
+  noteEpoch(from: string, epoch: number): void {
     const { clock, store } = this.#parts;
     if (this.#isFetching || epoch <= store.current.epoch) return;
     this.#isFetching = true;
-    this.ask(from, clock.monotonicMs() + fetchWithinMs, () => {
+    this.fetchFrom(from, clock.monotonicMs() + fetchWithinMs, () => {
       this.#isFetching = false;
       // Requests that still wait have a later epoch than the member that was asked. They are refused now.
-      this.follow();
+      this.releaseHeld();
     });
   }
 
@@ -87,14 +87,14 @@ export class TopologyFollower {
   }
 
   /** Serves the requests that waited for the present epoch, once all other parts go by it. */
-  follow(): void {
+  releaseHeld(): void {
     for (const held of this.#held.splice(0)) this.hold(...held);
   }
 
   /** Calls back once: as soon as a majority of the voters told what they know, or no further one says so in time. */
   refresh(done: Refreshed): void {
     const isFresh = this.#parts.clock.monotonicMs() < this.#freshUntil;
-    if (isFresh || this.#waiting.length >= maxWaiting) return done(this.#unheard);
+    if (isFresh || this.#waiting.length >= maxWaiting) return done(this.#lastError);
     this.#waiting.push(done);
     if (this.#waiting.length === 1) this.#askVoters();
   }
@@ -102,28 +102,28 @@ export class TopologyFollower {
   #askVoters(): void {
     const { clock, stateOf, store } = this.#parts;
     const { voters } = store.current.state;
-    const asked = voters.filter((id) => stateOf(id) !== 'down');
+    const reachable = voters.filter((id) => stateOf(id) !== 'down');
     const deadline = clock.monotonicMs() + answerWithinMs;
-    let [told, left, isOver] = [0, asked.length, false];
-    this.#unheard = unheardOf(voters, told);
+    let [answers, pending, isOver] = [0, reachable.length, false];
+    this.#lastError = tooFewVoters(voters, answers);
     const endIfOver = (): void => {
-      const unheard = unheardOf(voters, told);
-      if (isOver || (unheard !== undefined && left > 0)) return;
+      const error = tooFewVoters(voters, answers);
+      if (isOver || (error !== undefined && pending > 0)) return;
       isOver = true;
       // The members that were asked answered that others decide now.
-      if (unheard === undefined && !isSame(voters, store.current.state.voters)) return this.#askVoters();
-      this.#unheard = unheard;
+      if (error === undefined && !isSameSet(voters, store.current.state.voters)) return this.#askVoters();
+      this.#lastError = error;
       this.#freshUntil = clock.monotonicMs() + freshForMs;
-      for (const done of this.#waiting.splice(0)) done(unheard);
+      for (const done of this.#waiting.splice(0)) done(error);
     };
-    for (const voter of asked) {
-      this.ask(voter, deadline, (isTold) => {
-        told += Number(isTold);
-        left -= 1;
+    for (const voter of reachable) {
+      this.fetchFrom(voter, deadline, (isFetched) => {
+        answers += Number(isFetched);
+        pending -= 1;
         endIfOver();
       });
     }
-    if (asked.length === 0) endIfOver();
+    if (reachable.length === 0) endIfOver();
   }
 }
 
@@ -131,8 +131,8 @@ export class TopologyFollower {
  * `undefined`: a majority of the voters answered. Members are told only of changes that a majority has accepted. So one of the voters that
  * answered knows the change, unless the change is still unsettled (see `topology-acceptor.ts`).
  */
-function unheardOf({ length }: readonly string[], told: number): RequestError | undefined {
-  if (2 * told > length) return undefined;
-  const text = `this member does not know the keyspace, and only ${told} of ${length} voters answered`;
+function tooFewVoters({ length }: readonly string[], answers: number): RequestError | undefined {
+  if (2 * answers > length) return undefined;
+  const text = `this member does not know the keyspace, and only ${answers} of ${length} voters answered`;
   return new RequestError('TOO_FEW_VOTERS', `${text}: start a majority of them`);
 }

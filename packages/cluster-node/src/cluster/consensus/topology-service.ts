@@ -88,13 +88,13 @@ export function topologyHandlers({ addresses, failures, ready, store, voter }: T
       if (!ready()) return reply(refusal('NOT_READY', 'this member is still starting'));
       voter.serve(message, reply, (error) => {
         reply(refusal('STORAGE_FAILED', 'this voter could not make its word durable'));
-        failures.ofWrite(error);
+        failures.writeFailed(error);
       });
     },
   };
   return {
     'topology-request': {
-      serve: (_message, _place, reply) => reply({ type: 'topology', ...addresses.applyTo(store.current.state) }),
+      serve: (_message, _target, reply) => reply({ type: 'topology', ...addresses.applyTo(store.current.state) }),
     },
     'topology-adopt': {
       serve({ topology }, _, reply) {

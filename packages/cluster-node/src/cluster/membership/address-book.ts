@@ -18,7 +18,7 @@ import {
   type TopologyState,
 } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
-import type { PlacedTopology } from '../topology/places.ts';
+import type { PlacedTopology } from '../topology/topology.ts';
 
 const addressesKey = systemKey('addresses');
 
@@ -33,14 +33,14 @@ export interface GivenAddresses {
   readonly atJoin: readonly string[];
 }
 
-function recallAddresses(engine: StorageEngine): readonly StoredAddress[] {
+function readAddresses(engine: StorageEngine): readonly StoredAddress[] {
   const stored = engine.getSync(addressesKey);
   return stored === undefined ? [] : decodeAddresses(stored).members;
 }
 
 /** For restored folders: the generation of a member may be lower now than the one in which it told its address. */
 export async function forgetGenerations(engine: StorageEngine): Promise<void> {
-  const members = recallAddresses(engine).map((each) => ({ ...each, generation: 0 }));
+  const members = readAddresses(engine).map((each) => ({ ...each, generation: 0 }));
   if (members.length > 0) await engine.put(addressesKey, encodeAddresses({ members }));
 }
 
@@ -48,7 +48,7 @@ export class AddressBook {
   readonly given: GivenAddresses;
   readonly #parts: Uses<'engine' | 'failures' | 'identity' | 'self'> & { readonly topology: () => PlacedTopology };
   /** The last address that each member has told. This member is included. */
-  readonly #told: Map<string, KnownAddress>;
+  readonly #announced: Map<string, KnownAddress>;
   /** The members that have moved at some time. Their addresses are stored. */
   readonly #moved: Set<string>;
   /** The members whose remembered addresses must not be dialed. They are stored with an empty address. */
@@ -62,18 +62,18 @@ export class AddressBook {
     const { engine, identity, self, topology } = parts;
     this.given = given;
     this.#parts = parts;
-    const counts = ({ id, configured }: StoredAddress): boolean => id === self || configured === this.#configured(id);
-    const recalled = recallAddresses(engine);
-    const stored = recalled.filter(counts);
-    this.#told = new Map(stored.filter(({ address }) => address !== '').map((each) => [each.id, each]));
+    const isValid = ({ id, configured }: StoredAddress): boolean => id === self || configured === this.#configured(id);
+    const remembered = readAddresses(engine);
+    const stored = remembered.filter(isValid);
+    this.#announced = new Map(stored.filter(({ address }) => address !== '').map((each) => [each.id, each]));
     this.#withheld = new Set(stored.filter(({ address }) => address === '').map(({ id }) => id));
-    this.#moved = new Set(this.#told.keys());
+    this.#moved = new Set(this.#announced.keys());
     // The others may have another topology file, so the own one does not count here.
-    if (given.own !== (this.#told.get(self) ?? topology().member(self))?.address) {
+    if (given.own !== (this.#announced.get(self) ?? topology().member(self))?.address) {
       this.#noteMove(self);
-      if (this.#isGivenOnlyNewAddresses(recalled)) this.#withholdUnconfigured();
+      if (this.#isGivenOnlyNewAddresses(remembered)) this.#withholdUnconfigured();
     }
-    this.#told.set(self, { id: self, generation: identity.generation, address: given.own });
+    this.#announced.set(self, { id: self, generation: identity.generation, address: given.own });
   }
 
   /** Whether other members may know another address of this one. */
@@ -83,7 +83,7 @@ export class AddressBook {
 
   /** Empty if the member is not known. */
   of(member: string): string {
-    return this.#told.get(member)?.address ?? this.listed(member) ?? '';
+    return this.#announced.get(member)?.address ?? this.listed(member) ?? '';
   }
 
   /** As {@link of}, but a withheld address becomes a name that never resolves (RFC 6761): the member is unreachable as usual. */
@@ -103,7 +103,7 @@ export class AddressBook {
   /** Returns the topology with the addresses of this book; the same object if it has them already. */
   applyTo(state: TopologyState): TopologyState {
     const members = state.members.map((member) => {
-      const address = this.#told.get(member.id)?.address ?? this.given.configured.get(member.id) ?? member.address;
+      const address = this.#announced.get(member.id)?.address ?? this.given.configured.get(member.id) ?? member.address;
       return address === member.address ? member : { ...member, address };
     });
     return members.every((member, index) => member === state.members[index]) ? state : { ...state, members };
@@ -111,23 +111,23 @@ export class AddressBook {
 
   /** Whether the member has told its present address in this generation or a later one. */
   knowsLater({ id, generation }: KnownAddress): boolean {
-    return generation <= (this.#told.get(id)?.generation ?? 0);
+    return generation <= (this.#announced.get(id)?.generation ?? 0);
   }
 
   /** Takes in what a member says of itself. */
-  hear(told: KnownAddress): void {
-    if (this.knowsLater(told)) return;
-    const { id, generation, address } = told;
+  learn(announced: KnownAddress): void {
+    if (this.knowsLater(announced)) return;
+    const { id, generation, address } = announced;
     if (this.#withheld.delete(id) || address !== this.of(id)) this.#noteMove(id);
-    this.#told.set(id, { id, generation, address });
+    this.#announced.set(id, { id, generation, address });
   }
 
   /** A new epoch may have lost members, or name an older address than the epoch before. */
-  follow(): void {
+  onTopology(): void {
     for (const id of this.#withheld) if (this.listed(id) === undefined) this.#withheld.delete(id);
-    for (const { id, address } of this.#told.values()) {
+    for (const { id, address } of this.#announced.values()) {
       const listed = this.listed(id);
-      if (listed === undefined) this.#told.delete(id);
+      if (listed === undefined) this.#announced.delete(id);
       else if (listed !== address && !this.#moved.has(id)) this.#noteMove(id);
     }
   }
@@ -137,15 +137,15 @@ export class AddressBook {
     if (this.#isStored) return;
     this.#isStored = true;
     const { engine, failures } = this.#parts;
-    engine.batch(this.restated()).catch((error: unknown) => {
+    engine.batch(this.ownRecords()).catch((error: unknown) => {
       this.#isStored = false;
-      failures.ofWrite(error);
+      failures.writeFailed(error);
     });
   }
 
   /** Returns the write that stores the addresses. The healer repeats it before it removes damaged data. */
-  restated(): BatchOperation[] {
-    const moved = [...this.#told.values()].filter(({ id }) => this.#moved.has(id));
+  ownRecords(): BatchOperation[] {
+    const moved = [...this.#announced.values()].filter(({ id }) => this.#moved.has(id));
     const withheld = [...this.#withheld].map((id) => ({ id, generation: 0, address: '' }));
     const members = [...moved, ...withheld].map((each) => ({ ...each, configured: this.#configured(each.id) }));
     return members.length === 0 ? [] : [{ type: 'put', key: addressesKey, value: encodeAddresses({ members }) }];
@@ -157,11 +157,11 @@ export class AddressBook {
     return inTopology && (this.given.configured.get(member) ?? inTopology);
   }
 
-  #isGivenOnlyNewAddresses(recalled: readonly StoredAddress[]): boolean {
+  #isGivenOnlyNewAddresses(remembered: readonly StoredAddress[]): boolean {
     const { self, topology } = this.#parts;
     const { configured, seeds, atJoin } = this.given;
     const { members } = topology().state;
-    const known = new Set([...[...members, ...recalled].map(({ address }) => address), ...atJoin]);
+    const known = new Set([...[...members, ...remembered].map(({ address }) => address), ...atJoin]);
     const given = [...seeds, ...members.flatMap(({ id }) => (id === self ? [] : (configured.get(id) ?? [])))];
     return given.length > 0 && !given.some((address) => known.has(address));
   }
@@ -170,7 +170,7 @@ export class AddressBook {
     const { self, topology } = this.#parts;
     for (const { id } of topology().state.members) {
       if (id === self || this.given.configured.has(id)) continue;
-      this.#told.delete(id);
+      this.#announced.delete(id);
       this.#withheld.add(id);
     }
   }

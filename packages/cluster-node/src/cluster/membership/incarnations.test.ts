@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { createCounters } from '../../base/counters.ts';
 import type { Parts } from '../../node/parts.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
-import { Incarnations, recallLives } from './incarnations.ts';
+import { Incarnations, readIncarnations } from './incarnations.ts';
 
 const idOf = (n: number): string => `00000000-0000-4000-8000-${String(n).padStart(12, '0')}`;
 
@@ -13,14 +13,19 @@ it('a member remembers the others, and not all servers that have ever been membe
   const stored: Uint8Array[] = [];
   let newest = 0;
   const lives = new Incarnations({
-    ...{ clock, counters: createCounters(), identity: { generation: 1 }, strategies: { recallLives } },
+    ...{
+      clock,
+      counters: createCounters(),
+      identity: { generation: 1 },
+      strategies: { recallLives: readIncarnations },
+    },
     engine: {
       getSync: () => undefined,
       put: async (_: Uint8Array, value: Uint8Array) => void stored.push(value),
       stats: () => ({ diskFull: false }),
     },
     handshake: { knowsFeature: () => false },
-    failures: { room: { wasThere: () => undefined } },
+    failures: { freeSpace: { checkRecovery: () => undefined } },
     topology: () => ({
       epoch: 1,
       state: { members: [] },
@@ -31,7 +36,7 @@ it('a member remembers the others, and not all servers that have ever been membe
   // The record has room for 1024.
   while (newest < 1100) {
     newest += 1;
-    lives.hear(idOf(newest), { type: 'lives', sender });
+    lives.receive(idOf(newest), { type: 'lives', sender });
     clock.advance(2000);
     lives.tick();
     await setImmediate();

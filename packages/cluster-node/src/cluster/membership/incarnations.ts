@@ -21,28 +21,28 @@ import {
 import type { Uses } from '../../base/basics.ts';
 import type { Handshake } from '../calls/handshake.ts';
 import type { PeerRequests } from '../calls/peer-requests.ts';
-import type { PlacedTopology } from '../topology/places.ts';
+import type { PlacedTopology } from '../topology/topology.ts';
 import { UnheardMembers } from './unheard-members.ts';
 
-const livesKey = systemKey('lives');
+const incarnationsKey = systemKey('lives');
 const writeEveryMs = 2000;
 
 interface IncarnationsParts extends Uses<'clock' | 'counters' | 'engine' | 'failures' | 'identity'> {
   readonly handshake: Handshake;
   readonly peers: PeerRequests;
-  readonly strategies: { readonly recallLives: typeof recallLives };
+  readonly strategies: { readonly recallLives: typeof readIncarnations };
   readonly topology: () => PlacedTopology;
 }
 
 /** What earlier lives of this member left. */
-export function recallLives(engine: Pick<StorageEngine, 'getSync'>): LivesRecord {
-  const stored = engine.getSync(livesKey);
+export function readIncarnations(engine: Pick<StorageEngine, 'getSync'>): LivesRecord {
+  const stored = engine.getSync(incarnationsKey);
   return stored === undefined ? { writeMark: 0, others: [] } : decodeLivesRecord(stored);
 }
 
 /** Keeps this member's own mark: it never falls. */
 export async function forgetOthers(engine: StorageEngine): Promise<void> {
-  await engine.put(livesKey, encodeLivesRecord({ ...recallLives(engine), others: [] }));
+  await engine.put(incarnationsKey, encodeLivesRecord({ ...readIncarnations(engine), others: [] }));
 }
 
 export class Incarnations {
@@ -56,15 +56,15 @@ export class Incarnations {
   #written: number;
   readonly #others: Map<string, Life>;
   /** Those that said in this life what they remember of this member. */
-  readonly #judges = new Set<string>();
+  readonly #checkers = new Set<string>();
   /** The generations of the others that are durable here. */
   #storedGenerations: ReadonlyMap<string, number>;
   /** Members that have stored the generation of this life. */
   readonly #confirmers = new Set<string>();
   /** This member says nothing of itself until its durable mark is so high. */
-  #firstMarkToTell = Number.POSITIVE_INFINITY;
+  #firstMarkToSend = Number.POSITIVE_INFINITY;
   #acknowledged = 0;
-  #heardNews: boolean;
+  #isDirty: boolean;
   #writing = false;
   #nextWriteAt = 0;
 
@@ -73,7 +73,7 @@ export class Incarnations {
     const { writeMark, others } = strategies.recallLives(engine);
     this.#parts = parts;
     this.#unheard = new UnheardMembers(engine, { generation: identity.generation, writeMark });
-    this.#heardNews = this.#unheard.hasChanged;
+    this.#isDirty = this.#unheard.hasChanged;
     this.#writeMark = writeMark;
     this.#written = writeMark;
     this.#others = new Map(others.map(({ id, ...life }) => [id, life]));
@@ -88,8 +88,8 @@ export class Incarnations {
   }
 
   /** Whether the member has said what it remembers of this one, or never will. */
-  isJudgedBy(member: string): boolean {
-    return this.#judges.has(member) || this.#isTooOld(member);
+  isCheckedBy(member: string): boolean {
+    return this.#checkers.has(member) || this.#isTooOld(member);
   }
 
   /** True if the member has stored the generation of this life, or never will. */
@@ -108,30 +108,30 @@ export class Incarnations {
    */
   announce(): void {
     this.#written += 1;
-    this.#firstMarkToTell = this.#written;
+    this.#firstMarkToSend = this.#written;
     this.#writeNow();
   }
 
   /** Tells a member what this one remembers of it, and how far this one has come, unless it would not understand. */
-  tell(member: string): void {
+  sendTo(member: string): void {
     const { handshake, identity, peers } = this.#parts;
     if (!handshake.knowsFeature(member, features.lives, false)) return;
     const sender = { generation: identity.generation, writeMark: this.#writeMark };
-    const isAnnounced = this.#writeMark >= this.#firstMarkToTell;
-    const mayTell = isAnnounced && this.#judges.has(member) && !this.#unheard.isListed(member);
+    const isAnnounced = this.#writeMark >= this.#firstMarkToSend;
+    const maySend = isAnnounced && this.#checkers.has(member) && !this.#unheard.isListed(member);
     const known = this.#others.get(member);
     const receiver = known && { ...known, generation: this.#storedGenerations.get(member) ?? 0 };
-    peers.tell(member, { type: 'lives', ...(mayTell && { sender }), ...(receiver && { receiver }) });
+    peers.send(member, { type: 'lives', ...(maySend && { sender }), ...(receiver && { receiver }) });
   }
 
   /** Takes in what a member tells. False: it has heard from this member what is not in this folder. */
-  hear(from: string, { sender, receiver }: Lives): boolean {
-    const isFirst = !this.#judges.has(from);
+  receive(from: string, { sender, receiver }: Lives): boolean {
+    const isFirst = !this.#checkers.has(from);
     if (isFirst && receiver !== undefined && isAhead(receiver, this.#unheard.since(from))) return false;
-    this.#judges.add(from);
+    this.#checkers.add(from);
     if (receiver?.generation === this.#parts.identity.generation) this.#confirmers.add(from);
     if (sender !== undefined) this.#remember(from, sender);
-    if (isFirst) this.tell(from);
+    if (isFirst) this.sendTo(from);
     if (isFirst && this.#unheard.isListed(from)) this.#writeNow();
     return true;
   }
@@ -140,14 +140,14 @@ export class Incarnations {
     const now = this.#parts.clock.monotonicMs();
     if (this.#writing || now < this.#nextWriteAt) return;
     const acknowledged = this.#countAcknowledged();
-    if (acknowledged === this.#acknowledged && !this.#heardNews) return;
+    if (acknowledged === this.#acknowledged && !this.#isDirty) return;
     this.#nextWriteAt = now + writeEveryMs;
     void this.#write(acknowledged);
   }
 
   /** As it is, to be written anew: what is stored of it is about to go. */
-  restated(): BatchOperation[] {
-    return [{ type: 'put', key: livesKey, value: this.#encoded() }, this.#unheard.restated()];
+  ownRecords(): BatchOperation[] {
+    return [{ type: 'put', key: incarnationsKey, value: this.#encoded() }, this.#unheard.ownRecord()];
   }
 
   #isTooOld(member: string): boolean {
@@ -160,7 +160,7 @@ export class Incarnations {
 
   /** A start waits for this write. */
   #writeNow(): void {
-    this.#heardNews = true;
+    this.#isDirty = true;
     this.#nextWriteAt = 0;
     this.tick();
   }
@@ -174,7 +174,7 @@ export class Incarnations {
       generation: Math.max(generation, known.generation),
       writeMark: Math.max(writeMark, known.writeMark),
     });
-    this.#heardNews = true;
+    this.#isDirty = true;
     if (generation > known.generation) this.#writeNow();
   }
 
@@ -190,23 +190,23 @@ export class Incarnations {
     const writeMark = this.#written;
     const generations = this.#generations();
     this.#acknowledged = acknowledged;
-    this.#heardNews = false;
+    this.#isDirty = false;
     this.#writing = true;
     const members = topology().state.members.map(({ id }) => id);
-    this.#unheard.update(members.filter((id) => id !== identity.nodeId && !this.#judges.has(id)));
+    this.#unheard.update(members.filter((id) => id !== identity.nodeId && !this.#checkers.has(id)));
     // Deletions are acknowledged on a full disk too, and an older folder that lacks them must be noticed.
     const put = (key: Uint8Array, value: Uint8Array): Promise<void> =>
       engine.put(key, value, { makesRoom: engine.stats().diskFull });
     try {
-      const writes = [this.#unheard.store(put), put(livesKey, this.#encoded())] as const;
+      const writes = [this.#unheard.store(put), put(incarnationsKey, this.#encoded())] as const;
       // Both must have ended before the next write begins, also if one fails.
       await Promise.allSettled(writes);
       const [released] = await Promise.all(writes);
       this.#stored(writeMark, generations, released);
-      failures.room.wasThere();
+      failures.freeSpace.checkRecovery();
     } catch (error) {
-      this.#heardNews = true;
-      failures.ofWrite(error);
+      this.#isDirty = true;
+      failures.writeFailed(error);
     }
     this.#writing = false;
     // A start that came meanwhile must not wait for the next tick.
@@ -215,15 +215,16 @@ export class Incarnations {
 
   /** Tells the members that wait for what is durable now. */
   #stored(writeMark: number, generations: ReadonlyMap<string, number>, released: readonly string[]): void {
-    const isAnnounced = this.#writeMark < this.#firstMarkToTell && writeMark >= this.#firstMarkToTell;
+    const isAnnounced = this.#writeMark < this.#firstMarkToSend && writeMark >= this.#firstMarkToSend;
     const started = [...generations.keys()].filter((id) => generations.get(id) !== this.#storedGenerations.get(id));
     this.#writeMark = writeMark;
     this.#storedGenerations = generations;
-    for (const member of new Set([...started, ...released, ...(isAnnounced ? this.#judges : [])])) this.tell(member);
+    for (const member of new Set([...started, ...released, ...(isAnnounced ? this.#checkers : [])]))
+      this.sendTo(member);
   }
 
   #encoded(): Uint8Array {
-    const others = [...this.#others].map(([id, life]) => ({ id, ...life }));
+    const others = [...this.#others].map(([id, incarnation]) => ({ id, ...incarnation }));
     return encodeLivesRecord({ writeMark: this.#written, others });
   }
 

@@ -2,10 +2,10 @@
  * Looks for members that cannot be reached: it tries one address after the other at which they may listen. A wrong guess does no harm,
  * because the transport hands frames only to the member that they are for.
  */
+import type { MemberView } from '@kv/gossip';
 import type { Uses } from '../../base/basics.ts';
-import type { PlacedTopology } from '../topology/places.ts';
+import type { PlacedTopology } from '../topology/topology.ts';
 import type { AddressBook } from './address-book.ts';
-import type { Membership } from './membership.ts';
 
 /** Shorter finds a member sooner. Longer makes fewer connections while a member is down. */
 const guessEveryMs = 1000;
@@ -23,7 +23,7 @@ interface Search {
 
 interface MemberSearchParts extends Uses<'clock'> {
   readonly addresses: AddressBook;
-  readonly membership: Membership;
+  readonly membership: { viewOf(member: string): MemberView | undefined };
   readonly topology: () => PlacedTopology;
 }
 
@@ -56,7 +56,7 @@ export class MemberSearch {
   }
 
   /** The member waits for an answer, which goes to the address of the book: that is more likely right than a guess. */
-  asked(member: string): void {
+  gossipRequested(member: string): void {
     const search = this.#searches.get(member);
     if (search?.isOlder === false) search.guess = undefined;
   }

@@ -13,8 +13,8 @@ import { ClusterNodeError } from '../../base/errors.ts';
 import type { MemberState } from '../../base/member-state.ts';
 import type { PeerRequests } from '../calls/peer-requests.ts';
 import type { MemberClocks } from '../clocks/member-clocks.ts';
-import { isVacant, type PlacedTopology } from '../topology/places.ts';
-import type { Topology } from '../topology/topology.ts';
+import { isVacant } from '../topology/places.ts';
+import type { PlacedTopology, Topology } from '../topology/topology.ts';
 import type { AddressBook } from './address-book.ts';
 import type { Incarnations } from './incarnations.ts';
 import { MemberSearch } from './member-search.ts';
@@ -31,7 +31,7 @@ interface MembershipParts
 }
 
 /** A later answer says little of what time it is. */
-const longestRoundTripMs = 5000;
+const maxRoundTripMs = 5000;
 
 /** Gossip judges only members that it has heard. One that ran before, and stays unheard for so long after this one's start, is down. */
 const unheardForMs = 10_000;
@@ -70,10 +70,10 @@ export class Membership {
   }
 
   /** The topology may have other members now, or tell other addresses of them. */
-  follow(topology: Topology): void {
+  onTopology(topology: Topology): void {
     const { addresses, fatal, self } = this.#parts;
     if (topology.member(self) === undefined) fatal(hasLeft(self));
-    addresses.follow();
+    addresses.onTopology();
     this.#renewSeeds();
     const former = this.#gossiper.members().filter(({ id }) => id !== self && topology.member(id) === undefined);
     for (const { id, address } of former) {
@@ -106,25 +106,25 @@ export class Membership {
   /** @param operationId of the frame */
   receive(from: string, message: GossipSyn | GossipAck | GossipAck2, operationId: number): void {
     const { clock, peers, incarnations } = this.#parts;
-    const told = message.type === 'gossip-syn' ? undefined : message.states.find(({ id }) => id === from);
-    if (told !== undefined && !this.#allows(told)) return;
-    if (message.type === 'gossip-syn') this.#search.asked(from);
+    const announced = message.type === 'gossip-syn' ? undefined : message.states.find(({ id }) => id === from);
+    if (announced !== undefined && !this.#allows(announced)) return;
+    if (message.type === 'gossip-syn') this.#search.gossipRequested(from);
     if (message.type === 'gossip-ack') {
-      peers.answer(from, operationId, message);
+      peers.receiveReply(from, operationId, message);
       this.#answering.add(from);
       this.#search.end(from);
     }
     const effects = this.#gossiper.receive(from, message, clock.monotonicMs());
-    if (told !== undefined && !effects.some(({ type }) => type === 'refused')) this.#hearAddress(told);
+    if (announced !== undefined && !effects.some(({ type }) => type === 'refused')) this.#learnAddress(announced);
     this.#execute(effects, operationId);
-    if (message.type !== 'gossip-syn' && incarnations.isJudgedBy(from)) this.#check.heard(from);
+    if (message.type !== 'gossip-syn' && incarnations.isCheckedBy(from)) this.#check.checkedBy(from);
   }
 
   /**
    * A connection with a member begins. Before it is asked for anything it finds out whether its folder is behind.
    * @param dialed the address at which the member answered, if this one made the connection
    */
-  greeted(member: string, dialed: string | undefined): void {
+  connected(member: string, dialed: string | undefined): void {
     const { addresses, fatal, incarnations, self } = this.#parts;
     // This member has taken the former address of another one, and looked for that one there.
     if (member === self) return;
@@ -132,13 +132,13 @@ export class Membership {
       const found = `${this.#nameOf(member)} listens at ${dialed} already`;
       return fatal(new ClusterNodeError('ADDRESS_TAKEN', `${found}: start this member with another address`));
     }
-    if (this.#check.hasStarted) incarnations.tell(member);
+    if (this.#check.hasStarted) incarnations.sendTo(member);
   }
 
-  hear(from: string, message: Lives): void {
+  receiveIncarnations(from: string, message: Lives): void {
     const { incarnations, fatal, self } = this.#parts;
-    if (incarnations.hear(from, message)) return this.#check.advance();
-    fatal(behind(`others have heard of later writes of member ${self} than its data folder holds`));
+    if (incarnations.receive(from, message)) return this.#check.advance();
+    fatal(folderBehind(`others have heard of later writes of member ${self} than its data folder holds`));
   }
 
   /** No frame reaches the member at the moment. */
@@ -182,8 +182,8 @@ export class Membership {
   }
 
   /** 0 for a member believed alive, more the less is believed of it: an order in which to ask. */
-  doubtsAbout(member: string): number {
-    return doubts[this.stateOf(member)];
+  suspicionOf(member: string): number {
+    return suspicion[this.stateOf(member)];
   }
 
   /** Where frames for a member go. Empty if it is not known. */
@@ -203,38 +203,38 @@ export class Membership {
   }
 
   /** Whether a member may have the address that it tells. If not, the log says why. */
-  #allows(told: GossipState): boolean {
-    const { id, address } = told;
+  #allows(announced: GossipState): boolean {
+    const { id, address } = announced;
     const { addresses, faults } = this.#parts;
     if (address === addresses.of(id)) return true;
-    const reason = this.#objectionTo(told);
+    const reason = this.#objectionTo(announced);
     if (reason === undefined) return true;
-    faults.met('address-refused', { member: id, address }, { reason });
-    if (addresses.knowsLater(told)) {
+    faults.report('address-refused', { member: id, address }, { reason });
+    if (addresses.knowsLater(announced)) {
       this.#search.foundOlder(id, address);
-      this.#parts.incarnations.tell(id);
+      this.#parts.incarnations.sendTo(id);
     }
     return false;
   }
 
-  #objectionTo(told: GossipState): string | undefined {
+  #objectionTo(announced: GossipState): string | undefined {
     const { addresses } = this.#parts;
-    const known = addresses.of(told.id);
-    const isThere = (member: string): boolean => this.stateOf(member) === 'alive' && !this.#search.isLost(member);
-    if (addresses.knowsLater(told)) return `a later start of it has told the address ${known}`;
+    const known = addresses.of(announced.id);
+    const isRunning = (member: string): boolean => this.stateOf(member) === 'alive' && !this.#search.isLost(member);
+    if (addresses.knowsLater(announced)) return `a later start of it has told the address ${known}`;
     // A second process on a copy of the folder must not cut the member off. Gossip alone may know of a true move already.
-    const view = this.viewOf(told.id);
-    if (view?.address === known && isThere(told.id)) return `it still seems to run at ${known}`;
-    const holder = this.#search.holderOf(told.address);
-    const isTaken = holder !== undefined && isThere(holder);
+    const view = this.viewOf(announced.id);
+    if (view?.address === known && isRunning(announced.id)) return `it still seems to run at ${known}`;
+    const holder = this.#search.holderOf(announced.address);
+    const isTaken = holder !== undefined && isRunning(holder);
     return isTaken ? `${this.#nameOf(holder)} listens there already` : undefined;
   }
 
-  #hearAddress(told: GossipState): void {
+  #learnAddress(announced: GossipState): void {
     const { addresses, log } = this.#parts;
-    const { id: member, address } = told;
+    const { id: member, address } = announced;
     const before = addresses.of(member);
-    addresses.hear(told);
+    addresses.learn(announced);
     if (address === before) return;
     log.info('member-moved', { member, address, before });
     this.#search.end(member);
@@ -259,10 +259,10 @@ export class Membership {
 
   /** @param operationId of the frame that they come of */
   #execute(effects: readonly GossipEffect[], operationId = 0): void {
-    for (const effect of effects) this.#carryOutOne(effect, operationId);
+    for (const effect of effects) this.#executeOne(effect, operationId);
   }
 
-  #carryOutOne(effect: GossipEffect, operationId: number): void {
+  #executeOne(effect: GossipEffect, operationId: number): void {
     const { addresses, log, fatal, counters, faults, identity, self, topology } = this.#parts;
     if (effect.type !== 'send') this.changes += 1;
     switch (effect.type) {
@@ -274,12 +274,12 @@ export class Membership {
       }
       case 'generation-conflict': {
         const found = `member ${self} started with generation ${identity.generation}`;
-        return fatal(behind(`${found}, but others have seen its generation ${effect.seen}`));
+        return fatal(folderBehind(`${found}, but others have seen its generation ${effect.seen}`));
       }
       case 'refused': {
         const { from, reason, detail } = effect;
         counters.framesRefused += 1;
-        return faults.met('gossip-refused', { from, reason }, { detail });
+        return faults.report('gossip-refused', { from, reason }, { detail });
       }
       case 'member-joined':
       case 'member-alive':
@@ -296,33 +296,33 @@ export class Membership {
   /** @param operationId for an ack: that of the frame that it answers */
   #send(to: string, message: GossipMessage, operationId = 0): void {
     const { addresses, clock, clocks, peers } = this.#parts;
-    if (message.type === 'gossip-ack2') return peers.tell(to, message);
+    if (message.type === 'gossip-ack2') return peers.send(to, message);
     // Before the answer: with that, whoever starts may serve.
-    this.#parts.incarnations.tell(to);
+    this.#parts.incarnations.sendTo(to);
     if (message.type === 'gossip-ack') {
       const wallMs = Math.max(0, Math.trunc(clocks.offsets.toldMs()));
-      return peers.tell(to, { ...message, wallMs }, { operationId });
+      return peers.send(to, { ...message, wallMs }, { operationId });
     }
     // A member that is sought at another address may withhold the address of this one.
     const mayLackAddress = addresses.hasMoved || this.#search.guessFor(to) !== undefined;
-    if (!this.#answering.delete(to) && mayLackAddress) this.#tellAddress(to);
+    if (!this.#answering.delete(to) && mayLackAddress) this.#announceAddress(to);
     const sentAt = clock.monotonicMs();
     const answered = ({ wallMs }: GossipAck): void =>
       clocks.offsets.heard({ member: to, sentAt, receivedAt: clock.monotonicMs(), wallMs });
-    const deadline = sentAt + longestRoundTripMs;
+    const deadline = sentAt + maxRoundTripMs;
     peers.ask({ to, keyspaceId: 0, message, deadline, answered, failed: () => undefined });
   }
 
   /** Every version takes in the last message of an exchange, also without the two before it. */
-  #tellAddress(to: string): void {
+  #announceAddress(to: string): void {
     const { identity, peers, self } = this.#parts;
     const own = this.viewOf(self);
     if (own === undefined) return;
-    peers.tell(to, { type: 'gossip-ack2', clusterId: identity.clusterId, states: [own], suspects: [] });
+    peers.send(to, { type: 'gossip-ack2', clusterId: identity.clusterId, states: [own], suspects: [] });
   }
 }
 
-const doubts: Readonly<Record<MemberState, number>> = { alive: 0, unheard: 1, suspect: 2, down: 3 };
+const suspicion: Readonly<Record<MemberState, number>> = { alive: 0, unheard: 1, suspect: 2, down: 3 };
 
 export function hasLeft(self: string): ClusterNodeError {
   return new ClusterNodeError(
@@ -331,7 +331,7 @@ export function hasLeft(self: string): ClusterNodeError {
   );
 }
 
-function behind(proof: string): ClusterNodeError {
+function folderBehind(proof: string): ClusterNodeError {
   return new ClusterNodeError(
     'GENERATION_BEHIND',
     `${proof}: the folder was emptied or replaced by an older copy, so writes that the member acknowledged are missing. Put ` +

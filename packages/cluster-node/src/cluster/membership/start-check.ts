@@ -11,14 +11,15 @@
  * No wait is endless, because a cluster must come back without members that are lost. A member that serves without a majority shares
  * quorums only with members that have taken both steps. A witness that returns still stops it (see `unheard-members.ts`).
  */
+import type { MemberView } from '@kv/gossip';
 import type { Uses } from '../../base/basics.ts';
-import { type PlacedTopology, settledOthers } from '../topology/places.ts';
+import { otherRingMembers } from '../topology/places.ts';
+import type { PlacedTopology } from '../topology/topology.ts';
 import type { Incarnations } from './incarnations.ts';
-import type { Membership } from './membership.ts';
 
 interface StartCheckParts extends Uses<'clock' | 'identity' | 'log' | 'options' | 'self'> {
   readonly incarnations: Incarnations;
-  readonly membership: Membership;
+  readonly membership: { viewOf(member: string): MemberView | undefined };
   readonly topology: () => PlacedTopology;
 }
 
@@ -27,7 +28,7 @@ export class StartCheck {
   /** Members that were neither heard nor found unreachable yet. */
   readonly #ungreeted: Set<string>;
   /** Members that have answered themselves, and have said what they remember. */
-  readonly #judges = new Set<string>();
+  readonly #checkers = new Set<string>();
   readonly #unreachable = new Set<string>();
   /** `unconfirmed`: the member serves, but no majority has stored its start yet. */
   #step: 'hearing' | 'confirming' | 'unconfirmed' | 'over' = 'hearing';
@@ -51,7 +52,7 @@ export class StartCheck {
   /** True if this member may count the other one's answers, and answer its requests. */
   sharesQuorumWith(member: string): boolean {
     const { incarnations } = this.#parts;
-    return incarnations.isJudgedBy(member) && (this.#step !== 'unconfirmed' || incarnations.isConfirmedBy(member));
+    return incarnations.isCheckedBy(member) && (this.#step !== 'unconfirmed' || incarnations.isConfirmedBy(member));
   }
 
   /** Members to greet again, because they have not taken the present step. Gossip alone may take seconds to come round to them. */
@@ -60,7 +61,7 @@ export class StartCheck {
     if (this.#step === 'hearing') return this.#waitedMs < options.greetingMs ? [] : [...this.#ungreeted];
     const isAwaited = (member: string): boolean =>
       !incarnations.isConfirmedBy(member) && !this.#unreachable.has(member);
-    return this.#step === 'confirming' ? [...this.#judges].filter(isAwaited) : [];
+    return this.#step === 'confirming' ? [...this.#checkers].filter(isAwaited) : [];
   }
 
   start(): void {
@@ -68,10 +69,10 @@ export class StartCheck {
   }
 
   /** The member has answered by gossip, and has said what it remembers. */
-  heard(member: string): void {
+  checkedBy(member: string): void {
     this.#ungreeted.delete(member);
     this.#unreachable.delete(member);
-    this.#judges.add(member);
+    this.#checkers.add(member);
     this.advance();
   }
 
@@ -93,11 +94,11 @@ export class StartCheck {
     const isFirstStart = identity.generation === 1;
     const isLate = waitedMs >= options.confirmationMs;
     if (this.#step === 'hearing') {
-      if (!isFirstStart && !this.#hasHeardEnough() && !isLate) return;
+      if (!isFirstStart && !this.#hasEnoughChecks() && !isLate) return;
       this.#step = 'confirming';
       incarnations.announce();
     }
-    const confirmed = [...this.#judges].filter((member) => incarnations.isConfirmedBy(member));
+    const confirmed = [...this.#checkers].filter((member) => incarnations.isConfirmedBy(member));
     if (isFirstStart || (this.#areMajority(confirmed) && !(waitsForAll && this.awaited.length > 0))) {
       this.#step = 'over';
     } else if (isLate && this.#step === 'confirming') {
@@ -110,16 +111,16 @@ export class StartCheck {
     return this.#startedAt === undefined ? 0 : this.#parts.clock.monotonicMs() - this.#startedAt;
   }
 
-  #hasHeardEnough(): boolean {
+  #hasEnoughChecks(): boolean {
     const { incarnations, log, membership, options, self, topology } = this.#parts;
-    if (!this.#areMajority([...this.#judges])) return false;
-    const others = settledOthers(topology().state, self);
-    const missing = others.filter((member) => !this.#judges.has(member));
+    if (!this.#areMajority([...this.#checkers])) return false;
+    const others = otherRingMembers(topology().state, self);
+    const missing = others.filter((member) => !this.#checkers.has(member));
     // Unless the missing members and this one are a majority, one of the judges has stored every confirmed start.
     if (missing.length === 0 || !this.#areMajority(missing)) return true;
     // A judge that has been running all the time was told of every start, unless it was cut off.
     const hasKeptRunning = (member: string): boolean =>
-      this.#judges.has(member) && incarnations.hasKeptRunning(member, membership.viewOf(member)?.generation);
+      this.#checkers.has(member) && incarnations.hasKeptRunning(member, membership.viewOf(member)?.generation);
     if (others.some(hasKeptRunning)) return true;
     if (this.#waitedMs < options.witnessMs) return false;
     log.warn('start-without-witness', { missing: missing.map((member) => topology().member(member)?.name).join(', ') });
@@ -128,7 +129,7 @@ export class StartCheck {
 
   /** Members that own nothing yet do not count: they may never start, and know nothing of earlier starts. */
   #areMajority(members: readonly string[]): boolean {
-    const others = settledOthers(this.#parts.topology().state, this.#parts.self);
+    const others = otherRingMembers(this.#parts.topology().state, this.#parts.self);
     return 2 * (others.filter((other) => members.includes(other)).length + 1) > others.length + 1;
   }
 }

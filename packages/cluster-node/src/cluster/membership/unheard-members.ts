@@ -49,7 +49,7 @@ export class UnheardMembers {
     const entries = members.map((member) => [member, this.since(member)] as const);
     this.#hasChanged ||= members.length !== this.#since.size || members.some((member) => !this.#since.has(member));
     this.#since.clear();
-    for (const [member, life] of entries) this.#since.set(member, life);
+    for (const [member, incarnation] of entries) this.#since.set(member, incarnation);
   }
 
   /**
@@ -68,12 +68,12 @@ export class UnheardMembers {
   }
 
   /** The write that stores the record again, for when the stored one is about to be cut out. */
-  restated(): BatchOperation {
+  ownRecord(): BatchOperation {
     return { type: 'put', key: unheardKey, value: this.#encoded() };
   }
 
   #encoded(): Uint8Array {
-    const others = Array.from(this.#since, ([id, life]) => ({ id, ...life }));
+    const others = Array.from(this.#since, ([id, incarnation]) => ({ id, ...incarnation }));
     return encodeLivesRecord({ writeMark: this.#start.generation, others });
   }
 }

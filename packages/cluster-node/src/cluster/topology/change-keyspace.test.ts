@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { RequestError } from '../../base/errors.ts';
 import { changeKeyspace } from './change-keyspace.ts';
 import { keyspaceOf } from './keyspace-settings.ts';
-import { still } from './next-ring.ts';
+import { emptyElastic } from './next-ring.ts';
 import { restoringName } from './restoring-name.ts';
 
 const member = { id: '00000000-0000-4000-8000-000000000001', name: 'a', address: 'a:1', weight: 1 };
@@ -39,16 +39,18 @@ describe('a keyspace that is created while servers join or leave', () => {
   it('is refused where a topology could not name all copies that may move', () => {
     const many = { ...first, partitions: 40_000 };
     expect(create(many)).toBe(1);
-    expect(() => create({ ...many, elastic: still })).toThrow(expect.objectContaining({ code: 'TOO_MANY_KEYSPACES' }));
+    expect(() => create({ ...many, elastic: emptyElastic })).toThrow(
+      expect.objectContaining({ code: 'TOO_MANY_KEYSPACES' }),
+    );
   });
 
   it('has no more copies than there are members that own something and stay', () => {
     const joining = { ...first, members, partitions: 4, owners: [0, 1, 0, 1] };
     expect(create(joining)).toBe(2);
     expect(() => create(joining, 3)).toThrow('1 to 2 replicas in a cluster of 2, got 3; servers that have no part');
-    const leaving = { ...joining, owners: [0, 1, 2, 1], elastic: { ...still, leaving: [2] } };
+    const leaving = { ...joining, owners: [0, 1, 2, 1], elastic: { ...emptyElastic, leaving: [2] } };
     expect(create(leaving)).toBe(2);
-    expect(create({ ...leaving, elastic: still }, 3)).toBe(3);
+    expect(create({ ...leaving, elastic: emptyElastic }, 3)).toBe(3);
   });
 });
 

@@ -3,8 +3,8 @@ import { type Copies, murmur3 } from '@kv/hash-ring';
 import { changeIdAt, changeIdMs, type KeyspaceChange, type TopologyKeyspace, type TopologyState } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import { centresOf, copiesOf, nameOfCopies, withCentres } from './data-centres.ts';
-import { keyspaceFaults, keyspaceOf, type NamedKeyspace, ownersOnly } from './keyspace-settings.ts';
-import { resized, still } from './next-ring.ts';
+import { keyspaceOf, keyspaceProblems, type NamedKeyspace, ownersOnly } from './keyspace-settings.ts';
+import { emptyElastic, startResizing } from './next-ring.ts';
 import { stayingOwners } from './places.ts';
 import { isRestoring } from './restoring-name.ts';
 
@@ -25,7 +25,7 @@ export const maxRanges = 65_536;
  */
 export function changeKeyspace(state: TopologyState, id: string, change: KeyspaceChange): TopologyState {
   if (state.changes.includes(id)) return state;
-  const next = { ...state, epoch: state.epoch + 1, changes: remembering(state.changes, id) };
+  const next = { ...state, epoch: state.epoch + 1, changes: remember(state.changes, id) };
   switch (change.kind) {
     case 'create':
       return created(next, change);
@@ -42,7 +42,7 @@ export function changeKeyspace(state: TopologyState, id: string, change: Keyspac
 }
 
 /** `undefined`: nothing is said of them. */
-function copiesAsked({ replicas, spread }: KeyspaceChange & { kind: 'create' | 'alter' }): Copies | undefined {
+function requestedCopies({ replicas, spread }: KeyspaceChange & { kind: 'create' | 'alter' }): Copies | undefined {
   return spread === undefined ? replicas : Object.fromEntries(spread.map((each) => [each.dataCentre, each.copies]));
 }
 
@@ -58,7 +58,7 @@ function withKeyspaces(next: TopologyState, keyspaces: readonly TopologyKeyspace
  * The lowest id is forgotten first. So whatever was forgotten is below all that is remembered, and what is below that is
  * refused, for it may have been made.
  */
-function remembering(changes: readonly string[], id: string): string[] {
+function remember(changes: readonly string[], id: string): string[] {
   const remembered = [...changes, id].sort(byTime).slice(-rememberedChanges);
   if (remembered.includes(id)) return remembered;
   const message = `${rememberedChanges} changes with later ids than ${id} were made, so nobody knows whether this one was made`;
@@ -83,14 +83,14 @@ function created(next: TopologyState, change: KeyspaceChange & { kind: 'create' 
     const found = `a cluster of ${partitions} partitions whose members come and go`;
     throw new RequestError('TOO_MANY_KEYSPACES', `${found} has at most ${keyspaces.length} keyspaces: drop one first`);
   }
-  const copies = copiesAsked(change);
-  const asked = { name, replicas: copies ?? Math.min(defaultReplicas, stayingOwners(next).length), ...settings };
-  checkFaults(faultsOf(asked, next));
+  const copies = requestedCopies(change);
+  const requested = { name, replicas: copies ?? Math.min(defaultReplicas, stayingOwners(next).length), ...settings };
+  refuseProblems(problemsOf(requested, next));
   return {
     ...next,
-    keyspaces: [...keyspaces, keyspaceOf(asked, nextKeyspaceId, next.epoch)],
+    keyspaces: [...keyspaces, keyspaceOf(requested, nextKeyspaceId, next.epoch)],
     nextKeyspaceId: nextKeyspaceId + 1,
-    ...(typeof copies === 'object' && { elastic: withCentres(elastic ?? still, nextKeyspaceId, copies) }),
+    ...(typeof copies === 'object' && { elastic: withCentres(elastic ?? emptyElastic, nextKeyspaceId, copies) }),
   };
 }
 
@@ -106,11 +106,13 @@ function checkRoom(others: readonly TopologyKeyspace[], name: string): void {
   }
 }
 
-function faultsOf(asked: NamedKeyspace, state: TopologyState): string[] {
+function problemsOf(requested: NamedKeyspace, state: TopologyState): string[] {
   const members = stayingOwners(state);
-  const faults = keyspaceFaults(asked, members);
-  const isOfOthers = faults.length > 0 && members.length < state.members.length;
-  return isOfOthers ? [...faults, 'servers that have no part of the data yet, or are to leave, do not count'] : faults;
+  const problems = keyspaceProblems(requested, members);
+  const hasUncounted = problems.length > 0 && members.length < state.members.length;
+  return hasUncounted
+    ? [...problems, 'servers that have no part of the data yet, or are to leave, do not count']
+    : problems;
 }
 
 /** The mode and the conflict rule of a keyspace cannot change, because its data depends on them. */
@@ -129,16 +131,16 @@ function altered(state: TopologyState, next: TopologyState, change: KeyspaceChan
   const { sloppy = kept.sloppy && !ownersOnly(kept) } = settings;
   const { readLevel = kept.readLevel, writeLevel = kept.writeLevel } = settings;
   const { compressed = kept.compressed, ttlMs = before } = settings;
-  const asked = { ...kept, sloppy, readLevel, writeLevel, compressed, ...(ttlMs && { ttlMs }) };
-  const changed = { ...next, keyspaces: replaced(next, { ...asked, since: next.epoch }) };
-  const copies = copiesAsked(change);
+  const requested = { ...kept, sloppy, readLevel, writeLevel, compressed, ...(ttlMs && { ttlMs }) };
+  const changed = { ...next, keyspaces: replaced(next, { ...requested, since: next.epoch }) };
+  const copies = requestedCopies(change);
   if (copies === undefined || nameOfCopies(copies) === nameOfCopies(copiesOf(state, keyspace))) {
     const replicas = centresOf(state, keyspace) ?? keyspace.replicas;
-    checkFaults(keyspaceFaults({ ...asked, replicas }, state.members));
+    refuseProblems(keyspaceProblems({ ...requested, replicas }, state.members));
     return changed;
   }
-  checkFaults(faultsOf({ ...asked, replicas: copies }, state));
-  return resized(state, changed, keyspace.id, copies);
+  refuseProblems(problemsOf({ ...requested, replicas: copies }, state));
+  return startResizing(state, changed, keyspace.id, copies);
 }
 
 /** Its data stays under its id, so that what is written to the keyspace that had the name before can never mix with it. */
@@ -146,7 +148,7 @@ function renamed(next: TopologyState, change: KeyspaceChange & { kind: 'rename' 
   const { name, to, replaces } = change;
   const known = keyspaceNamed(next, name);
   const keyspace = { ...known, name: to, sloppy: known.sloppy && !ownersOnly(known) };
-  checkFaults(keyspaceFaults({ ...keyspace, replicas: centresOf(next, known) ?? known.replicas }, next.members));
+  refuseProblems(keyspaceProblems({ ...keyspace, replicas: centresOf(next, known) ?? known.replicas }, next.members));
   const before = next.keyspaces.find((other) => other.name === to && other !== known);
   if (before && !replaces) throw new RequestError('KEYSPACE_EXISTS', `there is a keyspace ${to} already`);
   const left = replaced(next, keyspace).filter((each) => each !== before);
@@ -167,8 +169,8 @@ function replaced({ keyspaces }: TopologyState, changed: TopologyKeyspace): Topo
   return keyspaces.map((keyspace) => (keyspace.id === changed.id ? changed : keyspace));
 }
 
-function checkFaults(faults: readonly string[]): void {
-  if (faults.length > 0) throw new RequestError('INVALID_KEYSPACE', faults.join('; '));
+function refuseProblems(problems: readonly string[]): void {
+  if (problems.length > 0) throw new RequestError('INVALID_KEYSPACE', problems.join('; '));
 }
 
 const utf8 = new TextEncoder();
@@ -181,9 +183,9 @@ const hashes = [1, 2, 3];
  * @param ms the time of `id`
  */
 export function rememberedId(id: string, ms: number, change: KeyspaceChange): string {
-  const asked = JSON.stringify([id, change], inOrder);
+  const requested = JSON.stringify([id, change], withSortedFields);
   const digits = hashes.map((hash) =>
-    murmur3(utf8.encode(`${hash}${asked}`))
+    murmur3(utf8.encode(`${hash}${requested}`))
       .toString(16)
       .padStart(8, '0'),
   );
@@ -191,7 +193,7 @@ export function rememberedId(id: string, ms: number, change: KeyspaceChange): st
 }
 
 /** Sorts the fields of an object, so that equal changes have equal texts. */
-function inOrder(_key: string, value: unknown): unknown {
+function withSortedFields(_key: string, value: unknown): unknown {
   const isRecord = typeof value === 'object' && value !== null && !Array.isArray(value);
   return isRecord ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value;
 }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { clientView, clientViewWithSpread, levelOf } from './client-view.ts';
 import { firstTopology } from './first-topology.ts';
-import { still } from './next-ring.ts';
+import { emptyElastic } from './next-ring.ts';
 
 const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
 const first = firstTopology({
@@ -19,7 +19,7 @@ describe('the topology for clients', () => {
   it('has no parts, and names for partitions that move the owner before', () => {
     const ringBefore = first.owners.map((owner) => (owner + 1) % 3);
     const moving = [{ partition: 2, keyspaceId: 1, owners: [0] }];
-    const seen = clientView({ ...first, access: [], elastic: { ...still, moving, ringBefore } });
+    const seen = clientView({ ...first, access: [], elastic: { ...emptyElastic, moving, ringBefore } });
     const owners = first.owners.map((owner, partition) => (partition === 2 ? ringBefore[2] : owner));
     expect(seen).toEqual({ ...first, owners });
     expect(Object.keys(clientView({ ...first, access: [] }))).not.toContain('access');
@@ -27,14 +27,14 @@ describe('the topology for clients', () => {
 
   it('has the copies by data centre for a client that asks, and nothing else of the parts', () => {
     const spread = [{ keyspaceId: 1, dataCentre: 'berlin', copies: 1 }];
-    const seen = clientViewWithSpread({ ...first, access: [], elastic: { ...still, spread, wanted: 4 } });
-    expect(seen).toEqual({ ...first, elastic: { ...still, spread } });
+    const seen = clientViewWithSpread({ ...first, access: [], elastic: { ...emptyElastic, spread, wanted: 4 } });
+    expect(seen).toEqual({ ...first, elastic: { ...emptyElastic, spread } });
   });
 });
 
 describe('how many replicas a client asks for', () => {
   const keyspace = { ...first.keyspaces[0]!, replicas: 5, since: 5 };
-  const resized = { ...first, epoch: 6, keyspaces: [keyspace], elastic: still };
+  const resized = { ...first, epoch: 6, keyspaces: [keyspace], elastic: emptyElastic };
 
   it.each([
     [4, 1, 'quorum'],

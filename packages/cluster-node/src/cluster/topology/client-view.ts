@@ -1,7 +1,7 @@
 /** The topology as clients get it, in the layout that all of them can read; and what their requests mean if they have an older one. */
 import { type ConsistencyLevel, majority } from '@kv/quorum';
 import type { TopologyKeyspace, TopologyState } from '@kv/wire';
-import { still } from './next-ring.ts';
+import { emptyElastic } from './next-ring.ts';
 
 /**
  * Leaves out the parts that older clients cannot read. While copies of a partition move, its owner is the one before the move: clients send
@@ -19,7 +19,7 @@ export function clientView({ elastic, access: _, ...state }: TopologyState): Top
 export function clientViewWithSpread(state: TopologyState): TopologyState {
   const spread = state.elastic?.spread ?? [];
   if (spread.length === 0) return clientView(state);
-  return { ...clientView(state), elastic: { ...still, spread } };
+  return { ...clientView(state), elastic: { ...emptyElastic, spread } };
 }
 
 /**
@@ -30,13 +30,13 @@ export function clientViewWithSpread(state: TopologyState): TopologyState {
  * @returns `undefined`: it can only be meant as a number
  */
 export function levelOf(
-  asked: number,
+  requested: number,
   epoch: number,
   { replicas, since }: TopologyKeyspace,
   topology: TopologyState,
 ): ConsistencyLevel | undefined {
   if (epoch > topology.epoch) return undefined;
   const isOld = topology.elastic !== undefined && epoch < since;
-  if (asked === majority(replicas) || (isOld && asked < majority(replicas))) return 'quorum';
-  return asked === replicas || (isOld && asked > replicas) ? 'all' : undefined;
+  if (requested === majority(replicas) || (isOld && requested < majority(replicas))) return 'quorum';
+  return requested === replicas || (isOld && requested > replicas) ? 'all' : undefined;
 }

@@ -4,7 +4,7 @@ import { changeMembers, type MemberChange } from '../../services/rebalance/membe
 import { changeKeyspace } from './change-keyspace.ts';
 import { centresOf, maxCopiesOf } from './data-centres.ts';
 import { firstTopology } from './first-topology.ts';
-import { settled } from './next-ring.ts';
+import { finishResizing } from './next-ring.ts';
 import { checkTopologyConfig } from './topology-config.ts';
 
 const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
@@ -86,7 +86,7 @@ describe('copies by data centre', () => {
     );
     expect(state.members.map(({ name }) => name)).toEqual(['m1', 'm2']);
     expect([...new Set(state.owners)].sort()).toEqual([0, 1]);
-    const after = settled({ ...state, elastic: { ...state.elastic!, moving: [] } });
+    const after = finishResizing({ ...state, elastic: { ...state.elastic!, moving: [] } });
     expect(after.keyspaces.map(({ replicas }) => replicas)).toEqual([2, 3]);
     const rest = [{ dataCentre: 'berlin', copies: 1 }];
     const without = changed(after, { kind: 'alter', name: 'wide', settings: {}, spread: rest });

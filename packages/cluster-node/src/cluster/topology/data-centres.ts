@@ -2,11 +2,12 @@
 import type { Copies } from '@kv/hash-ring';
 import type { DataCentreCopies, Elastic, TopologyKeyspace, TopologyState } from '@kv/wire';
 import { copiesWanted, isVacant } from './places.ts';
-import type { MemberConfig } from './topology-config.ts';
 import type { Topology } from './topology.ts';
 
 /** Copies by the name of the data centre. */
 export type CopiesByCentre = Exclude<Copies, number>;
+
+export type MemberLocations = readonly { readonly dataCentre?: string | undefined }[];
 
 /** A keyspace as people are told of it. */
 export interface KeyspaceView extends TopologyKeyspace {
@@ -37,7 +38,7 @@ export function countCopies(copies: Copies): number {
 
 /** Of several keyspaces, the copies to balance on the ring that they share: those of the one that has most. */
 export function maxCopiesOf(all: readonly Copies[]): Copies {
-  return all.reduce((most, copies) => (countCopies(copies) > countCopies(most) ? copies : most), 1);
+  return all.reduce((max, copies) => (countCopies(copies) > countCopies(max) ? copies : max), 1);
 }
 
 /** The same for equal copies. */
@@ -61,7 +62,7 @@ export function viewKeyspace(state: TopologyState, keyspace: TopologyKeyspace): 
  * The owners of a partition in one data centre. A place that nobody fills counts where one is missing, so that a member that is gone for
  * good does not make a majority of fewer.
  */
-export function ownersIn(
+export function ownersInDataCentre(
   dataCentre: string,
   topology: Topology,
   keyspace: TopologyKeyspace,
@@ -74,7 +75,11 @@ export function ownersIn(
 }
 
 /** Those of the members that are in other data centres than this one, together with the others that are there. */
-export function awayFrom(home: string | undefined, topology: Topology, members: readonly string[]): string[][] {
+export function groupByRemoteCentre(
+  home: string | undefined,
+  topology: Topology,
+  members: readonly string[],
+): string[][] {
   const groups = new Map<string, string[]>();
   for (const member of members) {
     const dataCentre = topology.member(member)?.dataCentre;
@@ -85,19 +90,19 @@ export function awayFrom(home: string | undefined, topology: Topology, members: 
 }
 
 /** One sentence for everything that is wrong. */
-export function centreFaults(
+export function centreProblems(
   name: string,
   copies: CopiesByCentre,
-  members: readonly Pick<MemberConfig, 'dataCentre'>[],
-  largestShare: number,
+  members: MemberLocations,
+  maxPerCentre: number,
 ): string[] {
-  const faults = Object.entries(copies).flatMap(([dataCentre, count]) => {
-    const most = Math.min(largestShare, members.filter((member) => member.dataCentre === dataCentre).length);
-    if (most === 0) return [`keyspace ${name} cannot have replicas in ${dataCentre}: no member is in this data centre`];
-    if (Number.isInteger(count) && count >= 1 && count <= most) return [];
-    return [`keyspace ${name} must have 1 to ${most} replicas in ${dataCentre}, got ${count}`];
+  const problems = Object.entries(copies).flatMap(([dataCentre, count]) => {
+    const max = Math.min(maxPerCentre, members.filter((member) => member.dataCentre === dataCentre).length);
+    if (max === 0) return [`keyspace ${name} cannot have replicas in ${dataCentre}: no member is in this data centre`];
+    if (Number.isInteger(count) && count >= 1 && count <= max) return [];
+    return [`keyspace ${name} must have 1 to ${max} replicas in ${dataCentre}, got ${count}`];
   });
-  if (faults.length > 0) return faults;
+  if (problems.length > 0) return problems;
   const sum = countCopies(copies);
   return sum >= 1 && sum <= maxCopies ? [] : [`keyspace ${name} must have 1 to ${maxCopies} replicas, got ${sum}`];
 }

@@ -3,20 +3,20 @@ import { allocate } from '@kv/hash-ring';
 import type { TopologyMember, TopologyState } from '@kv/wire';
 import { maxCopiesOf, withCentres } from './data-centres.ts';
 import { keyspaceOf } from './keyspace-settings.ts';
-import { ownerTable, still } from './next-ring.ts';
+import { emptyElastic, ownerTable } from './next-ring.ts';
 import type { MemberConfig, TopologyConfig } from './topology-config.ts';
 import { maxVoters } from './voters.ts';
 
 /** To allocate takes a while, and members that run in one process, as in the simulator, are made of one configuration. */
-const made = new WeakMap<TopologyConfig, TopologyState>();
+const cache = new WeakMap<TopologyConfig, TopologyState>();
 
 /** @param config without faults */
 export function firstTopology(config: TopologyConfig): TopologyState {
-  const known = made.get(config);
+  const known = cache.get(config);
   if (known !== undefined) return known;
   const { clusterId, partitions, keyspaces, access } = config;
   const members = config.members.map(memberOf);
-  const elastic = keyspaces.reduce((all, { id, replicas }) => withCentres(all, id, replicas), still);
+  const elastic = keyspaces.reduce((all, { id, replicas }) => withCentres(all, id, replicas), emptyElastic);
   const copies = maxCopiesOf(keyspaces.map(({ replicas }) => replicas));
   const topology: TopologyState = {
     epoch: 1,
@@ -31,7 +31,7 @@ export function firstTopology(config: TopologyConfig): TopologyState {
     ...(access !== undefined && { access }),
     ...(elastic.spread.length > 0 && { elastic }),
   };
-  made.set(config, topology);
+  cache.set(config, topology);
   return topology;
 }
 
@@ -40,9 +40,9 @@ export function firstTopology(config: TopologyConfig): TopologyState {
  * compute this from the same file, so it cannot change: two members are both voters, and racks count only from the next epoch on.
  */
 function votersAmong(members: readonly TopologyMember[]): string[] {
-  const most = Math.min(maxVoters, members.length);
+  const max = Math.min(maxVoters, members.length);
   const ids = members.map(({ id }) => id).sort();
-  return ids.slice(0, most % 2 === 0 && most > 2 ? most - 1 : most);
+  return ids.slice(0, max % 2 === 0 && max > 2 ? max - 1 : max);
 }
 
 /**
@@ -50,6 +50,6 @@ function votersAmong(members: readonly TopologyMember[]): string[] {
  * order to recognise a ring that it has computed before.
  */
 export function memberOf({ id, name, address, weight = 1, rack, dataCentre }: MemberConfig): TopologyMember {
-  const place = { ...(rack !== undefined && { rack }), ...(dataCentre !== undefined && { dataCentre }) };
-  return { id, name, address, weight, ...place };
+  const location = { ...(rack !== undefined && { rack }), ...(dataCentre !== undefined && { dataCentre }) };
+  return { id, name, address, weight, ...location };
 }

@@ -3,8 +3,7 @@ import type { Copies } from '@kv/hash-ring';
 import { answersNeeded, isConsistencyLevel, QuorumError } from '@kv/quorum';
 import type { KeyspaceSettings, TopologyKeyspace } from '@kv/wire';
 import { kindOf } from '../../base/keyspace-kind.ts';
-import { centreFaults, countCopies } from './data-centres.ts';
-import type { MemberConfig } from './topology-config.ts';
+import { centreProblems, countCopies, type MemberLocations } from './data-centres.ts';
 
 /** What a keyspace is asked for by name: its id and epoch are the cluster's to give. */
 export interface NamedKeyspace extends KeyspaceSettings {
@@ -13,17 +12,15 @@ export interface NamedKeyspace extends KeyspaceSettings {
   readonly replicas: Copies;
 }
 
-type Members = readonly Pick<MemberConfig, 'dataCentre'>[];
-
 const keyspaceNameForm = /^[a-z0-9][a-z0-9._-]{0,63}$/;
 export const maxReplicas = 7;
 const maxTtlMs = 2 ** 48 - 1;
 
 /** With every default filled in. The settings must have no faults. */
-export function keyspaceOf(asked: NamedKeyspace, id: number, since: number): TopologyKeyspace {
-  const { name, replicas, mode = 'eventual', conflict = 'last-write-wins' } = asked;
-  const { sloppy = !ownersOnly({ mode, conflict }) } = asked;
-  const { readLevel = 'quorum', writeLevel = 'quorum', ttlMs, compressed = true } = asked;
+export function keyspaceOf(requested: NamedKeyspace, id: number, since: number): TopologyKeyspace {
+  const { name, replicas, mode = 'eventual', conflict = 'last-write-wins' } = requested;
+  const { sloppy = !ownersOnly({ mode, conflict }) } = requested;
+  const { readLevel = 'quorum', writeLevel = 'quorum', ttlMs, compressed = true } = requested;
   const settings = { mode, conflict, sloppy, readLevel, writeLevel, compressed, ...(ttlMs !== undefined && { ttlMs }) };
   return { id, name, replicas: countCopies(replicas), ...settings, since };
 }
@@ -34,43 +31,47 @@ export function ownersOnly(keyspace: Pick<KeyspaceSettings, 'mode' | 'conflict'>
 }
 
 /** One sentence for everything that is wrong. */
-export function keyspaceFaults(asked: NamedKeyspace & { readonly id?: number }, members: Members): string[] {
-  const { id, name, replicas } = asked;
-  const faults: string[] = [];
+export function keyspaceProblems(
+  requested: NamedKeyspace & { readonly id?: number },
+  members: MemberLocations,
+): string[] {
+  const { id, name, replicas } = requested;
+  const problems: string[] = [];
   if (id !== undefined && !(Number.isInteger(id) && id >= 1 && id < 2 ** 32)) {
-    faults.push(`a keyspace's id must be 1 to 2^32-1, got ${id}`);
+    problems.push(`a keyspace's id must be 1 to 2^32-1, got ${id}`);
   }
   if (!keyspaceNameForm.test(name)) {
-    faults.push(`a keyspace's name must match ${keyspaceNameForm.source}, got ${JSON.stringify(name)}`);
+    problems.push(`a keyspace's name must match ${keyspaceNameForm.source}, got ${JSON.stringify(name)}`);
   }
-  const wrong = replicaFaults(name, replicas, members);
-  return [...faults, ...(wrong.length === 0 ? settingFaults(asked) : wrong)];
+  const wrong = replicaProblems(name, replicas, members);
+  return [...problems, ...(wrong.length === 0 ? settingProblems(requested) : wrong)];
 }
 
-function replicaFaults(name: string, replicas: Copies, members: Members): string[] {
-  if (typeof replicas !== 'number') return centreFaults(name, replicas, members, maxReplicas);
-  const most = Math.min(maxReplicas, members.length);
-  if (Number.isInteger(replicas) && replicas >= 1 && replicas <= most) return [];
-  return [`keyspace ${name} must have 1 to ${most} replicas in a cluster of ${members.length}, got ${replicas}`];
+function replicaProblems(name: string, replicas: Copies, members: MemberLocations): string[] {
+  if (typeof replicas !== 'number') return centreProblems(name, replicas, members, maxReplicas);
+  const max = Math.min(maxReplicas, members.length);
+  if (Number.isInteger(replicas) && replicas >= 1 && replicas <= max) return [];
+  return [`keyspace ${name} must have 1 to ${max} replicas in a cluster of ${members.length}, got ${replicas}`];
 }
 
-function settingFaults({ name, replicas, mode, conflict, sloppy, ttlMs, ...levels }: NamedKeyspace): string[] {
-  const faults: string[] = [];
+function settingProblems({ name, replicas, mode, conflict, sloppy, ttlMs, ...levels }: NamedKeyspace): string[] {
+  const problems: string[] = [];
   const strong = mode === 'strong';
-  if (strong && conflict === 'siblings') faults.push(`keyspace ${name} is strong: it has no conflicts and no siblings`);
+  if (strong && conflict === 'siblings')
+    problems.push(`keyspace ${name} is strong: it has no conflicts and no siblings`);
   if (sloppy === true && ownersOnly({ mode, conflict })) {
-    faults.push(`keyspace ${name} ${strong ? 'is strong' : 'has siblings'}: only owners count, it cannot be sloppy`);
+    problems.push(`keyspace ${name} ${strong ? 'is strong' : 'has siblings'}: only owners count, it cannot be sloppy`);
   }
   for (const level of [levels.readLevel, levels.writeLevel]) {
-    if (level !== undefined) faults.push(...levelFaults(name, countCopies(replicas), strong, level));
+    if (level !== undefined) problems.push(...levelProblems(name, countCopies(replicas), strong, level));
   }
   if (ttlMs !== undefined && !(Number.isInteger(ttlMs) && ttlMs >= 1 && ttlMs <= maxTtlMs)) {
-    faults.push(`keyspace ${name} must have a time to live of 1 to 2^48-1 ms, got ${ttlMs}`);
+    problems.push(`keyspace ${name} must have a time to live of 1 to 2^48-1 ms, got ${ttlMs}`);
   }
-  return faults;
+  return problems;
 }
 
-function levelFaults(name: string, replicas: number, strong: boolean, level: string): string[] {
+function levelProblems(name: string, replicas: number, strong: boolean, level: string): string[] {
   if (!isConsistencyLevel(level)) return [`keyspace ${name} has no level ${JSON.stringify(level)}`];
   if (strong) return level === 'quorum' ? [] : [`keyspace ${name} is strong: a majority always answers, not ${level}`];
   try {

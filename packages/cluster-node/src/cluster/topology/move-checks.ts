@@ -3,7 +3,7 @@ import type { TopologyMember, TopologyState } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import { maxRanges } from './change-keyspace.ts';
-import { still } from './next-ring.ts';
+import { emptyElastic } from './next-ring.ts';
 
 /** Before copies are made or given up at servers that stay. @throws RequestError NOT_SUPPORTED, MEMBER_DOWN */
 export function checkMoves(state: TopologyState, stateOf: StateOf): void {
@@ -18,7 +18,7 @@ export function checkUp(
   stateOf: StateOf,
   consequence: string,
 ): void {
-  const { members, owners, elastic = still } = state;
+  const { members, owners, elastic = emptyElastic } = state;
   const holders = new Set([...owners, ...elastic.moving.flatMap((range) => [...range.owners, range.step?.from])]);
   const isDown = (member: TopologyMember): boolean =>
     stateOf(member.id) === 'down' || (stateOf(member.id) === 'unheard' && holders.has(members.indexOf(member)));

@@ -9,7 +9,7 @@ import { copiesWanted, stayingOwners } from './places.ts';
 import { RingTopology } from './ring-topology.ts';
 
 /** The part of a topology about moves, if nothing has ever moved. */
-export const still: Elastic = {
+export const emptyElastic: Elastic = {
   moving: [],
   leaving: [],
   votersBefore: [],
@@ -21,7 +21,7 @@ export const still: Elastic = {
 };
 
 /** How many copies a keyspace gets by itself, at most. */
-const enough = 3;
+const maxAutomaticCopies = 3;
 
 /**
  * The last owner table and its input. To compute a table takes long. If the voters agree on another change meanwhile, the change of the
@@ -40,14 +40,14 @@ export function* ownersInSteps(
   membersBefore: readonly TopologyMember[] = state.members,
 ): Steps<readonly number[]> {
   const { members, owners, partitions, keyspaces } = state;
-  const having = new Set(owners);
+  const owning = new Set(owners);
   const copies = maxCopiesOf(keyspaces.map((keyspace) => centresOf(state, keyspace) ?? keyspace.replicas));
   const staying = stayingOwners(state, isReady);
-  const able = members.filter((member, index) => having.has(index) || staying.includes(member));
-  const before = membersBefore.filter((_, index) => having.has(index));
+  const eligible = members.filter((member, index) => owning.has(index) || staying.includes(member));
+  const before = membersBefore.filter((_, index) => owning.has(index));
   const table = owners.map((owner) => before.indexOf(membersBefore[owner] as TopologyMember));
   // A member that is to leave keeps its part until there are enough others: one that joined may be yet to start.
-  const servers = staying.length < countCopies(copies) ? able : staying;
+  const servers = staying.length < countCopies(copies) ? eligible : staying;
   const from = JSON.stringify([members.map(({ id }) => id), servers, copies, before, table]);
   if (last.from !== from) {
     const ring = yield* allocateInSteps({ servers, partitions, copies, previous: ringOf(before, table) });
@@ -58,8 +58,8 @@ export function* ownersInSteps(
 
 /** The owner of each partition, as a number in the list of members. */
 export function ownerTable(ring: Ring, members: readonly TopologyMember[]): number[] {
-  const places = new Map(members.map(({ id }, index) => [id, index]));
-  return Array.from({ length: ring.partitions }, (_, partition) => places.get(ring.ownerOf(partition).id) ?? 0);
+  const indexes = new Map(members.map(({ id }, index) => [id, index]));
+  return Array.from({ length: ring.partitions }, (_, partition) => indexes.get(ring.ownerOf(partition).id) ?? 0);
 }
 
 /**
@@ -71,20 +71,20 @@ export function withRing(
   changed: Partial<TopologyState>,
 ): TopologyState & { readonly elastic: Elastic } {
   const next = { ...state, ...changed, epoch: state.epoch + 1 };
-  const { elastic = still, owners } = next;
+  const { elastic = emptyElastic, owners } = next;
   const topology = new RingTopology(state);
-  const goal = new RingTopology({ ...next, elastic: { ...elastic, moving: [] } });
-  const places = new Map(state.members.map(({ id }, index) => [id, index]));
-  const known = new Map((state.elastic ?? still).moving.map((range) => [numberOfRange(range), range]));
+  const target = new RingTopology({ ...next, elastic: { ...elastic, moving: [] } });
+  const indexes = new Map(state.members.map(({ id }, index) => [id, index]));
+  const known = new Map((state.elastic ?? emptyElastic).moving.map((range) => [numberOfRange(range), range]));
   const moving = state.keyspaces.flatMap((keyspace) =>
     owners.flatMap((__, partition): MovingRange[] => {
       const range = { partition, keyspaceId: keyspace.id };
       const before = known.get(numberOfRange(range));
       if (before !== undefined) return [before];
       const present = topology.owners(keyspace, partition);
-      const wanted = goal.goal(keyspace, partition);
+      const wanted = target.targetOwners(keyspace, partition);
       if (wanted.length === present.length && wanted.every((member) => present.includes(member))) return [];
-      return [{ ...range, owners: present.map((member) => places.get(member) ?? vacant) }];
+      return [{ ...range, owners: present.map((member) => indexes.get(member) ?? vacant) }];
     }),
   );
   const ringBefore = elastic.moving.length === 0 ? state.owners : elastic.ringBefore;
@@ -97,8 +97,8 @@ export function withRing(
  * @param next the topology with all other changes; the keyspace still has its old number of copies there
  * @throws RequestError KEYSPACE_RESIZING
  */
-export function resized(state: TopologyState, next: TopologyState, id: number, copies: Copies): TopologyState {
-  const { elastic = still, keyspaces } = next;
+export function startResizing(state: TopologyState, next: TopologyState, id: number, copies: Copies): TopologyState {
+  const { elastic = emptyElastic, keyspaces } = next;
   const replicas = countCopies(copies);
   const before = keyspaces.find((keyspace) => keyspace.id === id)?.replicas ?? replicas;
   const { resizing, ...rest } = withCentres(elastic, id, copies);
@@ -115,21 +115,21 @@ export function resized(state: TopologyState, next: TopologyState, id: number, c
     elastic: { ...rest, ...(lowered !== undefined && { resizing: lowered }) },
   });
   // If the copies to be given up were lost before, no range has to move, and the change is complete at once.
-  return settled(changed);
+  return finishResizing(changed);
 }
 
 /** Gives each keyspace whose copies are all in place the number of replicas that it was to get. */
-export function settled(state: TopologyState): TopologyState {
-  const { elastic = still, epoch, owners } = state;
+export function finishResizing(state: TopologyState): TopologyState {
+  const { elastic = emptyElastic, epoch, owners } = state;
   const { moving, resizing, ...rest } = elastic;
   const isMoving = (id: number): boolean => moving.some(({ keyspaceId }) => keyspaceId === id);
-  const most = new Set(owners).size;
+  const ownerCount = new Set(owners).size;
   const keyspaces = state.keyspaces.map((keyspace) => {
     if (isMoving(keyspace.id)) return keyspace;
     // The members that were to get the other copies may have left before they got them.
     const wanted = copiesWanted(state, keyspace);
     // A data centre gets its copies again once it has servers.
-    const replicas = centresOf(state, keyspace) === undefined ? Math.min(wanted, most) : wanted;
+    const replicas = centresOf(state, keyspace) === undefined ? Math.min(wanted, ownerCount) : wanted;
     return replicas === keyspace.replicas ? keyspace : { ...keyspace, replicas, since: epoch };
   });
   const unsettled = resizing && isMoving(resizing.keyspaceId) && { resizing };
@@ -145,10 +145,11 @@ export function* growRing(
   isReady: (member: string) => boolean = () => true,
 ): Steps<Pick<TopologyState, 'owners' | 'keyspaces'>> {
   const before = new Set(state.owners).size;
-  const after = Math.max(before, Math.min(stayingOwners(state, isReady).length, enough));
+  const after = Math.max(before, Math.min(stayingOwners(state, isReady).length, maxAutomaticCopies));
   // A cluster that began with one or two servers has too few copies: each server that comes brings one more, up to three.
   const keyspaces = state.keyspaces.map((keyspace) => {
-    const isSmall = keyspace.replicas === before && before < enough && centresOf(state, keyspace) === undefined;
+    const isSmall =
+      keyspace.replicas === before && before < maxAutomaticCopies && centresOf(state, keyspace) === undefined;
     return isSmall ? { ...keyspace, replicas: after } : keyspace;
   });
   return { owners: yield* ownersInSteps({ ...state, keyspaces }, isReady), keyspaces };

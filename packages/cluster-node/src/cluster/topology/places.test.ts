@@ -2,8 +2,8 @@ import { type MovingRange, type TopologyState, vacant } from '@kv/wire';
 import { describe, expect, it } from 'vitest';
 import { numberOfRange } from '../../base/range.ts';
 import { firstTopology } from './first-topology.ts';
-import { still } from './next-ring.ts';
-import { idOfVacant, isVacant, settledOthers } from './places.ts';
+import { emptyElastic } from './next-ring.ts';
+import { idOfVacant, isVacant, otherRingMembers } from './places.ts';
 import { RingTopology } from './ring-topology.ts';
 
 const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
@@ -21,14 +21,14 @@ const [keyspace, other] = first.keyspaces as [(typeof first.keyspaces)[0], (type
 /** The topology in which the copies of partition 5 of `default` lie there. */
 function moving(owners: readonly number[], step?: MovingRange['step']): TopologyState {
   const range = { partition: 5, keyspaceId: 1, owners, ...(step && { step }) };
-  return { ...first, epoch: 2, elastic: { ...still, moving: [range] } };
+  return { ...first, epoch: 2, elastic: { ...emptyElastic, moving: [range] } };
 }
 
 describe('places', () => {
   const ring = new RingTopology(first);
 
   it('are where the ring says, as long as nothing moves', () => {
-    expect(ring.owners(keyspace, 5)).toEqual(ring.goal(keyspace, 5));
+    expect(ring.owners(keyspace, 5)).toEqual(ring.targetOwners(keyspace, 5));
     expect(
       first.members
         .filter(({ id }) => ring.holds(id, keyspace, 5))
@@ -42,7 +42,7 @@ describe('places', () => {
     const step = { kind: 'relieve', phase: 'copying', since: 2, from: 0, to: 3 } as const;
     const topology = new RingTopology(moving([0, 1, 2], step), ring);
     expect(topology.owners(keyspace, 5)).toEqual([idOf(1), idOf(2), idOf(3)]);
-    expect(topology.goal(keyspace, 5)).toEqual(ring.goal(keyspace, 5));
+    expect(topology.targetOwners(keyspace, 5)).toEqual(ring.targetOwners(keyspace, 5));
     expect([1, 2, 3, 4, 5].map((n) => topology.holds(idOf(n), keyspace, 5))).toEqual([true, true, true, true, false]);
     expect(topology.fallbacks(keyspace, 5)).toEqual([idOf(5)]);
     expect(topology.moveOf({ partition: 5, keyspaceId: 1 })?.step).toEqual({ ...step, from: idOf(1), to: idOf(4) });
@@ -64,9 +64,9 @@ describe('places', () => {
 
   it('are what a member needs for its clock to count: many who came at once do not outvote the others', () => {
     const owners = first.owners.map((owner) => Math.min(owner, 1));
-    const state = { ...first, owners, elastic: still };
-    expect(settledOthers(state, idOf(4))).toEqual([idOf(1), idOf(2)]);
-    expect(settledOthers(first, idOf(4))).toEqual([1, 2, 3, 5].map(idOf));
+    const state = { ...first, owners, elastic: emptyElastic };
+    expect(otherRingMembers(state, idOf(4))).toEqual([idOf(1), idOf(2)]);
+    expect(otherRingMembers(first, idOf(4))).toEqual([1, 2, 3, 5].map(idOf));
   });
 
   it('are not vacant where somebody gave the members ids of zeros', () => {

@@ -2,20 +2,9 @@
  * Who has which copy while copies move. A range whose copies lie where the ring says has nothing here; of all others the topology
  * names the owners, one for each place, and what is being done about it.
  */
-import { type MoveStep, type MovingRange, type TopologyKeyspace, type TopologyState, vacant } from '@kv/wire';
+import { type MovingRange, type TopologyKeyspace, type TopologyState, vacant } from '@kv/wire';
 import { numberOfRange } from '../../base/range.ts';
-import type { RingTopology } from './ring-topology.ts';
-import type { Topology } from './topology.ts';
-
-export type PlacedTopology = Omit<RingTopology, 'changedSince'>;
-
-/** A {@link MovingRange} with members by their ids. */
-export interface PlacedRange {
-  readonly owners: readonly string[];
-  readonly step: PlacedStep | undefined;
-}
-
-type PlacedStep = Omit<MoveStep, 'from' | 'to'> & Readonly<Record<'from' | 'to', string | undefined>>;
+import type { PlacedRange, Topology } from './topology.ts';
 
 /** By the number of the range. */
 export function placedRanges({ elastic, members }: TopologyState): ReadonlyMap<number, PlacedRange> {
@@ -47,8 +36,8 @@ export function stayingOwners(
   { members, owners, elastic }: TopologyState,
   isReady: (member: string) => boolean = () => false,
 ): TopologyState['members'] {
-  const having = new Set(owners);
-  const isOwner = (id: string, index: number): boolean => having.has(index) || isReady(id);
+  const owning = new Set(owners);
+  const isOwner = (id: string, index: number): boolean => owning.has(index) || isReady(id);
   return members.filter(({ id }, index) => elastic?.leaving.includes(index) !== true && isOwner(id, index));
 }
 
@@ -59,11 +48,11 @@ export function copiesWanted({ elastic }: TopologyState, { id, replicas }: Topol
 }
 
 /** Drawn at random: people who write a topology by hand may give their members ids of zeros. */
-const vacantForm = '5d0c8e6b-4f27-4b93-a6d1-';
+const vacantPrefix = '5d0c8e6b-4f27-4b93-a6d1-';
 
 /** What stands for the owner in a place that nobody fills: a member that is down, and that no member has the id of. */
 export function idOfVacant(place: number): string {
-  return vacantForm + place.toString(16).padStart(12, '0');
+  return vacantPrefix + place.toString(16).padStart(12, '0');
 }
 
 /** Whether it was a member, and is none any more. */
@@ -73,12 +62,12 @@ export function isFormer(topology: Topology, id: string): boolean {
 }
 
 /** The other members whose clocks count. Many new members, which own nothing yet, must not outvote the rest. */
-export function settledOthers({ elastic, members, owners }: TopologyState, self: string): string[] {
-  const having = new Set(owners);
-  const isSettled = (index: number): boolean => elastic === undefined || having.has(index);
-  return members.flatMap(({ id }, index) => (id !== self && isSettled(index) ? [id] : []));
+export function otherRingMembers({ elastic, members, owners }: TopologyState, self: string): string[] {
+  const owning = new Set(owners);
+  const isOnRing = (index: number): boolean => elastic === undefined || owning.has(index);
+  return members.flatMap(({ id }, index) => (id !== self && isOnRing(index) ? [id] : []));
 }
 
 export function isVacant(member: string): boolean {
-  return member.startsWith(vacantForm);
+  return member.startsWith(vacantPrefix);
 }

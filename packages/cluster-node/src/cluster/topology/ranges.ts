@@ -2,8 +2,7 @@
 import type { TopologyKeyspace } from '@kv/wire';
 import { type KeyspaceKind, kindOf } from '../../base/keyspace-kind.ts';
 import type { Range } from '../../base/range.ts';
-import type { PlacedTopology } from './places.ts';
-import type { Topology } from './topology.ts';
+import type { PlacedTopology, Topology } from './topology.ts';
 
 /** Nobody, where there is no such keyspace any more. */
 export function ownersIn(topology: Topology, { partition, keyspaceId }: Range): readonly string[] {
@@ -17,18 +16,18 @@ export function kindIn(topology: Topology, { keyspaceId }: Range): KeyspaceKind 
 }
 
 /** Reads for repair and moves give way to requests, except during a handover: then the requests for the range wait for these reads. */
-export function mayGiveWay(topology: PlacedTopology, range: Range): boolean {
+export function mayRunInBackground(topology: PlacedTopology, range: Range): boolean {
   return topology.moveOf(range)?.step?.phase !== 'handing-over';
 }
 
 export function rangesIn(
   { state }: Topology,
-  isMeant: (keyspace: TopologyKeyspace, partition: number) => boolean = () => true,
+  matches: (keyspace: TopologyKeyspace, partition: number) => boolean = () => true,
 ): Range[] {
   const partitions = Array.from({ length: state.partitions }, (_, partition) => partition);
   return state.keyspaces.flatMap((keyspace) =>
     partitions
-      .filter((partition) => isMeant(keyspace, partition))
+      .filter((partition) => matches(keyspace, partition))
       .map((partition) => ({ partition, keyspaceId: keyspace.id })),
   );
 }

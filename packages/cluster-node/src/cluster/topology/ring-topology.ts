@@ -6,7 +6,8 @@ import { type Copies, type Ring, ringOf, type Share, shares, tokenOf } from '@kv
 import type { TopologyKeyspace, TopologyMember, TopologyState } from '@kv/wire';
 import { numberOfRange, type Range } from '../../base/range.ts';
 import { centresOf, copiesOf, countCopies, nameOfCopies } from './data-centres.ts';
-import { haveSameCopies, type PlacedRange, placedRanges, type PlacedTopology } from './places.ts';
+import { haveSameCopies, placedRanges } from './places.ts';
+import type { PlacedRange, PlacedTopology } from './topology.ts';
 
 /** What follows from the copies that there are to be. */
 interface Placement {
@@ -17,9 +18,8 @@ interface Placement {
   readonly shares: ReadonlyMap<string, Share>;
 }
 
-export class RingTopology {
+export class RingTopology implements PlacedTopology {
   readonly state: TopologyState;
-  /** Raised by one with every change. */
   readonly epoch: number;
   readonly #ring: Ring;
   readonly #members: ReadonlyMap<string, TopologyMember>;
@@ -28,7 +28,7 @@ export class RingTopology {
   /** By {@link nameOfCopies}. All epochs with this ring share it. */
   readonly #placements: Map<number | string, Placement>;
   /** Where copies are to lie, by the id of the keyspace. */
-  readonly #goals: ReadonlyMap<number, Placement>;
+  readonly #targets: ReadonlyMap<number, Placement>;
   readonly #placed: ReadonlyMap<number, PlacedRange>;
 
   /**
@@ -45,7 +45,7 @@ export class RingTopology {
     this.#keyspaces = new Map(keyspaces.map((keyspace) => [keyspace.name, keyspace]));
     this.#keyspacesById = new Map(keyspaces.map((keyspace) => [keyspace.id, keyspace]));
     this.#placements = known === undefined ? new Map<number | string, Placement>() : known.#placements;
-    this.#goals = new Map(keyspaces.map((each) => [each.id, this.#placementOf(copiesOf(state, each))]));
+    this.#targets = new Map(keyspaces.map((each) => [each.id, this.#placementOf(copiesOf(state, each))]));
     this.#placed = placedRanges(state);
   }
 
@@ -65,23 +65,23 @@ export class RingTopology {
     return this.#ring.partitionOf(tokenOf(key));
   }
 
-  /** The N distinct servers that hold the partition's keys and are asked for them, in the order of the preference list. */
   owners(keyspace: TopologyKeyspace, partition: number): readonly string[] {
-    return this.moveOf({ partition, keyspaceId: keyspace.id })?.owners ?? this.goal(keyspace, partition);
+    return this.moveOf({ partition, keyspaceId: keyspace.id })?.owners ?? this.targetOwners(keyspace, partition);
   }
 
-  /** The members that own the partition on the ring. While copies move, the present {@link owners} may be others. */
+  targetOwners(keyspace: TopologyKeyspace, partition: number): readonly string[] {
+    return this.#targets.get(keyspace.id)?.owners[partition] ?? [];
+  }
+
   goal(keyspace: TopologyKeyspace, partition: number): readonly string[] {
-    return this.#goals.get(keyspace.id)?.owners[partition] ?? [];
+    return this.targetOwners(keyspace, partition);
   }
 
-  /** Whether the member must have a copy on its disk: it owns the range, takes it over, or has not given it up for good yet. */
   holds(member: string, keyspace: TopologyKeyspace, partition: number): boolean {
     const { step } = this.moveOf({ partition, keyspaceId: keyspace.id }) ?? {};
     return step?.from === member || step?.to === member || this.owners(keyspace, partition).includes(member);
   }
 
-  /** The move of a range; `undefined`: its copies are where they belong. */
   moveOf(range: Range): PlacedRange | undefined {
     return this.#placed.size === 0 ? undefined : this.#placed.get(numberOfRange(range));
   }
@@ -90,9 +90,9 @@ export class RingTopology {
   changedSince(before: RingTopology): ReadonlySet<number> {
     const moving = [...before.#placed.keys(), ...this.#placed.keys()];
     const changed = new Set(moving.filter((each) => !haveSameCopies(before.#placed.get(each), this.#placed.get(each))));
-    for (const keyspaceId of new Set([...before.#goals.keys(), ...this.#goals.keys()])) {
+    for (const keyspaceId of new Set([...before.#targets.keys(), ...this.#targets.keys()])) {
       // All epochs with the same ring share what follows from it.
-      if (before.#goals.get(keyspaceId) === this.#goals.get(keyspaceId)) continue;
+      if (before.#targets.get(keyspaceId) === this.#targets.get(keyspaceId)) continue;
       for (let partition = 0; partition < this.state.partitions; partition += 1) {
         changed.add(numberOfRange({ partition, keyspaceId }));
       }
@@ -100,21 +100,16 @@ export class RingTopology {
     return changed;
   }
 
-  /**
-   * All other members, in the order in which they stand in for owners that are down (Dynamo §4.6). While copies move, a member that has a
-   * copy or is getting one is not among them.
-   */
   fallbacks(keyspace: TopologyKeyspace, partition: number): readonly string[] {
-    const placement = this.#goals.get(keyspace.id);
+    const placement = this.#targets.get(keyspace.id);
     if (placement === undefined) return [];
     const lists = this.#ring.preferenceLists(placement.copies);
     const fallbacks = (placement.fallbacks[partition] ??= [...lists.fallbacks(partition)].map(({ id }) => id));
     if (this.moveOf({ partition, keyspaceId: keyspace.id }) === undefined) return fallbacks;
-    const others = [...this.goal(keyspace, partition), ...fallbacks];
+    const others = [...this.targetOwners(keyspace, partition), ...fallbacks];
     return others.filter((member) => !this.holds(member, keyspace, partition));
   }
 
-  /** Of one member: its part of all stored copies, 0 to 1, and how many copies of partitions it holds. */
   shareOf(id: string, keyspace: TopologyKeyspace): { readonly share: number; readonly copies: number } {
     const placement = this.#placementOf(centresOf(this.state, keyspace) ?? keyspace.replicas);
     const { copyShare = 0, copies = 0 } = placement.shares.get(id) ?? {};
@@ -131,10 +126,10 @@ export class RingTopology {
 
 /** Whether the same members own the same partitions, and copies spread over them alike. */
 function haveSameRing(a: TopologyState, b: TopologyState): boolean {
-  const placesIn = ({ partitions, members }: TopologyState): string =>
+  const layoutOf = ({ partitions, members }: TopologyState): string =>
     JSON.stringify([partitions, ...members.map(({ id, weight, rack, dataCentre }) => [id, weight, rack, dataCentre])]);
   const isSameTable = a.owners === b.owners || a.owners.every((owner, partition) => owner === b.owners[partition]);
-  return isSameTable && placesIn(a) === placesIn(b);
+  return isSameTable && layoutOf(a) === layoutOf(b);
 }
 
 function placementIn(ring: Ring, copies: Copies): Placement {

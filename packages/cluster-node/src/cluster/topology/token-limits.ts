@@ -4,7 +4,7 @@ import { type AccessEntry, bytesOfAccess, WireError } from '@kv/wire';
 export const maxTokens = 256;
 
 /** One sentence, if the format cannot hold them. */
-export function accessFaults(access: readonly AccessEntry[]): string[] {
+export function accessProblems(access: readonly AccessEntry[]): string[] {
   try {
     bytesOfAccess(access.slice(0, maxTokens));
     return [];

@@ -1,8 +1,8 @@
 /** The topology as an operator writes it down: the members, the partitions and the keyspaces of a cluster. */
 import type { AccessEntry } from '@kv/wire';
 import { ClusterNodeError } from '../../base/errors.ts';
-import { keyspaceFaults, type NamedKeyspace } from './keyspace-settings.ts';
-import { accessFaults } from './token-limits.ts';
+import { keyspaceProblems, type NamedKeyspace } from './keyspace-settings.ts';
+import { accessProblems } from './token-limits.ts';
 
 export interface MemberConfig {
   /** The member's identity for ever: a UUID. */
@@ -48,36 +48,37 @@ export function nextName(members: readonly { readonly name: string }[]): string 
 
 /** @throws ClusterNodeError INVALID_TOPOLOGY naming every fault at once */
 export function checkTopologyConfig(config: TopologyConfig): void {
-  const faults = [...clusterFaults(config), ...config.members.flatMap(memberFaults)];
-  faults.push(...config.keyspaces.flatMap((keyspace) => keyspaceFaults(keyspace, config.members)));
-  faults.push(...accessFaults(config.access ?? []));
+  const problems = [...clusterProblems(config), ...config.members.flatMap(memberProblems)];
+  problems.push(...config.keyspaces.flatMap((keyspace) => keyspaceProblems(keyspace, config.members)));
+  problems.push(...accessProblems(config.access ?? []));
   for (const [what, values] of uniqueFields(config)) {
-    for (const value of duplicates(values)) faults.push(`two ${what}: ${value}`);
+    for (const value of duplicates(values)) problems.push(`two ${what}: ${value}`);
   }
-  if (faults.length > 0)
-    throw new ClusterNodeError('INVALID_TOPOLOGY', `the topology is not valid: ${faults.join('; ')}`);
+  if (problems.length > 0)
+    throw new ClusterNodeError('INVALID_TOPOLOGY', `the topology is not valid: ${problems.join('; ')}`);
 }
 
-function clusterFaults({ clusterId, partitions, members, keyspaces }: TopologyConfig): string[] {
-  const faults: string[] = [];
-  if (!uuidForm.test(clusterId)) faults.push(`clusterId must be a lowercase UUID, got ${clusterId}`);
+function clusterProblems({ clusterId, partitions, members, keyspaces }: TopologyConfig): string[] {
+  const problems: string[] = [];
+  if (!uuidForm.test(clusterId)) problems.push(`clusterId must be a lowercase UUID, got ${clusterId}`);
   const powerOfTwo =
     Number.isInteger(partitions) && partitions >= 8 && partitions <= 65_536 && (partitions & (partitions - 1)) === 0;
-  if (!powerOfTwo) faults.push(`partitions must be a power of two from 8 to 65536, got ${partitions}`);
+  if (!powerOfTwo) problems.push(`partitions must be a power of two from 8 to 65536, got ${partitions}`);
   if (members.length < 1 || members.length > 1024)
-    faults.push(`a cluster has 1 to 1024 members, got ${members.length}`);
-  if (keyspaces.length < 1) faults.push('a cluster has at least one keyspace, got none');
-  return faults;
+    problems.push(`a cluster has 1 to 1024 members, got ${members.length}`);
+  if (keyspaces.length < 1) problems.push('a cluster has at least one keyspace, got none');
+  return problems;
 }
 
-function memberFaults({ id, name, address, weight = 1 }: MemberConfig): string[] {
-  const faults: string[] = [];
-  if (!uuidForm.test(id)) faults.push(`a member's id must be a lowercase UUID, got ${id}`);
+function memberProblems({ id, name, address, weight = 1 }: MemberConfig): string[] {
+  const problems: string[] = [];
+  if (!uuidForm.test(id)) problems.push(`a member's id must be a lowercase UUID, got ${id}`);
   if (!memberNameForm.test(name))
-    faults.push(`a member's name must match ${memberNameForm.source}, got ${JSON.stringify(name)}`);
-  if (!addressForm.test(address)) faults.push(`a member's address must be host:port, got ${JSON.stringify(address)}`);
-  if (!(weight > 0 && weight <= 1000)) faults.push(`a member's weight must be above 0 and at most 1000, got ${weight}`);
-  return faults;
+    problems.push(`a member's name must match ${memberNameForm.source}, got ${JSON.stringify(name)}`);
+  if (!addressForm.test(address)) problems.push(`a member's address must be host:port, got ${JSON.stringify(address)}`);
+  if (!(weight > 0 && weight <= 1000))
+    problems.push(`a member's weight must be above 0 and at most 1000, got ${weight}`);
+  return problems;
 }
 
 function uniqueFields({ members, keyspaces }: TopologyConfig): [string, (string | number)[]][] {

@@ -1,7 +1,7 @@
 import { decodeTopologyRecord, encodeTopologyRecord, type TopologyState } from '@kv/wire';
 import { expect, it, vi } from 'vitest';
 import { firstTopology } from './first-topology.ts';
-import { still } from './next-ring.ts';
+import { emptyElastic } from './next-ring.ts';
 import { TopologyStore } from './topology-store.ts';
 
 const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
@@ -13,7 +13,7 @@ const first = firstTopology({
 });
 
 it('a topology has the same fields in the same order, whether it was configured, changed or told', () => {
-  const changed: TopologyState = { ...first, epoch: 2, elastic: still };
+  const changed: TopologyState = { ...first, epoch: 2, elastic: emptyElastic };
   const told = decodeTopologyRecord(encodeTopologyRecord(changed));
   const fields = [first, changed, told, { type: 'topology', ...told }].map((state) => {
     const { current } = new TopologyStore({} as never, state);

@@ -14,9 +14,9 @@ import {
 import type { Uses } from '../../base/basics.ts';
 import { deleteRanges } from '../../base/range.ts';
 import { firstTopology } from './first-topology.ts';
-import type { PlacedTopology } from './places.ts';
 import { RingTopology } from './ring-topology.ts';
 import type { TopologyConfig } from './topology-config.ts';
+import type { PlacedTopology } from './topology.ts';
 
 const topologyKey = systemKey('topology');
 
@@ -33,13 +33,13 @@ export class TopologyStore {
   readonly #parts: TopologyStoreParts;
   #current: RingTopology;
   /** What belongs to it and the disk had no room for; `undefined`: the current topology is stored, with all that it erases. */
-  #owed: BatchOperation[] | undefined;
+  #pending: BatchOperation[] | undefined;
   #storedEpoch: number;
 
   /** `state`: as it is stored. */
   constructor(parts: TopologyStoreParts, state: TopologyState) {
     this.#parts = parts;
-    this.#current = new RingTopology(inOneShape(state));
+    this.#current = new RingTopology(withFixedShape(state));
     this.#storedEpoch = state.epoch;
   }
 
@@ -55,8 +55,8 @@ export class TopologyStore {
   adopt(state: TopologyState): void {
     const before = this.#current;
     if (state.clusterId !== before.state.clusterId || state.epoch <= before.epoch) return;
-    this.#current = new RingTopology(inOneShape(state), before);
-    this.#store([...(this.#owed ?? []), ...this.#erasedSince(before)]);
+    this.#current = new RingTopology(withFixedShape(state), before);
+    this.#store([...(this.#pending ?? []), ...this.#erasedSince(before)]);
     this.onChange?.(this.#current, this.#current.changedSince(before));
   }
 
@@ -70,7 +70,7 @@ export class TopologyStore {
   }
 
   /** Returns the write that stores the topology. The healer repeats it before it removes damaged data, which may include the topology. */
-  restated(): BatchOperation[] {
+  ownRecords(): BatchOperation[] {
     return [{ type: 'put', key: topologyKey, value: encodeTopologyRecord(this.#current.state), makesRoom: true }];
   }
 
@@ -89,17 +89,17 @@ export class TopologyStore {
 
   /** Tries again what the disk had no room for. */
   tick(): void {
-    if (this.#owed !== undefined) this.#store(this.#owed);
+    if (this.#pending !== undefined) this.#store(this.#pending);
   }
 
   /** Always the newest topology: one that the disk had no room for must not come behind a later one that it had. */
   #store(more: BatchOperation[]): void {
-    this.#owed = undefined;
+    this.#pending = undefined;
     const { epoch } = this.#current;
     const stored = (): number => (this.#storedEpoch = Math.max(this.#storedEpoch, epoch));
-    this.written = this.#parts.engine.batch([...this.restated(), ...more]).then(stored, (error: unknown) => {
-      if (isShortage(error)) this.#owed = [...(this.#owed ?? []), ...more];
-      else this.#parts.failures.ofWrite(error);
+    this.written = this.#parts.engine.batch([...this.ownRecords(), ...more]).then(stored, (error: unknown) => {
+      if (isShortage(error)) this.#pending = [...(this.#pending ?? []), ...more];
+      else this.#parts.failures.writeFailed(error);
     });
   }
 }
@@ -108,7 +108,7 @@ export class TopologyStore {
  * With all fields, in one order, whoever made it: V8 compiles the code of requests for the shapes of what they read, and throws it away
  * when an epoch has another one.
  */
-function inOneShape(state: TopologyState): Required<TopologyState> {
+function withFixedShape(state: TopologyState): Required<TopologyState> {
   const { epoch, clusterId, partitions, members, owners, nextKeyspaceId, voters, changes, access, elastic } = state;
   const keyspaces = state.keyspaces.map((keyspace): Required<TopologyKeyspace> => {
     const { id, name, replicas, mode, conflict, sloppy, readLevel, writeLevel, ttlMs, compressed, since } = keyspace;
@@ -118,7 +118,7 @@ function inOneShape(state: TopologyState): Required<TopologyState> {
 }
 
 /** Returns the stored topology. If there is none, it stores the first topology that the member was given. */
-export async function recallTopology(
+export async function loadTopology(
   engine: StorageEngine,
   origin: TopologyConfig | TopologyState,
 ): Promise<TopologyState> {

@@ -5,7 +5,7 @@ import { VirtualTime } from '../../testing/virtual-time.ts';
 import type { PeerRequest } from '../calls/peer-requests.ts';
 import { TopologyChanger, type TopologyChangerParts } from '../consensus/topology-changer.ts';
 import { firstTopology } from './first-topology.ts';
-import { still } from './next-ring.ts';
+import { emptyElastic } from './next-ring.ts';
 import { votersFor, votersOf } from './voters.ts';
 
 const members = Array.from({ length: 6 }, (_, index) => ({
@@ -71,7 +71,7 @@ class Run {
     const voters = [...ids].sort(() => this.#random() - 0.5).slice(0, count);
     const next = (current: TopologyState): TopologyState => {
       if (changesIn(current).includes(name)) return current;
-      const elastic = { ...still, former: [...changesIn(current), name] };
+      const elastic = { ...emptyElastic, former: [...changesIn(current), name] };
       return { ...current, epoch: current.epoch + 1, elastic, ...(count > 0 && { voters }) };
     };
     const changer = this.#some(this.#changers);
@@ -160,7 +160,7 @@ describe('the voters that there should be', () => {
   const state = { ...first, owners: [0, 1, 2, 3], voters: ids.slice(0, 3) };
   const leaving = (...indexes: number[]): TopologyState => ({
     ...state,
-    elastic: { ...still, leaving: indexes },
+    elastic: { ...emptyElastic, leaving: indexes },
   });
   const all = (): boolean => true;
 

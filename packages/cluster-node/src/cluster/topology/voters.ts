@@ -1,7 +1,7 @@
 /** The voters: 1, 3 or 5 members that decide about the next epoch. Voters before and after agree on an epoch that changes them. */
 import type { TopologyMember, TopologyState } from '@kv/wire';
 import { dataCentreOf, largestShare, rackOf } from './failure-domains.ts';
-import { still } from './next-ring.ts';
+import { emptyElastic } from './next-ring.ts';
 import { stayingOwners } from './places.ts';
 
 /** More of them would make no decision safer, and every decision slower. */
@@ -20,19 +20,19 @@ export function votersOf({ voters, elastic }: TopologyState): VoterSets {
 
 /** Whether a majority of each of the first is one of each of the second too. */
 export function covers(asked: VoterSets, needed: VoterSets): boolean {
-  return needed.every((set) => asked.some((other) => isSame(set, other)));
+  return needed.every((set) => asked.some((other) => isSameSet(set, other)));
 }
 
-export function isSame(a: readonly string[], b: readonly string[]): boolean {
+export function isSameSet(a: readonly string[], b: readonly string[]): boolean {
   return a.length === b.length && a.every((voter) => b.includes(voter));
 }
 
 /** `next` follows `current`: it names the voters before where it changes them, and only there. */
 export function withVotersBefore(current: TopologyState, next: TopologyState): TopologyState {
   const { elastic } = next;
-  const votersBefore = isSame(current.voters, next.voters) ? [] : current.voters;
+  const votersBefore = isSameSet(current.voters, next.voters) ? [] : current.voters;
   if (votersBefore.length === 0 && (elastic?.votersBefore ?? []).length === 0) return next;
-  return { ...next, elastic: { ...(elastic ?? still), votersBefore } };
+  return { ...next, elastic: { ...(elastic ?? emptyElastic), votersBefore } };
 }
 
 /**
@@ -88,7 +88,7 @@ function lowestBy<T>(items: readonly T[], costOf: (item: T) => readonly number[]
 
 /** The next epoch, with the voters that there should be; the same state if these are the voters already, or while copies move. */
 export function withVotersFor(state: TopologyState, isAlive: (member: string) => boolean): TopologyState {
-  const voters = (state.elastic ?? still).moving.length > 0 ? state.voters : votersFor(state, isAlive);
+  const voters = (state.elastic ?? emptyElastic).moving.length > 0 ? state.voters : votersFor(state, isAlive);
   return voters === state.voters ? state : { ...state, epoch: state.epoch + 1, voters };
 }
 

@@ -97,7 +97,7 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
     const message = { type: 'replica-read', partition, key, want: 'value' } as const;
     const others: OthersHold = { newest: undefined, isWhole: true };
     const ask = async (to: string): Promise<void> => {
-      const answer = await this.dependencies.peers.answerOf({ to, keyspaceId, epoch: plan.epoch, message, deadline });
+      const answer = await this.dependencies.peers.call({ to, keyspaceId, epoch: plan.epoch, message, deadline });
       if (answer.type === 'error') others.isWhole = false;
       if (answer.type === 'error' || machine !== this.machine) return;
       const held = heldIn(answer);

@@ -83,7 +83,7 @@ export class PlainWrite extends RequestDriver<WriteEffect, PutResult> {
   /** Sends the write to owners in one data centre: one of them gets it, and hands it on to the others. */
   protected sendTogether(owners: readonly string[]): void {
     const inquiries = owners.map((owner) => new ReplicaCall(this, owner, this.#message));
-    this.dependencies.peers.askTogether(inquiries, this.#message);
+    this.dependencies.peers.askViaRelay(inquiries, this.#message);
   }
 
   /** Carries out what is to be sent to other data centres. @returns the other effects */

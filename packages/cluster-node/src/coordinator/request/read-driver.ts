@@ -101,7 +101,7 @@ export abstract class ReadDriver<
       return;
     }
     if (isInBudget) hedges.giveBack();
-    this.#standInAt = now + options.standInAfterMs;
+    this.#standInAt = now + options.hedgeAfterMs;
   }
 
   /** As long as one answer of a hundred takes of the slowest that is waited for. */
@@ -109,8 +109,8 @@ export abstract class ReadDriver<
     const { latencies, options } = this.dependencies;
     let patienceMs = minPatienceMs;
     for (const { to } of this.#awaited) {
-      patienceMs = Math.max(patienceMs, latencies.percentileMs(to) ?? options.standInAfterMs);
+      patienceMs = Math.max(patienceMs, latencies.percentileMs(to) ?? options.hedgeAfterMs);
     }
-    return Math.min(patienceMs, options.standInAfterMs);
+    return Math.min(patienceMs, options.hedgeAfterMs);
   }
 }

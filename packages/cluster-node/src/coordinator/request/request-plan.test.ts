@@ -6,8 +6,8 @@ import { afterEach, describe, expect, it } from 'vitest';
 import type { MemberState } from '../../base/member-state.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
-import type { PlacedTopology } from '../../cluster/topology/places.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 import { nearestFirst, PartitionPlans } from './request-plan.ts';
@@ -69,7 +69,7 @@ describe('the plan of a partition', () => {
 
 it('a member that takes a range over is asked last, even if it is the coordinator', () => {
   const clock = { monotonicMs: () => 0, wallMs: () => 0 };
-  const membership = { doubtsAbout: () => 0 } as unknown as Membership;
+  const membership = { suspicionOf: () => 0 } as unknown as Membership;
   const nearness = { self: 'new', clock, membership, latencies: new LatencyTracker() };
   const orderOf = (plan: { replicas: string[]; receiver?: string }) => {
     nearestFirst(plan, nearness);

@@ -11,9 +11,8 @@ import type { RecordKey } from '../../base/range.ts';
 import type { RequestOptions } from '../../base/requests.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
-import { awayFrom, centresOf, ownersIn } from '../../cluster/topology/data-centres.ts';
-import type { PlacedTopology } from '../../cluster/topology/places.ts';
-import type { Topology } from '../../cluster/topology/topology.ts';
+import { centresOf, groupByRemoteCentre, ownersInDataCentre } from '../../cluster/topology/data-centres.ts';
+import type { PlacedTopology, Topology } from '../../cluster/topology/topology.ts';
 import { checkKey, checkMode, checkQuorum, refuseQuorum } from './request-checks.ts';
 
 /** The plan that all requests for a partition share. */
@@ -174,13 +173,15 @@ export class PartitionPlans {
     const topology = this.#parts.topology();
     const isThere = (member: string): boolean => centre === undefined || topology.member(member)?.dataCentre === centre;
     const replicas =
-      centre === undefined ? topology.owners(keyspace, partition) : ownersIn(centre, topology, keyspace, partition);
+      centre === undefined
+        ? topology.owners(keyspace, partition)
+        : ownersInDataCentre(centre, topology, keyspace, partition);
     const { epoch } = topology;
     const { phase, to } = topology.moveOf({ partition, keyspaceId: keyspace.id })?.step ?? {};
     const receiver = phase === 'handing-over' ? to : undefined;
     const down = replicas.filter((owner) => membership.stateOf(owner) === 'down');
     // Members of version 0.1.0 do not pass writes on. A cluster whose topology has the field `elastic` has none of them.
-    const away = topology.state.elastic && awayFrom(this.home, topology, replicas);
+    const away = topology.state.elastic && groupByRemoteCentre(this.home, topology, replicas);
     const others = topology.fallbacks(keyspace, partition).filter(isThere);
     const inState = (...states: string[]): string[] =>
       others.filter((member) => states.includes(membership.stateOf(member)));
@@ -236,7 +237,7 @@ export function nearestFirst(
   for (const replica of plan.replicas) {
     let distance = Number.POSITIVE_INFINITY;
     if (replica !== plan.receiver) {
-      distance = replica === self ? -1 : membership.doubtsAbout(replica) * doubtMs + latencies.usualMs(replica, now);
+      distance = replica === self ? -1 : membership.suspicionOf(replica) * doubtMs + latencies.usualMs(replica, now);
     }
     let place = replicas.length;
     for (; place > 0 && (distances[place - 1] ?? 0) > distance; place -= 1) {

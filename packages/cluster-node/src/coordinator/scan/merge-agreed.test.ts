@@ -3,7 +3,7 @@ import { encodeAcceptorKey, encodeRegisterMeta, type ReplicaScanReply, type Scan
 import { expect, it } from 'vitest';
 import fc from 'fast-check';
 import { recordsIn } from '../../replica/ranges/range-records.ts';
-import { OmittedKeys } from '../../replica/scan/left-out.ts';
+import { OmittedKeys } from '../../replica/scan/omitted-keys.ts';
 import { mergeAgreed } from './merge-answers.ts';
 
 const records = recordsIn({ mode: 'strong' });
@@ -32,7 +32,7 @@ function answerOf(holds: Held, sends: number): ReplicaScanReply {
     if (counter === 0) continue;
     const version = { ms: counter, counter: 0, actor: '0'.repeat(32) };
     const meta = encodeRegisterMeta({ version, accepted: { counter, proposer: 'a' }, deleted: counter % 2 === 1 });
-    if (leftOut.passes(storageKey(key), meta)) continue;
+    if (leftOut.omits(storageKey(key), meta)) continue;
     entries.push({ key: new TextEncoder().encode(key), meta });
     if (entries.length === sends) return answer(true);
   }

@@ -5,7 +5,7 @@
  */
 import { compareKeys } from '@kv/anti-entropy';
 import { acceptedKindIn, compareMetas, type ReplicaScanReply, type ScannedEntry } from '@kv/wire';
-import { digestBytes } from '../../replica/scan/left-out.ts';
+import { digestBytes } from '../../replica/scan/omitted-keys.ts';
 import { earliest } from '../../replica/scan/scan-range.ts';
 
 export interface MergedEntry extends ScannedEntry {

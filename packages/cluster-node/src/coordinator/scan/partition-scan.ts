@@ -7,7 +7,7 @@ import type { Range } from '../../base/range.ts';
 import { isDeletion, isExpired } from '../../base/record.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
-import type { PlacedTopology } from '../../cluster/topology/places.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { type RangeRecords, recordsIn } from '../../replica/ranges/range-records.ts';
 import type { Watermarks } from '../../replica/ranges/watermarks.ts';
 import { isWithin } from '../../replica/scan/scan-range.ts';

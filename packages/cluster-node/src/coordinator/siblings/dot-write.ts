@@ -28,7 +28,7 @@ import type { Answer, ReplicaCall, RequestContext } from '../request/request-dri
 import type { RequestPlan } from '../request/request-plan.ts';
 import { livingIn, rawBytes } from './stored-set.ts';
 
-export const dotRequirements: Requirements = { ...atOwner, kinds: ['siblings'], needsWhole: true };
+export const dotRequirements: Requirements = { ...atOwner, kinds: ['siblings'], needsIntact: true };
 
 export function writeWithDot(
   dependencies: CoordinatorDependencies,

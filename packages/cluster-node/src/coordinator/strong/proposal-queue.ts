@@ -24,7 +24,7 @@ import {
 } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import { nameOfKey } from '../../base/range.ts';
-import { RoundTimer } from '../../cluster/clocks/pace.ts';
+import { RoundTimer } from '../../cluster/clocks/round-timer.ts';
 import { type AskVoter, driveRegister } from '../../cluster/consensus/register-driver.ts';
 import { isStalePlan } from '../request/request-driver.ts';
 import type { RequestPlan } from '../request/request-plan.ts';
@@ -211,7 +211,7 @@ export class ProposalQueue {
           }
           agreed += 1;
           // A late answer to an attempt that is over does not tell how long rounds take.
-          if (agreed === needed && round.receipt === receipt) this.#pace.took(now - askedAt);
+          if (agreed === needed && round.receipt === receipt) this.#pace.record(now - askedAt);
           const isPromise = reply.outcome === 'promised';
           const answer = isPromise ? 'held' : 'applied';
           const value = isPromise ? reply.accepted?.value : proposed;

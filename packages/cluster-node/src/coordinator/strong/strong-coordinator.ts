@@ -13,7 +13,7 @@ import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { BallotSource } from '../../cluster/clocks/ballot-source.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { StampSource } from '../../cluster/clocks/stamp-source.ts';
-import type { PlacedTopology } from '../../cluster/topology/places.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { StoredReadResult } from '../eventual/plain-read.ts';
 import type { ReadDriverDependencies } from '../request/dependencies.ts';
 import type { RequestContext } from '../request/request-driver.ts';

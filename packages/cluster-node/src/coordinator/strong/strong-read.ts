@@ -32,7 +32,7 @@ export class StrongRead extends ReadDriver<Effect, RegisterAnswer, StrongDepende
     this.#ledger = new RequestLedger(this.plan, now);
     this.#told.clear();
     // If the owners that answer disagree, a round must follow. So a silent owner gets at most half of the time that is left.
-    this.lateAt = now + Math.min(this.dependencies.options.standInAfterMs, (this.requestContext.deadline - now) / 2);
+    this.lateAt = now + Math.min(this.dependencies.options.hedgeAfterMs, (this.requestContext.deadline - now) / 2);
     return this.machine.start();
   }
 

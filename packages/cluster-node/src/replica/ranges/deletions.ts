@@ -5,7 +5,7 @@ export class Deletions {
   /** By number of the range. The ranges are kept as objects, because the purger goes through all of them in every tick. */
   readonly #ranges = new Map<number, Range>();
 
-  get areSome(): boolean {
+  get hasAny(): boolean {
     return this.#ranges.size > 0;
   }
 
@@ -23,7 +23,7 @@ export class Deletions {
   }
 
   /** Forgets ranges of which this member has no copy. */
-  follow(hasCopy: (range: Range) => boolean): void {
+  retain(hasCopy: (range: Range) => boolean): void {
     for (const range of this.ranges) if (!hasCopy(range)) this.forget(range);
   }
 

@@ -13,7 +13,7 @@ import {
   takingRecords,
 } from '@kv/wire';
 import { deleteRanges, numberOfRange, type Range, rangeNumbered } from '../../base/range.ts';
-import type { PlacedTopology } from '../../cluster/topology/places.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 
 export class IncomingRanges {
   readonly #engine: StorageEngine;
@@ -73,7 +73,7 @@ export class IncomingRanges {
   begin(range: Range, since: number): BatchOperation[] {
     const record: TakingRecord = { since, state: 'copying' };
     this.#records.set(numberOfRange(range), record);
-    return [...deleteRanges(copyRanges(range.partition, range.keyspaceId)), recording(range, record)];
+    return [...deleteRanges(copyRanges(range.partition, range.keyspaceId)), putRecord(range, record)];
   }
 
   /** Records how far the step of the epoch `since` has come. Resolves when this is durable; to false if the step is over, or began anew. */
@@ -83,7 +83,7 @@ export class IncomingRanges {
     if (before?.since !== record.since) return false;
     this.#noting.add(number);
     try {
-      await this.#engine.batch([recording(range, record)]);
+      await this.#engine.batch([putRecord(range, record)]);
     } finally {
       this.#noting.delete(number);
     }
@@ -102,12 +102,17 @@ export class IncomingRanges {
   }
 
   /** As they are, to be written anew: what is stored of them is about to go. */
+  ownRecords(): BatchOperation[] {
+    return Array.from(this.#records, ([number, record]) => putRecord(rangeNumbered(number), record));
+  }
+
+  /** @deprecated Use {@link ownRecords}. */
   restated(): BatchOperation[] {
-    return Array.from(this.#records, ([number, record]) => recording(rangeNumbered(number), record));
+    return this.ownRecords();
   }
 }
 
-function recording({ partition, keyspaceId }: Range, record: TakingRecord): BatchOperation {
+function putRecord({ partition, keyspaceId }: Range, record: TakingRecord): BatchOperation {
   return {
     type: 'put',
     key: encodeTakingKey(partition, keyspaceId),

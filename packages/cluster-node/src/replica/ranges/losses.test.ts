@@ -1,7 +1,7 @@
 import { dataRange, takingRecords, type TopologyState } from '@kv/wire';
 import { describe, expect, it } from 'vitest';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
-import { still } from '../../cluster/topology/next-ring.ts';
+import { emptyElastic } from '../../cluster/topology/next-ring.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import { lostRecordsIn } from './losses.ts';
 
@@ -17,7 +17,7 @@ const first = firstTopology({
 function moving(phase: 'copying' | 'handing-over'): TopologyState {
   const step = { kind: 'relieve', phase, since: 2, from: 0, to: 3 } as const;
   const range = { partition: 5, keyspaceId: 1, owners: phase === 'copying' ? [0, 1, 2] : [3, 1, 2], step };
-  return { ...first, epoch: 2, elastic: { ...still, moving: [range] } };
+  return { ...first, epoch: 2, elastic: { ...emptyElastic, moving: [range] } };
 }
 
 describe('what was lost', () => {

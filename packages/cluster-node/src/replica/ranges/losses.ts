@@ -25,9 +25,8 @@ import {
   takingRecords,
 } from '@kv/wire';
 import { nameOfRange, type Range, rangeNamed, type RecordKey } from '../../base/range.ts';
-import type { PlacedTopology } from '../../cluster/topology/places.ts';
 import { rangesIn } from '../../cluster/topology/ranges.ts';
-import type { Topology } from '../../cluster/topology/topology.ts';
+import type { PlacedTopology, Topology } from '../../cluster/topology/topology.ts';
 
 /** Some of the storage keys of a range. */
 interface LostKeys {
@@ -64,10 +63,10 @@ export class Losses {
     return (this.#ranges.size === 0 ? undefined : this.#ranges.get(nameOfRange(range))) ?? none;
   }
 
-  covers(place: RecordKey): boolean {
-    const lost = this.of(place);
+  covers(recordKey: RecordKey): boolean {
+    const lost = this.of(recordKey);
     if (lost.length === 0) return false;
-    const { partition, keyspaceId, key } = place;
+    const { partition, keyspaceId, key } = recordKey;
     const stored = [encodeDataKey(partition, keyspaceId, key), encodeAcceptorKey(partition, keyspaceId, key)];
     return stored.some((each) => lost.some(({ gte, lt }) => compareKeys(gte, each) <= 0 && compareKeys(each, lt) < 0));
   }
@@ -81,13 +80,13 @@ export class Losses {
    * They are lost from the call on; resolves once no restart forgets it, nor what is to be written beside it. Writes down all
    * losses anew.
    */
-  async add(keys: readonly LostKeys[], beside: readonly BatchOperation[]): Promise<void> {
-    for (const { range, keys: lost } of keys) this.#ranges.set(nameOfRange(range), joined([...this.of(range), lost]));
+  async add(keys: readonly LostKeys[], alongside: readonly BatchOperation[]): Promise<void> {
+    for (const { range, keys: lost } of keys) this.#ranges.set(nameOfRange(range), merged([...this.of(range), lost]));
     const records = Array.from(this.#ranges, ([name, lost]): BatchOperation => {
       const { partition, keyspaceId } = rangeNamed(name);
       return { type: 'put', key: encodeLossKey(partition, keyspaceId), value: encodeLossRecord({ lost }) };
     });
-    await this.#engine.batch([...records, ...beside]);
+    await this.#engine.batch([...records, ...alongside]);
   }
 
   /** All of the range has come back. Holds once it resolves. */
@@ -109,7 +108,7 @@ export class Losses {
 }
 
 /** In order, and none beside or over another; where there are too many, what lies between them counts as lost too. */
-function joined(ranges: readonly KeyRange[]): readonly KeyRange[] {
+function merged(ranges: readonly KeyRange[]): readonly KeyRange[] {
   const sorted = [...ranges].sort((a, b) => compareKeys(a.gte, b.gte));
   const result: KeyRange[] = [];
   for (const each of sorted) {
@@ -120,7 +119,7 @@ function joined(ranges: readonly KeyRange[]): readonly KeyRange[] {
   return result.length <= maxLostRanges ? result : [result.reduce(({ gte }, { lt }) => ({ gte, lt }))];
 }
 
-interface WhatWasLost {
+interface LostData {
   /** Lost keys of ranges of which this member has a copy, or is getting one. */
   readonly records: readonly LostKeys[];
   /** Ranges for which hints may be lost. */
@@ -130,7 +129,7 @@ interface WhatWasLost {
 }
 
 /** Finds out to which records, hints and other data the unreadable storage keys belong. */
-export function lostRecordsIn(lost: readonly EngineRange[], self: string, topology: PlacedTopology): WhatWasLost {
+export function lostRecordsIn(lost: readonly EngineRange[], self: string, topology: PlacedTopology): LostData {
   const lostOf = (stored: KeyRange): KeyRange[] => lost.flatMap((each) => intersection(each, stored) ?? []);
   const records = rangesIn(topology, (...copy) => topology.holds(self, ...copy)).flatMap((range) => {
     const { partition, keyspaceId } = range;

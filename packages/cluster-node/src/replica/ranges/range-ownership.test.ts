@@ -1,7 +1,7 @@
 import { encodeTakingKey, encodeTakingRecord, type MovingRange, type TopologyState } from '@kv/wire';
 import { expect, it } from 'vitest';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
-import { still } from '../../cluster/topology/next-ring.ts';
+import { emptyElastic } from '../../cluster/topology/next-ring.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import { RangeOwnership } from './range-ownership.ts';
 
@@ -17,7 +17,7 @@ const first = firstTopology({
 /** In epoch 9 the fourth member takes the place of the first one in this range, by a step that began in epoch 8. */
 const step = { kind: 'relieve', phase: 'handing-over', since: 8, from: 0, to: 3 } as const;
 const moving: MovingRange = { partition: 5, keyspaceId, owners: [3, 1, 2], step };
-const state: TopologyState = { ...first, epoch: 9, elastic: { ...still, moving: [moving] } };
+const state: TopologyState = { ...first, epoch: 9, elastic: { ...emptyElastic, moving: [moving] } };
 const topology = new RingTopology(state);
 
 function standingOf(member: number): RangeOwnership {

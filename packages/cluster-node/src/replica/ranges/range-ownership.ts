@@ -3,8 +3,8 @@ import type { StorageEngine } from '@kv/lsm-storage/core';
 import type { Refusal } from '@kv/wire';
 import type { Range } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
-import type { PlacedTopology } from '../../cluster/topology/places.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { IncomingRanges } from './incoming-ranges.ts';
 
 /** A request can wait for this: it mostly takes milliseconds to take a range over, unless the other member is down. */

@@ -8,7 +8,7 @@ const ballot = { counter: 1, proposer: 'p' };
 describe('a register', () => {
   it('is looked for again where it is a deletion, or a promise that nobody made use of', () => {
     const mayBe = (accepted: typeof ballot | undefined, deleted: boolean): boolean =>
-      registers.mayBeSpentLater(
+      registers.mayBecomePurgeable(
         encodeRegisterMeta({ version, deleted, promised: ballot, ...(accepted && { accepted }) }),
       );
     expect(mayBe(undefined, false)).toBe(true);

@@ -42,11 +42,11 @@ export interface RangeRecords {
    * Whether the record no longer counts. All owners decide alike, because they compare the record with the watermark that they agreed on,
    * and not with their clocks, which may be ahead. So a value with a time to live counts until the watermark has passed its deadline.
    */
-  readonly isSpent: (meta: Uint8Array, watermark: Stamp) => boolean;
+  readonly isPurgeable: (meta: Uint8Array, watermark: Stamp) => boolean;
   /** Whether the record no longer counts, or may no longer count later without another write. */
-  readonly mayBeSpentLater: (meta: Uint8Array) => boolean;
+  readonly mayBecomePurgeable: (meta: Uint8Array) => boolean;
   /** Whether the record can be deleted from the disk, because the seal of its range refuses all that the record would refuse. */
-  readonly isForgettable: (meta: Uint8Array, watermark: Stamp, valueOf: () => Uint8Array | undefined) => boolean;
+  readonly canErase: (meta: Uint8Array, watermark: Stamp, valueOf: () => Uint8Array | undefined) => boolean;
 }
 
 /** One record of a key, deletions included; the highest version is the newest. */
@@ -58,16 +58,16 @@ export const versionedRecords: RangeRecords = {
   versionIn: versionBytesOfMeta,
   isMeta: isRecordMeta,
   compare: compareMetas,
-  isSpent: (meta, watermark) => {
+  isPurgeable: (meta, watermark) => {
     if (compareStamps(versionOfMeta(meta), watermark) > 0) return false;
     const deadline = deadlineOfMeta(meta);
     return isDeletion(meta) || (deadline !== undefined && deadline <= watermark.ms);
   },
-  mayBeSpentLater,
-  isForgettable: (meta, watermark) => versionedRecords.isSpent(meta, watermark),
+  mayBecomePurgeable: mayBecomePurgeable,
+  canErase: (meta, watermark) => versionedRecords.isPurgeable(meta, watermark),
 };
 
-export function mayBeSpentLater(meta: Uint8Array): boolean {
+export function mayBecomePurgeable(meta: Uint8Array): boolean {
   return isDeletion(meta) || deadlineOfMeta(meta) !== undefined;
 }
 
@@ -80,18 +80,18 @@ export const registers: RangeRecords = {
   versionIn: acceptedBytesIn,
   isMeta: isRegisterMeta,
   compare: (a, b) => compareKeys(acceptedBytesIn(a) ?? noBytes, acceptedBytesIn(b) ?? noBytes),
-  isSpent: (meta, watermark) => {
+  isPurgeable: (meta, watermark) => {
     const { version, accepted, deleted } = decodeRegisterMeta(meta);
     if (accepted === undefined) return true;
     const isBelow = compareBallots(accepted, sealedBallot(watermark)) < 0;
     return deleted && isBelow && compareStamps(version, watermark) <= 0;
   },
-  mayBeSpentLater: (meta) => acceptedKindIn(meta) !== 'value',
+  mayBecomePurgeable: (meta) => acceptedKindIn(meta) !== 'value',
   // An acceptor also refuses what is below its promise, and operations that its value remembers.
-  isForgettable: (meta, watermark, valueOf) => {
+  canErase: (meta, watermark, valueOf) => {
     const { promised, accepted } = decodeRegisterMeta(meta);
     const isPromisedAbove = promised !== undefined && compareBallots(promised, sealedBallot(watermark)) >= 0;
-    if (isPromisedAbove || !registers.isSpent(meta, watermark)) return false;
+    if (isPromisedAbove || !registers.isPurgeable(meta, watermark)) return false;
     if (accepted === undefined) return true;
     const { recent, forgotten = zeroStamp } = decodeRegisterValue(valueOf() ?? noBytes).memory;
     return [forgotten, ...recent.map(({ id }) => id)].every((stamp) => compareStamps(stamp, watermark) <= 0);

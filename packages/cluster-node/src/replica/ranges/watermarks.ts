@@ -20,8 +20,7 @@ import {
 } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { numberOfRange, type Range, rangeNumbered } from '../../base/range.ts';
-import type { PlacedTopology } from '../../cluster/topology/places.ts';
-import type { Topology } from '../../cluster/topology/topology.ts';
+import type { PlacedTopology, Topology } from '../../cluster/topology/topology.ts';
 
 export interface WatermarksDependencies extends Uses<'engine' | 'failures'> {
   readonly topology: () => PlacedTopology;
@@ -31,7 +30,7 @@ const untouched: PurgeRecord = { watermark: zeroStamp, sealed: zeroStamp, hintsS
 
 interface Marks {
   /** What is durable, and holds: nobody is refused, nor told of a promise, by what a crash could make forgotten. */
-  holding: PurgeRecord;
+  durable: PurgeRecord;
   /** What the last write that was begun says. */
   written: PurgeRecord;
   /** The seal before which all that was decided without it is durable. */
@@ -48,13 +47,13 @@ export class Watermarks {
     for (const { key, value } of dependencies.engine.scan(purgeRecords)) {
       if (value === undefined) continue;
       const record = decodePurgeRecord(value);
-      const marks = { holding: record, written: record, settled: record.sealed };
+      const marks = { durable: record, written: record, settled: record.sealed };
       this.#ranges.set(numberOfRange(decodePurgeKey(key)), marks);
     }
   }
 
   of(range: Range): PurgeRecord {
-    return this.#ranges.get(numberOfRange(range))?.holding ?? untouched;
+    return this.#ranges.get(numberOfRange(range))?.durable ?? untouched;
   }
 
   /**
@@ -102,7 +101,7 @@ export class Watermarks {
     try {
       isDurable = (await this.#change(range, raised)) && (await this.#change(range, raised));
     } catch (error) {
-      return this.#dependencies.failures.ofWrite(error, () => done(false));
+      return this.#dependencies.failures.writeFailed(error, () => done(false));
     }
     const marks = this.#ranges.get(numberOfRange(range));
     if (isDurable && marks !== undefined) marks.settled = higher(marks.settled, raised.sealed);
@@ -115,15 +114,15 @@ export class Watermarks {
     const { partition, keyspaceId } = range;
     if (topology().keyspaceById(keyspaceId) === undefined) return false;
     const known = this.#ranges.get(numberOfRange(range));
-    const marks = known ?? { holding: untouched, written: untouched, settled: zeroStamp };
+    const marks = known ?? { durable: untouched, written: untouched, settled: zeroStamp };
     const next = highest(marks.written, raised);
     this.#ranges.set(numberOfRange(range), marks);
     marks.written = next;
     // What it allows to be forgotten takes room.
-    const makesRoom = failures.room.fullForMs !== undefined;
+    const makesRoom = failures.freeSpace.fullForMs !== undefined;
     await engine.put(encodePurgeKey(partition, keyspaceId), encodePurgeRecord(next), { makesRoom });
-    failures.room.wasThere();
-    marks.holding = highest(marks.holding, next);
+    failures.freeSpace.checkRecovery();
+    marks.durable = highest(marks.durable, next);
     return true;
   }
 }

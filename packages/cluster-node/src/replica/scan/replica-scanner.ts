@@ -13,7 +13,7 @@ import type { Uses } from '../../base/basics.ts';
 import { kindOf } from '../../base/keyspace-kind.ts';
 import type { Range } from '../../base/range.ts';
 import { recordsIn } from '../ranges/range-records.ts';
-import { OmittedKeys } from './left-out.ts';
+import { OmittedKeys } from './omitted-keys.ts';
 import { storageRange } from './scan-range.ts';
 
 /** What is read at once: of entries in memory about as many as take half a millisecond. */
@@ -21,11 +21,11 @@ const pieceEntries = 512;
 /** The same where others lie between them that are not told. */
 const sparsePieceEntries = 64;
 /** Of what is not told, about as many entries as are passed in a millisecond or two. */
-const passedAtOnce = 4096;
+const maxOmitted = 4096;
 /** The coordinator judges deadlines, not the replicas. */
 const everything = { tombstones: true, now: 0 } as const;
-const mostBytes = 1024 * 1024;
-const maxValueBytes = 2 * mostBytes;
+const maxReplyBytes = 1024 * 1024;
+const maxValueBytes = 2 * maxReplyBytes;
 
 /** Rejects with a StorageError when what is stored is damaged, or the storage was closed meanwhile. */
 export async function scanReplica(
@@ -38,26 +38,27 @@ export async function scanReplica(
   counters.replicaScans += 1;
   const values = request.want === 'value';
   const limit = Math.min(Math.max(1, request.limit), maxScanEntries);
-  const maxBytes = Math.min(request.maxBytes, mostBytes);
+  const maxBytes = Math.min(request.maxBytes, maxReplyBytes);
   const bounds = storageRange(range, request, records);
   const { deadBy } = request;
   // In a keyspace without siblings or registers the storage engine itself skips dead records.
-  const leftOut = deadBy === undefined || kindOf(keyspace) === 'plain' ? undefined : new OmittedKeys(records, deadBy);
-  const passing = leftOut && { passes: leftOut.passes };
-  const shown = deadBy === undefined ? everything : { landmarks: passedAtOnce, now: deadBy, ...passing };
-  const atOnce = leftOut ? sparsePieceEntries : pieceEntries;
+  const omittedKeys =
+    deadBy === undefined || kindOf(keyspace) === 'plain' ? undefined : new OmittedKeys(records, deadBy);
+  const filter = omittedKeys && { passes: omittedKeys.omits };
+  const shown = deadBy === undefined ? everything : { landmarks: maxOmitted, now: deadBy, ...filter };
+  const perPiece = omittedKeys ? sparsePieceEntries : pieceEntries;
   const iterator = engine.iterator({ ...bounds, values, ...shown, deadlineMs: range.deadlineMs });
   const entries: ScannedEntry[] = [];
   const answer = (truncated: boolean): ReplicaScanReply => {
-    const digests = leftOut?.digests();
+    const digests = omittedKeys?.digests();
     const ofRegisters = records.areRegisters && { registers: true, ...(digests && { leftOut: digests }) };
     return { type: 'replica-scan-reply', entries, truncated, ...ofRegisters };
   };
   // Landmarks do not count towards the limit of the request.
-  const lacking = (): number => Math.min(limit + (leftOut?.landmarks ?? 0), maxScanEntries) - entries.length;
+  const remaining = (): number => Math.min(limit + (omittedKeys?.landmarks ?? 0), maxScanEntries) - entries.length;
   try {
-    for (let bytes = 0; lacking() > 0 && (bytes < maxBytes || entries.length === 0); ) {
-      const piece = await iterator.takeMany(Math.min(atOnce, lacking()), maxBytes - bytes);
+    for (let bytes = 0; remaining() > 0 && (bytes < maxBytes || entries.length === 0); ) {
+      const piece = await iterator.takeMany(Math.min(perPiece, remaining()), maxBytes - bytes);
       const [first] = piece;
       if (first === undefined) return answer(false);
       let latest = first.meta;
@@ -71,8 +72,8 @@ export async function scanReplica(
       }
       hlc.merge(versionOfMeta(latest));
       // After many entries that were left out, the answer ends here, so that other requests have their turn.
-      const werePassed = (leftOut?.passed ?? 0) >= passedAtOnce || piece.at(-1)?.value === undefined;
-      if (deadBy !== undefined && werePassed) break;
+      const hasOmittedEnough = (omittedKeys?.omitted ?? 0) >= maxOmitted || piece.at(-1)?.value === undefined;
+      if (deadBy !== undefined && hasOmittedEnough) break;
     }
   } finally {
     iterator.close();

@@ -4,10 +4,10 @@ import { copyBytes, type KeyRange, type ReplicaScan, type ScanBounds } from '@kv
 import type { Range } from '../../base/range.ts';
 import type { RangeRecords } from '../ranges/range-records.ts';
 
-type Stretch = ScanBounds & Pick<ReplicaScan, 'after'>;
+type KeySpan = ScanBounds & Pick<ReplicaScan, 'after'>;
 
 /** The storage keys of one partition that a scan asks for. */
-export function storageRange(range: Range, { prefix, gte, lt, after }: Stretch, records: RangeRecords): KeyRange {
+export function storageRange(range: Range, { prefix, gte, lt, after }: KeySpan, records: RangeRecords): KeyRange {
   const all = records.rangeOf(range);
   const first = latest(gte, prefix);
   const end = earliest(lt, successorOf(prefix));

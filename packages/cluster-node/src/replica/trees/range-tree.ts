@@ -17,7 +17,7 @@ export interface VersionChange {
 interface WrittenKey {
   readonly key: Uint8Array;
   /** The version after the last write that was told. The scan counts this one, whatever it has read. */
-  counted: Uint8Array | undefined;
+  version: Uint8Array | undefined;
   /** Writes that were decided and not told yet. */
   writes: number;
 }
@@ -39,7 +39,7 @@ export class RangeTree {
    */
   readonly #written = new Map<string, WrittenKey>();
   #isReading = false;
-  #untold = 0;
+  #pendingWrites = 0;
 
   constructor(levels: number) {
     this.#levels = levels;
@@ -48,7 +48,7 @@ export class RangeTree {
 
   /** True if the tree counts all that is stored, and no write is under way. */
   get isSettled(): boolean {
-    return this.complete && this.#untold === 0;
+    return this.complete && this.#pendingWrites === 0;
   }
 
   /** Takes a tree that counts all that is stored, in place of a scan. Call it before the first write. */
@@ -69,20 +69,20 @@ export class RangeTree {
 
   /** A write was decided; `written` must follow once it is durable, or `notWritten`, with what this returned. */
   writing(key: Uint8Array, before: Uint8Array | undefined): WriteNote {
-    this.#untold += 1;
+    this.#pendingWrites += 1;
     if (this.complete) return false;
     const name = nameOf(key);
     const known = this.#written.get(name);
-    if (known === undefined) this.#written.set(name, { key: copyBytes(key), counted: before, writes: 1 });
+    if (known === undefined) this.#written.set(name, { key: copyBytes(key), version: before, writes: 1 });
     else known.writes += 1;
     return true;
   }
 
   /** A write that was decided is durable. Writes of one key are told in the order in which they were decided. */
   written(key: Uint8Array, { before, after }: VersionChange, note: WriteNote): void {
-    this.#untold -= 1;
-    if (note) this.#endNoted(key).counted = after;
-    if (this.#counts(key)) this.tree.replace(key, before, after);
+    this.#pendingWrites -= 1;
+    if (note) this.#endNoted(key).version = after;
+    if (this.#covers(key)) this.tree.replace(key, before, after);
   }
 
   /**
@@ -90,7 +90,7 @@ export class RangeTree {
    * refuses them together.
    */
   notWritten(key: Uint8Array, note: WriteNote): void {
-    this.#untold -= 1;
+    this.#pendingWrites -= 1;
     if (note) this.#endNoted(key);
   }
 
@@ -114,25 +114,25 @@ export class RangeTree {
     for (const { key, version } of entries) {
       if (this.#written.size === 0 || !this.#written.has(nameOf(key))) this.tree.replace(key, undefined, version);
     }
-    this.#countWritten(last);
+    this.#addWrittenKeys(last);
     this.scanned = last;
   }
 
   /** The scan found no more entries. */
   finish(): void {
-    this.#countWritten(undefined);
+    this.#addWrittenKeys(undefined);
     this.complete = true;
   }
 
   /** Counts the written keys that the scan now passes, whether it has seen them or not. `undefined`: up to the end of the range. */
-  #countWritten(through: Uint8Array | undefined): void {
-    for (const { key, counted } of this.#written.values()) {
-      const isPassed = !this.#counts(key) && (through === undefined || compareKeys(key, through) <= 0);
+  #addWrittenKeys(through: Uint8Array | undefined): void {
+    for (const { key, version: counted } of this.#written.values()) {
+      const isPassed = !this.#covers(key) && (through === undefined || compareKeys(key, through) <= 0);
       if (isPassed) this.tree.replace(key, undefined, counted);
     }
   }
 
-  #counts(key: Uint8Array): boolean {
+  #covers(key: Uint8Array): boolean {
     return this.complete || (this.scanned !== undefined && compareKeys(key, this.scanned) <= 0);
   }
 

@@ -63,7 +63,7 @@ function summary({ entries, through }: Listing): unknown {
 
 it('a range is counted once, however many callers wait for its pieces', async () => {
   const count = async (): Promise<void> => {
-    while (await trees.scanIn(range));
+    while (await trees.buildRange(range));
   };
   await Promise.all([count(), count()]);
   const expected = new HashTree({ levels: 1 });
@@ -72,8 +72,8 @@ it('a range is counted once, however many callers wait for its pieces', async ()
 });
 
 it('a piece that was being read when a recount began is not counted', async () => {
-  await Promise.all([trees.scanIn(range), erase(), trees.recount(range)]);
-  while (await trees.scanIn(range));
+  await Promise.all([trees.buildRange(range), erase(), trees.rebuild(range)]);
+  while (await trees.buildRange(range));
   expect(trees.toSave().map(({ tree }) => tree.entries)).toEqual([0]);
 });
 
@@ -94,7 +94,7 @@ it('a listing has the keys that were stored at the call, even if the range is er
 
 it('reads give way to requests, unless requests wait for the handover of the range', async () => {
   const iterator = vi.spyOn(engine, 'iterator');
-  await trees.scanIn(range);
+  await trees.buildRange(range);
   phase = 'handing-over';
   await trees.list(range, all);
   expect(iterator.mock.calls.map(([options]) => options?.background)).toEqual([true, false]);

@@ -3,15 +3,15 @@ import { compareKeys, type Entry, listFrom, type Listing, type Query } from '@kv
 import type { ScannedEntry } from '@kv/wire';
 import type { Factory, Uses } from '../../base/basics.ts';
 import { numberOfRange, type Range, rangeNumbered } from '../../base/range.ts';
-import type { PlacedTopology } from '../../cluster/topology/places.ts';
-import { mayGiveWay, rangesIn } from '../../cluster/topology/ranges.ts';
+import { mayRunInBackground, rangesIn } from '../../cluster/topology/ranges.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Deletions } from '../ranges/deletions.ts';
 import { type RangeRecords, recordsIn } from '../ranges/range-records.ts';
 import type { Watermarks } from '../ranges/watermarks.ts';
 import type { RangeTree } from './range-tree.ts';
 import type { SavedTree } from './trees-file.ts';
 
-interface CountedRange {
+interface TrackedRange {
   readonly range: Range;
   readonly records: RangeRecords;
   readonly tree: RangeTree;
@@ -20,9 +20,9 @@ interface CountedRange {
 }
 
 /** A piece of a look through a range. */
-interface SpentPiece {
+interface PurgeablePiece {
   /** The user's keys. */
-  readonly spent: readonly Uint8Array[];
+  readonly purgeable: readonly Uint8Array[];
   /** Where to go on; `undefined`: it came to the end. */
   readonly through: Uint8Array | undefined;
 }
@@ -43,9 +43,9 @@ interface RangeTreesParts extends Uses<'engine' | 'failures' | 'options' | 'read
 
 export class RangeTrees {
   readonly #parts: RangeTreesParts;
-  readonly #trees = new Map<number, CountedRange>();
+  readonly #trees = new Map<number, TrackedRange>();
   /** The ranges whose trees are not complete. */
-  readonly #uncounted = new Set<CountedRange>();
+  readonly #unbuilt = new Set<TrackedRange>();
   /** What of their ranges is stored could not be read. */
   readonly #unreadable = new Set<RangeTree>();
   /** To be counted from the beginning, once what was being written is. */
@@ -57,18 +57,18 @@ export class RangeTrees {
    */
   constructor(parts: RangeTreesParts, saved: readonly SavedTree[] = []) {
     this.#parts = parts;
-    this.follow(parts.topology(), rangesIn(parts.topology()).map(numberOfRange));
+    this.onTopology(parts.topology(), rangesIn(parts.topology()).map(numberOfRange));
     for (const each of saved) this.#load(each);
   }
 
   #load({ range, tree, hasDeletions }: SavedTree): void {
     const { deletions, options } = this.#parts;
-    const counted = this.#trees.get(numberOfRange(range));
-    if (counted === undefined || tree.levels !== options.repairTreeLevels) return;
-    counted.tree.load(tree);
-    this.#uncounted.delete(counted);
+    const tracked = this.#trees.get(numberOfRange(range));
+    if (tracked === undefined || tree.levels !== options.repairTreeLevels) return;
+    tracked.tree.load(tree);
+    this.#unbuilt.delete(tracked);
     // A write does not note a mere promise, which can be purged too. Only a look through the range finds these.
-    if (hasDeletions || counted.records.areRegisters) deletions.note(range);
+    if (hasDeletions || tracked.records.areRegisters) deletions.note(range);
   }
 
   /** The trees that count exactly what is stored of their ranges. */
@@ -82,7 +82,7 @@ export class RangeTrees {
    * Keeps a tree for each range that this member has or is getting, and no other. What is new is to be counted.
    * @param changed numbers of the ranges that may have other copies than before
    */
-  follow(topology: PlacedTopology, changed: Iterable<number>): void {
+  onTopology(topology: PlacedTopology, changed: Iterable<number>): void {
     const { self, options, strategies } = this.#parts;
     for (const number of changed) {
       const range = rangeNumbered(number);
@@ -90,11 +90,11 @@ export class RangeTrees {
       const known = this.#trees.get(number);
       if (keyspace === undefined || !topology.holds(self, keyspace, range.partition)) {
         this.#trees.delete(number);
-        if (known !== undefined) this.#uncounted.delete(known);
+        if (known !== undefined) this.#unbuilt.delete(known);
       } else if (known === undefined) {
-        const counted = { range, records: recordsIn(keyspace), tree: strategies.rangeTree(options.repairTreeLevels) };
-        this.#trees.set(number, counted);
-        this.#uncounted.add(counted);
+        const tracked = { range, records: recordsIn(keyspace), tree: strategies.rangeTree(options.repairTreeLevels) };
+        this.#trees.set(number, tracked);
+        this.#unbuilt.add(tracked);
       }
     }
   }
@@ -108,32 +108,32 @@ export class RangeTrees {
    * Counts a little more of what was stored before this member started. False: everything is counted that can be read;
    * a range in which something cannot stays uncounted, and so is not compared with anybody.
    */
-  async scanOn(): Promise<boolean> {
-    for (const counted of this.#uncounted) if (this.#canCount(counted)) return this.scanIn(counted.range);
+  async buildNext(): Promise<boolean> {
+    for (const tracked of this.#unbuilt) if (this.#canBuild(tracked)) return this.buildRange(tracked.range);
     return false;
   }
 
-  /** As {@link scanOn}, of one range: somebody waits for it. */
-  async scanIn(range: Range): Promise<boolean> {
-    const counted = this.#trees.get(numberOfRange(range));
-    if (counted === undefined || !this.#canCount(counted)) return false;
-    counted.piece ??= this.#countPiece(counted).finally(() => (counted.piece = undefined));
-    await counted.piece;
+  /** As {@link buildNext}, of one range: somebody waits for it. */
+  async buildRange(range: Range): Promise<boolean> {
+    const tracked = this.#trees.get(numberOfRange(range));
+    if (tracked === undefined || !this.#canBuild(tracked)) return false;
+    tracked.piece ??= this.#buildPiece(tracked).finally(() => (tracked.piece = undefined));
+    await tracked.piece;
     return true;
   }
 
   /** What could not be read may be readable now: the next scans try it once more. */
-  reread(): void {
+  retryUnreadable(): void {
     this.#unreadable.clear();
   }
 
   /** What is stored of the range is not what was counted any more. Resolves when the next scans can count it again. */
-  async recount(range: Range): Promise<void> {
-    const counted = this.#trees.get(numberOfRange(range));
-    if (counted === undefined) return;
-    const { tree } = counted;
+  async rebuild(range: Range): Promise<void> {
+    const tracked = this.#trees.get(numberOfRange(range));
+    if (tracked === undefined) return;
+    const { tree } = tracked;
     tree.restart();
-    this.#uncounted.add(counted);
+    this.#unbuilt.add(tracked);
     this.#unreadable.delete(tree);
     this.#waiting.add(tree);
     try {
@@ -144,24 +144,24 @@ export class RangeTrees {
     }
   }
 
-  #canCount({ tree }: CountedRange): boolean {
+  #canBuild({ tree }: TrackedRange): boolean {
     return !tree.complete && !this.#unreadable.has(tree) && !this.#waiting.has(tree);
   }
 
-  async #countPiece(counted: CountedRange): Promise<void> {
-    const { tree, range, records } = counted;
+  async #buildPiece(tracked: TrackedRange): Promise<void> {
+    const { tree, range, records } = tracked;
     const { tree: hashes } = tree;
     tree.beginReading();
     try {
-      const found = await this.#read(counted, tree.scanned, pieceEntries);
+      const found = await this.#read(tracked, tree.scanned, pieceEntries);
       // A recount has begun meanwhile, so the entries may be gone.
       if (tree.tree !== hashes) return;
       tree.count(found.map(({ key, meta }) => ({ key, version: records.versionIn(meta) })));
       const isKept = this.of(range) === tree;
-      if (isKept && found.some(({ meta }) => records.mayBeSpentLater(meta))) this.#parts.deletions.note(range);
+      if (isKept && found.some(({ meta }) => records.mayBecomePurgeable(meta))) this.#parts.deletions.note(range);
       if (found.length === pieceEntries) return;
       tree.finish();
-      this.#uncounted.delete(counted);
+      this.#unbuilt.delete(tracked);
     } catch (error) {
       this.#readFailed(error);
       if (tree.tree === hashes) this.#unreadable.add(tree);
@@ -176,16 +176,16 @@ export class RangeTrees {
    * @throws StorageError when the keys cannot be read
    */
   async list(range: Range, query: Query): Promise<Listing> {
-    const counted = this.#trees.get(numberOfRange(range));
+    const tracked = this.#trees.get(numberOfRange(range));
     const entries: Entry[] = [];
-    if (counted === undefined) return { entries, through: undefined };
-    const { records } = counted;
+    if (tracked === undefined) return { entries, through: undefined };
+    const { records } = tracked;
     const { watermark } = this.#parts.watermarks.of(range);
     let looked = 0;
-    for await (const step of this.#steps(counted, query.after)) {
+    for await (const step of this.#steps(tracked, query.after)) {
       const live = step.flatMap(({ key, meta }) => {
         const version = records.versionIn(meta);
-        return version === undefined || records.isSpent(meta, watermark) ? [] : { key, version };
+        return version === undefined || records.isPurgeable(meta, watermark) ? [] : { key, version };
       });
       const { entries: found, through } = listFrom(live, { ...query, limit: query.limit - entries.length });
       entries.push(...found);
@@ -202,34 +202,34 @@ export class RangeTrees {
    * Returns the next entries of a range that no longer count, and the key up to which it has looked. If other entries may be purged later,
    * it notes that the range holds deletions.
    */
-  async spentIn(range: Range, after: Uint8Array | undefined, limit: number): Promise<SpentPiece> {
-    const counted = this.#trees.get(numberOfRange(range));
-    if (counted === undefined) return { spent: [], through: undefined };
+  async purgeableIn(range: Range, after: Uint8Array | undefined, limit: number): Promise<PurgeablePiece> {
+    const tracked = this.#trees.get(numberOfRange(range));
+    if (tracked === undefined) return { purgeable: [], through: undefined };
     const { deletions, watermarks } = this.#parts;
     const { watermark } = watermarks.of(range);
-    const { records } = counted;
-    const isSpent = ({ meta }: ScannedEntry): boolean => records.isSpent(meta, watermark);
+    const { records } = tracked;
+    const isPurgeable = ({ meta }: ScannedEntry): boolean => records.isPurgeable(meta, watermark);
     try {
-      const found = await this.#read(counted, after, limit);
-      if (this.of(range) !== counted.tree) return { spent: [], through: undefined };
-      if (found.some((entry) => !isSpent(entry) && records.mayBeSpentLater(entry.meta))) deletions.note(range);
+      const found = await this.#read(tracked, after, limit);
+      if (this.of(range) !== tracked.tree) return { purgeable: [], through: undefined };
+      if (found.some((entry) => !isPurgeable(entry) && records.mayBecomePurgeable(entry.meta))) deletions.note(range);
       const through = found.length < limit ? undefined : found.at(-1)?.key;
-      return { spent: found.filter(isSpent).map(({ key }) => key), through };
+      return { purgeable: found.filter(isPurgeable).map(({ key }) => key), through };
     } catch (error) {
       this.#readFailed(error);
       deletions.note(range);
-      return { spent: [], through: undefined };
+      return { purgeable: [], through: undefined };
     }
   }
 
   /** A read that the closing of the storage has ended is no damage. */
   #readFailed(error: unknown): void {
-    if (this.#parts.ready()) this.#parts.failures.ofRead(error);
+    if (this.#parts.ready()) this.#parts.failures.readFailed(error);
   }
 
-  async #read(counted: CountedRange, after: Uint8Array | undefined, limit: number): Promise<ScannedEntry[]> {
+  async #read(tracked: TrackedRange, after: Uint8Array | undefined, limit: number): Promise<ScannedEntry[]> {
     const entries: ScannedEntry[] = [];
-    for await (const step of this.#steps(counted, after, limit)) entries.push(...step);
+    for await (const step of this.#steps(tracked, after, limit)) entries.push(...step);
     return entries;
   }
 
@@ -238,14 +238,14 @@ export class RangeTrees {
    * deletion is a version like any other.
    */
   async *#steps(
-    { range, records }: CountedRange,
+    { range, records }: TrackedRange,
     after: Uint8Array | undefined,
     limit = Infinity,
   ): AsyncIterable<ScannedEntry[]> {
     const { engine, slices, topology } = this.#parts;
     const { gte, lt } = records.rangeOf(range);
     const begin = after === undefined ? { gte } : { gt: records.storageKey(range, after) };
-    const background = mayGiveWay(topology(), range);
+    const background = mayRunInBackground(topology(), range);
     const iterator = engine.iterator({ ...begin, lt, limit, tombstones: true, values: false, background });
     try {
       for (;;) {

@@ -108,7 +108,7 @@ describe('after a clean stop', () => {
   });
 
   it('a range whose sweep was interrupted still has deletions', async () => {
-    const spentIn = vi.spyOn(RangeTrees.prototype, 'spentIn').mockReturnValue(new Promise(() => undefined));
+    const purgeableIn = vi.spyOn(RangeTrees.prototype, 'purgeableIn').mockReturnValue(new Promise(() => undefined));
     cluster = await TestCluster.start({
       turn: () => setImmediate(),
       members: 1,
@@ -118,7 +118,7 @@ describe('after a clean stop', () => {
     const member = cluster.members[0] as TestMember;
     await cluster.elapse(500);
     await cluster.delete(member, 'key');
-    await cluster.elapseUntil(() => spentIn.mock.calls.length > 0);
+    await cluster.elapseUntil(() => purgeableIn.mock.calls.length > 0);
     await cluster.stop(member);
     expect((await readTreesFile(member.disk))?.trees.filter(({ hasDeletions }) => hasDeletions)).toHaveLength(1);
   });
@@ -208,13 +208,13 @@ describe('a member counts its trees', () => {
   it('in the background and without values, while it serves', async () => {
     const member = await start();
     await cluster.kill(member);
-    const scanOn = vi.spyOn(RangeTrees.prototype, 'scanOn').mockResolvedValue(false);
+    const buildNext = vi.spyOn(RangeTrees.prototype, 'buildNext').mockResolvedValue(false);
     await cluster.restart(member);
     await cluster.elapse(500);
     expect(await cluster.put(member, 'a', 'uncounted', { w: 3 })).toMatchObject({ outcome: 'applied' });
     expect(await cluster.get(member, 'c', { r: 1 })).toMatchObject({ outcome: 'found' });
     const iterator = vi.spyOn(StorageEngine.prototype, 'iterator');
-    scanOn.mockRestore();
+    buildNext.mockRestore();
     await cluster.elapse(300);
     const counting = iterator.mock.calls.filter(([options]) => options?.tombstones === true);
     expect(counting.map(([options]) => options?.values)).toEqual(Array(ranges).fill(false));

@@ -57,7 +57,7 @@ export async function saveTrees(
   const trees = parts.trees.toSave().filter(({ range }) => !incomingRanges.isTaking(range));
   try {
     // The next start needs the last room of a full disk for itself.
-    if (trees.length === 0 || failures.room.missing !== undefined) return;
+    if (trees.length === 0 || failures.freeSpace.lowSpaceError !== undefined) return;
     const lock = await fileSystem.lock(LOCK_FILE);
     try {
       await writeTreesFile(fileSystem, { origin: originOf(identity, engine), trees });

@@ -112,7 +112,7 @@ describe('the tokens of a cluster', () => {
       options: { refuseCutOffAfterMs: 60_000 },
       ready: () => true,
       agree,
-      faults: { met: (_event: string, cause: object, more: object) => void met.push({ ...cause, ...more }) },
+      faults: { report: (_event: string, cause: object, more: object) => void met.push({ ...cause, ...more }) },
       log: { info: () => undefined },
     } as unknown as AccessParts);
   });

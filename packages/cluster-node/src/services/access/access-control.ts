@@ -9,7 +9,7 @@ import type { LogFields } from '../../base/ports.ts';
 import type { TopologyChanger, TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import type { Service } from '../../cluster/service.ts';
-import type { PlacedTopology } from '../../cluster/topology/places.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { type AccessChange, changeAccess } from './change-access.ts';
 
 /** The caller: the name in its certificate, which allows everything, or the id of its token and where that came from. */
@@ -92,7 +92,7 @@ export class AccessControl implements Service {
     }
     if (may(entry, asked)) return;
     this.forbidden += 1;
-    this.#parts.faults.met('access-refused', { reason: 'forbidden', token: id }, { address });
+    this.#parts.faults.report('access-refused', { reason: 'forbidden', token: id }, { address });
     throw new RequestError('FORBIDDEN', `token ${id} (${entry.name}) may not ${describe(asked)}`);
   }
 

@@ -1,7 +1,7 @@
 /** What a change of the tokens makes of the topology: the next epoch, or why there is none. */
 import { type AccessEntry, bytesOfAccess, type TopologyState } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
-import { accessFaults, maxTokens } from '../../cluster/topology/token-limits.ts';
+import { accessProblems, maxTokens } from '../../cluster/topology/token-limits.ts';
 
 export type AccessChange =
   | { readonly kind: 'create'; readonly entry: AccessEntry }
@@ -25,7 +25,7 @@ export function changeAccess(state: TopologyState, change: AccessChange): Topolo
   const { access: before = [] } = state;
   const access = changed(before, change);
   if (access === before) return state;
-  const [fault] = accessFaults(access);
+  const [fault] = accessProblems(access);
   if (fault !== undefined) throw new RequestError('INVALID_TOKEN', fault);
   if (access.length > maxTokens || bytesOfAccess(access) > maxBytes) {
     const detail = `a cluster has at most ${maxTokens} tokens, and ${maxBytes / 1024} KiB of what they may do`;

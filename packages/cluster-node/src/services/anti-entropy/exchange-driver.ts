@@ -18,8 +18,8 @@ import type { Uses } from '../../base/basics.ts';
 import type { PlannedKey, Range } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
-import type { PlacedTopology } from '../../cluster/topology/places.ts';
 import { kindIn } from '../../cluster/topology/ranges.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Losses } from '../../replica/ranges/losses.ts';
 import type { Watermarks } from '../../replica/ranges/watermarks.ts';
 import type { RangeTrees } from '../../replica/trees/range-trees.ts';
@@ -116,7 +116,7 @@ export async function repairWith(parts: ExchangeParts, range: Range, peer: strin
     await Promise.all(Array.from({ length: repairsAtOnce }, repairOn));
   };
   const ask = async (message: TreeCompare | TreeList): Promise<Message> => {
-    const answer = await peers.answerOf({ to: peer, keyspaceId: range.keyspaceId, message });
+    const answer = await peers.call({ to: peer, keyspaceId: range.keyspaceId, message });
     if (answer.type === 'tree-compare-reply') watermarks.raise(range, answer.watermark);
     return answer;
   };

@@ -6,8 +6,9 @@ import type { Uses } from '../../base/basics.ts';
 import type { PlannedKey, RecordKey } from '../../base/range.ts';
 import { isDropped, isExpired } from '../../base/record.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
-import { isVacant, type PlacedTopology } from '../../cluster/topology/places.ts';
+import { isVacant } from '../../cluster/topology/places.ts';
 import { kindIn, ownersIn } from '../../cluster/topology/ranges.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { knownKeyspace, type RequestPlan } from '../../coordinator/request/request-plan.ts';
 import type { StrongCoordinator } from '../../coordinator/strong/strong-coordinator.ts';
 import type { AcceptorStore } from '../../replica/acceptor-store.ts';
@@ -127,6 +128,6 @@ export class RecordCopy {
 
   #ask<Asking extends Question>(to: string, at: PlannedKey, message: Asking): Promise<AnswerTo<Asking> | Refusal> {
     const { keyspaceId, epoch } = at;
-    return this.#parts.peers.answerOf({ to, keyspaceId, epoch, message, isRepair: true });
+    return this.#parts.peers.call({ to, keyspaceId, epoch, message, isRepair: true });
   }
 }

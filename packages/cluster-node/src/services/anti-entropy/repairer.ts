@@ -93,7 +93,7 @@ export class Repairer {
     const now = clock.monotonicMs();
     if (now >= this.#rereadAt) {
       this.#rereadAt = now + rereadMs;
-      trees.reread();
+      trees.retryUnreadable();
     }
     if (!this.#isCounting) void this.#count(now + busyCountMs);
     this.#begin();
@@ -105,7 +105,7 @@ export class Repairer {
     const { clock, throttle, ready, trees } = this.#parts;
     const hasTime = (): boolean => clock.monotonicMs() < busyUntil || throttle.busyForMs() === 0;
     this.#isCounting = true;
-    while (ready() && hasTime() && (await trees.scanOn()));
+    while (ready() && hasTime() && (await trees.buildNext()));
     this.#isCounting = false;
   }
 
@@ -140,7 +140,7 @@ export class Repairer {
     const confirmedMs = Math.trunc(corrected.wallMs() - (debt?.ageMs ?? 0));
     if (debt === undefined || Math.abs(confirmedMs - (this.#confirmedMs ?? 0)) < writeEveryMs) return;
     this.#confirmedMs = confirmedMs;
-    failures.follow(engine.put(confirmedKey, encodeWholeNumber(confirmedMs)));
+    failures.trackWrite(engine.put(confirmedKey, encodeWholeNumber(confirmedMs)));
   }
 
   /** What it keeps on disk, to be written anew: what is stored of it is about to go. */
@@ -177,7 +177,7 @@ export class Repairer {
     if (!ready() || !isOwner || !this.isCounted(range)) return done(false);
     void repairWith(this.#parts, range, peer)
       .catch((error: unknown) => {
-        if (ready()) failures.ofRead(error);
+        if (ready()) failures.readFailed(error);
         return false;
       })
       .then((confirmed) => {

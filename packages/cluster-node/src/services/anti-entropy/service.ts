@@ -20,7 +20,7 @@ export function antiEntropyService(parts: AntiEntropyParts): Service {
     serve(message, range, reply, { from, deadline }) {
       const answer = (): void => replyWithRead(parts, () => answerTree(parts, range, message), reply);
       const count = async (): Promise<void> => {
-        while (clock.monotonicMs() < deadline && (await trees.scanIn(range)));
+        while (clock.monotonicMs() < deadline && (await trees.buildRange(range)));
       };
       // After a restart this member rebuilds its trees in the background, and refuses to compare them until then. But a member that takes
       // the range over may be unable to serve it before the comparison. So this tree is rebuilt at once.

@@ -78,7 +78,7 @@ export class BackupBarrier {
     this.#verifying ??= engine
       .verify({ bytesPerSecond: verifiedBytesPerSecond })
       .then(({ damage }) => {
-        for (const error of damage) failures.ofRead(error);
+        for (const error of damage) failures.readFailed(error);
         return damage.map(({ message }) => message);
       })
       .finally(() => (this.#verifying = undefined));
@@ -90,7 +90,7 @@ export class BackupBarrier {
    * for a long time. This time never goes back.
    */
   get stampedMs(): number {
-    return this.#parts.clocks.toTell().ms;
+    return this.#parts.clocks.outgoingStamp().ms;
   }
 
   /** What is written later. */

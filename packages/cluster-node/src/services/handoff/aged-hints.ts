@@ -12,8 +12,8 @@ import type { Uses } from '../../base/basics.ts';
 import { nameOfRange, rangeNamed } from '../../base/range.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
-import type { PlacedTopology } from '../../cluster/topology/places.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { belowWatermark } from '../../replica/ranges/watermarks.ts';
 import type { BackupBarrier } from '../backup/backup-barrier.ts';
 import type { HintMeta, HintsOfRange, HintStore } from './hint-store.ts';
@@ -106,13 +106,13 @@ export class AgedHints {
     const { hints, peers } = this.#parts;
     const { partition, keyspaceId, key, meta } = hint;
     const query = { type: 'replica-read', partition, key, want: 'version', background: true } as const;
-    const held = await peers.answerOf({ to: owner, keyspaceId, message: query });
+    const held = await peers.call({ to: owner, keyspaceId, message: query });
     if (held.type === 'error') return false;
     if (held.found !== 'absent' && compareVersions(versionOfMeta(held.meta), versionOfMeta(meta)) >= 0) return true;
     const record = await hints.reader.recordOf(hint);
     if (record === undefined) return false;
     const message = { type: 'replica-write', partition, key, ...record, background: true } as const;
-    const written = await peers.answerOf({ to: owner, keyspaceId, message });
+    const written = await peers.call({ to: owner, keyspaceId, message });
     // What it wrote may have been deleted and forgotten since: nobody will ever miss it.
     return written.type !== 'error' || written.code === belowWatermark.code;
   }

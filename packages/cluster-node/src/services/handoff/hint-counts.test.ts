@@ -38,7 +38,9 @@ function openStore() {
     counters: {},
     hlc: { merge: () => undefined },
     watermarks: { of: () => ({ hintsSealed: zeroStamp }) },
-    failures: { follow: (ended: Promise<unknown>, done: () => void, failed: () => void) => ended.then(done, failed) },
+    failures: {
+      trackWrite: (ended: Promise<unknown>, done: () => void, failed: () => void) => ended.then(done, failed),
+    },
     dropped: () => undefined,
   } as unknown as HintStoreDependencies;
   const hints = new HintStore(dependencies, { bytesPerOwner: 1000, maxAgeMs: 1000 });

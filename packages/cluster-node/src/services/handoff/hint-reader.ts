@@ -53,7 +53,7 @@ export class HintReader {
     try {
       return await this.#record(hint, background);
     } catch (error) {
-      this.#parts.failures.ofRead(error);
+      this.#parts.failures.readFailed(error);
       return undefined;
     }
   }
@@ -108,7 +108,7 @@ export class HintReader {
         if (visit(stored) === false) return false;
       return true;
     } catch (error) {
-      failures.ofRead(error);
+      failures.readFailed(error);
       return false;
     }
   }

@@ -8,7 +8,7 @@ it('hints for a range that their owner takes over go there when it has the range
   const range = { partition: 1, keyspaceId: 1 };
   const nothing = new Uint8Array(0);
   const hint = { ...range, intendedOwner: 'owner', key: Uint8Array.of(1), record: { meta: nothing, value: nothing } };
-  const answerOf = vi.fn(() => Promise.resolve({ type: 'replica-write-reply' }));
+  const call = vi.fn(() => Promise.resolve({ type: 'replica-write-reply' }));
   let step: object | undefined = { to: 'owner' };
   const replayer = new HintReplayer({
     ...{
@@ -24,14 +24,14 @@ it('hints for a range that their owner takes over go there when it has the range
       remove: () => undefined,
     },
     membership: { stateOf: () => 'alive' },
-    peers: { answerOf },
+    peers: { call },
     topology: () => ({ keyspaceById: () => ({}), owners: () => ['owner'], moveOf: () => ({ step }) }),
   } as unknown as ConstructorParameters<typeof HintReplayer>[0]);
   replayer.tick();
   await setImmediate();
-  expect(answerOf).not.toHaveBeenCalled();
+  expect(call).not.toHaveBeenCalled();
   step = undefined;
   replayer.tick();
   await setImmediate();
-  expect(answerOf).toHaveBeenCalledTimes(1);
+  expect(call).toHaveBeenCalledTimes(1);
 });

@@ -7,8 +7,8 @@ import type { Uses } from '../../base/basics.ts';
 import { rangeNamed } from '../../base/range.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
-import type { PlacedTopology } from '../../cluster/topology/places.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { BackupBarrier } from '../backup/backup-barrier.ts';
 import type { Hint, HintStore } from './hint-store.ts';
 
@@ -93,7 +93,7 @@ export class HintReplayer {
     const bytes = sizeOf(hint);
     window.started(bytes);
     const message = { type: 'replica-write', partition, key, ...record, background: true } as const;
-    const answer = await peers.answerOf({ to: owner, keyspaceId, message });
+    const answer = await peers.call({ to: owner, keyspaceId, message });
     if (answer.type === 'error') {
       window.failed(bytes, clock.monotonicMs());
       if (answer.code === 'BELOW_WATERMARK') hints.dropRefused(hint);

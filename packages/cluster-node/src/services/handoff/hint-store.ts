@@ -31,7 +31,7 @@ import { nameOfRange, type Range, rangeNamed, type RecordKey } from '../../base/
 import type { StoredRecord } from '../../base/record.ts';
 import type { WriteFailure } from '../../base/storage-failures.ts';
 import type { Watermarks } from '../../replica/ranges/watermarks.ts';
-import { nothing } from '../../replica/write-record.ts';
+import { emptyOffer } from '../../replica/write-record.ts';
 import type { BackupBarrier } from '../backup/backup-barrier.ts';
 import { type Hint, type HintMeta, HintReader, hintsBehind, type HintsOfRange, newestOf } from './hint-reader.ts';
 
@@ -117,7 +117,7 @@ export class HintStore {
       admission = admit();
       if (isBelow || admission !== 'admitted') return 'keep';
       const meta = decision === 'replace' ? incoming : decision.meta;
-      const missing = isTombstoneMeta(meta) ? undefined : failures.room.missing;
+      const missing = isTombstoneMeta(meta) ? undefined : failures.freeSpace.lowSpaceError;
       if (missing !== undefined) throw missing;
       undo = this.#replace(hint, current, meta);
       return decision;
@@ -133,9 +133,9 @@ export class HintStore {
       hlc.merge(held);
       kept(held);
     };
-    const offer = { ...nothing, meta: record.meta, value: record.value };
+    const offer = { ...emptyOffer, meta: record.meta, value: record.value };
     const write = engine.apply(encodeHintKey(hint), offer, decide, { needs: 'meta', deadlineMs: hint.deadlineMs });
-    failures.follow(this.#written(hint, write), isKept, (failure) => {
+    failures.trackWrite(this.#written(hint, write), isKept, (failure) => {
       undo?.();
       if (failure === 'BUSY') refuse('full');
       else failed(failure);
@@ -193,7 +193,7 @@ export class HintStore {
       return true;
     } catch (error) {
       // Damaged hints must not keep a member from starting.
-      failures.ofRead(error);
+      failures.readFailed(error);
       return false;
     }
   }
@@ -242,9 +242,9 @@ export class HintStore {
     const decide: Decide = (current) => {
       if (current === undefined || compareMetas(current, meta) !== 0) return 'keep';
       undo = this.#replace(hint, current, undefined);
-      return nothing;
+      return emptyOffer;
     };
-    const write = this.#dependencies.engine.apply(encodeHintKey(hint), nothing, decide, {
+    const write = this.#dependencies.engine.apply(encodeHintKey(hint), emptyOffer, decide, {
       needs: 'meta',
       background: true,
     });
@@ -320,7 +320,7 @@ export class HintStore {
     try {
       return this.newest(hint, [hint.intendedOwner]);
     } catch (error) {
-      this.#dependencies.failures.ofRead(error);
+      this.#dependencies.failures.readFailed(error);
       return undefined;
     }
   }

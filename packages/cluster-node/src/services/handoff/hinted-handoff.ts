@@ -6,8 +6,9 @@ import { nameOfRange, type Range } from '../../base/range.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
-import { isLeaving, type PlacedTopology } from '../../cluster/topology/places.ts';
+import { isLeaving } from '../../cluster/topology/places.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { birthOfActor } from '../../replica/dot-actor.ts';
 import type { Watermarks } from '../../replica/ranges/watermarks.ts';
 import type { Repairer } from '../anti-entropy/repairer.ts';
@@ -102,7 +103,7 @@ export class DirtyRanges {
   /** If the keyspace was dropped, no owner lacks the write. So this is no fault, and there is nothing to repair. */
   dropped(range: Range, intendedOwner: string, cause: DropCause): void {
     if (cause === 'unknown-keyspace') return;
-    this.#parts.faults.met('hints-dropped', { member: intendedOwner, cause });
+    this.#parts.faults.report('hints-dropped', { member: intendedOwner, cause });
     const { partition, keyspaceId } = range;
     this.#untold.set(`${nameOfRange(range)} ${intendedOwner}`, { partition, keyspaceId, intendedOwner });
   }
@@ -129,7 +130,7 @@ export class DirtyRanges {
     for (const to of told) {
       for (const owner of missing.filter((each) => each !== to)) {
         if (to === self) this.heard(range, owner);
-        else peers.tell(to, { type: 'range-dirty', partition, intendedOwner: owner }, { keyspaceId });
+        else peers.send(to, { type: 'range-dirty', partition, intendedOwner: owner }, { keyspaceId });
       }
     }
     return told.length > 0 || owners.every((owner) => owner === intendedOwner);

@@ -14,7 +14,7 @@ import { Healer } from './healer.ts';
 it('looks into a file whose damage was met before it was made, as that of hints is', () => {
   const log = { info: () => undefined, warn: () => undefined, error: () => undefined };
   const failures = new StorageFailures({ log, counters: createCounters() } as never);
-  failures.ofRead(new CorruptionError('early.run', 0, 'rotten'));
+  failures.readFailed(new CorruptionError('early.run', 0, 'rotten'));
   const looked: string[] = [];
   const lossOf = (file: string): Promise<never> => {
     looked.push(file);
@@ -88,7 +88,7 @@ function partsWithDamage(replicas: number, more: object): Parts {
     losses: { add: async () => undefined },
     rebalancer: { restartCopies: async () => new Set() },
     incomingRanges: { isTaking: () => false },
-    trees: { of: () => ({}), recount: async () => undefined, reread: () => undefined },
+    trees: { of: () => ({}), rebuild: async () => undefined, retryUnreadable: () => undefined },
     ...more,
   };
   return parts as unknown as Parts;
@@ -97,7 +97,7 @@ function partsWithDamage(replicas: number, more: object): Parts {
 it('a range that is given up while damage is cut out of it does not count as lost', async () => {
   const added: number[] = [];
   const losses = { add: async (lost: readonly unknown[]) => void added.push(lost.length) };
-  const trees = { of: () => undefined, recount: async () => undefined, reread: () => undefined };
+  const trees = { of: () => undefined, rebuild: async () => undefined, retryUnreadable: () => undefined };
   new Healer(partsWithDamage(2, { losses, trees })).tick();
   await setImmediate();
   expect(added).toEqual([1, 0]);

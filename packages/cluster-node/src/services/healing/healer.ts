@@ -27,8 +27,9 @@ import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { BallotCeiling } from '../../cluster/clocks/ballot-ceiling.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import type { Service } from '../../cluster/service.ts';
-import { isVacant, type PlacedTopology } from '../../cluster/topology/places.ts';
+import { isVacant } from '../../cluster/topology/places.ts';
 import { kindIn, ownersIn } from '../../cluster/topology/ranges.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { IncomingRanges } from '../../replica/ranges/incoming-ranges.ts';
 import { type Losses, lostRecordsIn } from '../../replica/ranges/losses.ts';
 import type { RangeOwnership } from '../../replica/ranges/range-ownership.ts';
@@ -110,7 +111,7 @@ export class Healer implements Service {
     if (clock.monotonicMs() < this.#lookAt) return;
     this.#lookAt = clock.monotonicMs() + retryCutMs;
     const { compactionFailure } = engine.stats();
-    if (compactionFailure instanceof CorruptionError) failures.ofRead(compactionFailure);
+    if (compactionFailure instanceof CorruptionError) failures.readFailed(compactionFailure);
   }
 
   async #countHints(): Promise<void> {
@@ -166,13 +167,13 @@ export class Healer implements Service {
       await engine.cutOut(loss);
     } finally {
       // Also where it failed half-way: a tree that still counts what is gone would be found the same as the others', and the loss over.
-      const recounts = ranges.map((range) => trees.recount(range));
+      const recounts = ranges.map((range) => trees.rebuild(range));
       // Once more: a range that was taken over during the cut counted as whole. One that was given up or dropped is not lost.
       const kept = records.filter(({ range }) => trees.of(range) !== undefined);
       await Promise.all([...recounts, losses.add(kept, [])]);
     }
     // Ranges of which nothing is lost may begin or end in a damaged block.
-    trees.reread();
+    trees.retryUnreadable();
     counters.lossesCutOut += 1;
     log.warn('storage-cut-out', { file, ranges: ranges.length });
   }
@@ -202,11 +203,11 @@ export class Healer implements Service {
     const { clock, failures } = this.#parts;
     const code = error instanceof StorageError ? error.code : undefined;
     if (code === 'INVALID_ARGUMENT') this.#leave(file, 'NOT_REPLICATED');
-    else if (failures.room.wasMissing(error) || (code !== undefined && passing.has(code))) {
+    else if (failures.freeSpace.noteShortage(error) || (code !== undefined && passing.has(code))) {
       this.#cutAt = clock.monotonicMs() + retryCutMs;
       failures.damagedFiles.add(file);
-      if (error instanceof CorruptionError) failures.ofRead(error);
-    } else failures.ofWrite(error);
+      if (error instanceof CorruptionError) failures.readFailed(error);
+    } else failures.writeFailed(error);
   }
 
   #leave(file: string, reason: string): void {
@@ -278,7 +279,7 @@ export class Healer implements Service {
 
   async #sealAt(other: string, { range: { partition, keyspaceId }, seal }: Healing): Promise<boolean> {
     const message = { type: 'purge-seal', partition, upTo: seal } as const;
-    const answer = await this.#parts.peers.answerOf({ to: other, keyspaceId, message });
+    const answer = await this.#parts.peers.call({ to: other, keyspaceId, message });
     return answer.type !== 'error' && answer.outcome === 'clear';
   }
 
@@ -302,10 +303,10 @@ export class Healer implements Service {
       await losses.lift(range);
     } catch (error) {
       healing.dueAt = this.#parts.clock.monotonicMs() + retryMs;
-      failures.ofWrite(error);
+      failures.writeFailed(error);
       return;
     }
-    failures.room.wasThere();
+    failures.freeSpace.checkRecovery();
     this.#healings.delete(name);
     if (losses.ranges.length === 0) this.#accused.clear();
     counters.rangesHealed += 1;

@@ -3,7 +3,7 @@ import { PurgeRound, type PurgeRoundDependencies } from './purge-round.ts';
 
 it('a purge round waits for the other members as long as it is told to', async () => {
   const deadlines = new Set<unknown>();
-  const answerOf = ({ deadline }: { readonly deadline?: number }): Promise<unknown> => {
+  const call = ({ deadline }: { readonly deadline?: number }): Promise<unknown> => {
     deadlines.add(deadline);
     return Promise.resolve({ type: 'purge-reply', outcome: 'clear' });
   };
@@ -11,7 +11,7 @@ it('a purge round waits for the other members as long as it is told to', async (
     self: 'a',
     clock: { monotonicMs: () => 100 },
     membership: { stateOf: () => 'alive' },
-    peers: { answerOf },
+    peers: { call },
     compare: (_: unknown, __: unknown, done: (confirmed: boolean) => void) => done(true),
     canCompare: () => true,
     requestTimeoutMs: 7,

@@ -22,8 +22,8 @@ import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import { isPlausibleBallot } from '../../cluster/clocks/ballot-source.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
-import type { PlacedTopology } from '../../cluster/topology/places.ts';
 import { kindIn, ownersIn } from '../../cluster/topology/ranges.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { sealedBallot } from '../../replica/ranges/range-records.ts';
 import type { Watermarks } from '../../replica/ranges/watermarks.ts';
 import type { HintStore } from '../handoff/hint-store.ts';
@@ -101,7 +101,7 @@ export class PurgeRound {
     const message = { type, partition: range.partition, upTo };
     const deadline = clock.monotonicMs() + requestTimeoutMs;
     const ask = async (member: string): Promise<HeldBack | undefined> => {
-      const answer = await peers.answerOf({ to: member, keyspaceId: range.keyspaceId, message, deadline });
+      const answer = await peers.call({ to: member, keyspaceId: range.keyspaceId, message, deadline });
       if (answer.type === 'error') return { member, reason: answer.code };
       return answer.outcome === 'clear' ? undefined : { member, reason: 'HINTS_KEPT' };
     };

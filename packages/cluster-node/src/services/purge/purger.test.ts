@@ -47,7 +47,7 @@ it('a sweep takes more and more time until it is over, or deletions might come m
     slices: { do: async (step: () => unknown) => step() },
     topology: () => ({ state: { members: [] }, keyspaceById: () => ({ mode: 'eventual' }), owners: () => ['a'] }),
     trees: {
-      spentIn: () => {
+      purgeableIn: () => {
         pieces += 1;
         now += 4;
         return { spent: [], through: Uint8Array.of(1) };

@@ -9,15 +9,14 @@ import { numberOfRange, type Range, rangeNumbered } from '../../base/range.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
-import type { PlacedTopology } from '../../cluster/topology/places.ts';
 import { ownersIn } from '../../cluster/topology/ranges.ts';
-import type { Topology } from '../../cluster/topology/topology.ts';
-import { isSame } from '../../cluster/topology/voters.ts';
+import type { PlacedTopology, Topology } from '../../cluster/topology/topology.ts';
+import { isSameSet } from '../../cluster/topology/voters.ts';
 import type { Deletions } from '../../replica/ranges/deletions.ts';
 import { recordsIn } from '../../replica/ranges/range-records.ts';
 import type { Watermarks } from '../../replica/ranges/watermarks.ts';
 import type { RangeTrees } from '../../replica/trees/range-trees.ts';
-import { forgetRecord } from '../../replica/write-record.ts';
+import { purgeRecord } from '../../replica/write-record.ts';
 import type { Repairer } from '../anti-entropy/repairer.ts';
 import type { BackupBarrier } from '../backup/backup-barrier.ts';
 import type { HeldBack, PurgeRound, PurgeServer } from './purge-round.ts';
@@ -112,7 +111,7 @@ export class Purger {
     if (range === undefined || upTo.ms <= 0) return;
     const owners = ownersIn(topology(), range);
     // A member that has become one of them since was not asked, and may lack a deletion that these would forget.
-    const areAll = (): boolean => isSame(ownersIn(topology(), range), owners);
+    const areAll = (): boolean => isSameSet(ownersIn(topology(), range), owners);
     const compare: Repairer['compare'] = (asked, peer, done) =>
       repairer.compare(asked, peer, (confirmed) => done(confirmed && areAll()));
     const canCompare: Repairer['isCounted'] = (asked) => repairer.isCounted(asked);
@@ -168,7 +167,7 @@ export class Purger {
     const { membership, peers } = this.#parts;
     const { partition, keyspaceId } = range;
     const isAway = membership.stateOf(first) !== 'alive';
-    if (!isAway) peers.tell(first, { type: 'purge-wanted', partition }, { keyspaceId });
+    if (!isAway) peers.send(first, { type: 'purge-wanted', partition }, { keyspaceId });
     this.#ended(range, isAway ? { member: first, reason: 'MEMBER_AWAY' } : undefined);
   }
 
@@ -202,12 +201,12 @@ export class Purger {
       const keyspace = topology().keyspaceById(range.keyspaceId);
       if (keyspace === undefined) continue;
       const records = recordsIn(keyspace);
-      const forget = (key: Uint8Array): Promise<boolean> => forgetRecord(this.#parts, records, { ...range, key });
+      const forget = (key: Uint8Array): Promise<boolean> => purgeRecord(this.#parts, records, { ...range, key });
       let after: Uint8Array | undefined;
       this.#sweptRange = range;
       do {
         await this.#turn();
-        const { spent, through } = await trees.spentIn(range, after, sweptAtOnce);
+        const { purgeable: spent, through } = await trees.purgeableIn(range, after, sweptAtOnce);
         if ((await Promise.all(spent.map(forget))).includes(false)) deletions.note(range);
         after = through;
       } while (after !== undefined);

@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import type { Range } from '../../base/range.ts';
 import { atOnce } from '../../base/time-slices.ts';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
-import { ownersInSteps, still, withRing } from '../../cluster/topology/next-ring.ts';
+import { emptyElastic, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import { seeded } from '../../testing/rebalance-model/played.ts';
 import { advance } from './advance.ts';
@@ -46,7 +46,7 @@ describe('the ring of members of which one is to leave', () => {
   it('is without it only if there are enough others, of which each is there', () => {
     const first = clusterOf(3);
     const members = [...first.members, memberOf(4)];
-    const state = { ...first, members, elastic: { ...still, leaving: [2] } };
+    const state = { ...first, members, elastic: { ...emptyElastic, leaving: [2] } };
     const owning = (isReady: boolean): number[] => [...new Set(atOnce(ownersInSteps(state, () => isReady)))].sort();
     expect(owning(false)).toEqual([0, 1, 2]);
     expect(owning(true)).toEqual([0, 1, 3]);
@@ -57,9 +57,9 @@ it('moves that were paused and are over do not hold later ones back', () => {
   const first = clusterOf(3);
   const step = { kind: 'relieve', phase: 'handing-over', since: 1, from: 0, to: 1 } as const;
   const moving = [{ partition: 0, keyspaceId: 1, owners: [0, 1, 2], step }];
-  const state = { ...first, elastic: { ...still, moving, ringBefore: first.owners, paused: true } };
+  const state = { ...first, elastic: { ...emptyElastic, moving, ringBefore: first.owners, paused: true } };
   const facts = { isUp: () => true, isAway: () => false, hasDone: () => true };
-  expect(advance(new RingTopology(state), facts).elastic).toEqual(still);
+  expect(advance(new RingTopology(state), facts).elastic).toEqual(emptyElastic);
 });
 
 it('members of a cluster without keyspaces have a ring all the same', () => {

@@ -4,8 +4,8 @@
  */
 import { type MoveReport, type MoveStep, type MovingRange, type TopologyState, vacant } from '@kv/wire';
 import type { Range } from '../../base/range.ts';
-import { settled } from '../../cluster/topology/next-ring.ts';
-import type { PlacedTopology } from '../../cluster/topology/places.ts';
+import { finishResizing } from '../../cluster/topology/next-ring.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { isInPlace, isOver, nextPlaces, type Situation } from './next-places.ts';
 
 export interface MoveFacts {
@@ -49,7 +49,7 @@ export function advance(topology: PlacedTopology, facts: MoveFacts): TopologySta
     const keyspace = topology.keyspaceById(keyspaceId);
     // It was dropped meanwhile.
     if (keyspace === undefined) return [];
-    const goal = topology.goal(keyspace, partition).map((id) => places.get(id) ?? vacant);
+    const goal = topology.targetOwners(keyspace, partition).map((id) => places.get(id) ?? vacant);
     const mayBegin = (member: number): boolean => !elastic.paused && (busy.get(member) ?? 0) < maxSteps;
     const situation: Situation = {
       ...{ epoch, goal },
@@ -74,5 +74,5 @@ export function advance(topology: PlacedTopology, facts: MoveFacts): TopologySta
   // The pause applies to these moves, not to later ones.
   const ended = moving.length === 0 && { ringBefore: [], paused: false };
   const keyspaces = state.keyspaces.map((one) => (fenced.has(one.id) ? { ...one, since: epoch } : one));
-  return settled({ ...state, epoch, keyspaces, elastic: { ...elastic, moving, ...ended } });
+  return finishResizing({ ...state, epoch, keyspaces, elastic: { ...elastic, moving, ...ended } });
 }

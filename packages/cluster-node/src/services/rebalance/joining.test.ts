@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { decodeFrame } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
-import { strayRecords } from '../../testing/disks-in-order.ts';
+import { strayRecords } from '../../testing/stray-records.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 

@@ -3,7 +3,7 @@ import { zeroStamp } from '@kv/quorum';
 import { decodeFrame, encodeFrame } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
-import { still } from '../../cluster/topology/next-ring.ts';
+import { emptyElastic } from '../../cluster/topology/next-ring.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 import type { MemberChange } from './member-change.ts';
@@ -117,7 +117,7 @@ describe('a member that leaves', () => {
     const [other, second, third, leaver] = cluster.members as [TestMember, TestMember, TestMember, TestMember];
     const { state } = other.node!.topology;
     const left = { members: state.members.slice(0, 3), owners: state.owners.map((owner) => owner % 3) };
-    const topology = { ...state, ...left, epoch: state.epoch + 1, elastic: { ...still, former: [leaver.id] } };
+    const topology = { ...state, ...left, epoch: state.epoch + 1, elastic: { ...emptyElastic, former: [leaver.id] } };
     const header = { operationId: 1, epoch: topology.epoch, keyspaceId: 0, deadlineMs: 5000, stamp: zeroStamp };
     const news = encodeFrame(header, { type: 'topology-adopt', topology });
     return { other, second, third, leaver, header, news };

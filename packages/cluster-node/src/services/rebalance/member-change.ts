@@ -10,7 +10,7 @@ import { atOnce, type Steps } from '../../base/time-slices.ts';
 import { centresOf } from '../../cluster/topology/data-centres.ts';
 import { memberOf } from '../../cluster/topology/first-topology.ts';
 import { checkRanges, checkUp } from '../../cluster/topology/move-checks.ts';
-import { ownersInSteps, still, withRing } from '../../cluster/topology/next-ring.ts';
+import { emptyElastic, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
 import { copiesWanted, stayingOwners } from '../../cluster/topology/places.ts';
 import { type MemberConfig, nextName } from '../../cluster/topology/topology-config.ts';
 import { deadNamed, memberNamed, recovered, type Terms, withoutDead, withoutMembers } from './removal.ts';
@@ -82,7 +82,7 @@ function* joined(
   { member: asked, instead, ...terms }: MemberChange & { kind: 'join' },
   stateOf: StateOf,
 ): Steps<TopologyState> {
-  const { members, elastic = still } = state;
+  const { members, elastic = emptyElastic } = state;
   // Its copies belong to the data centre of the member whose place it takes.
   const { dataCentre, rack, weight } = members.find(({ name }) => name === instead) ?? {};
   const member = memberOf({
@@ -149,7 +149,7 @@ function checkLeft(state: TopologyState, goer: TopologyMember, kept: TopologySta
 }
 
 function leaving(state: TopologyState, goer: TopologyMember, stateOf: StateOf): TopologyState {
-  const { members, epoch, elastic = still } = state;
+  const { members, epoch, elastic = emptyElastic } = state;
   const index = members.indexOf(goer);
   const gone = `If it is gone for good, run kv remove ${goer.name}, or kv invite --replace ${goer.name} for a new server`;
   checkUp(state, [goer], stateOf, `it cannot give its data to the others before it is back. ${gone}`);

@@ -3,7 +3,7 @@ import type { MoveReport, MovesTold, TopologyState } from '@kv/wire';
 import { expect, it } from 'vitest';
 import { atOnce, type Steps, TimeSlices } from '../../base/time-slices.ts';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
-import { ownersInSteps, resized, still, withRing } from '../../cluster/topology/next-ring.ts';
+import { emptyElastic, ownersInSteps, startResizing, withRing } from '../../cluster/topology/next-ring.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
 import { advance } from './advance.ts';
@@ -22,7 +22,7 @@ const clusterOf = (members: readonly number[], partitions = 8): TopologyState =>
 it('a member that drives again does not go by what it was told when it drove before', () => {
   const first = clusterOf([1, 2, 3, 4]);
   // The fourth one has given everything up, and may go once it keeps no hints.
-  const state = { ...first, owners: first.owners.map((_, n) => n % 3), elastic: { ...still, leaving: [3] } };
+  const state = { ...first, owners: first.owners.map((_, n) => n % 3), elastic: { ...emptyElastic, leaving: [3] } };
   const agreed: TopologyState[] = [];
   let [now, isFirstUp] = [0, false];
   const mover = new MoveLeader({
@@ -51,7 +51,10 @@ it('a member that drives again does not go by what it was told when it drove bef
 });
 
 it('a member that could not leave gives up its part once fewer copies are wanted', async () => {
-  let [now, state]: [number, TopologyState] = [0, { ...clusterOf([1, 2, 3]), elastic: { ...still, leaving: [2] } }];
+  let [now, state]: [number, TopologyState] = [
+    0,
+    { ...clusterOf([1, 2, 3]), elastic: { ...emptyElastic, leaving: [2] } },
+  ];
   const mover = new MoveLeader({
     self: idOf(1),
     clock: { monotonicMs: () => (now += 1000) },
@@ -75,7 +78,7 @@ it('a member that could not leave gives up its part once fewer copies are wanted
 });
 
 it('a member that leaves does not go because it kept no hints earlier', () => {
-  const first = { ...clusterOf([1, 2, 3, 4]), elastic: still };
+  const first = { ...clusterOf([1, 2, 3, 4]), elastic: emptyElastic };
   let [now, state]: [number, TopologyState] = [0, first];
   const agreed: TopologyState[] = [];
   const mover = new MoveLeader({
@@ -94,7 +97,7 @@ it('a member that leaves does not go because it kept no hints earlier', () => {
   mover.tick();
   now += 250;
   const owners = first.owners.map((_, n) => n % 3);
-  state = { ...first, epoch: first.epoch + 1, owners, elastic: { ...still, leaving: [3] } };
+  state = { ...first, epoch: first.epoch + 1, owners, elastic: { ...emptyElastic, leaving: [3] } };
   mover.tick();
   expect(agreed).toEqual([]);
   mover.hear(idOf(4), told);
@@ -108,7 +111,7 @@ it.each([
   ['goes at once if it never started', 'unheard', [3]],
 ])('a leaving member that the driving member has never met %s', (_, seen, left) => {
   const first = clusterOf([1, 2, 3, 4]);
-  const state = { ...first, owners: first.owners.map((__, n) => n % 3), elastic: { ...still, leaving: [3] } };
+  const state = { ...first, owners: first.owners.map((__, n) => n % 3), elastic: { ...emptyElastic, leaving: [3] } };
   const agreed: TopologyState[] = [];
   new MoveLeader({
     self: idOf(1),
@@ -158,7 +161,7 @@ it('a member that drives again forgets which members were silent when it drove b
 
 it('a member that drives again computes the ring anew, also for the same member: it joined then, and is to leave now', async () => {
   const first = clusterOf([1, 2, 3]);
-  let state: TopologyState = { ...first, members: [...first.members, memberOf(4)], elastic: still };
+  let state: TopologyState = { ...first, members: [...first.members, memberOf(4)], elastic: emptyElastic };
   let [isFirstUp, answer] = [false, (): void => undefined];
   const mover = new MoveLeader({
     ...{ self: idOf(2), ready: () => true, stateOf: () => 'alive' },
@@ -178,7 +181,7 @@ it('a member that drives again computes the ring anew, also for the same member:
   isFirstUp = true;
   answer();
   isFirstUp = false;
-  state = { ...state, elastic: { ...still, leaving: [3] } };
+  state = { ...state, elastic: { ...emptyElastic, leaving: [3] } };
   mover.tick();
   await setImmediate();
   expect(state.owners).not.toContain(3);
@@ -226,7 +229,7 @@ it('an epoch is for half of the steps that are under way, or for what is over af
 
 it('a copy that is dropped is one step, however many members take what only that one had', () => {
   const first = clusterOf([1, 2, 3]);
-  const { steps, told } = drivenFrom(begun(resized(first, first, 1, 2)));
+  const { steps, told } = drivenFrom(begun(startResizing(first, first, 1, 2)));
   expect(steps).toBe(8);
   // Once the first one is over, seven are left.
   expect([1, 4, 5].map((count) => told([1, 2, 3], 'taken', count))).toEqual([1, 1, 2]);
@@ -255,7 +258,7 @@ it('where nothing is due, that is found out four times a second, however often m
 
 it('a ring that is yet to be computed when the member stops is not agreed on', async () => {
   const first = clusterOf([1, 2, 3, 4, 5, 6, 7, 8], 256);
-  const topology = new RingTopology({ ...first, members: [...first.members, memberOf(9)], elastic: still });
+  const topology = new RingTopology({ ...first, members: [...first.members, memberOf(9)], elastic: emptyElastic });
   const agreed = async (isStopped: boolean): Promise<number> => {
     const timers = new VirtualTime();
     let [now, epochs, isReady] = [0, 0, true];

@@ -11,9 +11,10 @@ import type { TopologyChanger } from '../../cluster/consensus/topology-changer.t
 import type { Incarnations } from '../../cluster/membership/incarnations.ts';
 import { maxRanges } from '../../cluster/topology/change-keyspace.ts';
 import { copiesOf, countCopies } from '../../cluster/topology/data-centres.ts';
-import { growRing, ownersInSteps, still, withRing } from '../../cluster/topology/next-ring.ts';
-import { isLeaving, type PlacedTopology } from '../../cluster/topology/places.ts';
+import { emptyElastic, growRing, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
+import { isLeaving } from '../../cluster/topology/places.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { withVotersFor } from '../../cluster/topology/voters.ts';
 import { advance, type MoveFacts } from './advance.ts';
 import { withoutIdle } from './member-change.ts';
@@ -100,7 +101,9 @@ export class MoveLeader {
     const isUp = (member: string): boolean => stateOf(member) === 'alive';
     this.#lookAt = now + lookAgainMs;
     if (!members.every(({ id }) => isUp(id) && handshake.knowsFeature(id, features.elastic, false))) return;
-    const lacksCopies = keyspaces.some((each) => topology.goal(each, 0).length < countCopies(copiesOf(state, each)));
+    const lacksCopies = keyspaces.some(
+      (each) => topology.targetOwners(each, 0).length < countCopies(copiesOf(state, each)),
+    );
     if (lacksCopies && partitions * keyspaces.length <= maxRanges) {
       this.#isBusy = true;
       void slices
@@ -115,7 +118,7 @@ export class MoveLeader {
   }
 
   /** Whether half of the steps under way, or more, are over but for the next epoch. */
-  #isHalfOver({ elastic = still, members }: TopologyState): boolean {
+  #isHalfOver({ elastic = emptyElastic, members }: TopologyState): boolean {
     const steps = elastic.moving.filter(({ step }) => step !== undefined);
     const over = steps.filter((range) =>
       isOver(range, (member, since, what) => this.#hasDone(members[member]?.id ?? '', range, since, what)),

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, expect, it } from 'vitest';
 import type { TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
-import { resized } from '../../cluster/topology/next-ring.ts';
+import { startResizing } from '../../cluster/topology/next-ring.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 import { changePlan, type PlanChange } from './move-plans.ts';
@@ -87,6 +87,6 @@ it('the second server gets a copy of everything, as can be seen before', async (
 it('another number of copies is not called off, but changed back', async () => {
   await started();
   const { state } = first.node!.topology;
-  const fewer = resized(state, { ...state, epoch: state.epoch + 1 }, 1, 2);
+  const fewer = startResizing(state, { ...state, epoch: state.epoch + 1 }, 1, 2);
   expect(() => changePlan(fewer, 'call-off')).toThrow('only the number of copies of keyspace default changes');
 });

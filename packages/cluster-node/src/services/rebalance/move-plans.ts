@@ -8,9 +8,10 @@ import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { TopologyChanger } from '../../cluster/consensus/topology-changer.ts';
 import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import { centresOf } from '../../cluster/topology/data-centres.ts';
-import { growRing, still, withRing } from '../../cluster/topology/next-ring.ts';
-import { copiesWanted, type PlacedTopology } from '../../cluster/topology/places.ts';
+import { emptyElastic, growRing, withRing } from '../../cluster/topology/next-ring.ts';
+import { copiesWanted } from '../../cluster/topology/places.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { changeMembers, changeMembersInSteps, type MemberChange } from './member-change.ts';
 import type { Rebalancer } from './rebalancer.ts';
 import { explainStall, stalledAfterMs } from './stall.ts';
@@ -74,7 +75,7 @@ export class MovePlans {
   }
 
   follow(topology: PlacedTopology): void {
-    const { elastic = still, owners } = topology.state;
+    const { elastic = emptyElastic, owners } = topology.state;
     const isSame = movesIn(topology) === movesIn(this.#progress.topology);
     this.#progress = { ms: isSame ? this.#progress.ms : this.#parts.clock.monotonicMs(), topology };
     const isSameRing = this.#first?.state.owners.every((owner, partition) => owner === owners[partition]) === true;
@@ -151,7 +152,7 @@ export class MovePlans {
 
   #describe(planned: PlacedTopology): MovePlan {
     const { self, topology, stateOf, engine } = this.#parts;
-    const { elastic = still, members, keyspaces, epoch } = planned.state;
+    const { elastic = emptyElastic, members, keyspaces, epoch } = planned.state;
     const before = ringBefore(planned, this.#before);
     this.#before = before;
     const { missing, left, movers } = leftToDo(planned);
@@ -182,7 +183,7 @@ export class MovePlans {
 }
 
 /** A text that changes whenever a step begins, goes on or ends, a member begins to leave, or the moves are paused or resumed. */
-function movesIn({ state: { elastic = still } }: PlacedTopology): string {
+function movesIn({ state: { elastic = emptyElastic } }: PlacedTopology): string {
   const { moving, leaving, paused } = elastic;
   const steps = moving.flatMap(({ step }) => (step === undefined ? [] : `${step.since} ${step.phase}`));
   return [moving.length, leaving.length, paused, ...steps].join();
@@ -225,9 +226,11 @@ function calledOff(state: TopologyState, elastic: Elastic): TopologyState {
  * @param last what this returned before: most of it is used again if it is the same ring, for it takes long to compute
  */
 function ringBefore(topology: PlacedTopology, last: PlacedTopology | undefined): PlacedTopology {
-  const { elastic = still, ...state } = topology.state;
+  const { elastic = emptyElastic, ...state } = topology.state;
   const { ringBefore: owners, spread } = elastic;
-  return owners.length === 0 ? topology : new RingTopology({ ...state, owners, elastic: { ...still, spread } }, last);
+  return owners.length === 0
+    ? topology
+    : new RingTopology({ ...state, owners, elastic: { ...emptyElastic, spread } }, last);
 }
 
 /** Copies that are still to come, and those that go without another one in their place; and who gives or gets one. */
@@ -238,7 +241,7 @@ function leftToDo(topology: PlacedTopology) {
     const keyspace = topology.keyspaceById(range.keyspaceId);
     const { owners, step } = topology.moveOf(range) ?? {};
     if (keyspace === undefined || owners === undefined) continue;
-    const goal = topology.goal(keyspace, range.partition);
+    const goal = topology.targetOwners(keyspace, range.partition);
     const comers = goal.filter((member) => !owners.includes(member));
     const isGivingUp = step?.kind === 'drop' || owners.length > goal.length;
     // Every owner takes part where a copy is given up.
@@ -252,8 +255,8 @@ function leftToDo(topology: PlacedTopology) {
 
 function copiesBetween(before: PlacedTopology, after: PlacedTopology): number {
   const moved = (keyspace: TopologyKeyspace, partition: number): number => {
-    const there = before.goal(keyspace, partition);
-    return after.goal(keyspace, partition).filter((member) => !there.includes(member)).length;
+    const there = before.targetOwners(keyspace, partition);
+    return after.targetOwners(keyspace, partition).filter((member) => !there.includes(member)).length;
   };
   const { keyspaces, owners } = after.state;
   return keyspaces.reduce(

@@ -25,15 +25,15 @@ import type { Range } from '../../base/range.ts';
 import { maxDeadlineMs } from '../../base/time-to-live.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { BallotCeiling } from '../../cluster/clocks/ballot-ceiling.ts';
-import type { PlacedTopology } from '../../cluster/topology/places.ts';
-import { mayGiveWay } from '../../cluster/topology/ranges.ts';
+import { mayRunInBackground } from '../../cluster/topology/ranges.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Deletions } from '../../replica/ranges/deletions.ts';
 import type { IncomingRanges } from '../../replica/ranges/incoming-ranges.ts';
 import { type RangeRecords, sealedBallot } from '../../replica/ranges/range-records.ts';
 import type { Watermarks } from '../../replica/ranges/watermarks.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { RangeTrees } from '../../replica/trees/range-trees.ts';
-import { nothing, writeRecord } from '../../replica/write-record.ts';
+import { emptyOffer, writeRecord } from '../../replica/write-record.ts';
 import { compareRange } from '../anti-entropy/exchange-driver.ts';
 import type { RecordCopy } from '../anti-entropy/record-copy.ts';
 import type { Repairer } from '../anti-entropy/repairer.ts';
@@ -110,7 +110,7 @@ export class RangeCopy {
       for (let isLast = false; !isLast; ) {
         const page = await throttle.giveWay(async () => {
           // As for what clients write: the storage engine needs some room itself.
-          const { missing } = failures.room;
+          const { lowSpaceError: missing } = failures.freeSpace;
           if (missing !== undefined) throw missing;
           const next = await this.#askPage(from, { keys: [], maxBytes: throttle.pageBytes, ...(after && { after }) });
           if (after === undefined) counters.copiesTaken += 1;
@@ -135,7 +135,7 @@ export class RangeCopy {
     const { repairer, trees } = this.#dependencies;
     const { range } = this.#step;
     while (!repairer.isCounted(range)) {
-      const goesOn = await trees.scanIn(range);
+      const goesOn = await trees.buildRange(range);
       if (!goesOn && !repairer.isCounted(range)) await this.#pause();
     }
   }
@@ -251,10 +251,10 @@ export class RangeCopy {
     // The copy may end, and the range may be erased, while the engine reads the stored record.
     const decide: Decide = (ours, theirs) =>
       !this.#isOver() && (ours === undefined || replaces(ours, theirs)) ? 'replace' : 'keep';
-    const read = { needs: 'meta', background: mayGiveWay(this.#dependencies.topology(), range) } as const;
+    const read = { needs: 'meta', background: mayRunInBackground(this.#dependencies.topology(), range) } as const;
     const write = (entry: CopiedEntry): Promise<boolean> =>
       new Promise((done) => {
-        const offer = { ...nothing, meta: entry.meta, value: entry.value, deadline: deadlineOf(entry, records) };
+        const offer = { ...emptyOffer, meta: entry.meta, value: entry.value, deadline: deadlineOf(entry, records) };
         const outcomes = { written: () => done(true), failed: () => done(false) };
         writeRecord(this.#dependencies, records, { ...range, key: entry.key }, { offer, decide, read, ...outcomes });
       });
@@ -280,7 +280,7 @@ export class RangeCopy {
     entries.forEach(({ key, meta }, at) => {
       tree?.written(key, { before: undefined, after: records.versionIn(meta) }, notes[at] ?? false);
     });
-    if (!this.#isOver() && entries.some(({ meta }) => records.mayBeSpentLater(meta))) deletions.note(range);
+    if (!this.#isOver() && entries.some(({ meta }) => records.mayBecomePurgeable(meta))) deletions.note(range);
   }
 
   /** An answer may come after another step of the range has begun, or after the move has ended. */

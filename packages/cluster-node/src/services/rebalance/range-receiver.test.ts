@@ -40,8 +40,8 @@ function takeoverFrom(
     options: {},
     incomingRanges: { of: () => ({ since: 5, state: 'copying' }) },
     peers: { ask },
-    failures: { ofWrite: () => undefined, room: {} },
-    trees: { of: () => undefined, recount: () => Promise.resolve() },
+    failures: { writeFailed: () => undefined, freeSpace: {} },
+    trees: { of: () => undefined, rebuild: () => Promise.resolve() },
     repairer: { isCounted: () => true },
     ...more,
   } as unknown as RangeReceiverDependencies;
@@ -89,7 +89,7 @@ it('ranges that cannot be copied, for their member is down, leave the turns to t
 it('a range is counted once, however often the other member cannot compare it yet', async () => {
   const tree = new RangeTree(3);
   tree.finish();
-  const recount = vi.fn(() => Promise.resolve());
+  const rebuild = vi.fn(() => Promise.resolve());
   let refusals = 0;
   const ask = ({ message, answered, failed }: Question): void => {
     if (message.type === 'copy-range') return answered({ type: 'copied-range', entries, isLast: true, busyForMs: 0 });
@@ -97,7 +97,7 @@ it('a range is counted once, however often the other member cannot compare it ye
     failed();
   };
   const takeover = takeoverFrom('a', ask, {
-    trees: { of: () => tree, recount, scanIn: () => false },
+    trees: { of: () => tree, rebuild, buildRange: () => false },
     repairer: { isCounted: () => true },
     watermarks: { of: () => ({ watermark: zeroStamp }) },
   });
@@ -106,7 +106,7 @@ it('a range is counted once, however often the other member cannot compare it ye
     await setImmediate();
   }
   expect(refusals).toBe(5);
-  expect(recount).toHaveBeenCalledTimes(1);
+  expect(rebuild).toHaveBeenCalledTimes(1);
 });
 
 /** Parts of a member with a disk, and with hash trees of its records. The range has no other owner. */
@@ -164,7 +164,7 @@ it.each(['nothing', 'a failure', 'a recount'])('a copied entry counts once, with
     if (at !== 1 || !isStillToCome) return answer();
     isStillToCome = false;
     if (event === 'a failure') failed();
-    else void trees.recount(range).then(answer);
+    else void trees.rebuild(range).then(answer);
   };
   const count = vi.spyOn(trees.of(range) as RangeTree, 'count');
   const takeover = takeoverFrom('a', ask, parts);

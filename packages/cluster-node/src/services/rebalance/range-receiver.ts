@@ -69,7 +69,7 @@ export class RangeReceiver {
       .catch((error: unknown) => {
         const reason = (error instanceof Error && error.message) || 'the copies could not be compared or stored';
         this.failure = { reason, since: this.failure?.since ?? this.#dependencies.clock.monotonicMs() };
-        if (!(error instanceof Interrupted) && !this.copy.isStopped) this.#dependencies.failures.ofWrite(error);
+        if (!(error instanceof Interrupted) && !this.copy.isStopped) this.#dependencies.failures.writeFailed(error);
       })
       .finally(() => (this.#isRunning = false));
   }
@@ -86,7 +86,7 @@ export class RangeReceiver {
     const { from = this.#others(1)[0] } = this.job;
     if (!this.#isRecounted) {
       // The hash tree does not know that the range was erased when the step began.
-      await this.#dependencies.trees.recount(this.job.range);
+      await this.#dependencies.trees.rebuild(this.job.range);
       this.#isRecounted = true;
     }
     if (from !== undefined) {

@@ -14,7 +14,7 @@ import type { Range } from '../../base/range.ts';
 import { refusal } from '../../base/refusals.ts';
 import type { Reply } from '../../cluster/calls/handler.ts';
 import type { BallotCeiling } from '../../cluster/clocks/ballot-ceiling.ts';
-import { mayGiveWay } from '../../cluster/topology/ranges.ts';
+import { mayRunInBackground } from '../../cluster/topology/ranges.ts';
 import type { TopologyStore } from '../../cluster/topology/topology-store.ts';
 import { type Losses, lostRefusal } from '../../replica/ranges/losses.ts';
 import type { RangeOwnership } from '../../replica/ranges/range-ownership.ts';
@@ -64,7 +64,7 @@ export function sendRange(
   const mustBeWhole = ownership.owns(range) && (isStrong || step.from !== undefined);
   if (mustBeWhole && losses.of(range).length > 0) return reply(lostRefusal);
   const failed = (error: unknown): void =>
-    failures.ofWrite(error, (code) =>
+    failures.writeFailed(error, (code) =>
       reply(refusal(code, 'this member could not read or store what it was asked for')),
     );
   if (message.type === 'copy-range') copied(parts, range, recordsIn(keyspace), message).then(reply, failed);
@@ -153,7 +153,7 @@ async function readNamed(
   { keys }: CopyRange,
   page: Page,
 ): Promise<boolean> {
-  const background = mayGiveWay(store.current, range);
+  const background = mayRunInBackground(store.current, range);
   const snapshot = engine.snapshot();
   const read = async (key: Uint8Array) => ({
     key,
@@ -180,7 +180,7 @@ async function readNext(
 ): Promise<boolean> {
   const { gte, lt } = records.rangeOf(range);
   const begin = after === undefined ? { gte } : { gt: records.storageKey(range, after) };
-  const background = mayGiveWay(store.current, range);
+  const background = mayRunInBackground(store.current, range);
   const iterator = engine.iterator({ ...begin, lt, tombstones: true, now: anyDeadline, background });
   try {
     while (!page.isFull) {

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { encodeTakingKey, encodeTakingRecord } from '@kv/wire';
 import { expect, it, vi } from 'vitest';
-import type { PlacedTopology } from '../../cluster/topology/places.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Parts } from '../../node/parts.ts';
 import { IncomingRanges } from '../../replica/ranges/incoming-ranges.ts';
 import type { RangeReceiverJob } from './range-receiver.ts';
@@ -24,7 +24,7 @@ function partsWith(current: PlacedTopology, batch: () => Promise<void>) {
   return {
     ...{ self: 'self', ready: () => true, engine, incomingRanges: new IncomingRanges(engine as never, 'self'), tick },
     ...{ store: { current, written: Promise.resolve(), hasStored: () => true }, trees: { of: () => undefined } },
-    ...{ deletions: { follow: () => undefined }, losses: { follow: () => undefined } },
+    ...{ deletions: { retain: () => undefined }, losses: { follow: () => undefined } },
     strategies: {
       rangeReceiver: (_: unknown, job: RangeReceiverJob) => ({ job, copy: { stop: () => undefined }, tick }),
     },

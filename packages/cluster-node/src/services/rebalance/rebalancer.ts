@@ -6,7 +6,8 @@ import { StorageError } from '@kv/lsm-storage/core';
 import type { MoveReport, MovesTold } from '@kv/wire';
 import type { Factory, Uses } from '../../base/basics.ts';
 import { numberOfRange, type Range } from '../../base/range.ts';
-import { isLeaving, isVacant, type PlacedTopology } from '../../cluster/topology/places.ts';
+import { isLeaving, isVacant } from '../../cluster/topology/places.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Deletions } from '../../replica/ranges/deletions.ts';
 import { recordsIn } from '../../replica/ranges/range-records.ts';
 import type { HintStore } from '../handoff/hint-store.ts';
@@ -42,7 +43,7 @@ export class Rebalancer {
   follow(topology: PlacedTopology): void {
     const { self, trees, deletions, losses, store, strategies } = this.#parts;
     const hasCopy = (range: Range): boolean => trees.of(range) !== undefined;
-    deletions.follow(hasCopy);
+    deletions.retain(hasCopy);
     losses.follow(topology, hasCopy);
     const wanted = new Set<number>();
     for (const { partition, keyspaceId } of topology.state.elastic?.moving ?? []) {
@@ -135,7 +136,7 @@ export class Rebalancer {
     const { clock, faults } = this.#parts;
     for (const { failure, job } of this.#underWay.values()) {
       if (failure === undefined || clock.monotonicMs() - failure.since < stalledAfterMs) continue;
-      faults.met('move-stalled', { reason: failure.reason }, { ...job.range, ...(job.from && { from: job.from }) });
+      faults.report('move-stalled', { reason: failure.reason }, { ...job.range, ...(job.from && { from: job.from }) });
     }
   }
 
@@ -164,7 +165,7 @@ export class Rebalancer {
     const message = { type: 'moves-told', reports, hintsLeft } as const;
     const driver = leader();
     if (driver === self) this.onProgress(self, message);
-    else if (driver !== undefined) peers.tell(driver, message);
+    else if (driver !== undefined) peers.send(driver, message);
   }
 
   /** Takes in another member's progress report, if this member leads the moves. */

@@ -2,7 +2,7 @@ import { type MovingRange, type TopologyState, vacant } from '@kv/wire';
 import { describe, expect, it } from 'vitest';
 import type { MemberState } from '../../base/member-state.ts';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
-import { resized, still } from '../../cluster/topology/next-ring.ts';
+import { emptyElastic, startResizing } from '../../cluster/topology/next-ring.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import { advance } from './advance.ts';
 import { changeMembers, type MemberChange, withoutIdle } from './member-change.ts';
@@ -36,7 +36,7 @@ const join = { kind: 'join', member: { ...memberOf(7), name: 'm2' }, instead: 'm
 describe('a member that owns nothing', () => {
   it('is none any more if it was to own something and never came', () => {
     const light = { ...memberOf(8), weight: 0 };
-    const first = { ...clusterOf(3), elastic: still };
+    const first = { ...clusterOf(3), elastic: emptyElastic };
     const second = changed(first, { kind: 'join', member: memberOf(7) });
     const joined = changed(second, { kind: 'join', member: light });
     const without = (missing: readonly number[]) =>
@@ -63,7 +63,7 @@ describe('a member that is removed', () => {
       const [owners, now] = [old.owners(keyspace, partition), topology.owners(keyspace, partition)];
       const places = owners.filter((owner) => owner !== idOf(2));
       expect(now.filter((owner) => topology.member(owner) !== undefined).sort()).toEqual([...places].sort());
-      expect(topology.goal(keyspace, partition)).not.toContain(idOf(2));
+      expect(topology.targetOwners(keyspace, partition)).not.toContain(idOf(2));
       return places.length < 3;
     });
     expect(isVacated).toContain(true);
@@ -73,7 +73,7 @@ describe('a member that is removed', () => {
   });
 
   it('is replaced also while other moves are paused, and the new member votes only if no other can', () => {
-    const before = { ...clusterOf(4), elastic: { ...still, paused: true } };
+    const before = { ...clusterOf(4), elastic: { ...emptyElastic, paused: true } };
     const heir = { ...join.member, id: idOf(0) };
     const after = changed(before, { ...join, member: heir }, 'down', heir.id);
     expect(after.elastic?.paused).toBe(false);
@@ -100,7 +100,7 @@ describe('a member that is removed', () => {
 
   it('does not keep copies from being given up: without it there are enough members for those that stay', () => {
     const whole = clusterOf(3);
-    let state = changed(resized(whole, whole, 1, 2), remove);
+    let state = changed(startResizing(whole, whole, 1, 2), remove);
     const facts = { isUp: () => true, isAway: () => false, hasDone: () => true };
     for (let epoch = 0; epoch < 4; epoch += 1) state = advance(new RingTopology(state), facts);
     expect(state).toMatchObject({ keyspaces: [{ replicas: 2 }], elastic: { moving: [] } });
@@ -109,7 +109,7 @@ describe('a member that is removed', () => {
   it('is refused where what is left may lack something, naming the partitions, unless that is accepted', () => {
     const whole = clusterOf(5);
     const range: MovingRange = { partition: 3, keyspaceId: 1, owners: [vacant, 1, 2] };
-    const state = { ...whole, elastic: { ...still, moving: [range] } };
+    const state = { ...whole, elastic: { ...emptyElastic, moving: [range] } };
     expect(() => changed(state, remove)).toThrow(
       expect.objectContaining({ code: 'DATA_LOSS', message: expect.stringContaining('default (3)') as string }),
     );
@@ -120,7 +120,7 @@ describe('a member that is removed', () => {
   it('does not stop another one that is taking a place over, also where something is lost', () => {
     const step = { kind: 'relieve', phase: 'handing-over', since: 1, from: 0, to: 2 } as const;
     const range: MovingRange = { partition: 3, keyspaceId: 1, owners: [vacant, 1, 2], step };
-    const state = { ...clusterOf(5), elastic: { ...still, moving: [range] } };
+    const state = { ...clusterOf(5), elastic: { ...emptyElastic, moving: [range] } };
     const after = changed(state, { ...remove, acceptDataLoss: true });
     expect(after.elastic?.moving.find(({ partition }) => partition === 3)).toEqual({
       ...{ partition: 3, keyspaceId: 1 },
@@ -132,7 +132,10 @@ describe('a member that is removed', () => {
   describe('while a copy of a range is dropped', () => {
     const dropping = (owners: readonly number[], from?: number): TopologyState => {
       const step = { kind: 'drop', phase: 'handing-over', since: 1, ...(from !== undefined && { from }) } as const;
-      return { ...clusterOf(4, 2), elastic: { ...still, moving: [{ partition: 3, keyspaceId: 1, owners, step }] } };
+      return {
+        ...clusterOf(4, 2),
+        elastic: { ...emptyElastic, moving: [{ partition: 3, keyspaceId: 1, owners, step }] },
+      };
     };
     const refusal = expect.objectContaining({ code: 'DATA_LOSS' }) as Error;
 
@@ -154,7 +157,10 @@ describe('a member that is removed', () => {
   it('gives the only copy back to who gave it up for the member, if nothing else is left', () => {
     const whole = clusterOf(3, 1);
     const step = { kind: 'relieve', phase: 'handing-over', since: 1, from: 0, to: 1 } as const;
-    const state = { ...whole, elastic: { ...still, moving: [{ partition: 3, keyspaceId: 1, owners: [1], step }] } };
+    const state = {
+      ...whole,
+      elastic: { ...emptyElastic, moving: [{ partition: 3, keyspaceId: 1, owners: [1], step }] },
+    };
     const after = changed(state, { ...remove, acceptDataLoss: true });
     expect(after.elastic?.moving.find(({ partition }) => partition === 3)).toEqual({
       ...{ partition: 3, keyspaceId: 1 },

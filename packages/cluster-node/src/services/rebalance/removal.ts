@@ -7,7 +7,7 @@ import { type MoveStep, type MovingRange, type TopologyMember, type TopologyStat
 import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import type { Steps } from '../../base/time-slices.ts';
-import { ownersInSteps, still, withRing } from '../../cluster/topology/next-ring.ts';
+import { emptyElastic, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
 import { epochsAhead, votersFor, votersOf } from '../../cluster/topology/voters.ts';
 import { type Places, withoutMember } from './next-places.ts';
 
@@ -36,7 +36,7 @@ export function* recovered(
     const why = 'most members that decide about the topology are left';
     throw new RequestError('MEMBER_ALIVE', `${why}: remove or replace the lost ones, one after the other`);
   }
-  const { elastic = still, epoch } = state;
+  const { elastic = emptyElastic, epoch } = state;
   // Nobody leaves now: there are few enough.
   const kept = { ...state, epoch: epoch + epochsAhead, elastic: { ...elastic, leaving: [], votersBefore: [] } };
   return yield* withoutDead(kept, gone, terms, stateOf);
@@ -103,7 +103,7 @@ function* ringWithout(
   dead: readonly number[],
   isAlive: (member: string) => boolean,
 ): Steps<readonly number[]> {
-  const { elastic = still } = state;
+  const { elastic = emptyElastic } = state;
   const leaving = [...new Set([...elastic.leaving, ...dead])];
   const staying = state.members.filter((_, member) => !leaving.includes(member));
   const keyspaces = state.keyspaces.map((one) => ({ ...one, replicas: Math.min(one.replicas, staying.length) }));
@@ -176,7 +176,7 @@ function dataLoss(
  * list, so those that are left get new numbers wherever they are named.
  */
 export function withoutMembers(state: TopologyState, isGone: (member: number) => boolean): TopologyState {
-  const { members, owners, elastic = still } = state;
+  const { members, owners, elastic = emptyElastic } = state;
   const left = members.filter((_, member) => !isGone(member));
   const numbers = members.map((member) => left.indexOf(member));
   const renumbered = (member: number): number => numbers[member] ?? vacant;

@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import { decodeFrame, encodeFrame, type KeyspaceChange, type Message, type TopologyKeyspace } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
-import { strayRecords } from '../../testing/disks-in-order.ts';
+import { strayRecords } from '../../testing/stray-records.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 

@@ -1,7 +1,7 @@
 import type { TopologyState } from '@kv/wire';
 import { expect, it } from 'vitest';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
-import { still } from '../../cluster/topology/next-ring.ts';
+import { emptyElastic } from '../../cluster/topology/next-ring.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import { explainStall } from './stall.ts';
 
@@ -12,9 +12,12 @@ const first = firstTopology({
   members: [1, 2, 3, 4].map((n) => ({ id: idOf(n), name: `m${n}`, address: `m:${n}` })),
   keyspaces: [{ id: 1, name: 'default', replicas: 3 }],
 });
-const leaving = { ...first, elastic: { ...still, leaving: [3] } };
+const leaving = { ...first, elastic: { ...emptyElastic, leaving: [3] } };
 const emptied = { ...leaving, owners: first.owners.map((_, partition) => partition % 3) };
-const waiting = { ...first, elastic: { ...still, moving: [{ partition: 0, keyspaceId: 1, owners: [0, 1, 3] }] } };
+const waiting = {
+  ...first,
+  elastic: { ...emptyElastic, moving: [{ partition: 0, keyspaceId: 1, owners: [0, 1, 3] }] },
+};
 
 it.each<[RegExp, TopologyState, number[], string[]]>([
   [/^a majority of the voters .* no answer from m2, m3$/, leaving, [2, 3], ['m2']],

@@ -1,7 +1,7 @@
 /** Explains why a plan makes no progress. Any member can tell this from the topology and from its view of the other members. */
 import type { MoveStep, MovingRange } from '@kv/wire';
-import { still } from '../../cluster/topology/next-ring.ts';
-import type { PlacedTopology } from '../../cluster/topology/places.ts';
+import { emptyElastic } from '../../cluster/topology/next-ring.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { votersOf } from '../../cluster/topology/voters.ts';
 
 /** A plan, or one step of it, counts as stalled after so many milliseconds without progress. */
@@ -18,7 +18,7 @@ export interface StallFacts {
 /** The first cause that applies. A cause that stops all steps comes before one that stops a single step. */
 export function explainStall(topology: PlacedTopology, facts: StallFacts): string {
   const { state } = topology;
-  const { elastic = still, members, owners } = state;
+  const { elastic = emptyElastic, members, owners } = state;
   const { isUp, waitingFor } = facts;
   const short = votersOf(state).find((voters) => 2 * voters.filter(isUp).length <= voters.length);
   if (short !== undefined) {
@@ -38,7 +38,7 @@ export function explainStall(topology: PlacedTopology, facts: StallFacts): strin
 }
 
 function explainSteps(topology: PlacedTopology, { isUp, failureOf }: StallFacts): string {
-  const { elastic = still, members } = topology.state;
+  const { elastic = emptyElastic, members } = topology.state;
   const namesOf = (indexes: readonly number[]): string => indexes.flatMap((at) => members[at]?.name ?? []).join(', ');
   const steps = elastic.moving.filter((range): range is MovingRange & { step: MoveStep } => range.step !== undefined);
   const range = steps.find((each) => failureOf(each) !== undefined) ?? steps[0];

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { atOnce } from '../../base/time-slices.ts';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
-import { ownersInSteps, resized, withRing } from '../../cluster/topology/next-ring.ts';
-import type { PlacedTopology } from '../../cluster/topology/places.ts';
+import { ownersInSteps, startResizing, withRing } from '../../cluster/topology/next-ring.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { MovePlans } from './move-plans.ts';
 
 const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
@@ -27,7 +27,7 @@ function startedPlans(): MovePlans {
 }
 
 it('copies that were added have moved as well, though the ring stays as it is', () => {
-  const more = resized(first, first, 1, 2);
+  const more = startResizing(first, first, 1, 2);
   const plans = startedPlans();
   const movedAt = (copiesLeft: number, paused = false): number => {
     const moving = more.elastic!.moving.slice(-copiesLeft);

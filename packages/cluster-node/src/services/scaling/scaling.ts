@@ -13,8 +13,8 @@ import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { TopologyChanger } from '../../cluster/consensus/topology-changer.ts';
 import type { Service } from '../../cluster/service.ts';
-import { still } from '../../cluster/topology/next-ring.ts';
-import type { PlacedTopology } from '../../cluster/topology/places.ts';
+import { emptyElastic } from '../../cluster/topology/next-ring.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 
 interface ScalingParts
   extends Uses<'clock' | 'counters' | 'diskSpace' | 'durations' | 'engine' | 'faults' | 'latencies' | 'log' | 'self'> {
@@ -158,7 +158,7 @@ export class Scaling implements Service {
     const waitingFor = this.#unrest(state) ?? silent;
     const decision = policy.decide({ nowMs: now, loads, copies, waitingFor });
     const members = countStaying(state);
-    const { wanted } = state.elastic ?? still;
+    const { wanted } = state.elastic ?? emptyElastic;
     const last = this.#decision?.what;
     // As long as nobody leaves, fewer members are wanted only while the policy says so.
     const isConfirmed = waitingFor !== undefined || decision.members === wanted;
@@ -172,14 +172,14 @@ export class Scaling implements Service {
     const isFollowed = acts && (wanted === 0 || isUnderWay);
     const isTooLate = isFollowed && ![0, members].includes(wanted) && now - this.#wanted.at >= patienceMs;
     // This is found every second until the members have agreed that the number is no longer wanted.
-    if (isTooLate) this.#parts.faults.met('autoscaler-not-followed', { members, wanted });
+    if (isTooLate) this.#parts.faults.report('autoscaler-not-followed', { members, wanted });
     // A number is wanted until there are so many members: after that, people may add and remove some as they like.
     const next = isFollowed && !isTooLate && decided.members !== members ? decided.members : 0;
     if (next !== wanted) this.#want(state, next);
   }
 
   /** Why it is no time to judge, or to change anything. */
-  #unrest({ members, owners, elastic = still }: TopologyState): string | undefined {
+  #unrest({ members, owners, elastic = emptyElastic }: TopologyState): string | undefined {
     const { stateOf } = this.#parts;
     const away = members.find(({ id }) => stateOf(id) !== 'alive');
     if (away !== undefined) return `${away.name} is ${stateNames[stateOf(away.id)]}`;
@@ -205,14 +205,14 @@ export class Scaling implements Service {
     const next = (current: TopologyState): TopologyState => {
       // It was decided for other members.
       if (current.epoch !== epoch) return current;
-      return { ...current, epoch: epoch + 1, elastic: { ...(current.elastic ?? still), wanted } };
+      return { ...current, epoch: epoch + 1, elastic: { ...(current.elastic ?? emptyElastic), wanted } };
     };
     this.#isAgreeing = true;
     this.#parts.agree(next, agreeWithinMs, () => (this.#isAgreeing = false));
   }
 }
 
-function countStaying({ members, elastic = still }: TopologyState): number {
+function countStaying({ members, elastic = emptyElastic }: TopologyState): number {
   return members.length - elastic.leaving.length;
 }
 

@@ -11,7 +11,7 @@ import { isDeletion, isExpired } from '../../base/record.ts';
 import type { RangeRecords } from '../ranges/range-records.ts';
 
 /** A power of two. */
-const deletionsToLandmark = 64;
+const deletionsPerLandmark = 64;
 const laneBytes = 4;
 
 export const digestBytes: number = 2 * laneBytes;
@@ -24,7 +24,7 @@ export class OmittedKeys {
   #high = 0;
   #low = 0;
   /** Entries that were left out. */
-  passed = 0;
+  omitted = 0;
   /** Entries that were told though they are dead. */
   landmarks = 0;
 
@@ -34,17 +34,17 @@ export class OmittedKeys {
   }
 
   /** Whether an entry is left out; to be asked of all, in their order. */
-  readonly passes = (storageKey: Uint8Array, meta: Uint8Array): boolean => {
+  readonly omits = (storageKey: Uint8Array, meta: Uint8Array): boolean => {
     const { areRegisters, versionIn } = this.#records;
     const kind = areRegisters ? acceptedKindIn(meta) : this.#isDead(meta) ? 'deletion' : 'value';
     const keyHash = kind === 'deletion' ? hashKey(storageKey) : undefined;
-    const isLandmark = keyHash !== undefined && (keyHash.low & (deletionsToLandmark - 1)) === 0;
+    const isLandmark = keyHash !== undefined && (keyHash.low & (deletionsPerLandmark - 1)) === 0;
     if (isLandmark) this.landmarks += 1;
     if (isLandmark || kind === 'value') {
       if (areRegisters) this.#endGap();
       return false;
     }
-    this.passed += 1;
+    this.omitted += 1;
     // A key that has only a promise has no value yet, and no deletion: it is left out without a digest.
     if (areRegisters && keyHash !== undefined) {
       const { high, low } = digestEntry(keyHash, versionIn(meta) as Uint8Array);
@@ -57,7 +57,7 @@ export class OmittedKeys {
   /** As the answer tells them; `undefined`: there were none. To be asked once, at the end. */
   digests(): Uint8Array | undefined {
     this.#endGap();
-    if (this.passed === 0 || this.#lanes.every((lane) => lane === 0)) return undefined;
+    if (this.omitted === 0 || this.#lanes.every((lane) => lane === 0)) return undefined;
     const view = new DataView(new ArrayBuffer(this.#lanes.length * laneBytes));
     for (const [index, lane] of this.#lanes.entries()) view.setInt32(index * laneBytes, lane);
     return new Uint8Array(view.buffer);
