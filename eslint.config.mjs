@@ -19,6 +19,18 @@ const depConstraints = [
     onlyDependOnLibsWithTags: ['layer:core', 'layer:protocol', 'layer:member', 'layer:host', 'layer:client'],
   },
   {
+    sourceTag: 'layer:command',
+    onlyDependOnLibsWithTags: [
+      'layer:core',
+      'layer:protocol',
+      'layer:member',
+      'layer:client',
+      'layer:host',
+      'layer:app',
+      'pkg:local-cluster',
+    ],
+  },
+  {
     sourceTag: 'layer:outside',
     onlyDependOnLibsWithTags: [
       'layer:core',

@@ -4,7 +4,7 @@ import { createServer as createTlsServer, type ServerOptions } from 'node:https'
 import type { AddressInfo } from 'node:net';
 import { connect, KvError, type TlsOptions } from '@kv/client-sdk';
 import { afterEach, describe, expect, it } from 'vitest';
-import { certify, createAuthority, type Credential, validFor } from './setup/certificates.ts';
+import { certify, createAuthority, type Credential, validFor } from './security/certificates.ts';
 
 const clusterId = '11111111-1111-4111-8111-111111111111';
 const member = { type: 'member', clusterId, id: '00000000-0000-4000-8000-000000000001' } as const;

@@ -64,7 +64,8 @@ let installedFromGit: Promise<string>;
 
 beforeAll(async () => {
   [folder, running] = await Promise.all([makeTemporaryFolder(), startCluster()]);
-  libraries = await readdir(join(workspace, 'packages'));
+  // @kv/local-cluster ships only inside the command.
+  libraries = (await readdir(join(workspace, 'packages'))).filter((name) => name !== 'local-cluster');
   const others = libraries.filter((name) => name !== 'client-sdk').map((name) => `./packages/${name}`);
   packed = await PackedPackages.pack(folder.path, ['./dist/client-sdk', ...others]);
   installedFromGit = packed.install('kv-from-git', [`git+${pathToFileURL(workspace).href}`]);

@@ -39,8 +39,8 @@ async function bundleCommand() {
     input: {
       kv: 'tools/workspace/kv.mjs',
       node: 'apps/node/src/main.ts',
-      setup: 'apps/node/src/setup/main.ts',
-      way: 'apps/node/src/setup/way.ts',
+      setup: 'apps/cli/src/main.ts',
+      way: 'apps/cli/src/admin/endpoint.ts',
       'node/job-worker': `${engine}/job-worker.ts`,
       'node/manifest-worker': `${engine}/manifest-worker.ts`,
     },

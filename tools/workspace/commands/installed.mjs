@@ -144,7 +144,7 @@ async function setUp(name, argv) {
  * @param {string[]} argv
  */
 async function ask(command, argv) {
-  const { findWay } = await import(way.href);
+  const { findEndpoint: findWay } = await import(way.href);
   return print(await command(argv, { kv, findWay, print }));
 }
 

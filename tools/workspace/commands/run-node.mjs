@@ -22,6 +22,6 @@ export async function main(argv) {
   const progress = createProgress({ stream: process.stdout });
   await install(progress);
   await build(['node', 'local-cluster'], progress);
-  const { nodeCommand } = await import('../../local-cluster/dist/index.js');
+  const { nodeCommand } = await import('../../../packages/local-cluster/dist/index.js');
   return nodeCommand({ number: Number(number), data }, createTerminal(progress));
 }

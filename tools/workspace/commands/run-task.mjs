@@ -169,7 +169,9 @@ function soakTests(project, times, argv = [], limited = {}) {
  * @param {Progress} progress
  */
 async function packPackages(_argv, progress) {
-  const packages = listProjects().filter(({ folder }) => folder.startsWith('packages/'));
+  const packages = listProjects().filter(
+    ({ folder }) => folder.startsWith('packages/') && !readJson(join(root, folder, 'package.json')).private,
+  );
   // A file in dist whose source is gone would be published too, so the build starts from nothing.
   for (const { folder } of packages) rmSync(join(root, folder, 'dist'), { recursive: true, force: true });
   await build(

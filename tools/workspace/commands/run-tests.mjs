@@ -33,7 +33,7 @@ const slow = ['workspace', 'test-e2e', 'simulation', 'lsm-storage', 'node', 'clu
 /** Its tests build, which exchanges the files in `dist`. */
 const builder = 'workspace';
 /** Their tests start programs from `dist`. */
-const starters = ['test-e2e', 'node', 'bench', 'local-cluster', 'examples'];
+const starters = ['test-e2e', 'node', 'cli', 'bench', 'local-cluster', 'examples'];
 
 /** End-to-end tests of what users install. All of them bundle it into the same folder, so they run one after the other. */
 const bundlers = ['src/containers', 'src/network-hosts', 'src/packages'];

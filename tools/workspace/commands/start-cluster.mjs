@@ -23,6 +23,6 @@ export async function main(argv) {
   const progress = createProgress({ stream: process.stdout });
   await install(progress);
   await build(['node', 'local-cluster'], progress);
-  const { startCommand } = await import('../../local-cluster/dist/index.js');
+  const { startCommand } = await import('../../../packages/local-cluster/dist/index.js');
   return startCommand(cluster, createTerminal(progress));
 }

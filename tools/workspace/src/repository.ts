@@ -1,6 +1,6 @@
 /** Where the workspace is and what is in it, for the tests of its rules. */
 import { execFileSync } from 'node:child_process';
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -21,7 +21,11 @@ export const corePackages = [
 
 /** The folders of the publishable packages that exist, by name. */
 export function listPackages(): string[] {
-  return readdirSync(join(root, 'packages')).sort();
+  const isPrivate = (name: string): boolean =>
+    'private' in JSON.parse(readFileSync(join(root, 'packages', name, 'package.json'), 'utf8'));
+  return readdirSync(join(root, 'packages'))
+    .filter((name) => !isPrivate(name))
+    .sort();
 }
 
 /** A core package's pure source, relative to the root: lsm-storage keeps its Node parts beside it. */

@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { BasicConstraintsExtension, X509Certificate, X509CertificateGenerator } from '@peculiar/x509';
 import { afterAll, describe, expect, it } from 'vitest';
-import { certify, validFor, type Validity } from '../setup/certificates.ts';
 import { clusterId, TestCertificates } from '../testing/test-certificates.ts';
 import { memberId } from '../testing/test-cluster.ts';
+import { certify, validFor, type Validity } from './certificates.ts';
 import { checkSafety, type SafetyOptions } from './safe-start.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'kv-safe-start-'));

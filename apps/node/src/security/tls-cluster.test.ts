@@ -4,10 +4,10 @@ import { connect } from '@kv/client-sdk';
 import { anyClusterId, FrameDecoder, type Hello } from '@kv/wire';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { helloFrame } from '../connections/hello-frame.ts';
-import { certify, validFor } from '../setup/certificates.ts';
 import { problemOf, RawConnection, type RawRequest, type RawResponse, send } from '../testing/raw-http.ts';
 import { type ClientTls, clusterId, TestCertificates } from '../testing/test-certificates.ts';
 import { eventually, memberId, TestCluster } from '../testing/test-cluster.ts';
+import { certify, validFor } from './certificates.ts';
 
 const certificates = await TestCertificates.create();
 const stranger = await TestCertificates.create();

@@ -2,8 +2,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Holder } from '../security/certificate-holder.ts';
+import { certify, createAuthority, type Credential, type Validity } from '../security/certificates.ts';
 import type { CredentialFiles } from '../security/credentials.ts';
-import { certify, createAuthority, type Credential, type Validity } from '../setup/certificates.ts';
 
 export const clusterId = '11111111-1111-4111-8111-111111111111';
 

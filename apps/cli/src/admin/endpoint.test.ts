@@ -1,0 +1,77 @@
+/** Which cluster a command finds, and as whom it asks there. */
+import dns from 'node:dns';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { run as init } from '../commands/init.ts';
+import { askAny, credentialsOf, findEndpoint } from './endpoint.ts';
+
+let here: string;
+beforeEach(() => {
+  here = mkdtempSync(join(tmpdir(), 'kv-endpoint-'));
+  vi.spyOn(process, 'cwd').mockReturnValue(here);
+  for (const name of ['KV_URL', 'KV_TOKEN', 'KV_TOKEN_FILE']) vi.stubEnv(name, '');
+});
+afterEach(() => {
+  vi.restoreAllMocks();
+  vi.unstubAllEnvs();
+  rmSync(here, { recursive: true });
+});
+
+function startedHere(address: string): void {
+  mkdirSync(join(here, '.data'));
+  writeFileSync(join(here, '.data/topology.json'), JSON.stringify({ members: [{ address }] }));
+}
+
+it('the cluster is that of the command line, else of the environment, else of a folder here', async () => {
+  const found = (folder?: string): readonly string[] => findEndpoint(folder).addresses;
+  expect(found()).toEqual(['127.0.0.1:7400']);
+  startedHere('127.0.0.1:7800');
+  expect(found()).toEqual(['127.0.0.1:7800']);
+  await init(['10.0.0.1'], 'kv');
+  expect(found()).toEqual(['10.0.0.1:7400']);
+  vi.stubEnv('KV_URL', 'kv://127.0.0.1:7900');
+  expect(found()).toEqual(['127.0.0.1:7900']);
+  await init(['10.0.0.2', '--out', 'other'], 'kv');
+  expect(found('other')).toEqual(['10.0.0.2:7400']);
+});
+
+it('the environment counts before what was started here', () => {
+  startedHere('127.0.0.1:7800');
+  vi.stubEnv('KV_URL', 'kv://127.0.0.1:7900');
+  expect(findEndpoint(undefined).addresses).toEqual(['127.0.0.1:7900']);
+});
+
+it('the administrator asks where the variables that kv init printed name his cluster', async () => {
+  const printed = await init(['10.0.0.1', '10.0.0.2'], 'kv');
+  const [, url = '', ca = '', token = ''] = /^export KV_URL=(\S+) KV_CA=(\S+) KV_TOKEN=(\S+)$/m.exec(printed) ?? [];
+  for (const [name, value] of Object.entries({ KV_URL: url, KV_CA: ca, KV_TOKEN: token })) vi.stubEnv(name, value);
+  expect(findEndpoint(undefined)).toEqual(findEndpoint('kv-cluster'));
+  rmSync(join(here, 'kv-cluster/cluster.json'));
+  expect(findEndpoint(undefined)).toMatchObject({ addresses: ['10.0.0.1:7400', '10.0.0.2:7400'], token });
+});
+
+it('a token is not sent where nothing is encrypted', () => {
+  vi.stubEnv('KV_URL', 'kv://127.0.0.1:7900');
+  vi.stubEnv('KV_TOKEN', 'kv_abcdefgh_x');
+  expect(credentialsOf(findEndpoint(undefined))).toEqual({ headers: {} });
+});
+
+it('says why a node does not answer, also if its name has several addresses', async () => {
+  // The error of several connections has no message. Here the look-up of the name fails with this error, so the test connects to no server.
+  const failure = new AggregateError([new Error('refused'), new Error('unreachable')]);
+  const lookup = (_name: string, _options: object, found: (error: Error) => void): void => {
+    setImmediate(found, failure);
+  };
+  vi.spyOn(dns, 'lookup').mockImplementation(lookup as never);
+  const asked = askAny({ addresses: ['kv.example:7400'], variables: {} }, 'GET', '/');
+  await expect(asked).rejects.toThrow('no node answers at kv.example:7400 (refused)');
+});
+
+it('a certificate that is missing is named in one line', () => {
+  startedHere('127.0.0.1:7800');
+  mkdirSync(join(here, '.data/security'));
+  const message = expect.stringContaining('ca.pem') as string;
+  expect(() => findEndpoint(undefined)).toThrow(expect.objectContaining({ name: 'CommandError', message }));
+});

@@ -1,0 +1,68 @@
+/** Chooses the backup and the moment that `kv restore` restores. */
+import { CommandError } from '../terminal/command-error.ts';
+import { type Backup, findBackups, originOf } from './backup-document.ts';
+import { type BackupSpan, readSpan } from './backup-log.ts';
+import type { LogMark } from './log-index.ts';
+import type { Target } from './target.ts';
+
+/** The description has the keyspaces that there were at the chosen moment. */
+export interface ChosenBackup extends Backup {
+  /** Undefined if the chosen moment is that of the backup itself. */
+  readonly log?: { readonly until: Date; readonly marks: readonly LogMark[] | undefined } | undefined;
+}
+
+export interface Choice {
+  readonly backup: ChosenBackup;
+  /** Sentences about files that may hide a later moment, or end before the chosen one. */
+  readonly warnings: readonly string[];
+}
+
+/** Returns the backup that has the moment `at`, or else the latest moment. @throws CommandError */
+export async function chooseBackup(target: Target, name: string | undefined, at: Date | undefined): Promise<Choice> {
+  const { backups, damaged } = await findBackups(target, name);
+  const spans: BackupSpan[] = [];
+  for (const backup of backups) spans.push(await readSpan(target, backup));
+  const warnings = [...damaged.map(({ message }) => message), ...spans.flatMap(({ indexDamage }) => indexDamage ?? [])];
+  const refuse = (...reason: string[]): CommandError => new CommandError([...warnings, ...reason].join('\n'));
+  if (spans.length === 0) throw refuse();
+  // For a given moment the newest backup is best: it has the shortest log to replay.
+  const candidates =
+    at === undefined
+      ? spans.toSorted((a, b) => b.latest.getTime() - a.latest.getTime())
+      : spans.filter(({ created, latest }) => created <= at && at <= latest);
+  const [best] = candidates;
+  if (best === undefined) throw refuse(`${at?.toISOString()} is not in ${target.name}, which has ${timesIn(spans)}`);
+  const newest = [...new Map(candidates.toReversed().map((span) => [originOf(span.document), span])).values()];
+  if (newest.length > 1) throw refuse(askForName(target, newest));
+  const backup = asOf(best, at ?? best.latest);
+  if (backup.log !== undefined && backup.log.marks === undefined) {
+    warnings.push(
+      'release 0.2.0 copied this log, and did not list its segments: if the last ones are lost, it ends earlier',
+    );
+  }
+  return { backup, warnings };
+}
+
+function asOf({ name, document, created, index }: BackupSpan, until: Date): ChosenBackup {
+  if (index === undefined || until <= created) return { name, document };
+  const { keyspaces } = index.found.findLast(({ at }) => new Date(at) <= until) ?? document;
+  const marks = index.marks?.slice(0, index.marks.findIndex((mark) => new Date(mark.until) >= until) + 1);
+  return { name, document: { ...document, keyspaces }, log: { until, marks } };
+}
+
+function timesIn(spans: readonly BackupSpan[]): string {
+  const followed = spans.filter(({ created, latest }) => latest > created);
+  const times = followed.map(({ created, latest }) => `${created.toISOString()} to ${latest.toISOString()}`);
+  return times.join(', ') || 'no time: kv backup --follow makes such backups';
+}
+
+function askForName(target: Target, newest: readonly BackupSpan[]): string {
+  const names = newest.map(({ name, latest }) => `${name} (until ${latest.toISOString()})`).join(', ');
+  const isRefounded = new Set(newest.map(({ document }) => document.clusterId)).size < newest.length;
+  return [
+    `${target.name} has backups of ${newest.length} clusters: choose one with --name. The newest of each are ${names}`,
+    ...(isRefounded
+      ? ['a cluster was founded anew on empty folders: its later backups lack the data from before']
+      : []),
+  ].join('\n');
+}

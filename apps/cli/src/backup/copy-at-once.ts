@@ -1,0 +1,94 @@
+/** Has all members copy their storage in the same moment. */
+import { randomUUID } from 'node:crypto';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Endpoint } from '../admin/endpoint.ts';
+import { CommandError } from '../terminal/command-error.ts';
+import type { BackupDocument } from './backup-document.ts';
+import { askEach, checkHandovers, letGo, type Members, readMembers, readStatus, unsettled } from './members.ts';
+
+interface Moment extends Pick<BackupDocument, 'partitions'> {
+  readonly epoch: number;
+  /** Milliseconds since 1970: nothing in the copy has a later stamp. */
+  readonly nowMs: number;
+}
+
+/** The copies of one moment, at the members. */
+export interface Copies extends Members, Pick<BackupDocument, 'partitions' | 'created'> {
+  /** The path of requests for them. */
+  readonly path: string;
+}
+
+export interface CopyAtOnceOptions {
+  /** If true, the members keep their log from now on. */
+  readonly follows?: boolean;
+  /** Id of the backup for which they have kept it until now, and still do. */
+  readonly beside?: string | undefined;
+  readonly stopped?: AbortSignal | undefined;
+  /** How long to wait for a cluster whose copies move. Default: ten minutes. */
+  readonly patienceMs?: number;
+  /** Called once if the wait takes more than a few seconds. */
+  readonly waiting?: ((reason: string) => void) | undefined;
+}
+
+const busy = 'MEMBERS_BUSY';
+/** Each try holds up all writes for two seconds if the members are busy. */
+const mostBusyTries = 5;
+const firstPauseMs = 50;
+const longestPauseMs = 3200;
+
+/** Tries again while ranges are handed over. @throws CommandError */
+export async function copyAtOnce(endpoint: Endpoint, options: CopyAtOnceOptions): Promise<Copies> {
+  const { stopped, patienceMs = 600_000, waiting } = options;
+  const deadline = performance.now() + patienceMs;
+  let busyTries = 0;
+  for (let pauseMs = firstPauseMs; ; pauseMs *= 2) {
+    stopped?.throwIfAborted();
+    try {
+      return await tryOnce(endpoint, options);
+    } catch (error) {
+      const { code, message } = error as CommandError;
+      if (code === busy) busyTries += 1;
+      else if (code !== unsettled) throw error;
+      if (busyTries >= mostBusyTries || performance.now() >= deadline)
+        throw new CommandError(`${message}. Try again later`);
+      if (pauseMs === longestPauseMs) waiting?.(message);
+    }
+    await pause(Math.min(pauseMs, longestPauseMs), undefined, { signal: stopped }).catch(() => undefined);
+  }
+}
+
+/** Writes wait from before the first copy until after the last one: so the copies are of one moment. */
+async function tryOnce(endpoint: Endpoint, { follows = false, beside = '' }: CopyAtOnceOptions): Promise<Copies> {
+  const { present, epoch: firstEpoch } = await readMembers(endpoint);
+  const path = `/v1/backups/${randomUUID()}`;
+  const askAll = (method: string, step = ''): Promise<unknown[]> => askEach(endpoint, present, method, path + step);
+  const notAtOnce = 'the members could not be copied in the same moment';
+  const moved = new CommandError(`${notAtOnce}: ranges are being handed over`, unsettled);
+  try {
+    await askAll('PUT');
+    if (follows) await askAll('POST', `/log?beside=${beside}`);
+    // The steps above take longest, and a move begins a new epoch at least once a second. So the epoch counts only from here.
+    const members = await readMembers(endpoint);
+    if (idsOf(members.present) !== idsOf(present)) throw moved;
+    const moments = (await askAll('POST', '/files')) as Moment[];
+    const released = (await askAll('POST', '/release')) as { readonly held: boolean }[];
+    if (!released.every(({ held }) => held)) throw new CommandError(`${notAtOnce}: they are very busy`, busy);
+    // In another epoch a member may have given data to one that was copied before.
+    if (moments.some(({ epoch }) => epoch !== members.epoch)) throw moved;
+    await checkHandovers(endpoint, members);
+    const created = new Date(Math.max(...moments.map(({ nowMs }) => nowMs))).toISOString();
+    return { ...members, path, created, partitions: moments[0]?.partitions ?? 1 };
+  } catch (error) {
+    await letGo(endpoint, present, path);
+    await letGo(endpoint, present, `${path}/log`);
+    const { code, message } = error as CommandError;
+    if (code === busy || code === unsettled) throw error;
+    // A member that has just joined may not serve yet, and one that has just left has stopped.
+    const isPassing = code === 'NOT_READY' || (await readStatus(endpoint)).epoch !== firstEpoch;
+    throw isPassing && code !== 'BACKUP_UNDER_WAY' ? new CommandError(message, unsettled) : error;
+  }
+}
+
+function idsOf(members: Members['present']): string {
+  return members.map(({ id }) => id).join();
+}

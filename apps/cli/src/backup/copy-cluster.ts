@@ -1,0 +1,189 @@
+/** Makes a backup: brings the copies of all members to a target, verifies them, and writes the description. */
+import type { CopiedStorage } from '@kv/node/formats';
+import { askMember, type Endpoint } from '../admin/endpoint.ts';
+import { CommandError } from '../terminal/command-error.ts';
+import {
+  type BackedUpMember,
+  type Backup,
+  type BackupDocument,
+  checkNameIsFree,
+  folderOf,
+  removeDocument,
+  writeDocument,
+} from './backup-document.ts';
+import { type Copies, copyAtOnce, type CopyAtOnceOptions } from './copy-at-once.ts';
+import { fetchFile } from './fetch-file.ts';
+import { areTooFewLeft, askEach, letGo, type Member, reportStored } from './members.ts';
+import { repeatBeside } from './repeat-beside.ts';
+import { splitStoredName, stemOf, StoredFiles } from './stored-files.ts';
+import type { Target } from './target.ts';
+
+export interface CopiedCluster extends Backup, Pick<Copies, 'path' | 'present' | 'absent'> {
+  /** Files that the target did not have intact. */
+  readonly newFiles: number;
+  readonly newBytes: number;
+  /** A sentence for each damaged file that was found in the target or on a member. The backup can be restored nevertheless. */
+  readonly warnings: readonly string[];
+  /** Knows that the files of this backup are intact. */
+  readonly verified: StoredFiles;
+}
+
+export interface CopyOptions extends CopyAtOnceOptions {
+  readonly name: string;
+  /** Called every ten seconds while files are copied, which may take hours. */
+  readonly meanwhile?: ((copies: Pick<Copies, 'path' | 'present'>) => Promise<unknown>) | undefined;
+  readonly everyMs?: number;
+}
+
+/** @throws CommandError: then the target has no description of this backup */
+export async function copyCluster(endpoint: Endpoint, target: Target, options: CopyOptions): Promise<CopiedCluster> {
+  const { name, follows = false, stopped, meanwhile, everyMs = 10_000 } = options;
+  const copies = await copyAtOnce(endpoint, options);
+  const { path, present, absent, created, clusterId, founding, partitions, keyspaces } = copies;
+  const transfer = new Transfer(endpoint, target, copies, stopped);
+  let isWritten = false;
+  const listFiles = async (): Promise<CopiedStorage[]> =>
+    (await askEach(endpoint, present, 'GET', `${path}/files`)) as CopiedStorage[];
+  const storeAll = async (): Promise<BackupDocument> => {
+    const copied = await listFiles();
+    const header = { format: 'kv-backup', version: 1, created, clusterId, founding, follows } as const;
+    const contents = { ...header, partitions, keyspaces, absent: absent.length };
+    const [first] = await Promise.all([transfer.storeAll(copied), transfer.verifySources()]);
+    // The files may have taken hours: another command may have used the name meanwhile.
+    await checkNameIsFree(target, name);
+    isWritten = true;
+    for (let members = first; ; ) {
+      const document = { ...contents, members };
+      await writeDocument(target, name, document);
+      // Until there was a description, another command may have removed files that only older backups had.
+      const before = transfer.newFiles;
+      members = await transfer.storeAll(copied);
+      if (transfer.newFiles === before) return document;
+    }
+  };
+  // Members keep their copies only while this command asks for them. So it goes on asking while it fetches a log.
+  const storeKept = (): Promise<BackupDocument> => repeatBeside(storeAll, listFiles, everyMs);
+  try {
+    const document = await repeatBeside(storeKept, async () => meanwhile?.(copies), everyMs);
+    await reportStored(endpoint, present, path, new Date(created));
+    const { newFiles, newBytes, warnings, files: verified } = transfer;
+    return { name, document, path, present, absent, newFiles, newBytes, warnings, verified };
+  } catch (error) {
+    transfer.abort(error);
+    // The description may lack files. If this command has not written it, it belongs to another backup.
+    if (isWritten) await removeDocument(target, name).catch(() => undefined);
+    await letGo(endpoint, present, `${path}/log`);
+    throw error;
+  } finally {
+    await letGo(endpoint, present, path);
+  }
+}
+
+/** Brings the files of one backup from the members to the target. */
+class Transfer {
+  readonly files: StoredFiles;
+  readonly warnings: string[] = [];
+  newFiles = 0;
+  newBytes = 0;
+  readonly #endpoint: Endpoint;
+  readonly #target: Target;
+  readonly #copies: Copies;
+  readonly #failed = new AbortController();
+  readonly #signals: AbortSignal[];
+
+  constructor(endpoint: Endpoint, target: Target, copies: Copies, stopped: AbortSignal | undefined) {
+    this.files = new StoredFiles(target);
+    this.#endpoint = endpoint;
+    this.#target = target;
+    this.#copies = copies;
+    this.#signals = [this.#failed.signal, ...(stopped === undefined ? [] : [stopped])];
+  }
+
+  /** Ends all requests: otherwise the process would wait until the other members have sent their files. */
+  abort(reason: unknown): void {
+    this.#failed.abort(reason);
+  }
+
+  /** Fetches every file that the target does not have intact. @param copied in the order of the members */
+  storeAll(copied: readonly CopiedStorage[]): Promise<BackedUpMember[]> {
+    return this.#forEachMember((member, over, index) => this.#store(member, copied[index] as CopiedStorage, over));
+  }
+
+  /** @throws CommandError if so many members have damaged files that some keys may have no intact copy */
+  async verifySources(): Promise<void> {
+    const { absent, keyspaces } = this.#copies;
+    const found = await this.#forEachMember((member, over) => this.#damageAt(member, over));
+    const damaged = found.filter((damage) => damage.length > 0).length;
+    const endangered = keyspaces.find(({ replicas }) => areTooFewLeft(replicas, { damaged, absent: absent.length }));
+    this.warnings.push(...found.flat());
+    if (endangered === undefined) return;
+    const verdict = `no backup is made: keyspace ${endangered.name} may have too few intact copies`;
+    throw new CommandError([...found.flat(), `${verdict}. The nodes now repair what they can: try again`].join('\n'));
+  }
+
+  async #forEachMember<Result>(
+    work: (member: Member, over: AbortSignal, index: number) => Promise<Result>,
+  ): Promise<Result[]> {
+    try {
+      // Each member has its own signal: Node.js warns of a leak if more than ten requests wait for the same signal.
+      return await Promise.all(
+        this.#copies.present.map((each, index) => work(each, AbortSignal.any(this.#signals), index)),
+      );
+    } catch (error) {
+      this.abort(error);
+      throw error;
+    }
+  }
+
+  async #store(member: Member, { sequence, files }: CopiedStorage, over: AbortSignal): Promise<BackedUpMember> {
+    const folder = folderOf(member);
+    const known = new Map<string, string[]>();
+    for (const stored of await this.#target.list(folder)) {
+      const { stem } = splitStoredName(stored);
+      known.set(stem, [...(known.get(stem) ?? []), stored]);
+    }
+    const stored: Record<string, string> = {};
+    for (const file of files) {
+      over.throwIfAborted();
+      const intact = await this.#firstIntact(folder, known.get(stemOf(file)) ?? [], over);
+      stored[file.name] = intact ?? (await this.#fetch(member, file, over));
+    }
+    return { id: member.id, name: member.name, sequence, files: stored };
+  }
+
+  async #firstIntact(folder: string, names: readonly string[], over: AbortSignal): Promise<string | undefined> {
+    const damages: string[] = [];
+    for (const name of names) {
+      const damage = await this.files.damageOfFile(`${folder}/${name}`, over);
+      if (damage === undefined) return name;
+      damages.push(`${damage} in ${this.#target.name}, and was copied again`);
+    }
+    this.warnings.push(...damages);
+    return undefined;
+  }
+
+  /** @returns the name of the file in the member's folder */
+  async #fetch(member: Member, file: CopiedStorage['files'][number], stopped: AbortSignal): Promise<string> {
+    const asked = { member, path: `${this.#copies.path}/files/${file.name}`, ...file, stopped };
+    const { path, sha256 } = await fetchFile(this.#endpoint, asked, this.#target);
+    const stored = stemOf(file) + sha256;
+    const damage = await this.files.keep(path, `${folderOf(member)}/${stored}`, stopped);
+    if (damage !== undefined) throw new CommandError(`${this.#target.name} does not keep what it is given: ${damage}`);
+    this.newFiles += 1;
+    this.newBytes += file.bytes;
+    return stored;
+  }
+
+  async #damageAt({ name, address }: Member, over: AbortSignal): Promise<string[]> {
+    const request = { method: 'POST', path: `${this.#copies.path}/verify`, withinMs: 60_000 };
+    for (;;) {
+      over.throwIfAborted();
+      const { done, damage } = (await askMember(this.#endpoint, address, request).catch((error: CommandError) => {
+        // Nodes of release 0.2.0 cannot verify their files.
+        if (error.code === 'NOT_FOUND') return { done: true, damage: [] };
+        throw error;
+      })) as { readonly done: boolean; readonly damage: readonly string[] };
+      if (done) return damage.map((each) => `the disk of ${name} is damaged: ${each}`);
+    }
+  }
+}

@@ -1,0 +1,80 @@
+/** Fetches files from members: each comes with its digest, so that nothing is kept which was damaged on its way. */
+import { createHash } from 'node:crypto';
+import { createWriteStream } from 'node:fs';
+import { type IncomingMessage, request as requestPlain } from 'node:http';
+import { request as requestTls } from 'node:https';
+import { pipeline } from 'node:stream/promises';
+import { splitAddress } from '@kv/node/system';
+import { credentialsOf, type Endpoint } from '../admin/endpoint.ts';
+import { CommandError } from '../terminal/command-error.ts';
+import type { Target } from './target.ts';
+
+export interface MemberFile {
+  readonly member: { readonly name: string; readonly address: string };
+  /** Of the request. */
+  readonly path: string;
+  readonly name: string;
+  readonly bytes: number;
+  /** After how much silence the member counts as gone. Default: a minute. */
+  readonly silentMs?: number;
+  /** Ends the fetch. */
+  readonly stopped?: AbortSignal;
+}
+
+export interface FetchedFile {
+  /** Where it is now. */
+  readonly path: string;
+  /** In hexadecimal digits. */
+  readonly sha256: string;
+}
+
+/** @throws CommandError */
+export async function fetchFile(endpoint: Endpoint, file: MemberFile, target: Target): Promise<FetchedFile> {
+  const { member, name, bytes, stopped } = file;
+  const local = await target.newFile();
+  const response = await getFrom(endpoint, file);
+  const hash = createHash('sha256');
+  const rest: Buffer[] = [];
+  let left = bytes;
+  /** Writes the file, and keeps what follows it: its digest at the node. */
+  const split = async function* (pieces: AsyncIterable<Buffer>): AsyncGenerator<Buffer, undefined> {
+    for await (const piece of pieces) {
+      const part = piece.subarray(0, left);
+      left -= part.length;
+      hash.update(part);
+      yield part;
+      // An empty part would keep the whole piece in memory.
+      if (part.length < piece.length) rest.push(piece.subarray(part.length));
+    }
+    return undefined;
+  };
+  await pipeline(response, split, createWriteStream(local)).catch(({ code, message }: NodeJS.ErrnoException) => {
+    stopped?.throwIfAborted();
+    const isFull = code === 'ENOSPC' || code === 'EDQUOT';
+    const what = isFull ? 'this machine has no room for' : `${member.name} was cut off while it sent`;
+    throw new CommandError(`${what} ${name} (${message})`);
+  });
+  const digest = hash.digest();
+  if (digest.equals(Buffer.concat(rest))) return { path: local, sha256: digest.toString('hex') };
+  throw new CommandError(`${name} of ${member.name} was damaged on its way`);
+}
+
+/** @throws CommandError */
+async function getFrom(
+  endpoint: Endpoint,
+  { member: { address }, path, silentMs: timeout = 60_000, stopped }: MemberFile,
+): Promise<IncomingMessage> {
+  const { tls, headers } = credentialsOf(endpoint);
+  const options = { ...splitAddress(address), path, headers, timeout, signal: stopped, agent: false, ...tls };
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    const request = (tls === undefined ? requestPlain : requestTls)(options, resolve);
+    request.on('timeout', () => request.destroy(new Error(`it was silent for ${timeout} ms`)));
+    request.on('error', reject).end();
+  }).catch(({ message }: Error) => {
+    stopped?.throwIfAborted();
+    throw new CommandError(`${address} does not answer: ${message}`);
+  });
+  if (response.statusCode === 200) return response;
+  response.destroy();
+  throw new CommandError(`${address} answered ${response.statusCode} when asked for ${path}`);
+}

@@ -1,0 +1,81 @@
+/** Goes on to copy what is written after a backup, whatever happens meanwhile, and begins another backup only if it must. */
+import { CommandError } from '../terminal/command-error.ts';
+
+export interface FollowSteps<Backup> {
+  /** @param last what was followed until now, if there is still a log for it: then there is no gap between the two */
+  begin(last?: Backup): Promise<Backup>;
+  /** @throws CommandError UNKNOWN_BACKUP if there is no log for it any more, BACKUP_REPLACED if another command has begun to follow */
+  fetch(backup: Backup): Promise<unknown>;
+  end(backup: Backup): Promise<void>;
+  warn(message: string): void;
+  /** Ends early when it is stopped. */
+  wait(ms: number): Promise<unknown>;
+  readonly stopped: AbortSignal;
+}
+
+const everyMs = 10_000;
+const longestMs = 3_600_000;
+/** About a day: with each of them there are more files, and more to repeat when it is restored. */
+const mostFetches = 8640;
+const fetchesInHour = 360;
+
+/** @throws CommandError if the first backup or the last copy fails, or BACKUP_REPLACED */
+export async function follow<Backup>(steps: FollowSteps<Backup>): Promise<void> {
+  const { stopped } = steps;
+  let backup: Backup | undefined = await steps.begin();
+  /** Backups that were begun since something was fetched: each of them has all writes wait. */
+  let begun = 1;
+  let fetches = 0;
+  let said = '';
+  while (!stopped.aborted) {
+    await steps.wait(backup === undefined ? pauseBehind(begun) : everyMs);
+    if (stopped.aborted) break;
+    try {
+      if (backup === undefined) {
+        begun += 1;
+        backup = await steps.begin();
+        fetches = 0;
+      } else {
+        await steps.fetch(backup);
+        begun = 0;
+        fetches += 1;
+      }
+      said = '';
+    } catch (error) {
+      const { message, code } = error as CommandError;
+      if (code === 'BACKUP_REPLACED') throw error;
+      if (code === 'UNKNOWN_BACKUP') backup = undefined;
+      const next =
+        backup === undefined ? 'another backup begins' : 'the nodes keep what is written until this works again';
+      if (message !== said && !stopped.aborted) steps.warn(`${message}: ${next}`);
+      said = message;
+    }
+    if (backup === undefined || fetches < mostFetches || stopped.aborted) continue;
+    try {
+      backup = await steps.begin(backup);
+      fetches = 0;
+    } catch (error) {
+      fetches -= fetchesInHour;
+      if (!stopped.aborted) steps.warn(`${(error as Error).message}: another backup begins in an hour`);
+    }
+  }
+  await finish(steps, backup);
+}
+
+/** Copies what was written up to the request to stop. @throws CommandError if that is not possible */
+async function finish<Backup>(steps: FollowSteps<Backup>, backup: Backup | undefined): Promise<void> {
+  const incomplete = 'stopped, but the last writes are not in the backup';
+  if (backup === undefined)
+    throw new CommandError(`${incomplete}: its log had ended, and no new backup was made since`);
+  try {
+    await steps.fetch(backup);
+  } catch (cause) {
+    throw new CommandError(`${incomplete}: ${(cause as Error).message}`, undefined, { cause });
+  } finally {
+    await steps.end(backup);
+  }
+}
+
+function pauseBehind(begun: number): number {
+  return begun === 0 ? 0 : Math.min(everyMs * 2 ** begun, longestMs);
+}

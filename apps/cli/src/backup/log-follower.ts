@@ -1,0 +1,98 @@
+/** Copies what the members write after a backup, so that it can be restored as of a later moment too. */
+import { isDeepStrictEqual } from 'node:util';
+import type { KeptSegments, LogSegment } from '@kv/node/formats';
+import { askMember, type Endpoint } from '../admin/endpoint.ts';
+import { CommandError } from '../terminal/command-error.ts';
+import { listDocuments } from './backup-document.ts';
+import { fetchFile } from './fetch-file.ts';
+import { extendChain, folderOfLog, type LogIndex, withMark, writeIndex } from './log-index.ts';
+import { letGo, type Member, readMembers, reportStored } from './members.ts';
+import type { Target } from './target.ts';
+
+/** The last segment that was copied from a member, and the checksum of all up to it. */
+interface LogEnd extends LogSegment {
+  readonly chain: string;
+}
+
+export class LogFollower {
+  readonly name: string;
+  /** The path of requests for the backup. */
+  readonly path: string;
+  readonly members: readonly Member[];
+  readonly #target: Target;
+  /** By member id. */
+  readonly #ends = new Map<string, LogEnd>();
+  #index: Required<Omit<LogIndex, 'until'>> = { found: [], marks: [] };
+
+  constructor(target: Target, name: string, copies: { readonly path: string; readonly present: readonly Member[] }) {
+    this.name = name;
+    this.path = copies.path;
+    this.members = copies.present;
+    this.#target = target;
+  }
+
+  /**
+   * Fetches what was written since the last call, once the backup has its description.
+   * @returns the latest moment that can be restored
+   * @throws CommandError UNKNOWN_BACKUP: it cannot be followed any longer
+   */
+  async fetch(endpoint: Endpoint): Promise<Date> {
+    if (!(await listDocuments(this.#target)).includes(this.name)) {
+      throw new CommandError(`backup ${this.name} is not in ${this.#target.name} any more`, 'UNKNOWN_BACKUP');
+    }
+    const { until, present } = await this.fetchEarly(endpoint);
+    await reportStored(endpoint, present, this.path, until);
+    return until;
+  }
+
+  /** As {@link fetch}, while the files of the backup are still being copied. */
+  async fetchEarly(endpoint: Endpoint): Promise<{ readonly until: Date; readonly present: readonly Member[] }> {
+    const { present, keyspaces } = await readMembers(endpoint);
+    const joined = present.find(({ id }) => !this.members.some((member) => member.id === id));
+    if (joined !== undefined) {
+      throw new CommandError(`backup ${this.name} was made without ${joined.name}`, 'UNKNOWN_BACKUP');
+    }
+    const copies = present.map((member) => this.#copyFrom(endpoint, member));
+    // The next call must not overlap with a copy that still runs.
+    await Promise.allSettled(copies);
+    const until = new Date(Math.min(...(await Promise.all(copies))));
+    const at = until.toISOString();
+    const ends = [...this.#ends].map(([id, { name, chain }]) => [id, { segment: name, chain }] as const);
+    const mark = { until: at, absent: this.members.length - present.length, ends: Object.fromEntries(ends) };
+    const { found, marks = [] } = this.#index;
+    const isChanged = !isDeepStrictEqual(found.at(-1)?.keyspaces, keyspaces);
+    this.#index = { found: isChanged ? [...found, { at, keyspaces }] : found, marks: withMark(marks, mark) };
+    await writeIndex(this.#target, this.name, { until: at, ...this.#index });
+    return { until, present };
+  }
+
+  /** The members keep their log no longer. */
+  end(endpoint: Endpoint): Promise<void> {
+    return letGo(endpoint, this.members, `${this.path}/log`);
+  }
+
+  /** @returns milliseconds since 1970: the target has every write that the member acknowledged before */
+  async #copyFrom(endpoint: Endpoint, member: Member): Promise<number> {
+    const ask = (method: string, segment = ''): Promise<unknown> =>
+      askMember(endpoint, member.address, { method, path: `${this.path}/log${segment}` });
+    const { nowMs, segments } = (await ask('GET')) as KeptSegments;
+    // A member offers segments again if it has restarted, or has missed the request to drop them.
+    const last = this.#ends.get(member.id);
+    const repeated = segments.filter(({ name }) => last !== undefined && name <= last.name).at(-1);
+    if (repeated !== undefined && (repeated.name !== last?.name || repeated.bytes !== last.bytes)) {
+      throw new CommandError(`the log of ${member.name} was set back since backup ${this.name}`, 'UNKNOWN_BACKUP');
+    }
+    for (const segment of segments) {
+      if (last === undefined || segment.name > last.name) await this.#copySegment(endpoint, member, segment);
+      await ask('DELETE', `/${segment.name}`);
+    }
+    return nowMs;
+  }
+
+  async #copySegment(endpoint: Endpoint, member: Member, segment: LogSegment): Promise<void> {
+    const asked = { member, path: `${this.path}/log/${segment.name}`, ...segment };
+    const { path, sha256 } = await fetchFile(endpoint, asked, this.#target);
+    await this.#target.keep(path, `${folderOfLog(this.name, member.id)}/${segment.name}`);
+    this.#ends.set(member.id, { ...segment, chain: extendChain(this.#ends.get(member.id)?.chain ?? '', sha256) });
+  }
+}

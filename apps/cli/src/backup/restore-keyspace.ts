@@ -1,0 +1,115 @@
+/**
+ * Writes what a backup has of a keyspace to a running cluster. It gets a keyspace of its own, which takes the name when it is whole: so
+ * clients never see a part of it, and what was deleted since the backup does not win over it.
+ */
+import { randomBytes } from 'node:crypto';
+import type { BatchOperation, Keyspace, KvClient, KvError } from '@kv/client-sdk';
+import { restoringName, type StoredKeyspace, storedValues } from '@kv/cluster-node';
+import { type StorageEngine, ZstdCodec } from '@kv/lsm-storage';
+import { CommandError } from '../terminal/command-error.ts';
+import type { BackedUpKeyspace, BackupDocument } from './backup-document.ts';
+import type { KeyspaceCopies } from './keyspace-copies.ts';
+
+type Level = BackedUpKeyspace['readLevel'];
+
+export interface BackedUpStores extends Pick<BackupDocument, 'partitions'>, Pick<StoredKeyspace, 'unreadable'> {
+  readonly stores: readonly StorageEngine[];
+  readonly stopped?: AbortSignal;
+}
+
+const mostOperations = 1000;
+const mostBytes = 4 * 1024 * 1024;
+const timeoutMs = 60_000;
+
+interface WrittenValues {
+  readonly written: number;
+  /** The key of each sibling that was refused: the owners of the key together had more siblings than one owner accepts. */
+  readonly crowded: readonly string[];
+}
+
+export interface RestoredKeyspace extends WrittenValues {
+  /** Names of members that may still serve what was there before. */
+  readonly behind: readonly string[];
+}
+
+/** @throws CommandError: the keyspace is as it was before, unless the message says that this is not known */
+export async function restoreKeyspace(
+  kv: KvClient,
+  from: BackedUpStores,
+  keyspace: BackedUpKeyspace,
+  copies: Pick<KeyspaceCopies, 'replicas' | 'count'>,
+): Promise<RestoredKeyspace> {
+  const unfinished = restoringName(keyspace.id, randomBytes(4).toString('hex'));
+  const drop = (): Promise<unknown> => kv.keyspaces.drop(unfinished, { confirm: unfinished, timeoutMs });
+  const failed = (what: string, error: unknown): CommandError =>
+    new CommandError(`keyspace ${keyspace.name} ${what}: ${(error as Error).message}`, undefined, { cause: error });
+  await kv.keyspaces.create(unfinished, settingsFor(keyspace, copies), { timeoutMs });
+  const values = await writeValues(kv.keyspace(unfinished), from, keyspace).catch(async (error: unknown) => {
+    await drop().catch(() => undefined);
+    throw failed('is not restored', error);
+  });
+  try {
+    const { behind } = await kv.keyspaces.rename(unfinished, keyspace.name, { replace: true, timeoutMs });
+    return { ...values, behind };
+  } catch (error) {
+    const code = await drop().then(
+      () => undefined,
+      (refused: Partial<KvError>) => refused.code ?? '',
+    );
+    // It has its new name: only the answer was lost.
+    if (code === 'UNKNOWN_KEYSPACE') return { ...values, behind: [] };
+    throw failed(code === undefined ? 'is not restored' : 'may be restored or not', error);
+  }
+}
+
+async function writeValues(
+  to: Keyspace<Uint8Array>,
+  from: BackedUpStores,
+  keyspace: BackedUpKeyspace,
+): Promise<WrittenValues> {
+  // A strong keyspace knows no other level.
+  const level = keyspace.mode === 'strong' ? undefined : 'quorum';
+  const crowded: string[] = [];
+  let written = 0;
+  let bytes = 0;
+  let operations: BatchOperation<Uint8Array>[] = [];
+  const write = async (): Promise<void> => {
+    from.stopped?.throwIfAborted();
+    for (const [index, outcome] of (await to.batch(operations)).entries()) {
+      if (outcome.ok) written += 1;
+      else if (outcome.error.code !== 'TOO_MANY_SIBLINGS') throw outcome.error;
+      else crowded.push(Buffer.from(operations[index]?.key as Uint8Array).toString());
+    }
+    operations = [];
+    bytes = 0;
+  };
+  const nowMs = Date.now();
+  for await (const { key, value, contentType, deadline } of storedValues({
+    ...from,
+    keyspace,
+    codec: new ZstdCodec(),
+    nowMs,
+  })) {
+    const ttlMs = deadline === undefined ? 0 : Math.max(1, Math.ceil(deadline - Date.now()));
+    operations.push({ type: 'set', key, value, contentType, ttlMs, level, timeoutMs });
+    bytes += key.length + value.length;
+    if (operations.length >= mostOperations || bytes >= mostBytes) await write();
+  }
+  if (operations.length > 0) await write();
+  from.stopped?.throwIfAborted();
+  return { written, crowded };
+}
+
+/** The settings from the backup, as far as this number of copies allows them. */
+function settingsFor(
+  { readLevel, writeLevel, ...keyspace }: BackedUpKeyspace,
+  { replicas, count }: Pick<KeyspaceCopies, 'replicas' | 'count'>,
+) {
+  const possible = (level: Level): Level =>
+    (level === 'three' && count < 3) || (level === 'two' && count < 2) ? 'all' : level;
+  const { mode, conflict, compressed, ttlMs } = keyspace;
+  // Older versions stored `sloppy: true` for keyspaces with siblings, where it never had an effect.
+  const sloppy = keyspace.sloppy && mode === 'eventual' && conflict === 'last-write-wins';
+  const levels = { readLevel: possible(readLevel), writeLevel: possible(writeLevel) };
+  return { replicas, mode, conflict, sloppy, compressed, ...(ttlMs !== undefined && { ttlMs }), ...levels };
+}

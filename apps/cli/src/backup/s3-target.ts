@@ -1,0 +1,234 @@
+/**
+ * Backups in storage that speaks the protocol of S3: `s3://BUCKET/FOLDER`. Whatever the client needs to know comes from the environment.
+ * It asks nobody else: by itself it would look for credentials at addresses that only machines of a cloud have.
+ */
+import { createHash, randomUUID } from 'node:crypto';
+import { createWriteStream } from 'node:fs';
+import { open, readFile, rm, stat } from 'node:fs/promises';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { addAbortSignal, type Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import { pipeline } from 'node:stream/promises';
+import { setTimeout as pause } from 'node:timers/promises';
+import { StorageError } from '@kv/lsm-storage';
+import type * as S3 from '@aws-sdk/client-s3';
+import { CommandError } from '../terminal/command-error.ts';
+import { digestOf } from './digest.ts';
+import type { Target } from './target.ts';
+import { makeTemporaryFolder, type TemporaryFolder } from './temporary-folder.ts';
+
+type Library = typeof S3;
+
+/** The client is an optional dependency: users who keep backups in S3 install it. @throws CommandError */
+export function loadLibrary(): Library {
+  try {
+    return createRequire(import.meta.url)('@aws-sdk/client-s3') as Library;
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code !== 'MODULE_NOT_FOUND') throw cause;
+    throw new CommandError(
+      'the client for S3 is not installed: install @aws-sdk/client-s3 as you installed kv, with npm install or npm install --global',
+    );
+  }
+}
+
+/** Larger files are sent in parts. Each part is in memory: the client sends nothing again that it reads from a file. */
+const partBytes = 16 * 1024 * 1024;
+const mostParts = 10_000;
+
+export interface S3Options {
+  /** Settings of the client, beside those from the environment. */
+  readonly client?: S3.S3ClientConfig;
+  /** Before each further try of a request: hours of work must not be lost to a short outage, or to `SlowDown`. */
+  readonly pausesMs?: readonly number[];
+}
+
+export class S3Target implements Target {
+  readonly name: string;
+  readonly #library: Library;
+  readonly #client: S3.S3Client;
+  readonly #bucket: string;
+  /** Empty, or with a slash at the end. */
+  readonly #prefix: string;
+  readonly #scratch: TemporaryFolder;
+  readonly #pausesMs: readonly number[];
+
+  private constructor(
+    name: string,
+    library: Library,
+    scratch: TemporaryFolder,
+    { client = {}, pausesMs = [1000, 5000, 25_000] }: S3Options,
+  ) {
+    const [, bucket = '', folder = ''] = form.exec(name) ?? [];
+    this.name = name;
+    this.#library = library;
+    this.#client = new library.S3Client(client);
+    this.#pausesMs = pausesMs;
+    this.#bucket = bucket;
+    this.#prefix = folder === '' ? '' : `${folder}/`;
+    this.#scratch = scratch;
+  }
+
+  /** @throws CommandError */
+  static async open(name: string, options: S3Options = {}): Promise<S3Target> {
+    if (!form.test(name)) throw new CommandError(`storage is named like s3://BUCKET/FOLDER, got ${name}`);
+    const client = { ...settingsIn(process.env), ...options.client };
+    return new S3Target(name, loadLibrary(), await makeTemporaryFolder(), { ...options, client });
+  }
+
+  async newFile(): Promise<string> {
+    return join(this.#scratch.path, randomUUID());
+  }
+
+  async list(folder: string): Promise<readonly string[]> {
+    const prefix = this.#prefix + (folder === '' ? '' : `${folder}/`);
+    const asked = { Bucket: this.#bucket, Prefix: prefix, Delimiter: '/' };
+    return this.#patiently(async () => {
+      const names: string[] = [];
+      for await (const { Contents = [] } of this.#library.paginateListObjectsV2({ client: this.#client }, asked)) {
+        names.push(...Contents.map(({ Key = '' }) => Key.slice(prefix.length)));
+      }
+      return names;
+    });
+  }
+
+  async keep(file: string, name: string): Promise<void> {
+    const { size } = await stat(file);
+    const object = this.#object(name);
+    if (size > partBytes) await this.#keepInParts(file, size, object);
+    else {
+      const put = { ...object, ...bodyOf(await readFile(file)) };
+      await this.#patiently(() => this.#client.send(new this.#library.PutObjectCommand(put)));
+    }
+    await rm(file);
+  }
+
+  read(name: string): Promise<string> {
+    return this.#download(name, text);
+  }
+
+  fetch(name: string, path: string): Promise<void> {
+    return this.#download(name, (body) => pipeline(body, createWriteStream(path)));
+  }
+
+  async digest(name: string, stopped?: AbortSignal): Promise<string | undefined> {
+    try {
+      return await this.#download(name, (body) => digestOf(stopped ? addAbortSignal(stopped, body) : body), stopped);
+    } catch (error) {
+      if (error instanceof StorageError) return undefined;
+      throw error;
+    }
+  }
+
+  async remove(name: string): Promise<void> {
+    await this.#patiently(() => this.#client.send(new this.#library.DeleteObjectCommand(this.#object(name))));
+  }
+
+  async close(): Promise<void> {
+    this.#client.destroy();
+    await this.#scratch.remove();
+  }
+
+  #object(name: string): { Bucket: string; Key: string } {
+    return { Bucket: this.#bucket, Key: this.#prefix + name };
+  }
+
+  /** Repeats a request after failures that may pass. The client itself gives up within a second or two. */
+  async #patiently<Result>(request: () => Promise<Result>, stopped?: AbortSignal): Promise<Result> {
+    for (const pauseMs of this.#pausesMs) {
+      try {
+        return await request();
+      } catch (error) {
+        stopped?.throwIfAborted();
+        if (isFinal(error as Partial<S3.S3ServiceException>)) throw error;
+      }
+      await pause(pauseMs, undefined, { signal: stopped }).catch(() => stopped?.throwIfAborted());
+    }
+    return request();
+  }
+
+  /** Begins again if the body is cut off. @throws StorageError NOT_FOUND */
+  async #download<Result>(
+    name: string,
+    use: (body: Readable) => Promise<Result>,
+    stopped?: AbortSignal,
+  ): Promise<Result> {
+    const { GetObjectCommand, NoSuchKey } = this.#library;
+    const get = async (): Promise<Result> =>
+      use((await this.#client.send(new GetObjectCommand(this.#object(name)))).Body as Readable);
+    try {
+      return await this.#patiently(get, stopped);
+    } catch (cause) {
+      if (cause instanceof NoSuchKey) throw new StorageError('NOT_FOUND', `${name} is not in ${this.name}`, { cause });
+      throw cause;
+    }
+  }
+
+  /** Uploads a large file in parts. The object exists only after the last request. */
+  async #keepInParts(path: string, size: number, object: { Bucket: string; Key: string }): Promise<void> {
+    const {
+      CreateMultipartUploadCommand,
+      UploadPartCommand,
+      CompleteMultipartUploadCommand,
+      AbortMultipartUploadCommand,
+    } = this.#library;
+    const { UploadId } = await this.#patiently(() => this.#client.send(new CreateMultipartUploadCommand(object)));
+    const upload = { ...object, UploadId };
+    const file = await open(path);
+    const most = Math.max(partBytes, Math.ceil(size / mostParts));
+    try {
+      const Parts: { PartNumber: number; ETag: string | undefined }[] = [];
+      for (let at = 0; at < size; at += most) {
+        const PartNumber = Parts.length + 1;
+        const { buffer, bytesRead } = await file.read(Buffer.alloc(Math.min(most, size - at)), { position: at });
+        const part = { ...upload, PartNumber, ...bodyOf(buffer.subarray(0, bytesRead)) };
+        const { ETag } = await this.#patiently(() => this.#client.send(new UploadPartCommand(part)));
+        Parts.push({ PartNumber, ETag });
+      }
+      const complete = { ...upload, MultipartUpload: { Parts } };
+      await this.#patiently(() => this.#client.send(new CompleteMultipartUploadCommand(complete)));
+    } catch (error) {
+      await this.#client.send(new AbortMultipartUploadCommand(upload)).catch(() => undefined);
+      throw error;
+    } finally {
+      await file.close();
+    }
+  }
+}
+
+/** Buckets with Object Lock refuse uploads without a checksum, and all storage knows this one. */
+function bodyOf(Body: Buffer): { Body: Buffer; ContentLength: number; ContentMD5: string } {
+  return { Body, ContentLength: Body.length, ContentMD5: createHash('md5').update(Body).digest('base64') };
+}
+
+/** True if the storage has refused the request itself, for example for wrong keys or a missing bucket. */
+function isFinal({ name = '', $metadata }: Partial<S3.S3ServiceException>): boolean {
+  const status = $metadata?.httpStatusCode ?? 0;
+  const mayPass = [408, 429].includes(status) || ['RequestTimeout', 'BadDigest', 'OperationAborted'].includes(name);
+  return status >= 300 && status < 500 && !mayPass;
+}
+
+const form = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,62})(?:\/([\w.-]+(?:\/[\w.-]+)*))?\/?$/;
+
+/** @throws CommandError */
+function settingsIn(environment: NodeJS.ProcessEnv): S3.S3ClientConfig {
+  const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey, AWS_SESSION_TOKEN } = environment;
+  const { AWS_REGION: region, AWS_ENDPOINT_URL, AWS_ENDPOINT_URL_S3 } = environment;
+  if (!accessKeyId || !secretAccessKey || !region) {
+    throw new CommandError(
+      'set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION, and AWS_ENDPOINT_URL for storage that is not from Amazon',
+    );
+  }
+  return {
+    region,
+    requestHandler: { connectionTimeout: 10_000, socketTimeout: 60_000 },
+    // The client finds the endpoint itself. Other storage than Amazon's mostly has no host name for each bucket.
+    forcePathStyle: Boolean(AWS_ENDPOINT_URL_S3) || Boolean(AWS_ENDPOINT_URL),
+    credentials: { accessKeyId, secretAccessKey, ...(AWS_SESSION_TOKEN && { sessionToken: AWS_SESSION_TOKEN }) },
+    // `auto` would look for the region at an address of the cloud.
+    defaultsMode: 'standard',
+    // Not all storage knows the checksums that the client adds by itself.
+    requestChecksumCalculation: 'WHEN_REQUIRED',
+    responseChecksumValidation: 'WHEN_REQUIRED',
+  };
+}

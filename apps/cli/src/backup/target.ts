@@ -1,0 +1,27 @@
+/** Where backups are kept. */
+import { FolderTarget } from './folder-target.ts';
+import { S3Target } from './s3-target.ts';
+
+export interface Target {
+  /** As the user named it. */
+  readonly name: string;
+  /** An empty path for a file that is to be kept. */
+  newFile(): Promise<string>;
+  /** Names of the files in this folder of the target; the target itself is the folder ''. */
+  list(folder: string): Promise<readonly string[]>;
+  /** Keeps the file under this name, as a whole or not at all. It is gone from its path afterwards. */
+  keep(file: string, name: string): Promise<void>;
+  /** Returns a file as text. @throws StorageError NOT_FOUND, or IO_ERROR if the disk cannot read it */
+  read(name: string): Promise<string>;
+  /** Reads a file, and returns its SHA-256 in hexadecimal digits; undefined if it is missing, or the disk cannot read it. */
+  digest(name: string, stopped?: AbortSignal): Promise<string | undefined>;
+  /** Has the contents of what was kept at this path, maybe by a link, which leads nowhere if it is missing. @throws StorageError NOT_FOUND */
+  fetch(name: string, path: string): Promise<void>;
+  remove(name: string): Promise<void>;
+  close(): Promise<void>;
+}
+
+/** @throws CommandError */
+export async function openTarget(name: string): Promise<Target> {
+  return name.startsWith('s3:') ? S3Target.open(name) : new FolderTarget(name);
+}

@@ -1,0 +1,57 @@
+/** `kv backup --verify`: reads the backups in a target, and says which of them are good. It needs no cluster. */
+import { CommandError } from '../terminal/command-error.ts';
+import { type Backup, findBackups, originOf } from './backup-document.ts';
+import { type BackupSpan, listSegments, readSpan } from './backup-log.ts';
+import { countIntactMarks, folderOfLog } from './log-index.ts';
+import { StoredFiles } from './stored-files.ts';
+import type { Target } from './target.ts';
+
+/**
+ * @param name only this backup
+ * @returns a line for each backup, under a line for its cluster
+ * @throws CommandError with these lines, if a backup is damaged
+ */
+export async function verifyBackups(target: Target, name: string | undefined, stopped: AbortSignal): Promise<string> {
+  const { backups, damaged } = await findBackups(target, name);
+  const files = new StoredFiles(target);
+  const byOrigin = new Map<string, string[]>();
+  let bad = damaged.length;
+  for (const backup of backups) {
+    const span = await readSpan(target, backup);
+    const damage =
+      (await files.damageOfBackup(backup.document, stopped)) ??
+      span.indexDamage ??
+      (await damageOfLog(target, span, stopped));
+    if (damage !== undefined) bad += 1;
+    const origin = originOf(backup.document);
+    const verdict = damage === undefined ? `is good: ${describeTimes(span)}` : `is damaged: ${damage}`;
+    byOrigin.set(origin, [...(byOrigin.get(origin) ?? []), `  backup ${backup.name} ${verdict}`]);
+  }
+  const lines = [...byOrigin].flatMap(([origin, verdicts]) => [`${origin}:`, ...verdicts]);
+  if (bad === 0) return lines.join('\n');
+  const summary = `${bad} of ${backups.length + damaged.length} backups in ${target.name} are damaged`;
+  throw new CommandError([...lines, ...damaged.map(({ message }) => message), summary].join('\n'));
+}
+
+async function damageOfLog(
+  target: Target,
+  { name, document, index }: Backup & Pick<BackupSpan, 'index'>,
+  stopped: AbortSignal,
+): Promise<string | undefined> {
+  const marks = index?.marks ?? [];
+  for (const { id } of document.members) {
+    const folder = folderOfLog(name, id);
+    const segments = marks.length === 0 ? [] : await listSegments(target, name, id);
+    const intact = await countIntactMarks(marks, id, segments, (each) => target.digest(`${folder}/${each}`, stopped));
+    if (intact === marks.length) continue;
+    return `segments in ${folder} are missing or damaged after ${marks[intact - 1]?.until ?? document.created}`;
+  }
+  return undefined;
+}
+
+function describeTimes({ created, latest, index }: BackupSpan): string {
+  const made = `made ${created.toISOString()}`;
+  if (latest <= created) return made;
+  if (index?.marks === undefined) return `${made}; its log until ${latest.toISOString()} has no checksums to verify`;
+  return `${made}, with what was written until ${latest.toISOString()}`;
+}

@@ -1,0 +1,249 @@
+/**
+ * The folder that `kv init` writes. It is needed to renew certificates, and whoever has it can let anybody in.
+ *
+ *     kv-cluster/
+ *       cluster.json            the members, those invited later, and further names under which they are reached
+ *       ca.pem, ca.key          what signs certificates; only commands that sign read the key
+ *       node-1.invitation       for `kv join`, one for each member
+ *       admin.pem, admin.key    the certificate of a client that may do everything
+ */
+import { X509Certificate } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import type { MemberConfig, TopologyConfig } from '@kv/cluster-node';
+import { makeFolder } from '@kv/member-host';
+import { certificateDays, certify, createAuthority, type Credential } from '@kv/node/certificates';
+import { clientNamePattern } from '@kv/node/formats';
+import { CommandError } from '../terminal/command-error.ts';
+import { exportCommand } from '../terminal/command-line.ts';
+import { warn } from '../terminal/say.ts';
+import { hostOf, isShared } from './first-members.ts';
+import { type Invitation, writeInvitation } from './invitation.ts';
+import { writeWhole } from './write-whole.ts';
+
+export const defaultFolder = 'kv-cluster';
+/** The text of a `.gitignore` that makes git ignore the whole folder. */
+const everything = '*\n';
+const dayMs = 86_400_000;
+
+export interface Cluster {
+  readonly topology: TopologyConfig;
+  /** Names that certificates of all members have, as that of a load balancer. */
+  readonly alsoNamed: readonly string[];
+  /** Servers that were invited when the cluster ran already. */
+  readonly joined?: readonly MemberConfig[];
+  /** Ids of the joined servers that were invited in place of a member, each with the name of that member. */
+  readonly replacing?: Readonly<Record<string, string>>;
+}
+
+/** What `kv init` wrote of a cluster; undefined: the file is another one. */
+export function readCluster(path: string): Cluster | undefined {
+  try {
+    const {
+      topology,
+      alsoNamed = [],
+      joined = [],
+      replacing = {},
+    } = JSON.parse(readFileSync(path, 'utf8')) as Partial<Cluster>;
+    return topology && { topology, alsoNamed, joined, replacing };
+  } catch {
+    return undefined;
+  }
+}
+
+export class ClusterFolder {
+  readonly path: string;
+  #cluster: Cluster;
+  #authority: Credential | undefined;
+
+  private constructor(path: string, cluster: Cluster) {
+    this.path = path;
+    this.#cluster = cluster;
+  }
+
+  /** The latest member of each address and each name: it has taken the place of those that were invited before it. */
+  get members(): readonly MemberConfig[] {
+    return this.#everyMember.filter(({ name, address }, index, all) => {
+      const later = all.slice(index + 1);
+      return !later.some((member) => member.name === name || member.address === address);
+    });
+  }
+
+  get #everyMember(): readonly MemberConfig[] {
+    const { topology, joined = [] } = this.#cluster;
+    return [...topology.members, ...joined];
+  }
+
+  /** @param asked its name, address or host; or its id, if another one was invited for its address by mistake */
+  find(asked: string): MemberConfig | undefined {
+    const matches = ({ id, name, address }: MemberConfig): boolean =>
+      [id, name, address, hostOf(address)].includes(asked);
+    return this.#everyMember.findLast(matches);
+  }
+
+  /**
+   * Writes the folder of a new cluster. It replaces the files of an interrupted `kv init`, which has not come as far as `ca.key`.
+   * @throws CommandError where the folder is that of another cluster, or has files of another program that this would replace
+   * @throws StartError where it cannot be made
+   */
+  static async create(name: string, cluster: Cluster): Promise<ClusterFolder> {
+    const path = resolve(name);
+    // The owner of a finished folder may keep `ca.key` elsewhere.
+    if (['ca.key', 'admin.pem'].some((file) => existsSync(join(path, file)))) {
+      const reason = `${path} holds the keys of a cluster already`;
+      throw new CommandError(
+        `${reason}: kv invite MEMBER prints the command for a server again. For another cluster, add --out DIR`,
+      );
+    }
+    const [members, ignored] = [join(path, 'cluster.json'), join(path, '.gitignore')];
+    const isOfKvStart = existsSync(members) && readCluster(members) === undefined;
+    if (isOfKvStart || (existsSync(ignored) && readFileSync(ignored, 'utf8') !== everything)) {
+      throw new CommandError(`${path} has files of another program: choose another folder with --out DIR`);
+    }
+    makeFolder(path);
+    const authority = await createAuthority(cluster.topology.clusterId);
+    const folder = new ClusterFolder(path, cluster);
+    // `npx kv` runs in the folder of a project, which git may keep.
+    folder.#write('.gitignore', everything);
+    folder.#writeCluster();
+    folder.#writeCredential('ca', authority);
+    return folder;
+  }
+
+  /** @throws CommandError */
+  static open(name: string): ClusterFolder {
+    const path = resolve(name);
+    return new ClusterFolder(path, JSON.parse(readIn(path, 'cluster.json')) as Cluster);
+  }
+
+  /**
+   * Returns the invitation of a server that is to join the running cluster, and remembers the server unless its address is shared.
+   * @param replace name of a member that is down for good, whose place the new one takes
+   */
+  async inviteNew(member: MemberConfig, replace?: string): Promise<string> {
+    const invitation = await this.#invitationOf(member, replace);
+    if (!isShared(member.address)) {
+      const { joined = [], replacing } = this.#cluster;
+      const replaced = replace !== undefined && { replacing: { ...replacing, [member.id]: replace } };
+      this.#cluster = { ...this.#cluster, joined: [...joined, member], ...replaced };
+      this.#writeCluster();
+    }
+    return this.#writeInvitation(invitation);
+  }
+
+  /**
+   * Returns the invitation of a member at a new address, and remembers the address. If the folder lists another member there, that one gets
+   * the old address: it has left or moves too, and a topology file must not name an address twice.
+   */
+  async inviteMoved(member: MemberConfig, address: string): Promise<string> {
+    const moved = { ...member, address };
+    const exchanged = (each: MemberConfig): MemberConfig => {
+      if (each === member) return moved;
+      if (each.address === address) return { ...each, address: member.address };
+      return each.address === member.address ? { ...each, address } : each;
+    };
+    const { topology, joined = [] } = this.#cluster;
+    const members = topology.members.map(exchanged);
+    this.#cluster = { ...this.#cluster, topology: { ...topology, members }, joined: joined.map(exchanged) };
+    const line = await this.invite(moved);
+    this.#writeCluster();
+    return line;
+  }
+
+  /**
+   * Returns the invitation of a known member, with a new certificate. This folder cannot know whether an invitation was ever used, so the
+   * new one also serves the earlier members of the same name.
+   */
+  async invite(member: MemberConfig): Promise<string> {
+    const all = this.#everyMember;
+    const before = all.slice(0, all.indexOf(member)).filter(({ name }) => name === member.name);
+    const again = (each: MemberConfig) => this.#invitationOf(each, this.#cluster.replacing?.[each.id]);
+    const earlier = before.length > 0 && { earlier: await Promise.all(before.map(again)) };
+    return this.#writeInvitation({ ...(await again(member)), ...earlier });
+  }
+
+  async #invitationOf(member: MemberConfig, replace: string | undefined): Promise<Invitation> {
+    const { id, name, address } = member;
+    const { topology, alsoNamed } = this.#cluster;
+    const authority = this.#signer();
+    // Of servers that share an invitation, each draws an id when it joins.
+    const holder = isShared(address) ? undefined : ({ type: 'member', clusterId: topology.clusterId, id } as const);
+    const credential = await certify(authority, holder, [hostOf(address), ...alsoNamed]);
+    // The founding members may have left since.
+    const others = this.members.filter((other) => other.name !== name && other.address !== address);
+    const present = { ...topology, members: others.length > 0 ? others : topology.members };
+    const joining = !topology.members.includes(member) && { topology: present, joining: member, replace };
+    return { node: name, topology, ...joining, ca: authority.certificate, ...credential };
+  }
+
+  #writeInvitation(invitation: Invitation): string {
+    const line = writeInvitation(invitation);
+    this.#write(`${invitation.node}.invitation`, `${line}\n`);
+    return line;
+  }
+
+  /**
+   * A certificate for a client. Returns the command that tells programs of it and of the cluster.
+   * @throws CommandError
+   */
+  async certifyClient(name: string): Promise<string> {
+    if (!clientNamePattern.test(name) || name.toLowerCase() === 'ca') {
+      throw new CommandError(
+        `a client's name has 1 to 64 letters, digits, dots, - and _, and is not ca, got ${JSON.stringify(name)}`,
+      );
+    }
+    const { clusterId } = this.#cluster.topology;
+    this.#writeCredential(name, await certify(this.#signer(), { type: 'client', clusterId, name }));
+    return this.export({
+      KV_CLIENT_CERTIFICATE: join(this.path, `${name}.pem`),
+      KV_CLIENT_KEY: join(this.path, `${name}.key`),
+      // Else a token that is there would count.
+      KV_TOKEN: '',
+    });
+  }
+
+  /** The command that tells programs of the cluster, and of who they are. */
+  export(identity: Readonly<Record<string, string>>): string {
+    const url = `kvs://${this.members.map(({ address }) => address).join(',')}`;
+    return exportCommand({ KV_URL: url, KV_CA: join(this.path, 'ca.pem'), ...identity });
+  }
+
+  /** @throws CommandError if the authority's key is not in the folder, or the authority has expired */
+  #signer(): Credential {
+    if (this.#authority !== undefined) return this.#authority;
+    const certificate = readIn(this.path, 'ca.pem');
+    const key = readIn(this.path, 'ca.key', 'this command signs a certificate, and needs the key of the authority');
+    const expires = new Date(new X509Certificate(certificate).validTo);
+    const renew = `make a new one with kv init --topology ${join(this.path, 'cluster.json')} --out DIR`;
+    const daysLeft = (expires.getTime() - Date.now()) / dayMs;
+    if (daysLeft <= 0) throw new CommandError(`the authority expired on ${expires.toISOString()}: ${renew}`);
+    if (daysLeft < certificateDays) {
+      warn(`the authority expires on ${expires.toISOString()}, and this certificate with it: ${renew}`);
+    }
+    this.#authority = { certificate, key };
+    return this.#authority;
+  }
+
+  #writeCluster(): void {
+    this.#write('cluster.json', `${JSON.stringify(this.#cluster, undefined, 2)}\n`);
+  }
+
+  #writeCredential(name: string, { certificate, key }: Credential): void {
+    this.#write(`${name}.pem`, certificate, 0o644);
+    this.#write(`${name}.key`, key);
+  }
+
+  #write(file: string, text: string, mode = 0o600): void {
+    writeWhole(join(this.path, file), text, mode);
+  }
+}
+
+/** @throws CommandError */
+function readIn(folder: string, file: string, remedy = 'name the folder that kv init wrote with --ca DIR'): string {
+  const path = join(folder, file);
+  try {
+    return readFileSync(path, 'utf8');
+  } catch (error) {
+    throw new CommandError(`${path} cannot be read (${(error as NodeJS.ErrnoException).code}): ${remedy}`);
+  }
+}

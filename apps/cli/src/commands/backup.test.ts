@@ -1,0 +1,249 @@
+/** `kv backup` and `kv restore` as they are typed. */
+import { randomBytes } from 'node:crypto';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { connect, type KvClient } from '@kv/client-sdk';
+import { openStorage } from '@kv/lsm-storage';
+import { eventually, memberId, TestCluster } from '@kv/node/testing';
+import { noSiblings, type SiblingSet, writeSibling } from '@kv/quorum';
+import { encodeDataKey, encodeSiblings, type SiblingValue } from '@kv/wire';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { FolderTarget } from '../backup/folder-target.ts';
+import { restoreKeyspace } from '../backup/restore-keyspace.ts';
+import { run as backup } from './backup.ts';
+import { run as restore } from './restore.ts';
+
+let folder: string;
+let cluster: TestCluster;
+let kv: KvClient;
+
+beforeEach(async () => {
+  folder = mkdtempSync(join(tmpdir(), 'kv-backup-'));
+  await begin(3);
+});
+afterEach(async () => {
+  await end();
+  vi.restoreAllMocks();
+  vi.unstubAllEnvs();
+  rmSync(folder, { recursive: true });
+});
+
+async function begin(nodes: number): Promise<void> {
+  cluster = await TestCluster.start({ nodes });
+  const url = `kv://${cluster.ports.map((port) => `127.0.0.1:${port}`).join(',')}`;
+  vi.stubEnv('KV_URL', url);
+  kv = await connect(url);
+}
+
+async function end(): Promise<void> {
+  await kv.close();
+  await cluster.close();
+}
+
+const to = (): string => join(folder, 'backups');
+const backUp = (...more: string[]): Promise<string> => backup(['--to', to(), ...more], 'kv');
+const restoreFrom = (...more: string[]): Promise<string> => restore(['--from', to(), ...more], 'kv');
+
+it('brings everything back into another cluster of another size', async () => {
+  await kv.keyspaces.create('counters', { mode: 'strong', readLevel: 'quorum' });
+  await kv.keyspaces.create('carts', { conflict: 'siblings', ttlMs: 1e9 });
+  await kv.keyspaces.create('three', { readLevel: 'three' });
+  const many = Array.from({ length: 3000 }, (_, index) => [`key ${index}`, { index }] as const);
+  await kv.keyspace('default').setMany(many);
+  await kv.keyspace('default').set('page', '<p>', { contentType: 'text/html' });
+  await kv.keyspace('default').set('mortal', 1, { ttlMs: 3_600_000 });
+  await kv.keyspace('default').set('expired', 1, { ttlMs: 1 });
+  await kv.keyspace('default').delete('key 7');
+  await kv.keyspace('counters').increment('visits', 5);
+  for (const value of ['milk', 'bread']) await kv.keyspace('carts').set('ada', value);
+  expect(await backUp()).toMatch(/^backup \S+ of 3 members is in /);
+  await end();
+
+  await begin(2);
+  await restoreFrom();
+  const values = kv.keyspace('default');
+  const found = await values.getMany(
+    many.map(([key]) => key),
+    { values: true },
+  );
+  expect(found).toEqual(many.map(([key, value]) => (key === 'key 7' ? undefined : value)));
+  expect(await values.getEntry('page')).toMatchObject({ value: '<p>', contentType: 'text/html' });
+  const { expiresAt = 0 } = (await values.getEntry('mortal')) as { expiresAt?: number };
+  expect(Math.abs(expiresAt - Date.now() - 3_600_000)).toBeLessThan(60_000);
+  expect(await values.has('expired')).toBe(false);
+  expect(await kv.keyspace('counters').increment('visits')).toBe(6);
+  const { siblings } = await kv.keyspace<string>('carts').getSiblings('ada');
+  expect(siblings.map(({ value }) => value).sort()).toEqual(['bread', 'milk']);
+  const keyspaces = await kv.keyspaces.list();
+  expect(keyspaces.map(({ name, replicas }) => `${name} ${replicas}`).sort()).toEqual([
+    ...['carts 2', 'counters 2', 'default 2', 'three 2'],
+  ]);
+}, 60_000);
+
+it('replaces one keyspace of the running cluster, also where values were deleted since', async () => {
+  const [values, others] = [kv.keyspace('default'), kv.keyspace('other')];
+  await kv.keyspaces.create('other');
+  await values.set('deleted', 'value');
+  await others.set('a', 1);
+  await backUp();
+  await values.delete('deleted');
+  await values.set('new', 1);
+  await others.set('a', 2);
+  await expect(restoreFrom()).rejects.toThrow(/default of this cluster has values\. .*, add --keyspace default$/);
+  expect(await restoreFrom('--keyspace', 'default')).toContain('keyspace default is restored: 1 values');
+  expect(await values.getMany(['deleted', 'new'], { values: true })).toEqual(['value', undefined]);
+  expect(await others.get('a')).toBe(2);
+}, 60_000);
+
+it('does without a copy that is damaged where the others have everything', async () => {
+  await kv.keyspace('default').setMany(Array.from({ length: 500 }, (_, index) => [`${index}`, 'x'.repeat(100)]));
+  await backUp();
+  const ofMember = join(to(), 'files', memberId(1));
+  for (const file of readdirSync(ofMember)) {
+    if (!file.includes('.run-')) continue;
+    const bytes = readFileSync(join(ofMember, file));
+    writeFileSync(join(ofMember, file), bytes.fill(1, 40, 60));
+  }
+  const said = await restoreFrom('--keyspace', 'default');
+  expect(said).toContain('the copy of node-2 is damaged');
+  expect(said).toContain('keyspace default is restored: 500 values');
+}, 60_000);
+
+it('does without different parts of all copies', async () => {
+  const values = Array.from({ length: 3000 }, (_, index) => [`${index}`, randomBytes(100).toString('hex')] as const);
+  await kv.keyspace('default').setMany(values);
+  await backUp();
+  for (const [member, place] of [0.2, 0.5, 0.8].entries()) {
+    const ofMember = join(to(), 'files', memberId(member));
+    const [run = ''] = readdirSync(ofMember).filter((file) => file.includes('.run-'));
+    const bytes = readFileSync(join(ofMember, run));
+    const at = Math.floor(bytes.length * place);
+    writeFileSync(join(ofMember, run), bytes.fill(1, at, at + 20));
+  }
+  const said = await restoreFrom('--keyspace', 'default');
+  expect(said.match(/the copy of node-\d is damaged/g)).toHaveLength(3);
+  expect(said).toContain('keyspace default is restored: 3000 values');
+  const found = await kv.keyspace('default').getMany(
+    values.map(([key]) => key),
+    { values: true },
+  );
+  expect(found).toEqual(values.map(([, value]) => value));
+}, 60_000);
+
+describe('one keyspace', () => {
+  const keyspace = {
+    id: 1,
+    name: 'default',
+    replicas: 3,
+    mode: 'eventual',
+    conflict: 'last-write-wins',
+    sloppy: false,
+    readLevel: 'quorum',
+    writeLevel: 'quorum',
+    compressed: true,
+    since: 1,
+  } as const;
+  const copies = { replicas: 3, count: 3 };
+  const nothing = { stores: [], partitions: 1 };
+  const names = async (): Promise<string[]> => (await kv.keyspaces.list()).map(({ name }) => name);
+
+  it('can be restored by two commands at once', async () => {
+    await Promise.all([restoreKeyspace(kv, nothing, keyspace, copies), restoreKeyspace(kv, nothing, keyspace, copies)]);
+    expect(await names()).toEqual(['default']);
+  }, 60_000);
+
+  it('is restored although a key has more siblings than one owner accepts', async () => {
+    const [client, actor] = ['aa'.repeat(16), 'bb'.repeat(22)];
+    let set: SiblingSet<SiblingValue> = noSiblings;
+    for (let ms = 1; ms <= 40; ms += 1) {
+      const value = { contentType: 'text/plain', codec: 0, rawLength: 1, bytes: Uint8Array.of(65) };
+      set = writeSibling(
+        set,
+        { actor, id: { ms, counter: 0, actor: client }, context: new Map(), value },
+        { siblings: 40 },
+      );
+    }
+    const { meta, value } = encodeSiblings(set);
+    const store = await openStorage(join(folder, 'copy'));
+    await store.put(encodeDataKey(0, keyspace.id, Buffer.from('ada')), value, { meta });
+    const from = { stores: [store], partitions: 1 };
+    const { written, crowded } = await restoreKeyspace(kv, from, { ...keyspace, conflict: 'siblings' }, copies);
+    await store.close();
+    expect(crowded[0]).toBe('ada');
+    expect(written + crowded.length).toBe(40);
+    expect((await kv.keyspace('default').getSiblings('ada')).siblings).toHaveLength(written);
+  }, 60_000);
+
+  it('is as it was if the command is stopped', async () => {
+    const stopped = AbortSignal.abort(new Error('stopped'));
+    const restored = restoreKeyspace(kv, { ...nothing, stopped }, keyspace, copies);
+    await expect(restored).rejects.toThrow('keyspace default is not restored: stopped');
+    expect(await names()).toEqual(['default']);
+  }, 60_000);
+
+  it('is restored although the answer to the last step is lost, and is not if that step was not made', async () => {
+    const keyspaces = Object.getPrototypeOf(kv.keyspaces) as typeof kv.keyspaces;
+    const rename = Object.getOwnPropertyDescriptor(keyspaces, 'rename')?.value as typeof keyspaces.rename;
+    const spy = vi.spyOn(keyspaces, 'rename').mockImplementationOnce(async function (this: unknown, ...asked) {
+      await rename.apply(this as typeof keyspaces, asked);
+      throw new Error('lost');
+    });
+    expect(await restoreKeyspace(kv, nothing, keyspace, copies)).toMatchObject({ written: 0 });
+    spy.mockRejectedValueOnce(new Error('lost'));
+    await expect(restoreKeyspace(kv, nothing, keyspace, copies)).rejects.toThrow(
+      'keyspace default is not restored: lost',
+    );
+    expect(await names()).toEqual(['default']);
+  }, 60_000);
+});
+
+it('copies all members as of one moment, even if one is copied late', async () => {
+  // With one copy of each key, what one member lacks no other has.
+  await kv.keyspaces.create('single', { replicas: 1 });
+  const values = kv.keyspace<number>('single');
+  const { copies } = cluster.node(2).member;
+  const make = copies.make.bind(copies);
+  vi.spyOn(copies, 'make').mockImplementation((name) => {
+    const late = new Promise((resolve) => setTimeout(resolve, 200)).then(() => make(name));
+    return { decided: late.then(({ decided }) => decided), complete: late.then(({ complete }) => complete) };
+  });
+  let isOver = false;
+  const write = async (writer: number): Promise<void> => {
+    for (let n = 1; !isOver; n += 1) {
+      await values.set(`first ${writer}`, n);
+      await values.set(`second ${writer}`, n);
+    }
+  };
+  const writers = Array.from({ length: 16 }, (_, writer) => write(writer));
+  await eventually(() => values.has('second 0'));
+  await backUp();
+  isOver = true;
+  await Promise.all(writers);
+  await restoreFrom('--keyspace', 'single');
+  expect(await values.get('second 0')).toBeGreaterThan(0);
+  for (let writer = 0; writer < writers.length; writer += 1) {
+    const [first = 0, second = 0] = await values.getMany([`first ${writer}`, `second ${writer}`], { values: true });
+    expect([first, first - 1], `writer ${writer}`).toContain(second);
+  }
+}, 60_000);
+
+it('an interrupted backup cannot be restored, and the next one continues it', async () => {
+  await kv.keyspace('default').setMany(Array.from({ length: 500 }, (_, index) => [`${index}`, 'x'.repeat(1000)]));
+  const keep = Object.getOwnPropertyDescriptor(FolderTarget.prototype, 'keep')?.value as FolderTarget['keep'];
+  let interrupted = 0;
+  for (let isWhole = false; !isWhole; interrupted += 1) {
+    let calls = 0;
+    const spy = vi.spyOn(FolderTarget.prototype, 'keep').mockImplementation(function (this: FolderTarget, ...asked) {
+      calls += 1;
+      return calls > interrupted ? Promise.reject(new Error('interrupted')) : keep.apply(this, asked);
+    });
+    const outcome = await backUp('--name', 'only').catch((error: Error) => error.message);
+    spy.mockRestore();
+    isWhole = outcome !== 'interrupted';
+    if (isWhole) expect(outcome).toContain('backup only of 3 members');
+    else await expect(restoreFrom()).rejects.toThrow('has no backup');
+  }
+  expect(interrupted).toBeGreaterThan(3);
+  expect(await restoreFrom('--keyspace', 'default')).toContain('500 values');
+}, 60_000);

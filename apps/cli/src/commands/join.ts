@@ -1,0 +1,66 @@
+/** `kv join`: makes this machine the member that an invitation is for, and becomes its node. */
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { createServer, isIP } from 'node:net';
+import { createInterface } from 'node:readline';
+import { decodeSavedAscii } from '@kv/node/system';
+import { hostOf } from '../certificates/first-members.ts';
+import { forThisMachine, invitationStart, readInvitation } from '../certificates/invitation.ts';
+import { writeJoinedFolder } from '../certificates/joined-folder.ts';
+import { CommandError } from '../terminal/command-error.ts';
+import { readCommandLine, shellWord } from '../terminal/command-line.ts';
+
+/** Returns what to print, or nothing: then this process is the node. */
+export async function run(args: readonly string[], kv: string): Promise<string | undefined> {
+  const { values, positionals } = readCommandLine(args, {
+    usage: `${kv} join FILE`,
+    options: { data: { type: 'string', default: '.data' }, 'only-write': { type: 'boolean', default: false } },
+    arguments: [1, 1],
+  });
+  const invitation = forThisMachine(readInvitation(await readLine(positionals[0] ?? '')));
+  const { path, configuration, host, listen, isRenewed } = writeJoinedFolder(values.data, invitation);
+  if (isRenewed && (await isTaken(listen))) {
+    return `${invitation.node} has a new certificate, and uses it within ten seconds if it is what runs at ${listen}`;
+  }
+  const start = `${kv} node --config ${shellWord(configuration)}`;
+  const notes = [`${invitation.node} is set up in ${path}`];
+  if (isIP(host) !== 0 && hostOf(listen) !== host) {
+    notes.push(`this machine has no address ${host}: it is forwarded here, or this is another server's command`);
+  }
+  if (values['only-write']) return [...notes, `start it with: ${start}`].join('\n');
+  // Standard output is the log's.
+  process.stderr.write(`${[...notes, `start it again with: ${start}`].join('\n')}\n`);
+  process.argv = [process.execPath, kv, '--config', configuration];
+  await import('@kv/node/main');
+  return undefined;
+}
+
+/** Whether something listens there. */
+async function isTaken(address: string): Promise<boolean> {
+  const server = createServer();
+  try {
+    server.listen({ host: hostOf(address), port: Number(address.slice(address.lastIndexOf(':') + 1)) });
+    await once(server, 'listening');
+    return false;
+  } catch (error) {
+    // Of every other reason the node itself says more.
+    return (error as NodeJS.ErrnoException).code === 'EADDRINUSE';
+  } finally {
+    server.close();
+  }
+}
+
+/** @param given the line itself, the name of a file that holds it, or `-`: it is typed, or piped in */
+async function readLine(given: string): Promise<string> {
+  if (given.startsWith(invitationStart)) return given;
+  if (given === '-') {
+    for await (const line of createInterface({ input: process.stdin })) if (line.trim() !== '') return line;
+    throw new CommandError('standard input holds no invitation');
+  }
+  try {
+    return decodeSavedAscii(readFileSync(given));
+  } catch (error) {
+    const reason = `there is no file ${given} that can be read (${(error as NodeJS.ErrnoException).code})`;
+    throw new CommandError(`${reason}, and an invitation begins with ${invitationStart}`);
+  }
+}

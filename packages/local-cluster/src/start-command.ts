@@ -1,0 +1,149 @@
+/** `npm start`: starts a local cluster, says when it is whole, and watches over it until it is told to stop. */
+import type { MemberStatus } from './cluster-status.ts';
+import { type Bounds, formatBounds } from './command-lines.ts';
+import { LocalClusterError } from './errors.ts';
+import { followAutoscaler } from './follow-autoscaler.ts';
+import { LocalCluster, type LocalClusterOptions } from './local-cluster.ts';
+import { describeExit } from './node-process.ts';
+import { alignTable, type Terminal } from './terminal.ts';
+import { watchNodes } from './watch-nodes.ts';
+
+export interface StartCommandOptions extends Pick<LocalClusterOptions, 'port' | 'program' | 'launcher'> {
+  readonly data: string;
+  /** How many there are to be: further ones join, or the last ones leave. Default: those that there are, or 3. */
+  readonly nodes?: number;
+  /** Lets the cluster choose how many, between these: nodes come and go with its load. A new one begins with the fewest. */
+  readonly autoscale?: Bounds;
+}
+
+/** Runs until the cluster is stopped (0), cannot start, or has lost its last node (1). Answers the exit code. */
+export async function startCommand(options: StartCommandOptions, terminal: Terminal): Promise<number> {
+  const interrupted = new AbortController();
+  let cluster: LocalCluster | undefined;
+  terminal.onInterrupt(() => {
+    // Whoever asks twice does not want to wait for a clean end.
+    if (interrupted.signal.aborted) cluster?.nodes.forEach((node) => node.kill('SIGKILL'));
+    interrupted.abort();
+  });
+  try {
+    const done = terminal.step('starting the nodes');
+    const { nodes, autoscale } = options;
+    const scaled = autoscale && {
+      nodes: nodes ?? autoscale.from,
+      // A node keeps its memory budget while it runs, so it leaves room for all that may come.
+      environment: { KV_AUTOSCALE: formatBounds(autoscale), KV_NODES_ON_MACHINE: String(autoscale.to) },
+    };
+    cluster = await LocalCluster.start({ ...options, ...scaled, signal: interrupted.signal });
+    const beginning = { nodes, started: done, isScaled: autoscale !== undefined };
+    return await runCluster(cluster, beginning, terminal, interrupted.signal);
+  } catch (error) {
+    if (interrupted.signal.aborted) {
+      terminal.line('stopped');
+      return 0;
+    }
+    if (!(error instanceof LocalClusterError)) throw error;
+    terminal.problem(error.message);
+    return 1;
+  } finally {
+    await cluster?.stop();
+  }
+}
+
+async function runCluster(
+  cluster: LocalCluster,
+  beginning: Beginning,
+  terminal: Terminal,
+  signal: AbortSignal,
+): Promise<number> {
+  const stopping = new Promise<'stop'>((resolve) => {
+    if (signal.aborted) resolve('stop');
+    signal.addEventListener('abort', () => resolve('stop'));
+  });
+  const members = await Promise.race([begin(cluster, beginning, terminal), stopping]);
+  if (members !== 'stop') {
+    announce(cluster, members, terminal);
+    const watched = new AbortController();
+    if (beginning.isScaled) void followAutoscaler(cluster, terminal, AbortSignal.any([signal, watched.signal]));
+    const end = await watchNodes(cluster, terminal, signal);
+    watched.abort();
+    if (end === 'all gone') {
+      const again = cluster.commands.start();
+      terminal.problem(`the last node is gone; the data stays in ${cluster.data}: start again with: ${again}`);
+      return 1;
+    }
+  }
+  await stop(cluster, terminal);
+  return 0;
+}
+
+interface Beginning {
+  /** How many nodes there are to be. */
+  readonly nodes: number | undefined;
+  readonly started: (outcome: string) => void;
+  /** Whether the cluster chooses how many there are from then on. */
+  readonly isScaled: boolean;
+}
+
+/** Waits until the cluster is whole, and has the nodes that it is to have. Answers its members. */
+async function begin(
+  cluster: LocalCluster,
+  { nodes = cluster.nodes.length, started }: Beginning,
+  terminal: Terminal,
+): Promise<readonly MemberStatus[]> {
+  const members = await cluster.waitReady();
+  started(`${cluster.nodes.length} ${cluster.nodes.length === 1 ? 'node' : 'nodes'} started`);
+  if (nodes === cluster.nodes.length) return members;
+  while (cluster.nodes.length < nodes) {
+    const joined = terminal.step('a new node joins');
+    const { name } = await cluster.join();
+    joined(`${name} has joined, and takes over its part of the data`);
+  }
+  const leaving = cluster.nodes.slice(nodes);
+  if (leaving.length > 0) {
+    const names = leaving.map(({ name }) => name).join(', ');
+    const left = terminal.step(`giving the data of ${names} to the others`);
+    await Promise.all(leaving.map(({ number }) => cluster.leave(number)));
+    left(`left the cluster: ${names}`);
+  }
+  return cluster.waitReady();
+}
+
+function announce(cluster: LocalCluster, members: readonly MemberStatus[], terminal: Terminal): void {
+  terminal.line('');
+  const pids = new Map(cluster.nodes.map(({ name, runningPid }) => [name, runningPid]));
+  for (const line of formatMembers(members, pids)) terminal.line(line);
+  terminal.line('');
+  terminal.line(`data in ${cluster.data}, Ctrl-C stops the cluster`);
+  terminal.line(`cluster ready http://${cluster.nodes[0]?.address}`);
+}
+
+/** The members as a table. @param pids the processes that run them, by name; without it that column is left out */
+export function formatMembers(
+  members: readonly MemberStatus[],
+  pids?: ReadonlyMap<string, number | undefined>,
+): string[] {
+  const rows = members.map(({ name, address, state, share }) => [
+    name,
+    address,
+    ...(pids === undefined ? [] : [String(pids.get(name) ?? '-')]),
+    state,
+    `${(share * 100).toFixed(1)} %`,
+  ]);
+  const heading = ['node', 'address', ...(pids === undefined ? [] : ['process']), 'state', 'share of the ring'];
+  return alignTable([heading, ...rows]);
+}
+
+async function stop(cluster: LocalCluster, terminal: Terminal): Promise<void> {
+  const asked = cluster.nodes.filter(({ running }) => running);
+  for (const { name, address, running, runningPid } of cluster.nodes) {
+    if (running || runningPid === undefined) continue;
+    terminal.line(`${name} goes on at ${address}, for it was started elsewhere: process ${runningPid}`);
+  }
+  terminal.line('stopping the nodes');
+  await cluster.stop();
+  for (const node of asked) {
+    const exit = await node.exited;
+    if (exit.how === 'signal') terminal.problem(`${node.name} did not stop cleanly: it ${describeExit(exit)}`);
+  }
+  terminal.line(`stopped; the data stays in ${cluster.data}`);
+}
