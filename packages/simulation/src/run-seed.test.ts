@@ -12,6 +12,25 @@ const mostRuns = 150;
 /** With small clusters; those of the seeds before it take three times as long. */
 const firstSeed = 6;
 
+/** The seed that last showed a bug, where earlier seeds did not. It only saves time: if it stops showing the bug, the search goes on. */
+const knownSeeds: Record<string, number> = {
+  'answers-from-stale-read': 15,
+  'context-not-kept': 1207,
+  'deadline-says-rejected': 38,
+  'decides-on-stale-read': 9,
+  'forgets-promises': 43,
+  'forgets-seals': 29,
+  'keeps-first-deadline': 308,
+  'merge-drops-siblings': 9,
+  'no-last-look': 16,
+  'no-repair-before-answer': 33,
+  'old-voters-decide': 15,
+  'refusal-is-absent': 24,
+  'repairs-backwards': 26,
+  'swallows-disk-full': 33,
+  'trusts-own-clock': 16,
+};
+
 const cleanRuns = new Map<string, Promise<SeedResult>>();
 
 /** Runs a seed without a bug, once for all tests. */
@@ -23,7 +42,7 @@ function runClean(scenario: ScenarioName, seed: number): Promise<SeedResult> {
 
 describe('runSeed', () => {
   it('finds no violation in the product', async () => {
-    for (let seed = firstSeed; seed < firstSeed + 10; seed += 1) {
+    for (let seed = firstSeed; seed < firstSeed + 4; seed += 1) {
       const { violations, counts, virtualMs } = await runSeed({ scenario: 'mixed', seed });
       expect(violations, `seed ${seed}`).toEqual([]);
       expect(counts.operations).toBe(300);
@@ -97,7 +116,7 @@ describe('runSeed', () => {
     const isSmall = ({ options: { cluster } }: Pick<Simulation, 'options'>): boolean =>
       cluster.nodes <= 4 && cluster.partitions <= 16;
     let runs = 0;
-    for (const seed of promisingSeeds(bug.name, scenario, firstSeed, isSmall)) {
+    for (const seed of promisingSeeds(bug.name, scenario, knownSeeds[bug.name] ?? firstSeed, isSmall)) {
       if ((await runSeed({ scenario, seed, bug })).violations.length > 0) {
         expect((await runClean(scenario, seed)).violations, `seed ${seed} without the bug`).toEqual([]);
         return;

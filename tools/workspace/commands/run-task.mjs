@@ -105,7 +105,7 @@ function runTool(program, argv) {
  */
 async function soak(argv, progress) {
   if (argv.length > 0) return soakTests('packages/lsm-storage', 40, argv);
-  await build(['test-e2e', 'node'], progress);
+  await build(['test-e2e', 'node', 'simulation'], progress);
   /** @type {string[]} */
   const outcomes = [];
   let failed = 0;
@@ -123,6 +123,13 @@ async function soak(argv, progress) {
     const [folder, ...options] = command.split(' ');
     const line = [join(root, folder, 'dist/cli.js'), ...options];
     await follow(command, runChild(process.execPath, line, { cwd: root, output: 'inherit', ...limit }));
+  }
+  for (const scenario of ['mixed', 'membership']) {
+    const line = [join(root, 'packages/simulation/dist/cli/main.js'), '--scenario', scenario, '--count', '100'];
+    await follow(
+      `simulation ${scenario}`,
+      runChild(process.execPath, line, { cwd: root, output: 'inherit', ...limit }),
+    );
   }
   await follow('the documented steps', soakTests('test-e2e', 1, ['src/network-hosts'], limit));
   await follow('storage engine', soakTests('packages/lsm-storage', 10, [], limit));
