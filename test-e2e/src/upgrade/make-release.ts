@@ -1,9 +1,9 @@
 /**
- * Makes the archive of a release that upgrade.test.ts begins with: `npx tsx test-e2e/src/upgrade/make-release.ts 527d3e9 0.1.0`.
+ * Makes the archive of a release that upgrade.test.ts begins with: `npx tsx test-e2e/src/upgrade/make-release.ts 7e47b67 0.2.0`.
  * Its own packages come from the commit, those of others stay outside.
  */
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -22,10 +22,12 @@ mkdirSync(links, { recursive: true });
 for (const name of readdirSync(join(source, 'packages')))
   symlinkSync(join(source, 'packages', name), join(links, name));
 
+/** A bundled engine looks for the code of its worker threads in its installed package. */
+const engine = 'node_modules/@kv/lsm-storage';
 const bundle = await rolldown({
   input: {
     node: 'apps/node/src/main.ts',
-    'job-worker': 'packages/lsm-storage/src/node/job-worker.ts',
+    [`${engine}/dist/node/job-worker`]: 'packages/lsm-storage/src/node/job-worker.ts',
     client: 'packages/client-sdk/src/node/index.ts',
   },
   external: (id) => !/^(@kv\/|[./])/.test(id),
@@ -35,6 +37,7 @@ const bundle = await rolldown({
   tsconfig: false,
 });
 await bundle.write({ dir: join(source, 'dist'), minify: true });
+writeFileSync(join(source, 'dist', engine, 'package.json'), JSON.stringify({ version, type: 'module' }));
 const made = fileURLToPath(new URL(`release-${version}.tar.gz`, import.meta.url));
 execFileSync('tar', ['-czf', made, '-C', join(source, 'dist'), ...readdirSync(join(source, 'dist'))]);
 rmSync(source, { recursive: true });

@@ -9,52 +9,56 @@ import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { Load } from './load.ts';
 import { unpackRelease } from './release.ts';
 
-const earlier = '0.1.0';
 const present = fileURLToPath(new URL('../../../apps/node/dist/main.js', import.meta.url));
 
-it(`upgrades a cluster of release ${earlier} under load, and no call fails`, { timeout: 180_000 }, async () => {
-  await using folder = await makeTemporaryFolder();
-  const release = await unpackRelease(earlier, folder.path);
-  const program = join(folder.path, 'node.js');
-  /** What a node runs that starts from now on. */
-  const install = async (script: string): Promise<void> => {
-    await symlink(script, `${program}.new`);
-    await rename(`${program}.new`, program);
-  };
-  await install(release.program);
-  await using cluster = await LocalCluster.start({
-    nodes: 3,
-    port: 'free',
-    data: join(folder.path, 'data'),
-    program,
-  });
-  await cluster.waitReady();
-  const nodes = `kv://${cluster.nodes.map(({ address }) => address).join(',')}?timeout=10000ms`;
-  await using before = await release.connect(nodes);
-  await using now = await connect(nodes);
-  await using load = new Load([
-    { name: 'earlier', client: before, givesUpSiblings: true },
-    { name: 'present', client: now, givesUpSiblings: false },
-  ]);
-  await load.start();
-  await install(present);
-  for (const node of cluster.nodes) {
-    await node.restart();
+it.each(['0.1.0', '0.2.0'])(
+  'upgrades release %s under load, and no call fails',
+  { timeout: 180_000 },
+  async (earlier) => {
+    await using folder = await makeTemporaryFolder();
+    const release = await unpackRelease(earlier, folder.path);
+    const program = join(folder.path, 'node.js');
+    /** What a node runs that starts from now on. */
+    const install = async (script: string): Promise<void> => {
+      await symlink(script, `${program}.new`);
+      await rename(`${program}.new`, program);
+    };
+    await install(release.program);
+    await using cluster = await LocalCluster.start({
+      nodes: 3,
+      port: 'free',
+      data: join(folder.path, 'data'),
+      program,
+    });
     await cluster.waitReady();
-  }
-  await load.stop();
+    const nodes = `kv://${cluster.nodes.map(({ address }) => address).join(',')}?timeout=10000ms`;
+    await using before = await release.connect(nodes);
+    await using now = await connect(nodes);
+    await using load = new Load([
+      { name: 'earlier', client: before, givesUpSiblings: earlier === '0.1.0' },
+      { name: 'present', client: now, givesUpSiblings: false },
+    ]);
+    await load.start();
+    await install(present);
+    for (const node of cluster.nodes) {
+      await node.restart();
+      await cluster.waitReady();
+    }
+    await load.stop();
 
-  await load.readBack();
-  expect(load.complaints).toEqual([]);
-  expect(load.calls).toBeGreaterThan(500);
+    await load.readBack();
+    expect(load.complaints).toEqual([]);
+    expect(load.calls).toBeGreaterThan(500);
 
-  // There is no way back: the earlier release leaves the folder as it is, and says why.
-  const first = cluster.node(1);
-  await install(release.program);
-  await expect(first.restart()).rejects.toThrow(/manifest\.db has format version 3, this engine reads version 2/);
-  await install(present);
-  await first.restart();
-  await cluster.waitReady();
-  await load.readBack();
-  expect(load.complaints).toEqual([]);
-});
+    if (earlier !== '0.1.0') return;
+    // There is no way back to 0.1.0: it leaves the folder as it is, and says why.
+    const first = cluster.node(1);
+    await install(release.program);
+    await expect(first.restart()).rejects.toThrow(/manifest\.db has format version 3, this engine reads version 2/);
+    await install(present);
+    await first.restart();
+    await cluster.waitReady();
+    await load.readBack();
+    expect(load.complaints).toEqual([]);
+  },
+);
