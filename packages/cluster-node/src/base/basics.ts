@@ -19,7 +19,7 @@ export interface Basics {
   readonly clock: Clock;
   /** {@link clock}, corrected by the clocks of the other members. */
   readonly corrected: Clock;
-  /** The time that decides whether a value has expired, in milliseconds since 1970. A request reads it once. */
+  /** Returns the time against which values expire, in milliseconds since 1970. A request reads it once. */
   readonly deadlineClock: () => number;
   readonly hlc: HybridLogicalClock;
   readonly timers: Timers;
@@ -35,7 +35,7 @@ export interface Basics {
   readonly identity: Identity;
   /** The id of this member. */
   readonly self: string;
-  /** The actor in the dots that this member gives to siblings. */
+  /** The actor in the dots that this member assigns to siblings. */
   readonly dotActor: string;
   readonly engine: StorageEngine;
   readonly failures: StorageFailures;
@@ -43,13 +43,13 @@ export interface Basics {
   readonly faults: RecurringFaults;
   readonly counters: Counters;
   readonly durations: Durations;
-  /** How long each member takes to answer a read. */
+  /** The read latency of each member. */
   readonly latencies: LatencyTracker;
   readonly hedges: HedgeBudget;
 }
 
-/** The basics that one class or function needs. */
+/** Selects the basics that one class or function needs. */
 export type Uses<Names extends keyof Basics> = Pick<Basics, Names>;
 
-/** A function that makes an object of the class, or of a subclass. */
-export type Factory<Class> = Class extends new (...args: infer Given) => infer Made ? (...args: Given) => Made : never;
+/** A function that constructs the class, or a subclass. */
+export type Factory<Class> = Class extends new (...args: infer Args) => infer Made ? (...args: Args) => Made : never;

@@ -6,7 +6,7 @@ import { durationBoundsMs } from './count-requests.ts';
 
 const requestsIn = (counts: Float64Array): number => counts.reduce((sum, count) => sum + count, 0);
 
-it('a member knows of each request that it coordinated how long it took, as often as it counted it', async () => {
+it('a member records one duration for each request that it counts', async () => {
   const keyspaces = [
     { name: 'strong', replicas: 3, mode: 'strong' },
     { name: 'siblings', replicas: 3, conflict: 'siblings' },

@@ -1,9 +1,9 @@
-/** Counts the requests that this member coordinated: what each came to, and how long it took. It makes no object for a request. */
+/** Counts the requests that this member coordinates, by outcome and duration. Counting allocates nothing. */
 import type { ReadResult } from '@kv/quorum';
 import { countedBy, type Counters } from './counters.ts';
 import { isGone, type StoredRecord } from './record.ts';
 
-/** Of each metric that counts requests, the operation. */
+/** The operation that each request metric counts. */
 const operations = {
   kv_reads_total: 'read',
   kv_writes_total: 'write',
@@ -17,14 +17,14 @@ export type RequestCounter = {
   [Name in keyof Counters]: (typeof countedBy)[Name][0] extends keyof Operations ? Name : never;
 }[keyof Counters];
 
-/** The longest time of each bucket, in milliseconds. What took longer is in one more. */
+/** The upper bounds of the histogram buckets, in milliseconds. One more bucket holds all longer durations. */
 export const durationBoundsMs: readonly number[] = [0.5, 1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000];
 
-/** Of the requests for one operation that had the same outcome. */
+/** The duration histogram for one operation and outcome. */
 interface RequestDurations {
   readonly operation: Operations[keyof Operations];
   readonly outcome: string;
-  /** How many are in each bucket. */
+  /** The number of requests in each bucket. */
   readonly counts: Float64Array;
   sumMs: number;
 }
@@ -45,7 +45,7 @@ interface Counting {
   readonly durations: Durations;
 }
 
-/** @param ms from when this member was asked to its answer */
+/** @param ms the time from the arrival of the request to its answer */
 export function countRequest({ counters, durations }: Counting, name: RequestCounter, ms: number): void {
   counters[name] += 1;
   const histogram = durations[name];
@@ -70,8 +70,8 @@ export function countRead(counting: Counting, outcome: keyof typeof readCounters
 }
 
 /**
- * As {@link countRead}. Replicas find a record of a deleted or expired key, but the client is told that the key is absent.
- * @param nowMs milliseconds since 1970, the time that deadlines are compared with
+ * Like {@link countRead}, but a deleted or expired key counts as absent, although the replicas found a record.
+ * @param nowMs the time against which values expire, in milliseconds since 1970
  */
 export function countStoredRead(counting: Counting, result: ReadResult<StoredRecord>, nowMs: number, ms: number): void {
   const isAbsent = result.outcome === 'found' && isGone(result.value, nowMs);

@@ -1,4 +1,4 @@
-/** What this member counts, from its start on: plain numbers, which whoever exports metrics reads when asked. */
+/** The counters of a member since its start. They are plain numbers that the metrics exporter reads on demand. */
 
 /**
  * The metric of each counter, and the help text of the metric. If several counters share a metric, each has its own value of the label

@@ -1,4 +1,4 @@
-/** What keeps a member from starting or going on, and what is wrong with a request before anything was sent for it. */
+/** The errors that stop a member or keep it from starting, and the errors that refuse a request. */
 import { QuorumError } from '@kv/quorum';
 export type ClusterNodeErrorCode =
   | 'INVALID_TOPOLOGY'
@@ -14,7 +14,7 @@ export type ClusterNodeErrorCode =
 export class ClusterNodeError extends Error {
   override readonly name = 'ClusterNodeError';
   readonly code: ClusterNodeErrorCode;
-  /** With `NOT_A_MEMBER`: that by which it is none. */
+  /** For `NOT_A_MEMBER`: the epoch in which the node is not a member. */
   readonly epoch: number | undefined;
 
   constructor(code: ClusterNodeErrorCode, message: string, options?: { cause?: unknown; epoch?: number }) {
@@ -24,7 +24,7 @@ export class ClusterNodeError extends Error {
   }
 }
 
-/** A request that was refused before anything was sent: the caller asked for something that cannot be. */
+/** The reasons to refuse a request before anything is sent to a replica. */
 export type RequestErrorCode =
   | 'KEY_EMPTY'
   | 'KEY_TOO_LONG'
@@ -78,7 +78,10 @@ export class RequestError extends Error {
   }
 }
 
-/** Errors of the quorum package that a caller caused are the caller's; anything else is a defect and stays as it is. */
+/**
+ * Turns a `QuorumError`, which the caller caused, into a `RequestError`. Any other error is a bug and is returned
+ * unchanged.
+ */
 export function asRequestError(error: unknown): unknown {
   return error instanceof QuorumError ? new RequestError(error.code, error.message, { cause: error }) : error;
 }

@@ -1,6 +1,6 @@
 /**
- * What a keyspace promises of writes that meet: `plain`: the last one wins; `siblings`: they stand beside each other;
- * `strong`: its owners agree on each change.
+ * A keyspace's kind says how it resolves concurrent writes. `plain`: the last write wins. `siblings`: all of them are
+ * kept. `strong`: the owners agree on each change.
  */
 import type { KeyspaceSettings } from '@kv/wire';
 

@@ -1,7 +1,7 @@
-/** What one member believes about another. */
+/** The failure detector's verdict on a member. */
 import type { Liveness } from '@kv/gossip';
 
-/** What is known of one member of the topology; `unheard` since this member started, and not yet given up as `down`. */
+/** A member is `unheard` if it has been silent since this member started, but does not count as `down` yet. */
 export type MemberState = Liveness | 'unheard';
 
 export type StateOf = (member: string) => MemberState;

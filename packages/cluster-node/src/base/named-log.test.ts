@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { namedLog } from './named-log.ts';
 
 describe('a log that names members', () => {
-  it('says who it is where there is an id, and leaves everything else as it is', () => {
+  it('replaces member ids with names, and leaves other fields unchanged', () => {
     const lines: unknown[] = [];
     const line = (level: string) => (event: string, fields?: unknown) => lines.push([level, event, fields]);
     const inner = { info: line('info'), warn: line('warn'), error: line('error') };

@@ -1,4 +1,7 @@
-/** Names members in the log as status and receipts name them: an id says nothing to who reads it. */
+/**
+ * Replaces member ids in log fields with the names that the status and receipts use, because ids mean nothing to an
+ * operator.
+ */
 import type { Log, LogFields } from './ports.ts';
 
 export function namedLog(log: Log, nameOf: (id: string) => string): Log {

@@ -1,6 +1,6 @@
 /**
- * What a member of a cluster needs from the world. `apps/node` hands in sockets, files and clocks; the simulator hands
- * in virtual ones. Nothing else in this package reaches outside.
+ * The ports through which a member reaches the outside world. `apps/node` provides sockets, files and clocks, and the
+ * simulator provides virtual ones. The package has no other I/O.
  */
 import type { Random } from '@kv/gossip';
 import type { Codec, FileSystem, Jobs, Manifest } from '@kv/lsm-storage/core';
@@ -8,9 +8,11 @@ import type { FramePool } from '@kv/wire';
 import type { ScalingPorts } from './scaling-ports.ts';
 
 export interface Clock {
-  /** Milliseconds since 1970 by the wall clock: may jump, drift and go backwards. Only stamps and deadlines use it. */
+  /**
+   * The wall clock, in milliseconds since 1970. It may jump, drift and go backwards. Only stamps and deadlines use it.
+   */
   wallMs(): number;
-  /** Milliseconds since some fixed moment: never goes backwards. */
+  /** Milliseconds since an arbitrary moment. It never goes backwards. */
   monotonicMs(): number;
 }
 
@@ -28,34 +30,33 @@ export type { Random };
 
 export interface Transport {
   /**
-   * Sends one frame to a member, best effort, in order per member while a link lives. Never throws and never calls
-   * back synchronously. When the link is lost or cannot be made, `ClusterNode.linkLost` is called: what was sent and
-   * not answered may or may not have arrived.
-   * @param isAsked whether the member is to answer: only then does its silence mean something
+   * Sends one frame to a member, best effort. Frames on one link stay in order. It never throws and never calls back
+   * synchronously. If the link breaks or cannot be opened, the transport calls `ClusterNode.linkLost`; unanswered
+   * frames may or may not have arrived.
+   * @param isAsked true if a reply is expected. Only then is the member's silence a sign of failure
    */
   send(to: string, address: string, frame: Uint8Array, isAsked: boolean): void;
-  /** Bytes handed to `send` for this member that have not left this process yet; 0 where nobody can tell. */
+  /** The bytes for this member that have not left the process yet; 0 if the transport cannot know. */
   queuedBytes(to: string): number;
 }
 
-/** Writes down what happens for requests that belong to a trace, for whoever collects that. */
+/** Records spans for the requests that belong to a trace. */
 export interface Tracer {
   /**
-   * Begins a span; undefined where `parent` cannot be understood.
-   * @param parent the trace, and the span because of which this one begins: a `traceparent` of W3C Trace Context, with its `tracestate`
-   *   as `withTracestate` joins them
-   * @param attributes default: those of a message that has this name
+   * Begins a span. Returns `undefined` if `parent` is malformed.
+   * @param parent a W3C Trace Context `traceparent`, joined with its `tracestate` by `withTracestate`
+   * @param attributes default: the attributes of the message with this name
    */
   begin(name: string, parent: string, attributes?: SpanAttributes): Span | undefined;
 }
 
-/** Named as OpenTelemetry's conventions name them. They never hold a key or a value. */
+/** The names follow OpenTelemetry's conventions. Attributes never contain a user's key or value. */
 export type SpanAttributes = Readonly<Record<string, string | number | undefined>>;
 
 export interface Span {
-  /** For what is asked of others because of it. */
+  /** The parent for the requests that this span causes. */
   readonly traceparent: string;
-  /** @param failure the code of what went wrong; undefined: nothing did */
+  /** @param failure the error code; `undefined` on success */
   end(failure?: string, attributes?: SpanAttributes): void;
 }
 
@@ -81,24 +82,27 @@ export interface ClusterNodePorts {
   readonly random: Random;
   readonly transport: Transport;
   readonly log: Log;
-  /** Absent: spans are only made by others. */
+  /** Without it, this member records no spans. */
   readonly tracer?: Tracer | undefined;
   /**
-   * Memory for the frames that the member sends, and for values while they are encoded. The receiver of a frame may give it back once it has
-   * left. Absent: each frame has memory of its own.
+   * Provides the buffers for outgoing frames and for values during encoding. The transport may return a frame to the
+   * pool once it is sent. Without a pool, each frame is allocated separately.
    */
   readonly framePool?: FramePool;
-  /** The member's own folder. */
+  /** The member's data folder. */
   readonly fileSystem: FileSystem;
-  /** Of the disk that holds it. Absent: a full disk is noticed by what it refuses. */
+  /** Reports the space on the data folder's disk. Without it, a full disk is noticed only when a write fails. */
   readonly diskSpace?: () => DiskSpace;
   /** Opens the manifest of the storage engine, which closes it. */
   openManifest(): Promise<Manifest>;
   readonly jobs: Jobs;
-  /** Compresses values once, at the coordinator that accepts them, and the blocks of the storage engine. */
+  /** Compresses the blocks of the storage engine, and each value once, at its coordinator. */
   readonly codec: Codec;
-  /** Absent: the cluster has no opinion on how many members there should be. */
+  /** Without it, the cluster makes no scaling decisions. */
   readonly autoscaler?: ScalingPorts;
-  /** Called once when the member must not go on (its disk failed, its generation is behind): stop the process. */
+  /**
+   * Called once if the member must stop, for example because its disk failed or its folder is outdated. The host should
+   * exit.
+   */
   fatal(error: Error): void;
 }

@@ -18,7 +18,7 @@ export function rangeNamed(name: string): Range {
 
 const maxPartitions = 65_536;
 
-/** One number for each range: a small one, for what is looked at often. */
+/** Returns a small integer that identifies the range, as a map key on hot paths. */
 export function numberOfRange({ partition, keyspaceId }: Range): number {
   return keyspaceId * maxPartitions + partition;
 }
@@ -27,27 +27,27 @@ export function rangeNumbered(number: number): Range {
   return { partition: number % maxPartitions, keyspaceId: Math.floor(number / maxPartitions) };
 }
 
-/** Where a record lives: partition and keyspace make the prefix under which the engine keeps it. */
+/** A key with its partition and keyspace, which form its prefix in the storage engine. */
 export interface RecordKey {
   readonly partition: number;
   readonly keyspaceId: number;
   readonly key: Uint8Array;
 }
 
-/** A place, and how urgently the request needs what is stored there. */
+/** A record key with the deadline and priority of the read. */
 export type KeyLookup = RecordKey & LookupOptions;
 
-/** One character for each byte of the key: equal for equal keys of a keyspace. */
+/** Returns a string that identifies the key within its keyspace, for use as a map key. */
 export function nameOfKey({ keyspaceId, key }: RecordKey): string {
   return `${keyspaceId}/${String.fromCharCode.apply(null, key as unknown as number[])}`;
 }
 
-/** With the epoch of the topology that the request was planned with. */
+/** A record key with the epoch in which the request was planned. */
 export interface PlannedKey extends RecordKey {
   readonly epoch: number;
 }
 
-/** With the epoch that the request was planned by; absent: the current one. */
+/** Like {@link PlannedKey}, with the options of the read. Without an epoch, the current one applies. */
 export interface RequestedKey extends RecordKey, LookupOptions {
   readonly epoch?: number | undefined;
 }

@@ -1,6 +1,6 @@
 /**
- * Between what clients see (a value with its content type) and what replicas store (record meta and bytes). A value is
- * compressed once, here, and travels and rests so; only the coordinator that answers decompresses it.
+ * Converts between a client's value with its content type and a replica's record (meta and bytes). A value is
+ * compressed once, here, and is sent and stored in that form. Only the coordinator that answers a read decompresses it.
  */
 import type { Codec } from '@kv/lsm-storage/core';
 import type { Held, Version } from '@kv/quorum';
@@ -24,7 +24,7 @@ import {
 
 export { isRecordMeta } from '@kv/wire';
 
-/** What a replica stores under a key: opaque to the replica but for the version inside the meta. */
+/** The record that a replica stores under a key. The replica interprets only the version in the meta. */
 export interface StoredRecord {
   readonly meta: Uint8Array;
   readonly value: Uint8Array;
@@ -38,18 +38,17 @@ export interface OpenedValue {
 
 type PackedValue = Pick<SiblingValue, 'codec' | 'rawLength' | 'bytes'>;
 
-/** Below this, compression cannot save enough to be worth the attempt. */
+/** Smaller values save too little to be worth compressing. */
 const smallestCompressed = 128;
 
-/** What is written under a version. */
 export interface WrittenValue {
   readonly contentType: string;
   readonly value: Uint8Array;
-  /** Milliseconds since 1970 from which on the record is a tombstone of the same version. */
+  /** From this time on, in milliseconds since 1970, the record counts as a tombstone of the same version. */
   readonly deadline?: number | undefined;
 }
 
-/** Compresses the value once, and returns what makes its record under any version. */
+/** Compresses the value once, and returns a function that builds its record for any version. */
 export function valueRecords(
   { contentType, value, deadline }: WrittenValue,
   codec: Codec,
@@ -74,7 +73,7 @@ export function packValue(value: Uint8Array, codec: Codec): PackedValue {
 }
 
 /**
- * @param pool gives the memory into which a compressed value is opened
+ * @param pool provides the buffer for a decompressed value
  * @throws TypeError for a codec that this member does not have
  */
 export function unpackValue(
@@ -95,9 +94,9 @@ export function tombstoneRecord(version: Version): StoredRecord {
 }
 
 /**
- * The value as its client wrote it; `undefined` for a tombstone, and for a value that is one by now or whose bytes are
- * gone.
- * @param nowMs milliseconds since 1970, the time that deadlines are compared with
+ * Returns the value as its client wrote it; `undefined` for a tombstone, an expired value, or a value whose bytes were
+ * dropped.
+ * @param nowMs the time against which values expire, in milliseconds since 1970
  * @throws TypeError for a codec that this member does not have
  */
 export function openRecord(record: StoredRecord, codec: Codec, nowMs: number): OpenedValue | undefined {
@@ -109,7 +108,7 @@ export function openRecord(record: StoredRecord, codec: Codec, nowMs: number): O
   return { meta: { ...meta, codec: valueCodecs.plain }, value };
 }
 
-/** As {@link openRecord}, as a record: the very same where its value is plain, for then nobody needs to look into it. */
+/** Like {@link openRecord}, but returns a record. An uncompressed record is returned as it is, without decoding. */
 export function plainRecord(
   record: StoredRecord,
   codec: Codec,
@@ -125,26 +124,26 @@ export function plainRecord(
 }
 
 /**
- * Whether a client that reads the record gets no value: the record is a tombstone, has expired, or has lost its bytes.
- * @param nowMs milliseconds since 1970, the time that deadlines are compared with
+ * True if a reader gets no value: the record is a tombstone, has expired, or its bytes were dropped.
+ * @param nowMs the time against which values expire, in milliseconds since 1970
  */
 export function isGone(record: StoredRecord, nowMs: number): boolean {
   return isTombstoneMeta(record.meta) || isExpired(record, nowMs) || isDropped(record);
 }
 
-/** Whether a record says that its key is deleted, apart from any deadline: a tombstone, or a set without siblings. */
+/** True for a tombstone or an empty sibling set. Expiry is not considered. */
 export function isDeletion(meta: Uint8Array): boolean {
   return isTombstoneMeta(meta) || isEmptySetMeta(meta);
 }
 
-/** Whether the record is a tombstone because its time to live is over. */
+/** True if the record's time to live is over. */
 export function isExpired({ meta }: Pick<StoredRecord, 'meta'>, nowMs: number): boolean {
   return isPast(deadlineOfMeta(meta), nowMs);
 }
 
 /**
- * Whether the record is a value whose bytes are gone: whoever stored it held its deadline for past and gave the room
- * back. No other record looks so, for what has a length takes at least a byte, compressed or not.
+ * True if a replica has dropped the value's bytes because they had expired by its clock. This is unambiguous: a value
+ * that is not empty takes at least one byte, compressed or not.
  */
 export function isDropped({ meta, value }: StoredRecord): boolean {
   if (value.length > 0 || isTombstoneMeta(meta)) return false;
@@ -152,12 +151,12 @@ export function isDropped({ meta, value }: StoredRecord): boolean {
   return decoded.kind === 'value' && decoded.rawLength > 0;
 }
 
-/** @param deadline `undefined`: there is none */
+/** An `undefined` deadline never passes. */
 export function isPast(deadline: number | undefined, nowMs: number): boolean {
   return deadline !== undefined && deadline <= nowMs;
 }
 
-/** Whether these bytes, from another member, are the meta of a register that this one understands. */
+/** True if these bytes from another member are a valid register meta. */
 export function isRegisterMeta(meta: Uint8Array): boolean {
   try {
     decodeRegisterMeta(meta);
@@ -167,14 +166,15 @@ export function isRegisterMeta(meta: Uint8Array): boolean {
   }
 }
 
-/** What a replica holds of a key, as it answered. With the meta as it came; without one it holds nothing. */
+/** One replica's reply to a read. `meta` is absent if the replica has no record of the key. */
 export interface HeldRecord extends Held<StoredRecord> {
   readonly meta?: Uint8Array;
 }
 
 /**
- * Whether an owner gave back the room of a value that still lives by `nowMs`: the owner's clock is ahead.
- * @param nowMs milliseconds since 1970, the time that deadlines are compared with
+ * True if an owner has dropped the bytes of a value that is still live at `nowMs`. This means that the owner's clock is
+ * ahead.
+ * @param nowMs the time against which values expire, in milliseconds since 1970
  */
 export function isLiveWithoutBytes({ value }: HeldRecord, nowMs: number): boolean {
   return value !== undefined && value.value.length === 0 && isDropped(value) && !isExpired(value, nowMs);

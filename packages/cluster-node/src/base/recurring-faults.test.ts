@@ -21,7 +21,7 @@ function passMs(ms: number): void {
   for (const end = now + ms; now < end; now += 250) faults.tick();
 }
 
-describe('a fault that comes again and again', () => {
+describe('a recurring fault', () => {
   it('is logged when it begins, and when it is over', () => {
     for (let times = 0; times < 1000; times += 1) {
       faults.report('frame-refused', { from: 'a', code: 'MALFORMED' }, { reason: `of frame ${times}` });
@@ -38,7 +38,7 @@ describe('a fault that comes again and again', () => {
     expect(lines).toHaveLength(2);
   });
 
-  it('is news again after it was over', () => {
+  it('is logged again if it returns after it was over', () => {
     faults.report('frame-refused', { from: 'a' });
     passMs(61_000);
     faults.report('frame-refused', { from: 'a' });
@@ -48,7 +48,7 @@ describe('a fault that comes again and again', () => {
     ]);
   });
 
-  it('is told apart by its event and its cause', () => {
+  it('is identified by its event and its cause', () => {
     for (let times = 0; times < 3; times += 1) {
       faults.report('frame-refused', { from: 'a' });
       faults.report('frame-refused', { from: 'b' });
@@ -57,7 +57,7 @@ describe('a fault that comes again and again', () => {
     expect(lines).toHaveLength(3);
   });
 
-  it('is remembered with a bounded number of others', () => {
+  it('is tracked only up to a limit of causes', () => {
     for (let n = 0; n < 5000; n += 1) faults.report('frame-refused', { from: `${n}` });
     expect(lines).toHaveLength(1000);
   });

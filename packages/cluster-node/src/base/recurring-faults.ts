@@ -1,13 +1,12 @@
 /**
- * Faults that come again and again from one cause, such as frames that cannot be read because one member sends nonsense: a
- * cause is logged when it is first met, and once more when it has not been met for a while, with how often it was. However
- * fast they come, whoever causes them writes two lines.
+ * Keeps a repeating fault, such as malformed frames from one member, from flooding the log. Each cause is logged when
+ * it first occurs, and once more with a count after it has stopped.
  */
 import type { Clock, Log, LogFields } from './ports.ts';
 
-/** A cause that was not met for so long is over; when it is met again, that is news. */
+/** A cause that has not occurred for this long is over. Its next occurrence is logged again. */
 const quietMs = 60_000;
-/** Causes that are remembered at once. Others go by without a word meanwhile; counters count them all. */
+/** The number of causes that are tracked at once. Further ones are not logged, but the metrics still count them. */
 const maxCauses = 1000;
 
 interface Recurrence {
@@ -30,9 +29,9 @@ export class RecurringFaults {
   }
 
   /**
-   * @param event of the log: a warning; its end is `<event>-ended`, at level info, for a fault that came more than once
-   * @param cause fields that tell one cause from another, and name it in both lines
-   * @param more only in the first line
+   * @param event logged as a warning. If the fault repeats, its end is logged as `<event>-ended`, at level info
+   * @param cause the fields that identify the cause; both lines have them
+   * @param more fields for the first line only
    */
   report(event: string, cause: LogFields, more: LogFields = {}): void {
     const name = `${event} ${Object.values(cause).join(' ')}`;
@@ -52,7 +51,7 @@ export class RecurringFaults {
     this.report(event, cause, more);
   }
 
-  /** To be called every few seconds at least. */
+  /** Call it at least every few seconds. */
   tick(): void {
     const now = this.#clock.monotonicMs();
     for (const [name, { event, fields, since, last, times }] of this.#recurring) {

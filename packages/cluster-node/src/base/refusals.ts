@@ -1,13 +1,13 @@
 /** The refusals that members send to each other. */
 import type { Refusal } from '@kv/wire';
 
-/** Members go by the code alone: a message is for people who look on. */
+/** Members act on the code alone. The message is for people. */
 export function refusal(code: string, message = ''): Refusal {
   return { type: 'error', code, message };
 }
 
-/** The code of what was not asked or not told, because too much waits to be sent to the member. */
+/** The code for a request or reply that was not sent because the send queue to the member is full. */
 export const busy = 'BUSY';
 
-/** Why a request failed whose answer did not come in time. */
+/** The code for a request whose reply did not arrive in time. */
 export const deadlinePassed = 'DEADLINE';

@@ -1,6 +1,6 @@
 /**
- * What a coordinator is asked, and what it answers. A member never changes the bytes that it is given, and the caller must
- * not before the request's deadline: hints for owners that stay late are made of them.
+ * The requests to a coordinator, and their results. A member never modifies the bytes that it is given. The caller must
+ * not modify them before the request's deadline either, because hints for late owners are built from them.
  */
 import type { ConsistencyLevel, ReadFailure, Receipt, Version, WriteResult } from '@kv/quorum';
 import type { ChangeCondition, ChangeReply, ChangeTo } from '@kv/wire';
@@ -12,13 +12,13 @@ export interface RequestOptions {
   readonly keyspace: string;
   /** 1 to 4096 bytes. */
   readonly key: Uint8Array;
-  /** By name how many replicas must answer; instead of `r` or `w`. */
+  /** The consistency level, as an alternative to `r` or `w`. */
   readonly level?: ConsistencyLevel | undefined;
-  /** Whether other servers may be counted in the place of owners that are down. Default: as the keyspace says. */
+  /** True if fallbacks may count in place of owners that are down. Default: the keyspace's setting. */
   readonly sloppy?: boolean | undefined;
-  /** Milliseconds from now after which nobody waits for the answer any more, 60 000 at the most. Default 5000. */
+  /** In milliseconds from now, at most 60 000. Default 5000. */
   readonly timeoutMs?: number | undefined;
-  /** The trace that it belongs to, and the span because of which it is asked, as `Span` has it. Default: none. */
+  /** The parent span, in the form of `Span.traceparent`. Default: the request is not traced. */
   readonly traceparent?: string | undefined;
 }
 
@@ -28,13 +28,13 @@ export interface GetRequest extends RequestOptions {
 }
 
 export interface DeleteRequest extends RequestOptions {
-  /** Replicas that must be durable, 1..N. Default: a majority. */
+  /** Replicas that must store the write durably, 1..N. Default: a majority. */
   readonly w?: number | undefined;
   /** The version stamped by the client, the same for every try of one write. Default: stamped by the coordinator. */
   readonly version?: Version | undefined;
   /**
-   * In a keyspace with siblings: what its writer had read of the key, as the read told. The write replaces what that covers
-   * and stands beside all else. Default: nothing was read, and nothing is replaced.
+   * In a keyspace with siblings: the causal context that the writer's last read returned. The write replaces the
+   * siblings that the context covers, and becomes a sibling of all others. Default: it replaces nothing.
    */
   readonly context?: Uint8Array | undefined;
   /** In a keyspace with siblings: true if this member may have received the write before. It then asks no other owner to make it. */
@@ -51,33 +51,33 @@ export interface FoundValue {
   readonly version: Version;
   readonly contentType: string;
   readonly value: Uint8Array;
-  /** Milliseconds since 1970 until when it lives; for ever if absent. */
+  /** The expiry time, in milliseconds since 1970. Absent if the value never expires. */
   readonly deadline?: number;
 }
 
-/** `context`: in a keyspace with siblings, to be passed back by a write that replaces what was read. */
+/** In a keyspace with siblings, pass `context` to the next write, which then replaces the values that were read. */
 export type GetResult = { readonly receipt: Receipt } & (
   | ({ readonly outcome: 'found'; readonly context?: Uint8Array } & FoundValue)
-  /** `version`: of the tombstone, when the key was deleted, or of the value whose time to live is over. */
+  /** `version` is that of the tombstone or of the expired value, if there is one. */
   | { readonly outcome: 'absent'; readonly version?: Version; readonly context?: Uint8Array }
-  /** Writes that knew nothing of each other, two or more, in the order of their versions. */
+  /** Two or more concurrent writes, ordered by version. */
   | { readonly outcome: 'siblings'; readonly siblings: readonly FoundValue[]; readonly context: Uint8Array }
   | { readonly outcome: ReadFailure }
 );
 
 export interface PutResult extends WriteResult {
-  /** Of the value that was put: milliseconds since 1970 until when it lives; for ever if absent. */
+  /** The expiry time of the value, in milliseconds since 1970. Absent if it never expires. */
   readonly deadline?: number;
   /**
-   * In a keyspace with siblings: how many the key has after this write, as the owner that made it knows. More than one: there
-   * are values beside this one that its writer had not read.
+   * In a keyspace with siblings: the number of siblings after this write, at the owner that made it. More than one
+   * means that the key has values that the writer had not read.
    */
   readonly siblings?: number;
 }
 
 /**
- * What must hold of the key for a change to be made; beside what the wire has, anything of the version that its value has
- * (undefined: it has none). `holds` is asked for each attempt, and rests on nothing else.
+ * The precondition of a change: one of the wire's conditions, or any test of the current version (`undefined` if the
+ * key has no value). `holds` is called for each attempt and must depend only on its argument.
  */
 export type RequestCondition =
   | ChangeCondition
@@ -92,23 +92,23 @@ export interface ChangeRequest extends RequestOptions {
   readonly to:
     | ({ readonly type: 'put'; readonly value: Uint8Array; readonly contentType: string } & Expiry)
     | Exclude<ChangeTo, { readonly type: 'put' }>;
-  /** Default: nothing must hold. */
+  /** Default: the change is unconditional. */
   readonly condition?: RequestCondition | undefined;
   /**
-   * Stamped by the client, the same for every try of one change, which is then made once. Default: stamped by the
-   * coordinator; then each try is a change of its own.
+   * The client's id for the change. All tries with the same id apply it at most once. Default: the coordinator stamps
+   * one, and each try is a separate change.
    */
   readonly operation?: Version | undefined;
 }
 
 type Replied<Outcome> = Omit<Extract<ChangeReply, { readonly outcome: Outcome }>, 'type' | 'current'>;
 
-/** What came of a change. `ChangeReply` says what each outcome means. */
+/** `ChangeReply` explains each outcome. */
 export type ChangeResult =
-  /** `deadline`: until when a value that was put lives. */
+  /** `deadline` is the expiry time of the value that was put. */
   | (Replied<'applied'> & { readonly deadline?: number })
-  /** `current`: the value that stood in the way, where it is still there. */
+  /** `current` is the value that failed the condition, if it is still available. */
   | (Replied<'conflict'> & { readonly current?: OpenedValue })
   | Replied<'unavailable'>
-  /** Trying it again under the same stamp is the way to find out. */
+  /** To learn the outcome, retry with the same `operation`. */
   | Replied<'unknown'>;

@@ -8,22 +8,22 @@ export interface ScalingSituation {
   /** Monotonic milliseconds. */
   readonly nowMs: number;
   readonly loads: readonly MemberLoad[];
-  /** The most copies that any key has. */
+  /** The highest number of copies of any key. */
   readonly copies: number;
-  /** Why the number of members must not change now; `undefined`: it may change. */
+  /** The reason why the number of members must not change now; `undefined` if it may. */
   readonly waitingFor: string | undefined;
 }
 
 export type ScalingDecision = Omit<ScalingTold, 'type' | 'acts'>;
 
 export interface ScalingPorts {
-  /** Asked once a second, at the member that decides. `Autoscaler` of `@kv/autoscaler` is such a policy. */
+  /** Called once a second at the leader. `Autoscaler` of `@kv/autoscaler` is such a policy. */
   readonly policy: { decide(situation: ScalingSituation): ScalingDecision };
   /**
-   * Whether the members agree on the decisions of the policy, so that the program that starts and stops servers follows them. Otherwise the
-   * decisions are only shown.
+   * True if the members agree on the policy's decisions, so that the program that starts and stops servers follows
+   * them. Otherwise the decisions are only shown.
    */
   readonly acts: boolean;
-  /** The part of the time since the last call that the event loop of this process worked, 0 to 1. */
+  /** Returns the event loop utilisation of this process since the last call, 0 to 1. */
   readonly loop: () => number;
 }

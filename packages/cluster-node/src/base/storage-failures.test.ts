@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { createCounters } from './counters.ts';
 import { FreeSpace } from './storage-failures.ts';
 
-it('a member that lacked file descriptors has room again only when a write succeeds', () => {
+it('a shortage of file descriptors ends only when a write succeeds', () => {
   let now = 0;
   const nothing = () => undefined;
   const room = new FreeSpace({

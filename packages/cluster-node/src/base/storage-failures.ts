@@ -1,12 +1,12 @@
 /**
- * Judges failures of this member's own storage: what they mean for the request, and for the member. A request that needs damaged data is
- * refused, and all others are served: one damaged block must not stop a whole member.
+ * Classifies failures of this member's storage, and decides their effect on the request and on the member. A request
+ * that needs damaged data is refused, and all others are served: one damaged block must not stop a whole member.
  */
 import { CorruptionError, isShortage, type StorageEngine, StorageError } from '@kv/lsm-storage/core';
 import type { Counters } from './counters.ts';
 import type { Clock, ClusterNodePorts, DiskSpace, Log } from './ports.ts';
 
-/** Without `diskSpace` a full disk is noticed by what it refuses. */
+/** Without `diskSpace`, a full disk is noticed only when a write fails. */
 interface FreeSpaceParts {
   readonly clock: Clock;
   readonly counters: Counters;
@@ -20,30 +20,30 @@ interface StorageFailuresParts extends FreeSpaceParts {
 }
 
 /**
- * `BUSY` (the disk had no time to read the present record), `DISK_FULL`, `STORAGE_DAMAGED`: nothing was done. `STORAGE_FAILED`: it may have
- * been done, and this member stops.
+ * After `BUSY` (the disk could not read the present record in time), `DISK_FULL` and `STORAGE_DAMAGED`, nothing was
+ * written. After `STORAGE_FAILED` the write may have been made, and this member stops.
  */
 export type WriteFailure = 'BUSY' | 'DISK_FULL' | 'STORAGE_DAMAGED' | 'STORAGE_FAILED';
 
 type Failed = (failure: WriteFailure, error: unknown) => void;
 
-/** How many damaged places are remembered, so that each is logged only once. */
+/** The number of damaged locations that are remembered, so that each is logged only once. */
 const maxLogged = 1000;
 /**
- * A full disk has room again when it has refused nothing for so long. A single write does not show that: a small one may succeed where a
- * large one fails.
+ * A full disk counts as recovered when it has refused no write for this long. One successful write proves nothing: a
+ * small one may succeed where a large one fails.
  */
 const quietMs = 10_000;
-/** How long the free space of the disk is remembered before it is looked up again. */
+/** How long a reading of the free space is cached. */
 const checkEveryMs = 100;
-/** Room that the storage engine needs to merge files. Only merging frees the room of deleted values. */
+/** The space that the storage engine needs for compaction. Only compaction frees the space of deleted values. */
 const mergeBytes = 48 * 1024 * 1024;
-/** At most this part of the disk is held back. */
+/** At most this share of the disk is reserved. */
 const maxReservedShare = 1 / 3;
 
 export class StorageFailures {
   readonly freeSpace: FreeSpace;
-  /** Damaged files that the healer has not looked into yet. */
+  /** Damaged files that the healer has not examined yet. */
   readonly damagedFiles: Set<string> = new Set();
   readonly #parts: StorageFailuresParts;
   readonly #logged = new Set<string>();
@@ -53,7 +53,7 @@ export class StorageFailures {
     this.freeSpace = new FreeSpace(parts);
   }
 
-  /** Calls `done` when the write is durable. If it fails, it calls `failed` as {@link writeFailed} does. */
+  /** Calls `done` when the write is durable. If it fails, {@link writeFailed} handles the error. */
   trackWrite<Result>(write: Promise<Result>, done?: (result: Result) => void, failed?: Failed): void {
     const written = (result: Result): void => {
       this.freeSpace.checkRecovery();
@@ -63,7 +63,7 @@ export class StorageFailures {
   }
 
   /**
-   * A write failed. Calls `failed` with what this means. Then, after `STORAGE_FAILED`, the member stops, because its data may be
+   * Calls `failed` with the kind of failure. After `STORAGE_FAILED` it then stops the member, whose data may be
    * incomplete.
    */
   writeFailed(error: unknown, failed?: Failed): void {
@@ -72,7 +72,7 @@ export class StorageFailures {
     if (failure === 'STORAGE_FAILED') this.#parts.fatal(error);
   }
 
-  /** A read failed. Each damaged place is logged only once. */
+  /** Counts the failure and notes the file for the healer. Each damaged location is logged only once. */
   readFailed(error: unknown): void {
     // The member stopped while the read was under way.
     if (error instanceof StorageError && error.code === 'CLOSED') return;
@@ -88,8 +88,8 @@ export class StorageFailures {
   #classify(error: unknown): WriteFailure {
     if (isDroppedRead(error)) return 'BUSY';
     if (this.freeSpace.noteShortage(error)) return 'DISK_FULL';
-    // The engine could not read the present record of the key, and so could not decide: nothing was written. If a write fails on its way to
-    // the disk, the engine ends, and fails with another code.
+    // The engine could not read the key's present record, so it wrote nothing. If the write itself fails on its way to
+    // the disk, the engine shuts down and reports another code.
     const isDamage = error instanceof StorageError && (error.code === 'CORRUPTION' || error.code === 'IO_ERROR');
     if (!isDamage) return 'STORAGE_FAILED';
     this.readFailed(error);
@@ -97,18 +97,21 @@ export class StorageFailures {
   }
 }
 
-/** True if the storage engine did not make a read, because it could not have ended in time. */
+/** True if the storage engine skipped a read because it could not have finished in time. */
 export function isDroppedRead(error: unknown): boolean {
   return error instanceof StorageError && error.code === 'READ_DROPPED';
 }
 
 /**
- * Tells whether this member's disk has room for writes. A full disk is not broken: a write that it refused was not made, its data can be
- * read, and it takes writes again when there is room.
+ * Tracks whether this member's disk has space for writes. A full disk is not a broken one: refused writes were not
+ * made, the data stays readable, and writes resume when there is space again.
  */
 export class FreeSpace {
   readonly #parts: FreeSpaceParts;
-  /** Of the present shortage: monotonic milliseconds of its first refusal and of its last, and whether the last one lacked space. */
+  /**
+   * The current shortage: the monotonic times of its first and last refusal, and whether the last lacked space or file
+   * descriptors.
+   */
   #shortage: { readonly since: number; readonly last: number; readonly isDiskFull: boolean } | undefined;
   #lastCheck: { readonly at: number; readonly lowSpaceError?: StorageError | undefined } = {
     at: Number.NEGATIVE_INFINITY,
@@ -123,7 +126,7 @@ export class FreeSpace {
     return this.#shortage && this.#parts.clock.monotonicMs() - this.#shortage.since;
   }
 
-  /** `undefined`: the disk cannot be asked, or does not answer. */
+  /** Returns `undefined` if the free space cannot be determined. */
   get space(): DiskSpace | undefined {
     try {
       return this.#parts.diskSpace?.();
@@ -133,8 +136,9 @@ export class FreeSpace {
   }
 
   /**
-   * The reason to refuse a write that takes room for long, although the disk is not full yet. The storage engine needs the rest of the room
-   * to write its memtables, and to free the room of deleted values. A disk that is filled to the last byte cannot recover.
+   * The error with which to refuse new data when the disk is nearly full; `undefined` while there is enough space. The
+   * storage engine needs the reserve to flush its memtables and to compact. A disk that is filled to the last byte
+   * cannot recover.
    */
   get lowSpaceError(): StorageError | undefined {
     const { diskSpace, clock, engine } = this.#parts;
@@ -149,7 +153,10 @@ export class FreeSpace {
     return this.#lastCheck.lowSpaceError;
   }
 
-  /** True if the disk had no room: then the write was not made, and never will be. After any other error this is unknown. */
+  /**
+   * Records the error and returns true if it is a lack of space or file descriptors. Then the write was not made and
+   * never will be.
+   */
   noteShortage(error: unknown): error is StorageError {
     if (!isShortage(error)) return false;
     const { clock, log, counters } = this.#parts;
@@ -161,18 +168,18 @@ export class FreeSpace {
     return true;
   }
 
-  /** Notices free space even if nobody writes. Whether files can be opened again is known only when a write succeeds. */
+  /** Notices free space even without writes. Only a successful write shows that files can be opened again. */
   tick(): void {
     if (this.#parts.diskSpace !== undefined && this.#shortage?.isDiskFull === true) this.checkRecovery();
   }
 
-  /** A write is durable. */
+  /** Ends the shortage if it is over. Call it after each durable write. */
   checkRecovery(): void {
     if (this.#shortage === undefined) return;
     const { clock, engine, log } = this.#parts;
     const now = clock.monotonicMs();
     if (now - this.#shortage.last < quietMs) return;
-    // Writes that make room, such as deletions, succeed on a full disk too.
+    // Writes that free space, such as deletions, succeed on a full disk too.
     if (this.lowSpaceError !== undefined || engine.stats().diskFull) return;
     log.info('disk-has-room', { afterMs: Math.round(now - this.#shortage.since) });
     this.#shortage = undefined;

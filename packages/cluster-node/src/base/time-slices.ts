@@ -1,13 +1,13 @@
 /**
- * Work that takes long is done in short steps, so that requests need not wait for its end. All of it together gets one slice of time in a
- * turn of the event loop, and goes on behind what has come meanwhile.
+ * Runs long work in short steps, so that it does not block requests. All such work shares one time slice per turn of
+ * the event loop, and continues after the events that arrived meanwhile.
  */
 import type { Clock, Timers } from './ports.ts';
 
-/** Work in short steps, and what comes of it. */
+/** A computation that yields between its steps. */
 export type Steps<Result> = Generator<void, Result, void>;
 
-/** In milliseconds. Requests wait as long, and until the step that is under way then is over. */
+/** Requests wait at most this long, plus the rest of the current step. */
 const sliceMs = 2;
 
 interface TimeSlicesParts {
@@ -18,7 +18,10 @@ interface TimeSlicesParts {
 
 export class TimeSlices {
   readonly #parts: TimeSlicesParts;
-  /** The end of the present slice. It resolves in a later turn of the event loop, but never if this member has stopped by then. */
+  /**
+   * Resolves in a later turn of the event loop, when the next slice may begin. It never resolves if this member has
+   * stopped by then.
+   */
   #sliceEnded: Promise<void> | undefined;
   /** When the present slice ends, in monotonic milliseconds. */
   #until = 0;
@@ -27,7 +30,7 @@ export class TimeSlices {
     this.#parts = parts;
   }
 
-  /** Only while this member is ready. Never settles if it stops first. */
+  /** Call it only while this member is ready. The promise never settles if the member stops first. */
   async run<Result>(steps: Steps<Result>): Promise<Result> {
     for (;;) {
       const step = await this.do(() => steps.next());
@@ -35,7 +38,7 @@ export class TimeSlices {
     }
   }
 
-  /** One step, as soon as there is time for it. As {@link run}. */
+  /** Runs one step as soon as a slice has time for it. The conditions of {@link run} apply. */
   async do<Result>(step: () => Result): Promise<Result> {
     while (this.#sliceEnded !== undefined && this.#parts.clock.monotonicMs() >= this.#until) await this.#sliceEnded;
     this.#sliceEnded ??= this.#begin();
@@ -54,7 +57,7 @@ export class TimeSlices {
   }
 }
 
-/** All steps at once. */
+/** Runs all steps synchronously. */
 export function atOnce<Result>(steps: Steps<Result>): Result {
   for (;;) {
     const step = steps.next();

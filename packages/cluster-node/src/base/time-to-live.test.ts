@@ -28,7 +28,7 @@ async function valueAt(member: TestMember, more: { r?: number; sloppy?: boolean 
   return got.outcome === 'found' ? textOf(got.value) : got.outcome;
 }
 
-/** Puts at the replicas that are not cut off, and mends the links. */
+/** Puts at the replicas that are not cut off, and then restores the links. */
 async function putWithout(cutOff: TestMember, text: string, ttlMs?: number) {
   for (const other of cluster.members) if (other !== cutOff) cluster.cut(other, cutOff);
   const put = await cluster.put(cutOff === a ? b : a, 'key', text, { ttlMs });
@@ -38,7 +38,7 @@ async function putWithout(cutOff: TestMember, text: string, ttlMs?: number) {
 }
 
 describe('a value with a time to live', () => {
-  it('lives until its deadline, counted from when it was asked for, and is absent under its version from then on', async () => {
+  it('lives until its deadline, counted from the request, and is then absent with its version', async () => {
     const deadline = cluster.time.wallMs() + 5000;
     const put = await cluster.put(a, 'key', 'value', { ttlMs: 5000 });
     const { version } = put;
@@ -74,7 +74,7 @@ describe('a value with a time to live', () => {
     expect(await valueAt(c, { r: 3 })).toBe('long');
   });
 
-  it('takes that of its keyspace unless it says otherwise, 0 being for ever', async () => {
+  it('takes the default of its keyspace unless it sets its own, where 0 means no expiry', async () => {
     await cluster.close();
     await start({ defaultKeyspace: { ttlMs: 2000 } });
     const byDefault = await cluster.put(a, 'key', 'value');
@@ -87,7 +87,7 @@ describe('a value with a time to live', () => {
     expect(await cluster.get(b, 'key')).not.toHaveProperty('deadline');
   });
 
-  it('may live until the end of the year 9999 and no longer, and is refused when it cannot be', async () => {
+  it('is capped at the end of the year 9999, and an invalid time to live is refused', async () => {
     await cluster.put(a, 'key', 'value', { ttlMs: 2 ** 48 - 1 });
     expect(await cluster.get(b, 'key')).toMatchObject({ outcome: 'found', deadline: maxDeadlineMs });
     for (const ttlMs of [-1, 0.5, Number.NaN, 2 ** 48]) {
@@ -95,7 +95,7 @@ describe('a value with a time to live', () => {
     }
   });
 
-  it('is put and got by frames too, the record meta telling the deadline, also of what is expired', async () => {
+  it('can be put and read by frames, whose record meta carries the deadline even after expiry', async () => {
     const ask = async (message: Message): Promise<Message> => {
       const header = { operationId: 7, epoch: 1, keyspaceId: 1, deadlineMs: 1000, stamp: { ms: 0, counter: 0 } };
       const replies: Uint8Array[] = [];
@@ -114,8 +114,8 @@ describe('a value with a time to live', () => {
   });
 });
 
-describe('a value with time to live over one without, on some replicas only', () => {
-  it('never lets the older one come back, read or repaired by whoever still has it', async () => {
+describe('an expiring value that overwrote a permanent one on some replicas only', () => {
+  it('never lets the older value come back through a read or a repair', async () => {
     await cluster.put(a, 'key', 'old', { w: 3 });
     const { version } = await putWithout(c, 'short', 2000);
     await cluster.elapse(3000);
@@ -126,7 +126,7 @@ describe('a value with time to live over one without, on some replicas only', ()
     }
   });
 
-  it('nor when those who have it dropped its bytes: the version is what is repaired', async () => {
+  it('still hides the older value after its bytes were dropped, because the version is repaired', async () => {
     await cluster.put(a, 'key', 'old', { w: 3 });
     const { version } = await putWithout(c, 'short', 2000);
     await cluster.elapse(3000);
@@ -157,7 +157,7 @@ describe('with a clock that is ahead', () => {
     await start({ options: { expiredKeptMs: 0 } });
   });
 
-  it('a replica does not judge: what its own clock calls expired it answers nevertheless', async () => {
+  it('a replica returns a value that has expired by its own clock', async () => {
     c.clockAheadMs = minute;
     await cluster.put(a, 'key', 'value', { ttlMs: 10_000, w: 3 });
     const partition = a.node!.topology.partitionOf(bytesOf('key'));
@@ -174,7 +174,7 @@ describe('with a clock that is ahead', () => {
     for (const member of cluster.members) expect(await valueAt(member, { r: 3 })).toBe('value');
   });
 
-  it('a coordinator that hears too few others to know better calls expired what its own clock does', async () => {
+  it('a coordinator with too few clock samples expires values by its own clock', async () => {
     const { version } = await cluster.put(a, 'key', 'value', { ttlMs: 30_000, w: 3 });
     await cluster.kill(c);
     c.clockAheadMs = minute;
@@ -209,7 +209,7 @@ describe('with a clock that is ahead', () => {
   it.each([
     [0, 'unavailable'],
     [10 * minute, 'value'],
-  ])('bytes stay %i ms longer on disk than they live, for those whose clock is behind', async (expiredKeptMs, read) => {
+  ])('bytes stay on disk for %i ms after expiry, for members whose clocks are behind', async (expiredKeptMs, read) => {
     await cluster.close();
     await start({ members: 4, options: { expiredKeptMs, storage: { memtableBytes: 4096 } } });
     const { owners, others } = cluster.placesOf('key');
@@ -226,12 +226,12 @@ describe('with a clock that is ahead', () => {
     expect(await valueAt(behind, { r: 1, sloppy: false })).toBe(read);
   });
 
-  it('the value is expired where nobody has its bytes any more', async () => {
+  it('the value counts as expired if no replica has its bytes', async () => {
     const { version } = await droppedEarlyAt(a, b, c);
     expect(await cluster.get(b, 'key', { r: 2 })).toMatchObject({ outcome: 'absent', version });
   });
 
-  it('nobody says that it is gone while somebody out of reach may have it', async () => {
+  it('the value is not reported absent while an unreachable replica may have it', async () => {
     await droppedEarlyAt(a, b);
     cluster.cut(a, c);
     cluster.cut(b, c);
@@ -241,15 +241,15 @@ describe('with a clock that is ahead', () => {
     expect(await valueAt(a, { r: 2 })).toBe('value');
   });
 
-  it('a newer value that was found on the way wins', async () => {
+  it('a newer value that is found meanwhile wins', async () => {
     await droppedEarlyAt(a);
     const newer = await putWithout(a, 'newer');
     expect(await cluster.get(a, 'key', { r: 1 })).toMatchObject({ outcome: 'found', version: newer.version });
   });
 
-  it('no repair brings a live value to others without its bytes, but whoever has them does', async () => {
+  it('a live value is repaired only from a replica that has its bytes', async () => {
     await cluster.close();
-    // Without hints, which have the bytes and would be first.
+    // Without hints, which have the bytes and would arrive first.
     const options = { repairIntervalMs: 1000, repairTreeLevels: 2, expiredKeptMs: 0, hintBytesPerOwner: 0 };
     await start({ options });
     cluster.cut(a, c);
@@ -269,13 +269,13 @@ describe('with a clock that is ahead', () => {
   });
 });
 
-describe('one write with two deadlines, as two coordinators counted them', () => {
+describe('one write that got different deadlines from two coordinators', () => {
   const twoDeadlines = async (options = {}) => {
     await cluster.close();
     await start({ options });
     const first = await cluster.put(a, 'key', 'value', { ttlMs: 5000, w: 3 });
     const { version } = first;
-    // A try of it that only c takes, later; and one that is earlier than the first, as through a clock that is behind.
+    // A later try that only c gets, and one with an earlier deadline than the first, as from a clock that is behind.
     const early = first.deadline! - 2000;
     for (const other of [a, b]) cluster.cut(other, c);
     await cluster.put(c, 'key', 'value', { version, deadline: early, w: 1 });
@@ -283,29 +283,29 @@ describe('one write with two deadlines, as two coordinators counted them', () =>
     return { version, early };
   };
 
-  it('has the earlier for whoever reads, however few owners have heard of it', async () => {
+  it('has the earlier deadline for readers, however few owners know it', async () => {
     const { early } = await twoDeadlines();
     expect(await cluster.get(a, 'key', { r: 3 })).toMatchObject({ outcome: 'found', deadline: early });
     expect(await cluster.get(b, 'key', { r: 1 })).toMatchObject({ outcome: 'found', deadline: early });
   });
 
-  it('has it at all owners soon, though nobody reads', async () => {
+  it('soon has the earlier deadline at all owners, even without reads', async () => {
     const { early, version } = await twoDeadlines({ repairIntervalMs: 1000, repairTreeLevels: 2 });
     await cluster.elapse(2500);
     for (const member of cluster.members) {
       expect(await cluster.get(member, 'key', { r: 1 })).toMatchObject({ deadline: early, version });
     }
-    // What comes later with the later one changes nothing.
+    // Another try with the later deadline changes nothing.
     expect(await cluster.put(b, 'key', 'value', { version, ttlMs: minute })).toMatchObject({ outcome: 'applied' });
     expect(await cluster.get(b, 'key', { r: 1 })).toMatchObject({ deadline: early });
   });
 });
 
-describe('a stamp far from the time', () => {
+describe('a stamp far from the real time', () => {
   it.each([minute, -minute])('does not change how long a value lives (%i ms)', async (aheadMs) => {
     const version = { ms: cluster.time.wallMs() + aheadMs, counter: 0, actor: 'ab'.repeat(16) };
     if (aheadMs > 0) {
-      // As a cluster has it that once had a clock ahead.
+      // This happens in a cluster in which a clock was once ahead.
       const clock = { operationId: 0, epoch: 1, keyspaceId: 0, deadlineMs: 0, stamp: version };
       const nothing = { type: 'gossip-ack2', clusterId: a.node!.status().clusterId, states: [], suspects: [] } as const;
       for (const { node } of cluster.members) node!.receive(b.id, encodeFrame(clock, nothing));

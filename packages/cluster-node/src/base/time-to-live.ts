@@ -1,26 +1,26 @@
 /**
- * Time to live: until when a value lives. The deadline is a time, fixed once when the write is made by a clock that the members
- * agree on, and the same for every try of it. It never follows from the version: a stamp may be far from the time.
+ * Turns a time to live into a deadline. The deadline is fixed once, by the corrected clock, and is the same for every
+ * try of the write. It is never derived from the version, because a stamp may be far from the real time.
  */
 import type { TopologyKeyspace } from '@kv/wire';
 import { RequestError } from './errors.ts';
 
-/** The longest time to live: what 48 bits of milliseconds hold, almost 9000 years. */
+/** The largest 48-bit number of milliseconds, almost 9000 years. */
 const maxTtlMs = 2 ** 48 - 1;
-/** The last deadline, whatever would be later: the end of the year 9999, behind which RFC 3339 has no dates. */
+/** Deadlines are capped at the end of the year 9999, the last date that RFC 3339 can express. */
 export const maxDeadlineMs = 253_402_300_799_999;
 
-/** What a put says of how long its value lives. */
+/** The lifetime that a put requests for its value. */
 export interface Expiry {
-  /** In milliseconds from now on; 0: for ever. Default: the keyspace's. */
+  /** In milliseconds from now; 0 means no expiry. Default: the keyspace's setting. */
   readonly ttlMs?: number | undefined;
-  /** Milliseconds since 1970, as whoever made the write fixed it: the same for every try. Instead of `ttlMs`. */
+  /** An alternative to `ttlMs`, in milliseconds since 1970. The writer fixes it once for all tries. */
   readonly deadline?: number | undefined;
 }
 
 /**
- * Milliseconds since 1970 from which on the value is a tombstone; `undefined`: it lives for ever.
- * @param nowMs milliseconds since 1970 by the corrected clock of the coordinator
+ * Returns the expiry time in milliseconds since 1970, or `undefined` if the value never expires.
+ * @param nowMs the coordinator's corrected clock
  * @throws RequestError INVALID_TTL
  */
 export function deadlineOf({ ttlMs, deadline }: Expiry, keyspace: TopologyKeyspace, nowMs: number): number | undefined {

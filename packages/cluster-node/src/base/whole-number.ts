@@ -1,4 +1,4 @@
-/** A whole number as a small record of its own: 8 bytes, the most significant first. */
+/** Encodes a whole number as a record of 8 bytes, big-endian. */
 
 /** @param value from 0 to 2^53 − 1 */
 export function encodeWholeNumber(value: number): Uint8Array {

@@ -1,4 +1,4 @@
-/** A service is one job of a member, with all that the member must do for it. `Parts.services` lists the services. */
+/** A service is one job of a member, with its handlers, timers and records. `Parts.services` lists the services. */
 import type { BatchOperation } from '@kv/lsm-storage/core';
 import type { Handlers } from './calls/handler.ts';
 import type { PlacedTopology } from './topology/topology.ts';
@@ -11,7 +11,10 @@ export interface Service {
   tick?(): void;
   /** Called for each new epoch. @param changed the numbers of the ranges whose owners may have changed */
   onTopology?(topology: PlacedTopology, changed: ReadonlySet<number>): void;
-  /** The records that the service stores for this member alone. The healer writes them again before it removes damaged data. */
+  /**
+   * Returns the writes that store the service's local state, from memory. The healer repeats them before it removes
+   * damaged data, which may include that state.
+   */
   ownRecords?(): BatchOperation[];
   stop?(): void;
 }

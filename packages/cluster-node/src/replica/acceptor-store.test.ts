@@ -116,8 +116,8 @@ function deletedAt(ms: number): RegisterValue {
   return { ...tombstoneRecord({ ms, counter: 0, actor: '0'.repeat(32) }), memory: noOperations };
 }
 
-describe('an acceptor at rest', () => {
-  it('writes nothing to a keyspace that was dropped while the request waited for its turn', async () => {
+describe('a stored acceptor', () => {
+  it('writes nothing to a keyspace that was dropped while the request was queued', async () => {
     let now = topology;
     const { store, engine } = await open(new CrashableFileSystem(), new MemoryManifest(), () => now);
     const told: unknown[] = [];
@@ -131,7 +131,7 @@ describe('an acceptor at rest', () => {
     expect([...engine.scanMeta({ ...recordsIn({ mode: 'strong' }).rangeOf(place), tombstones: true })]).toEqual([]);
   });
 
-  it('decides nothing that was planned before a change of the keyspace came while it waited', async () => {
+  it('refuses a request whose keyspace changed while it was queued', async () => {
     let now = topology;
     const { store, engine } = await open(new CrashableFileSystem(), new MemoryManifest(), () => now);
     const told: unknown[] = [];
@@ -145,7 +145,7 @@ describe('an acceptor at rest', () => {
     expect(told).toEqual(['EPOCH_TOO_OLD', { type: 'accept-reply', outcome: 'accepted' }]);
   });
 
-  it('promises, accepts and refuses as the protocol says, and tells what it accepted', async () => {
+  it('promises, accepts and refuses as the protocol says, and reports what it accepted', async () => {
     const { store, engine } = await open(new CrashableFileSystem(), new MemoryManifest());
     expect(store.query(place, 'value')).toEqual({ type: 'register-query-reply' });
     expect(await prepare(store, 3)).toEqual({ type: 'prepare-reply', outcome: 'promised' });
@@ -168,7 +168,7 @@ describe('an acceptor at rest', () => {
     await engine.close();
   });
 
-  it('counts in the tree of its range what it accepted, and nothing that it only promised', async () => {
+  it('puts accepted values into the hash tree, but not bare promises', async () => {
     const { store, trees, engine, watermarks, deletions } = await open(new CrashableFileSystem(), new MemoryManifest());
     while (await trees.buildNext());
     const query = { includes: () => true, limit: 10, after: undefined, through: undefined };
@@ -188,7 +188,7 @@ describe('an acceptor at rest', () => {
     await engine.close();
   });
 
-  it('goes on from what an earlier release stored, which counts alike in the tree', async () => {
+  it('continues from the state of an earlier release, which hashes the same', async () => {
     const now = await open(new CrashableFileSystem(), new MemoryManifest());
     await accept(now.store, 3);
     await prepare(now.store, 5);
@@ -216,7 +216,7 @@ describe('an acceptor at rest', () => {
     expect(await rootOf(before)).toBe(await rootOf(now));
   });
 
-  it('has a deletion noted again once it is there: a sweep that passes meanwhile has not seen it', async () => {
+  it('notes a deletion again when it is durable, because a concurrent sweep has not seen it', async () => {
     const { store, engine, deletions } = await open(new CrashableFileSystem(), new MemoryManifest());
     await prepare(store, 1);
     const accepted = accept(store, 1, deletedAt(5));
@@ -227,7 +227,7 @@ describe('an acceptor at rest', () => {
     await engine.close();
   });
 
-  it('may use what is held back on a full disk for deletions alone, and for the ceiling that they need', async () => {
+  it('uses the reserve of a full disk only for deletions and the ceiling that they need', async () => {
     const { store, engine } = await open(new CrashableFileSystem(), new MemoryManifest());
     const cover = vi.spyOn(BallotCeiling.prototype, 'cover');
     const apply = vi.spyOn(engine, 'apply');
@@ -240,7 +240,7 @@ describe('an acceptor at rest', () => {
     await engine.close();
   });
 
-  it('never forgets what it answered, whenever the power goes', async () => {
+  it('never forgets what it answered, whenever the power fails', async () => {
     const step = fc.record({ type: fc.constantFrom('prepare', 'accept'), counter: fc.integer({ min: 1, max: 12 }) });
     let answered = 0;
     await fc.assert(
@@ -265,7 +265,7 @@ describe('an acceptor at rest', () => {
         const found = after.store.query(place, 'ballot');
         expect(found.promised?.counter ?? 0).toBeGreaterThanOrEqual(kept.promised);
         expect(found.accepted?.ballot.counter ?? 0).toBeGreaterThanOrEqual(kept.accepted);
-        // Proposers that waited for their turn are still served by the life before.
+        // Queued proposers are still served by the previous incarnation.
         for (let turn = 0; turn < 40; turn += 1) await setImmediate();
         await Promise.all([after.engine.close(), engine.close()]);
       }),

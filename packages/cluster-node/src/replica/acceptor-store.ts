@@ -1,7 +1,7 @@
 /**
- * This member's acceptors: one for each key of a strong keyspace that it owns, its state an entry of the storage engine.
- * States change atomically inside the engine, and nothing is answered before it is
- * durable: a promise that a crash makes forgotten is a lie.
+ * This member's CASPaxos acceptors: one for each key that it owns in a strong keyspace. An acceptor's state is one
+ * entry in the storage engine, and changes atomically there. No reply is sent before the state is durable, because a
+ * promise must survive a crash.
  */
 import {
   andThen,
@@ -53,7 +53,6 @@ import type { Watermarks } from './ranges/watermarks.ts';
 import type { RangeTrees } from './trees/range-trees.ts';
 import { emptyOffer, writeRecord } from './write-record.ts';
 
-/** What an acceptor may do with a ballot. */
 interface AcceptorRules {
   readonly prepare: typeof prepare;
   readonly accept: typeof accept;
@@ -77,24 +76,24 @@ interface AcceptorStoreDependencies extends Uses<'counters' | 'failures' | 'hlc'
   readonly topology: () => PlacedTopology;
   readonly trees: RangeTrees;
   readonly watermarks: Watermarks;
-  /** Strategies for earlier releases may give an engine that only reads within the call. */
+  /** Strategies written for earlier releases may pass an engine that has only synchronous reads. */
   readonly engine: Pick<StorageEngine, 'apply' | 'getMeta' | 'getEntrySync'> &
     Partial<Pick<StorageEngine, 'readMeta' | 'getEntry'>>;
 }
 
 /**
- * While the request waited here, `UNKNOWN_KEYSPACE`: the keyspace was dropped, and what it held erased; `EPOCH_TOO_OLD`: another
- * member took the range over. Nothing was done.
+ * The last two codes mean that the topology changed while the request waited, and nothing was done. `UNKNOWN_KEYSPACE`:
+ * the keyspace was dropped and erased. `EPOCH_TOO_OLD`: the keyspace was changed, or the range was handed over.
  */
 export type AcceptorFailure = WriteFailure | 'UNKNOWN_KEYSPACE' | 'EPOCH_TOO_OLD';
 
 type Reply = PrepareReply | AcceptReply;
 
-/** The accepted value, as it is stored beside the ballots. */
+/** The accepted value, as it is stored with the ballots. */
 interface Stored {
   readonly version: Version;
   readonly deleted: boolean;
-  /** Reads the value from the storage: to be called only where it is needed. */
+  /** Reads the value from storage. Call it only if the value is needed. */
   readonly bytes: () => Uint8Array;
 }
 
@@ -112,9 +111,9 @@ export class AcceptorStore {
   }
 
   /**
-   * Calls `done` when the state of the acceptor is durable, and `failed` if that is not possible. On a full disk a deletion may use the
-   * room that the storage engine holds back. So may the promise for a deletion: it takes as much room as the present value, and the
-   * deletion frees this room again.
+   * Calls `done` when the acceptor's state is durable, or `failed`. On a full disk a deletion may use the storage
+   * engine's reserve. So may the promise for a deletion: it takes as much space as the present value, and the deletion
+   * frees that space again.
    */
   serve(
     recordKey: RequestedKey,
@@ -183,7 +182,7 @@ export class AcceptorStore {
     ceiling.cover(ballot, serve, failed, makesRoom);
   }
 
-  /** The durable state. Without `options` it reads within the call. Fails with a StorageError. */
+  /** Returns the durable state. Without `options` the read is synchronous. Fails with a StorageError. */
   query(recordKey: RecordKey, want: RegisterWant): RegisterQueryReply;
   query(recordKey: RecordKey, want: RegisterWant, options: LookupOptions): MaybePromise<RegisterQueryReply>;
   query(recordKey: RecordKey, want: RegisterWant, options?: LookupOptions): MaybePromise<RegisterQueryReply> {
@@ -213,7 +212,7 @@ export class AcceptorStore {
     return want === 'value' ? engine.getEntry(key, undefined, options) : engine.readMeta(key, undefined, options);
   }
 
-  /** What is written to a keyspace behind its erasure would stay for ever; what is written to a range that was given up is lost. */
+  /** A write to a dropped keyspace would never be erased, and a write to a range that was handed over would be lost. */
   #failureAfterWait(recordKey: RequestedKey): AcceptorFailure | undefined {
     const { topology, ownership } = this.#dependencies;
     const keyspace = topology().keyspaceById(recordKey.keyspaceId);
@@ -223,7 +222,7 @@ export class AcceptorStore {
   }
 }
 
-/** The bytes of `currentValue` are the engine's: what is kept of them is a copy. */
+/** The bytes of `currentValue` belong to the engine, so they are copied. */
 function stateOf(
   meta: RegisterMeta | undefined,
   sealed: Stamp,
@@ -244,7 +243,7 @@ function storedAs(value: Accept['value']): Stored {
 }
 
 /**
- * To be called while the engine can read the value.
+ * Call it inside the engine's decision, while the value is readable.
  * @param watermark the purge watermark of the range
  */
 function replyTo({ type: requested }: Prepare | Accept, reply: AcceptorReply<Stored>, watermark: Stamp): Reply {
@@ -261,8 +260,8 @@ function replyTo({ type: requested }: Prepare | Accept, reply: AcceptorReply<Sto
 }
 
 /**
- * What a register of which nothing is stored may have been: a deletion that was purged, and with it what it remembered of
- * operations. Its ballot is below all that were ever taken, so anything that is stored elsewhere counts before it.
+ * Stands for a register without a record, which may have been a purged tombstone with its memory of operations. Its
+ * ballot is below all real ones, so any value that another acceptor has stored takes precedence.
  */
 function purgedRegister({ ms, counter }: Stamp): AcceptedRegister {
   const version: Version = { ms, counter, actor: noVersion.actor };

@@ -1,7 +1,7 @@
 /**
- * In whose name this member gives dots: its id, and when its storage was made. A set's context says of an actor "all of its
- * writes up to this one", so the name lives exactly as long as the memory of those writes: restarts keep both, and whoever
- * comes back on an emptied disk has another name, whose writes say nothing about those that were forgotten.
+ * The actor in this member's dots consists of its id and the creation time of its storage. A causal context covers all
+ * writes of an actor up to a counter, so the actor must live exactly as long as the data of those writes. A restart
+ * keeps both. A member that returns with an empty disk gets a new actor, whose dots do not cover the lost writes.
  */
 import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
 import { systemKey } from '@kv/wire';
@@ -9,7 +9,7 @@ import { systemKey } from '@kv/wire';
 const actorKey = systemKey('dot-actor');
 const memberDigits = 32;
 
-/** Writes the name down, durably, before it is used for the first time. */
+/** Returns the stored actor. At the first start it creates one, and stores it durably before any use. */
 export async function readDotActor(engine: StorageEngine, nodeId: string, wallMs: number): Promise<string> {
   const known = engine.getSync(actorKey);
   if (known !== undefined) return new TextDecoder().decode(known);
@@ -19,12 +19,12 @@ export async function readDotActor(engine: StorageEngine, nodeId: string, wallMs
   return actor;
 }
 
-/** As it is, to be written anew: what is stored of it is about to go. */
+/** Returns the write that stores the actor. See `Service.ownRecords`. */
 export function dotActorRecord(actor: string): BatchOperation {
   return { type: 'put', key: actorKey, value: new TextEncoder().encode(actor) };
 }
 
-/** When the storage of the member was made, in milliseconds since 1970. */
+/** Returns the creation time of the actor's storage, in milliseconds since 1970. */
 export function birthOfActor(actor: string): number {
   return Number.parseInt(actor.slice(memberDigits), 16);
 }

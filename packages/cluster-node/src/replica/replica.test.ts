@@ -65,7 +65,7 @@ function write(replica: Replica, record: StoredRecord): Promise<unknown> {
 }
 
 describe('a replica', () => {
-  it('has a deletion noted again once it is there: a sweep that passes meanwhile has not seen it', async () => {
+  it('notes a deletion again when it is durable, because a concurrent sweep has not seen it', async () => {
     const { engine, replica, deletions } = await open();
     const written = write(replica, tombstoneRecord(version));
     for (let turn = 0; deletions.ranges.length === 0 && turn < 10; turn += 1) await Promise.resolve();
@@ -99,7 +99,7 @@ describe('a replica', () => {
     await engine.close();
   });
 
-  it('keeps the siblings that it has where it refuses others', async () => {
+  it('keeps its siblings when it refuses others', async () => {
     const { engine, replica } = await open();
     const value = { contentType: 'text/plain', codec: 0, rawLength: 1, bytes: Uint8Array.of(1) };
     const sibling = { actor: '01'.repeat(22), id: version, context: new Map<string, number>(), value };

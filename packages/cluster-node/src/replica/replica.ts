@@ -1,6 +1,6 @@
 /**
- * The part of a member that stores: it applies writes and serves reads for the partitions it owns. It decides only by
- * version, atomically inside the storage engine, so that any order of arrival leaves the highest version.
+ * Applies writes and serves reads for the partitions that this member owns. Versions are compared atomically inside the
+ * storage engine, so the highest version wins in any order of arrival.
  */
 import type { Decide, Entry, EntryMeta, MaybePromise } from '@kv/lsm-storage/core';
 import { compareStamps, type SiblingSet, type Stamp, type Version } from '@kv/quorum';
@@ -44,9 +44,8 @@ export class Replica {
   }
 
   /**
-   * Calls `done` when the record that this replica has then is durable, and `failed` if that is not possible. A refusal means that nothing
-   * was done.
-   * @param readUnder for a record from another owner's repair: the watermark of that owner when it read the record
+   * Calls `done` when the replica's resulting record is durable, or `failed`. A refusal means that nothing was done.
+   * @param readUnder for a record from another owner's repair: that owner's watermark when it read the record
    */
   write(
     recordKey: KeyLookup,
@@ -78,9 +77,9 @@ export class Replica {
   }
 
   /**
-   * Makes the write of that id in this replica's own set of the key's siblings: `change` is given the set, `noSiblings` if there is none,
-   * and no other write comes between. It throws a SiblingError to refuse. Calls back when the set with the write is durable.
-   * @param makesRoom it is a deletion: on a full disk it may use what is held back for these
+   * Makes a new write in this replica's sibling set of the key, atomically. `change` gets the present set, or
+   * `noSiblings`, and may throw a SiblingError to refuse the write. Calls `done` when the new set is durable.
+   * @param makesRoom true for a deletion, which may use the storage engine's reserve on a full disk
    */
   writeSibling(
     recordKey: KeyLookup,
@@ -101,7 +100,10 @@ export class Replica {
     this.#apply(recordKey, { ...emptyOffer, makesRoom }, decide, true, isTooOld, { written, failed, declined: done });
   }
 
-  /** Decides as `judge` does, but refuses a record below the seal of the range, and throws `DISK_FULL` if the disk has no room for it. */
+  /**
+   * Applies the decision of `choose`, but refuses a record below the seal of the range, and fails with `DISK_FULL` if
+   * space is low.
+   */
   #apply(
     recordKey: KeyLookup,
     offer: Offer,
@@ -117,16 +119,16 @@ export class Replica {
       if (decision === 'keep') return decision;
       if (isTooOld()) {
         counters.writesBelowWatermark += 1;
-        // If nothing is stored and nothing of the record counts any more, it was purged here before: it counts as written.
+        // A purgeable record of a key that has no record here was purged before. It counts as written.
         const isGone = current === undefined && offer.meta.length > 0;
         if (isGone && versionedRecords.isPurgeable(offer.meta, watermarks.of(recordKey).watermark)) return 'keep';
         throw new Declined(belowWatermark);
       }
       const { meta, value } = decision === 'replace' ? offer : decision;
       const lowSpace = value && failures.freeSpace.lowSpaceError;
-      // A deletion frees room, and so does a value that replaces a larger one.
+      // A deletion frees space, and so does a value that replaces a larger one.
       if (lowSpace === undefined || isDeletion(meta)) return decision;
-      // If the disk filled up during the read, the present value is not at hand, and to read it now would block.
+      // If the disk filled up during the read, the present value was not loaded, and reading it now would block.
       if (needs === 'meta' || (value?.length ?? 0) >= (currentValue()?.length ?? 0)) throw lowSpace;
       return decision;
     };
@@ -161,8 +163,9 @@ export class Replica {
   }
 
   /**
-   * The clock hears of every version that leaves, so that the stamp of the frame is never before one inside it. After a
-   * restart it may never have heard of a version that it stores: the ceiling on disk covers only stamps issued here.
+   * Merges the version into the clock, so that a frame's stamp is never below a version inside the frame. After a
+   * restart the clock may be behind a stored version, because the durable ceiling covers only the stamps that this
+   * member issued.
    */
   #observeVersion(meta: Uint8Array): Version {
     const version = versionOfMeta(meta);
@@ -174,14 +177,16 @@ export class Replica {
 const noBytes = new Uint8Array(0);
 
 /**
- * A replica never judges a deadline: its clock may be wrong, and the coordinator judges by one clock for all of them. So
- * it answers what it holds, as long as the bytes are there.
+ * A replica never checks expiry: its clock may be wrong, and the coordinator applies one clock to all replies. So a
+ * replica returns a value as long as it has the bytes.
  */
 const anyDeadline = 0;
 
-/** The engine knows a tombstone as one, so that it takes no room for a value and goes when it may; so with deadlines. */
+/**
+ * Marks tombstones and deadlines for the engine, so that it stores no value for a tombstone and can drop expired bytes.
+ */
 function offerOf({ meta, value }: StoredRecord): Offer {
-  // A set outlives its siblings: it says which writes they had replaced.
+  // A set has no deadline. It must outlive its siblings, because it records which writes they replaced.
   if (isSiblingSetMeta(meta)) return { meta, value, deadline: undefined, makesRoom: isDeletion(meta) };
   const until = deadlineOfMeta(meta);
   const deadline = until === undefined ? undefined : Math.min(until, maxDeadlineMs);

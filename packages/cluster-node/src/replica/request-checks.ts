@@ -1,6 +1,6 @@
 /**
- * What must hold before this member serves anything that it is asked, by others or by itself. A refusal means that nothing was
- * done, and its code tells whoever asked what to do.
+ * Checks the preconditions of a request, whether it comes from another member or from this one. A refusal means that
+ * nothing was done, and its code tells the sender how to proceed.
  */
 import { isSiblingSetMeta, type Message, recordMetaIn, type Refusal, type TopologyKeyspace } from '@kv/wire';
 import type { Uses } from '../base/basics.ts';
@@ -48,7 +48,7 @@ export function refusalOf(
   const isForReceiver = needed.orReceiver && parts.ownership.givesTo(from, range);
   const moved = needed.servedBy !== 'owner' || isForReceiver ? undefined : parts.ownership.refusal(range, epoch);
   if (moved !== undefined) return moved;
-  // What this member asks itself is well-formed.
+  // This member's own requests need no validation.
   const invalid =
     from === undefined || isForReceiver ? undefined : validate(parts, topology, keyspace, message, needed);
   if (invalid !== undefined) return invalid;

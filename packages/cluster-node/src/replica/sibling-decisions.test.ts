@@ -20,7 +20,7 @@ function idOf(ms: number): { ms: number; counter: number; actor: string } {
   return { ms, counter: 0, actor: 'ab'.repeat(16) };
 }
 
-/** What a storage engine does with a decision. */
+/** Applies a decision as the storage engine does. */
 function apply(
   held: StoredRecord | undefined,
   { decide }: Pick<ReturnType<typeof mergingDecision>, 'decide'>,
@@ -104,7 +104,7 @@ describe('a replica that makes a write', () => {
   const write = (ms: number) => (set: SiblingSet<SiblingValue>) =>
     strategies.write(set, { actor: actors[0], id: idOf(ms), context: blind, value: valueOf(`value ${ms}`) });
 
-  it('hands out the set with it, also when it was made before', () => {
+  it('returns the set with the write, even if it was made before', () => {
     const first = dottingDecision(write(1));
     const held = apply(undefined, first)!;
     expect(first.given()!.record).toEqual(held);
@@ -114,7 +114,7 @@ describe('a replica that makes a write', () => {
     expect(decodeSiblings(held).siblings).toHaveLength(1);
   });
 
-  it('does nothing where the set refuses, or cannot be read', () => {
+  it('does nothing if the set refuses the write or cannot be read', () => {
     const refusing = dottingDecision(() => {
       throw new SiblingError('TOO_MANY_SIBLINGS', 'too many');
     });

@@ -1,6 +1,6 @@
 /**
- * What a replica decides of sets of siblings, inside the storage engine, where no other write comes between: to merge a set
- * that comes in with the one it holds, and to make a write of one's own in it.
+ * A replica's two decisions about sibling sets: merging an incoming set into its own, and adding a new write to its
+ * own. Both run atomically inside the storage engine.
  */
 import { compareKeys } from '@kv/anti-entropy';
 import type { Decide } from '@kv/lsm-storage/core';
@@ -17,21 +17,25 @@ import { decodeSiblings, encodeSiblings, maxFrameBytes, type SiblingValue, WireE
 import type { StoredRecord } from '../base/record.ts';
 import { Declined } from './write-record.ts';
 
-/** A key's set must fit into one frame beside its key and whatever else a message says. */
+/** A key's set must fit into one frame, together with the key and the rest of the message. */
 export const maxSetBytes: number = maxFrameBytes - 128 * 1024;
 
-/** The most that one owner lets in: what N of them let in apart still fits into one record when it comes together. */
+/**
+ * The limit for one owner. Even if all N owners accept different siblings, the merged set still fits into one record.
+ */
 export function maxSetBytesFor(replicas: number): number {
   return Math.floor(maxSetBytes / replicas);
 }
 
-/** Of a write that was made: the set with it, to be handed to the other owners. */
+/** The set that includes a new write, to be sent to the other owners. */
 export interface DottedWrite {
   readonly record: StoredRecord;
   readonly set: SiblingSet<SiblingValue>;
 }
 
-/** `bringsBack`: after `decide`, whether one of the siblings that came is that old and was not known before. */
+/**
+ * After `decide`, `bringsBack` returns true if an incoming sibling is new to this replica and not later than the stamp.
+ */
 export function mergingDecision(
   incoming: StoredRecord,
   { merge }: SiblingStrategies,
@@ -53,7 +57,7 @@ export function mergingDecision(
   return { decide, bringsBack };
 }
 
-/** `change` returns the set that it was given when the write is in it already, and throws a SiblingError to refuse it. */
+/** `change` returns the same set if it already contains the write, and throws a SiblingError to refuse it. */
 export function dottingDecision(change: (set: SiblingSet<SiblingValue>) => SiblingSet<SiblingValue>): {
   readonly decide: Decide;
   readonly given: () => DottedWrite | undefined;
@@ -80,7 +84,7 @@ function encodeWithinLimit(set: SiblingSet<SiblingValue>): StoredRecord {
   throw new Declined({ type: 'error', code: 'SIBLINGS_TOO_LARGE', message });
 }
 
-/** @param code why, where the codec of sets refuses */
+/** @param code the refusal code for an error of the sibling codec */
 function orDecline<Result>(code: string, make: () => Result): Result {
   try {
     return make();
@@ -91,7 +95,7 @@ function orDecline<Result>(code: string, make: () => Result): Result {
   }
 }
 
-/** What becomes of sets of siblings, at replicas and coordinators. */
+/** The operations on sibling sets that replicas and coordinators use. */
 export interface SiblingStrategies {
   readonly merge: (a: SiblingSet<SiblingValue>, b: SiblingSet<SiblingValue>) => SiblingSet<SiblingValue>;
   /** @throws SiblingError */

@@ -1,4 +1,4 @@
-/** Writes a record, and keeps in step with it what is known of its range: the hash tree, and whether there are deletions. */
+/** Writes a record, and updates the hash tree and the deletion tracking of its range. */
 import { compareKeys } from '@kv/anti-entropy';
 import type { ApplyOptions, Decide, Offered, StorageEngine } from '@kv/lsm-storage/core';
 import type { Refusal } from '@kv/wire';
@@ -19,25 +19,28 @@ interface WriterParts extends Uses<'failures'> {
 
 const noBytes = new Uint8Array(0);
 
-/** With all fields: so all writes have one shape to the storage engine, and V8 keeps its compiled code. */
+/** All fields are required, so that every write has the same shape and V8 does not deoptimise the storage engine. */
 export type Offer = Required<Offered>;
 
-/** What is offered where the decision itself makes what is stored. */
+/** The offer for a write whose decision builds the record itself. */
 export const emptyOffer: Offer = { meta: noBytes, value: undefined, deadline: undefined, makesRoom: undefined };
 
 export interface RecordWrite {
   readonly offer: Offer;
-  /** Called when the present record is read. That may be after other requests were served, but in the order of the key's writes. */
+  /**
+   * Called when the present record has been read. Other requests may run first, but the writes of one key keep their
+   * order.
+   */
   readonly decide: Decide;
   readonly read: ApplyOptions;
-  /** With the meta that is then stored, durably. */
+  /** Called with the key's resulting meta, when that is durable. */
   readonly written: (meta: Uint8Array) => void;
   readonly failed: (failure: WriteFailure) => void;
-  /** The decision threw {@link Declined}. */
+  /** Called if the decision threw {@link Declined}. */
   readonly declined?: (refusal: Refusal) => void;
 }
 
-/** Thrown by a decision: nothing is written, and this says why. */
+/** A decision throws this to refuse the write. */
 export class Declined extends Error {
   readonly refusal: Refusal;
 
@@ -67,7 +70,8 @@ export function writeRecord(
       change = { before, after };
       note = tree?.writing(recordKey.key, before) ?? false;
     }
-    // A mere promise is none, though it may be forgotten as well: else each new key would ask for a purge.
+    // A bare promise does not count as a deletion, although it can be purged too. Otherwise every new key would cause a
+    // purge round.
     isDeletion = after !== undefined && records.mayBecomePurgeable(next);
     if (isDeletion) deletions.note(recordKey);
     return decision;
@@ -75,7 +79,7 @@ export function writeRecord(
   const applied = ({ meta }: { readonly meta: Uint8Array }): void => {
     failures.freeSpace.checkRecovery();
     if (change !== undefined) tree?.written(recordKey.key, change, note);
-    // Once more: a sweep that passed meanwhile has not seen it, and may have forgotten the note.
+    // Note it again: a sweep that ran meanwhile did not see the record, and may have cleared the first note.
     if (isDeletion) deletions.note(recordKey);
     written(meta);
   };
@@ -87,7 +91,10 @@ export function writeRecord(
   engine.apply(records.storageKey(recordKey, recordKey.key), offer, decideAndNote, read).then(applied, notApplied);
 }
 
-/** Deletes a record if nothing of it counts any more, by a write like any other. False: it is still there, or there is a newer one. */
+/**
+ * Removes a record that can be erased, by an ordinary write. Resolves to false if the record stays, or a newer one has
+ * replaced it.
+ */
 export function purgeRecord(
   parts: WriterParts & Uses<'counters'> & { readonly watermarks: Watermarks },
   records: RangeRecords,

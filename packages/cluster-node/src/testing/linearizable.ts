@@ -1,17 +1,17 @@
 /**
- * Whether what clients of one key were told can be explained by one order of their operations (Herlihy and Wing 1990), by
- * trying them all: enough for the short histories of tests.
+ * Checks that the history of one key is linearizable (Herlihy and Wing 1990). It tries all orders, which is fast enough
+ * for the short histories of tests.
  */
 export interface KeyOperation {
-  /** When it began and ended, on any scale; `Infinity` for an end that nobody knows. */
+  /** The start and end, on any time scale. The end is `Infinity` if it is unknown. */
   readonly began: number;
   readonly ended: number;
   /**
-   * What it makes of the value, and `undefined` where what its client was told cannot be. Values are texts, `undefined`
-   * an absent key.
+   * Applies the operation to a value. Returns `undefined` if the client's result is impossible for that value. An
+   * `undefined` value is an absent key.
    */
   readonly step: (value: string | undefined) => { readonly value: string | undefined } | undefined;
-  /** It may not have happened at all, or may yet happen. */
+  /** True if the operation may never have happened, or may still happen. */
   readonly optional: boolean;
 }
 

@@ -1,4 +1,4 @@
-/** A manifest that outlives its members' lives in memory: what the tests of this package need of one. */
+/** An in-memory manifest that survives the restarts of a test member. */
 import {
   emptyManifestState,
   type Manifest,
@@ -11,7 +11,7 @@ export class MemoryManifest implements Manifest {
   #state: ManifestState = emptyManifestState;
   readonly #pages = new Map<number, readonly RunPage[]>();
 
-  /** One that goes on by itself from the same state. */
+  /** Returns an independent copy. */
   clone(): MemoryManifest {
     const clone = new MemoryManifest();
     clone.#state = this.#state;

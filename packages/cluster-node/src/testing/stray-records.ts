@@ -1,9 +1,9 @@
-/** What lies on the disks of a cluster once no copy moves any more. */
+/** Checks the disks of a cluster after a rebalance. */
 import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
 import { decodeAcceptorKey, decodeDataKey, storageKinds } from '@kv/wire';
 import type { TestCluster } from './test-cluster.ts';
 
-/** Closes the cluster. @returns records at members that do not own them, by name of the keyspace */
+/** Closes the cluster. @returns a description of each record that is stored at a member that does not own it */
 export async function strayRecords(cluster: TestCluster, turn: () => Promise<void>): Promise<string[]> {
   const topology = cluster.members[0]?.node?.topology;
   await cluster.close();

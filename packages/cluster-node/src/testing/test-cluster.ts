@@ -1,4 +1,7 @@
-/** Real members in one process, over memory: frames travel at once or not at all, and time moves when a test says so. */
+/**
+ * Runs real members in one process, in memory. Frames arrive at once or not at all, and time moves only when a test
+ * advances it.
+ */
 import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
 import { decodeFrame, type KeyspaceChange, type Message } from '@kv/wire';
 import { ClusterNodeError, type RequestError } from '../base/errors.ts';
@@ -31,18 +34,18 @@ export interface TestClusterSettings {
   readonly turn: () => Promise<void>;
   readonly members?: number;
   readonly partitions?: number;
-  /** Of each member. Default: none has one. */
+  /** The data centre of each member. Default: none. */
   readonly dataCentres?: readonly string[];
   readonly racks?: readonly string[];
   readonly weights?: readonly number[];
   readonly options?: Partial<ClusterNodeOptions>;
   readonly strategies?: Strategies;
-  /** Of each member's disk, which takes writes all the same. */
+  /** The space that each member's disk reports. The disk accepts writes regardless. */
   readonly diskSpace?: (member: TestMember) => DiskSpace;
   readonly scaling?: (member: TestMember) => ScalingPorts;
-  /** Beside `default`, of three replicas if there are as many members: ids 2, 3, … in this order. */
+  /** Further keyspaces, with the ids 2, 3, … The keyspace `default` always exists, with up to three replicas. */
   readonly keyspaces?: readonly NamedKeyspace[];
-  /** Of `default`. */
+  /** The settings of the keyspace `default`. */
   readonly defaultKeyspace?: Partial<Omit<NamedKeyspace, 'name'>>;
 }
 
@@ -56,7 +59,7 @@ export class TestCluster {
   readonly #cut = new Set<string>();
   readonly #taps: ((message: Message) => void)[] = [];
   #random = 1;
-  /** The step of time that concurrent gets wait for together: with a step for each, their time would be over before a disk answers. */
+  /** Concurrent gets share one step of time. With a step for each, they would time out before a disk answers. */
   #sharedStep: Promise<void> | undefined;
 
   constructor(settings: TestClusterSettings) {
@@ -86,7 +89,6 @@ export class TestCluster {
     return cluster;
   }
 
-  /** By word of this member. */
   changeMembers(at: TestMember, change: MemberChange): Promise<TopologyChangeResult> {
     return this.#until((done) => running(at).changeMembers(change, 5000, done));
   }
@@ -95,7 +97,7 @@ export class TestCluster {
     return this.#until((done) => running(at).changeKeyspace({ change, timeoutMs: 5000 }, done));
   }
 
-  /** One more member, by word of the first one that runs; it gets its part of all ranges by itself. */
+  /** Adds a member through the first running one. The new member receives its ranges in the background. */
   async addMember({
     name,
     instead,
@@ -132,7 +134,7 @@ export class TestCluster {
     return member.node;
   }
 
-  /** As on the connections between it and the others: one that is no member hears so. */
+  /** Exchanges hellos with all running members, as on new connections. A removed member is refused. */
   #greet(newcomer: ClusterNode): void {
     for (const { node } of this.members) {
       if (node === undefined || node === newcomer) continue;
@@ -146,7 +148,7 @@ export class TestCluster {
     }
   }
 
-  /** No frame passes between the two, in either direction; who sends one is told that the link is lost. */
+  /** Blocks frames between the two, in both directions. A sender is notified that the link is lost. */
   cut(a: TestMember, b: TestMember): void {
     this.#cut.add(link(a.id, b.id)).add(link(b.id, a.id));
   }
@@ -157,7 +159,7 @@ export class TestCluster {
     this.#cut.delete(link(b.id, a.id));
   }
 
-  /** Calls back with every message that members send each other from here on. */
+  /** Calls the listener with every later message between members. */
   tap(listener: (message: Message) => void): void {
     this.#taps.push(listener);
   }
@@ -166,20 +168,20 @@ export class TestCluster {
     this.#cut.clear();
   }
 
-  /** The member's process ends at once: what was synced survives, and the others find its links lost. */
+  /** Like a crash: synced data survives, and the others find the member's links lost. */
   async kill(member: TestMember): Promise<void> {
     await this.stop(member);
     await removeTreesFile(member.disk);
   }
 
-  /** As {@link kill}, but the member stops in order, and saves its hash trees. */
+  /** Like {@link kill}, but the member shuts down cleanly and saves its hash trees. */
   async stop(member: TestMember): Promise<void> {
     for (const other of this.members) if (other !== member) this.cut(member, other);
     await member.node?.close();
     member.node = undefined;
   }
 
-  /** It starts again on what it had, with its links. */
+  /** Starts the member again on its disk, and restores its links. */
   async restart(member: TestMember, more: Partial<ClusterNodeConfig> = {}): Promise<void> {
     for (const other of this.members) this.join(member, other);
     (await this.open(member, more)).start();
@@ -191,7 +193,7 @@ export class TestCluster {
     }
   }
 
-  /** The owners of a key of the default keyspace, and who owns nothing of it, each in the order of its preference list. */
+  /** Returns the owners and the fallbacks of a key in the default keyspace, each in preference order. */
   placesOf(key: string): { owners: TestMember[]; others: TestMember[] } {
     const topology = this.members.map(({ node }) => node).find((node) => node !== undefined)?.topology;
     const keyspace = topology?.keyspace('default');
@@ -224,7 +226,7 @@ export class TestCluster {
     for (let turn = 0; turn < 10; turn += 1) await this.#settings.turn();
   }
 
-  /** Stops the member and has its storage give back the room of all that is expired at a time; it starts again. */
+  /** Restarts the member. In between, its storage drops the bytes of all values that have expired at `atMs`. */
   async dropExpired(member: TestMember, atMs: number): Promise<void> {
     await member.node?.close();
     const { disk: fileSystem, manifest } = member;
@@ -245,7 +247,7 @@ export class TestCluster {
     return this.#until((done, refused) => running(at).delete({ ...requestFor(key), ...more }, done, refused));
   }
 
-  /** In the keyspace `strong`, unless told otherwise: puts the text, or deletes without one. */
+  /** Puts the text, or deletes the key if there is no text. The default keyspace is `strong`. */
   async change(
     at: TestMember,
     key: string,
@@ -268,7 +270,7 @@ export class TestCluster {
     for (const { node } of this.members) await node?.close();
   }
 
-  /** Time moves until the answer is there: an operation that never answers fails here. */
+  /** Advances time until the answer arrives. Throws unless there is exactly one answer. */
   async #until<T>(
     ask: (done: (result: T) => void, refused: (error: RequestError) => void) => void,
     step = () => this.elapse(50),
@@ -350,7 +352,9 @@ function changeFor(key: string, text: string | undefined): ChangeRequest {
   return { ...requestFor(key), keyspace: 'strong', to };
 }
 
-/** A copy as a socket gives it: a `Buffer`, whose `slice` is a view, within memory that holds other bytes too. */
+/**
+ * Copies the frame as a socket would deliver it: as a `Buffer`, whose `slice` is a view, inside a larger allocation.
+ */
 function asFromSocket(frame: Uint8Array): Uint8Array {
   const memory = Buffer.alloc(frame.length + 32, 0xa5);
   memory.set(frame, 24);

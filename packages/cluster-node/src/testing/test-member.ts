@@ -4,27 +4,26 @@ import type { TopologyState } from '@kv/wire';
 import { ClusterNode } from '../node/cluster-node.ts';
 import { MemoryManifest } from './memory-manifest.ts';
 
-/** One member: its disk survives its lives. */
 export interface TestMember {
   readonly id: string;
-  /** Frames reach it only here. It tells a new one at its next start. */
+  /** Frames reach the member only at this address. It announces a new one at its next start. */
   address: string;
   disk: CrashableFileSystem;
   manifest: MemoryManifest;
   node: ClusterNode | undefined;
-  /** Milliseconds by which its wall clock is ahead of the time. */
+  /** How far its wall clock is ahead of the virtual time. */
   clockAheadMs: number;
-  /** Gets the member's frames instead of it, and who sent them. */
+  /** Receives the member's frames in its place. */
   intercept: ((frame: Uint8Array, from: string) => void) | undefined;
-  /** Bytes that seem to wait to be sent to a member. */
+  /** The simulated size of the send queue to each member. */
   readonly queuedBytes: Map<string, number>;
   /** The events of its log. */
   readonly logged: string[];
-  /** Those of them that were warnings or errors. */
+  /** The events that were warnings or errors. */
   readonly warned: string[];
   /** Why the member stopped by itself. */
   fatal: Error | undefined;
-  /** Of a member that joined later: what was agreed on with it. */
+  /** For a member that joined later: the topology that admitted it. */
   joined: TopologyState | undefined;
 }
 

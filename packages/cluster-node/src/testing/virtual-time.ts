@@ -1,4 +1,4 @@
-/** A clock that moves only when a test says so, with the timers that hang on it. */
+/** A clock and timers that advance only when a test says so. */
 import type { Uses } from '../base/basics.ts';
 import type { Clock, Timer, Timers } from '../base/ports.ts';
 import { TimeSlices } from '../base/time-slices.ts';
@@ -28,7 +28,7 @@ export class VirtualTime implements Clock, Timers {
     return { cancel: () => this.#timers.delete(timer) };
   }
 
-  /** Moves on by `ms` and runs what became due, the earliest first. */
+  /** Advances the time by `ms`, and runs the timers that become due, the earliest first. */
   advance(ms: number): void {
     const end = this.#now + ms;
     for (let next = this.#dueBy(end); next !== undefined; next = this.#dueBy(end)) {

@@ -1,21 +1,24 @@
-/** How a member serves one type of message from other members, and from itself. */
+/** A handler serves one type of message, from other members and from this member itself. */
 import type { AnswerTo, Message, MessageType, Question } from '@kv/wire';
 import type { KeyspaceKind } from '../../base/keyspace-kind.ts';
 import type { RequestedKey } from '../../base/range.ts';
 
-/** What a member is asked, as it sees it: with all of these fields, whoever asks. */
+/** A request as its handler sees it. Local and remote requests have the same fields. */
 export interface InboundRequest {
-  /** Who asks; `undefined`: the member itself. */
+  /** The sender; `undefined` for this member itself. */
   readonly from: string | undefined;
   readonly keyspaceId: number;
-  /** Of the topology that it was planned with; `undefined`: the current one. */
+  /** The epoch in which the request was planned; `undefined` means the current one. */
   readonly epoch: number | undefined;
   readonly message: Message;
   /** Monotonic milliseconds after which the answer is of no use. */
   readonly deadline: number;
-  /** Of the span because of which it is asked. */
+  /** The parent span, if the request is traced. */
   readonly traceparent: string | undefined;
-  /** By this member's own repair, which may look at what is lost here: it brings that back. Other members cannot say so. */
+  /**
+   * True for this member's own repair, which may access lost keys in order to restore them. Remote requests cannot set
+   * it.
+   */
   readonly isRepair: boolean;
 }
 
@@ -28,7 +31,7 @@ export interface Requirements {
   readonly kinds: readonly KeyspaceKind[];
   /** The error code for a keyspace of another kind. */
   readonly otherwise: 'WRONG_MODE' | 'MALFORMED';
-  /** True if a former owner still serves the member that takes the range over from it. */
+  /** True if a former owner still serves the receiver of the range during a handover. */
   readonly orReceiver: boolean;
   /** True if the request is refused for keys that this member has lost to disk damage. */
   readonly needsIntact: boolean;
@@ -45,7 +48,7 @@ export const atOwner: Requirements = {
 export const atAnyMember: Requirements = { ...atOwner, servedBy: 'anybody' };
 
 export interface Handler<Request extends Message = Message> {
-  /** Absent: the message is about no range, or `serve` checks that itself. */
+  /** Absent if the message is not about a range, or if `serve` makes the checks itself. */
   readonly requires?: Requirements;
   /** True if the request only reads values. Its reply is then replaced by `BUSY` while the link to the sender is full. */
   readonly returnsValues?: boolean;
@@ -62,7 +65,7 @@ export type Handlers = { readonly [Type in MessageType]?: Handler<Extract<Messag
 
 const failures: ReadonlySet<string> = new Set(['rejected', 'unknown', 'unavailable', 'repair-incomplete', 'timed-out']);
 
-/** The failure that an answer reports, for the span of the request; `undefined`: it reports none. */
+/** Returns the failure that a reply reports, for the request's span; `undefined` if it reports none. */
 export function failureIn(answer: Message): string | undefined {
   if (answer.type === 'error') return answer.code;
   return 'outcome' in answer && failures.has(answer.outcome) ? answer.outcome : undefined;

@@ -24,7 +24,7 @@ it.each([
   expect(check).toThrow(expect.objectContaining({ code: 'NOT_A_MEMBER', epoch }));
 });
 
-describe('a topology that gains what only later versions read', () => {
+describe('a topology that gains a part that only later releases read', () => {
   const first = firstTopology({
     clusterId: idOf(0),
     partitions: 8,
@@ -33,7 +33,7 @@ describe('a topology that gains what only later versions read', () => {
   });
   const spread = [{ keyspaceId: 1, dataCentre: 'berlin', copies: 1 }];
 
-  it('needs every member to have said that it can read it, but for those who are removed', () => {
+  it('needs every remaining member to have announced that it can read it', () => {
     const handshake = handshakeOf(1);
     const check = (after: Partial<TopologyState>) => () => handshake.checkReaders(first, { ...first, ...after });
     expect(check({ epoch: 2 })).not.toThrow();
@@ -46,7 +46,7 @@ describe('a topology that gains what only later versions read', () => {
     expect(check({ elastic: { ...emptyElastic, spread }, members })).toThrow('m2 cannot read');
   });
 
-  it('is refused whatever is changed, until all members are upgraded', async () => {
+  it('is refused for any change until all members are upgraded', async () => {
     const cluster = await TestCluster.start({ turn: () => setImmediate() });
     await cluster.elapse(1000);
     const [node, third] = [cluster.members[0]!.node!, cluster.members[2]!.node!];

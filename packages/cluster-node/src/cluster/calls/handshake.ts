@@ -1,4 +1,7 @@
-/** The first message on every connection: who speaks, of which cluster, and which protocol both understand. */
+/**
+ * The hello is the first message on every connection. It names the sender, its cluster, and the protocols and features
+ * that it knows.
+ */
 import type { Codec } from '@kv/lsm-storage/core';
 import {
   anyClusterId,
@@ -16,9 +19,9 @@ import {
 import { ClusterNodeError, RequestError } from '../../base/errors.ts';
 import type { Topology } from '../topology/topology.ts';
 
-/** Protocol versions that this code speaks. */
+/** The only protocol version so far. */
 const protocol = 1;
-/** This version knows them all. */
+/** This release knows all features. */
 const known = Object.values(features).reduce((bits, feature) => bits | feature, 0);
 
 export class Handshake {
@@ -56,8 +59,9 @@ export class Handshake {
   }
 
   /**
-   * @throws WireError UNSUPPORTED_VERSION when there is no protocol that both speak, or it cannot read the topology
-   * @throws ClusterNodeError IDENTITY_MISMATCH when it is of another cluster or founding, NOT_A_MEMBER when it claims to be a member
+   * @throws WireError UNSUPPORTED_VERSION if the two share no protocol, or the peer cannot read the topology
+   * @throws ClusterNodeError IDENTITY_MISMATCH if the peer belongs to another cluster or founding; NOT_A_MEMBER if it
+   *   is a node that the topology does not list
    */
   check(theirs: Hello, topology: Topology): void {
     const { clusterId } = this.identity;
@@ -73,7 +77,8 @@ export class Handshake {
     const { state } = topology;
     const member = topology.member(nodeId);
     if (member === undefined) {
-      // A later epoch tells the node that it has left, and may delete its folder. If nobody ever left, it may be of another founding.
+      // A later epoch tells the node that it has left and may delete its folder. If no member ever left, the node may
+      // belong to another founding, so it gets no epoch.
       const epoch = (state.elastic?.former.length ?? 0) > 0 ? topology.epoch : 0;
       throw new ClusterNodeError('NOT_A_MEMBER', `${nodeId} is not a member of cluster ${clusterId}`, { epoch });
     }
@@ -99,7 +104,7 @@ export class Handshake {
 
   /**
    * @param feature one of `features`, or several: then the member must know all of them
-   * @param ifUnknown the answer for a member that has not said hello yet
+   * @param ifUnknown the result for a member that has not said hello yet
    */
   knowsFeature(member: string, feature: number, ifUnknown: boolean): boolean {
     const known = this.#features.get(member);
@@ -107,8 +112,8 @@ export class Handshake {
   }
 
   /**
-   * A member that cannot read the topology is not let in any more. So before the topology gains a part that only later versions read, each
-   * member that stays must have said that it reads this part.
+   * The handshake refuses members that cannot read the topology. So before the topology gains a part that only later
+   * releases read, every remaining member must have announced that it reads this part.
    * @throws RequestError MEMBERS_TOO_OLD
    */
   checkReaders(before: TopologyState, after: TopologyState): void {
@@ -122,7 +127,7 @@ export class Handshake {
     throw new RequestError('MEMBERS_TOO_OLD', `${why}: upgrade and start them first`);
   }
 
-  /** A folder from before the cluster was founded anew has the id of a member, but the data and epochs of another cluster. */
+  /** A folder from an earlier founding of the cluster has a member's id, but the data and epochs of another cluster. */
   #checkFounding(hello: Hello): void {
     const theirs = foundingIn(hello);
     if (this.founding === undefined || theirs === undefined || theirs === this.founding) return;
@@ -136,7 +141,7 @@ export function foundingIn({ features: known, authentication }: Hello): string |
   return (known & features.founding) !== 0 && authentication.length === 16 ? uuidFromBytes(authentication) : undefined;
 }
 
-/** The `features` that a member must have to read it. */
+/** Returns the `features` that a member needs to read this topology. */
 function featuresToRead(state: TopologyState): number {
   return (hasParts(state) ? features.elastic : 0) | ((state.elastic?.spread.length ?? 0) > 0 ? features.centres : 0);
 }

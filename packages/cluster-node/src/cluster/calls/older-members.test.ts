@@ -35,7 +35,7 @@ describe('members of earlier releases', () => {
     await cluster.close();
   });
 
-  it('are told entries of registers in the long form, and others as they are', () => {
+  it('get register entries in the long form, and other entries unchanged', () => {
     const version = { ms: 1, counter: 2, actor: '0f'.repeat(16) };
     const record = tombstoneRecord(version);
     const memory = { recent: [], forgotten: undefined };
@@ -56,7 +56,7 @@ describe('members of earlier releases', () => {
     }
   });
 
-  it('are not told that a request is background work', () => {
+  it('do not get the background flag of a request', () => {
     const plain = { type: 'replica-read', partition: 0, key: Uint8Array.of(1), want: 'value' } as const;
     const message = { ...plain, background: true };
     const older = { knowsFeature: (_: string, feature: number) => (feature & features.backgroundRequests) === 0 };
@@ -64,14 +64,14 @@ describe('members of earlier releases', () => {
     expect(downgradeFor('new', { knowsFeature: () => true }, message)).toBe(message);
   });
 
-  it('are told as much of a trace as they take', () => {
+  it('get only the part of a trace context that they understand', () => {
     const told = [features.traces | features.traceStates, features.traces, 0].map((known) =>
       traceFor('member', { knowsFeature: (_, feature) => (known & feature) === feature }, '00-1-2-01 a=b'),
     );
     expect(told).toEqual(['00-1-2-01 a=b', '00-1-2-01', undefined]);
   });
 
-  it('are told no sums, in any message that carries a register', () => {
+  it('get no sums in any message that carries a register', () => {
     const version = { ms: 1, counter: 2, actor: '0f'.repeat(16) };
     const ballot = { counter: 1, proposer: 'p' };
     const key = Uint8Array.of(1);

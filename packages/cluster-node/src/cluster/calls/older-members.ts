@@ -12,7 +12,7 @@ import {
 } from '@kv/wire';
 import type { Handshake } from './handshake.ts';
 
-/** The message as that member understands it: mostly the very same. */
+/** Returns the message in a form that the member understands. Usually this is the same object. */
 export function downgradeFor(member: string, handshake: Pick<Handshake, 'knowsFeature'>, message: Message): Message {
   if ('background' in message)
     return handshake.knowsFeature(member, features.backgroundRequests, false) ? message : inForeground(message);
@@ -27,7 +27,7 @@ function inForeground(message: Message & { readonly background?: boolean }): Mes
   return plain;
 }
 
-/** As much of a trace as that member takes; undefined if it takes none. */
+/** Returns the part of the trace context that the member understands, or `undefined`. */
 export function traceFor(
   member: string,
   handshake: Pick<Handshake, 'knowsFeature'>,
@@ -37,7 +37,10 @@ export function traceFor(
   return handshake.knowsFeature(member, features.traces, false) ? splitTrace(trace).traceparent : undefined;
 }
 
-/** Acceptors may differ in the sums that they remember: a lost sum changes no value, and no operation is made twice for it. */
+/**
+ * Acceptors may differ in the sums that they remember: a lost sum changes no value, and no operation is applied twice
+ * because of it.
+ */
 function stripSums(message: Message): Message {
   switch (message.type) {
     case 'accept': {

@@ -62,7 +62,7 @@ describe('PeerRequests', () => {
     return decodeFrame(sent.at(-1)!.frame).header.operationId;
   }
 
-  it('has one member hand a write on to another, and asks that one itself where the first is lost or late', () => {
+  it('relays a write through one member, and sends it directly if the relay is unreachable or late', () => {
     const [self, a, b] = [0, 1, 2].map((n) => `00000000-0000-4000-8000-00000000000${n}`) as [string, string, string];
     peers = make(self);
     const { key } = question;
@@ -101,7 +101,7 @@ describe('PeerRequests', () => {
     expect(ended.at(-1)).toBe(`${b} unreachable`);
   });
 
-  it('sends each member its own write where one of them cannot hand it on', () => {
+  it('sends each member its own write if one of them does not support relaying', () => {
     peers = make('self', (member) => member === 'a');
     const { key } = question;
     const write = { type: 'replica-write', partition: 1, key, meta: key, value: key } as const;
@@ -116,7 +116,7 @@ describe('PeerRequests', () => {
     ]);
   });
 
-  it('says epoch, keyspace, remaining time and clock in every frame', () => {
+  it('puts epoch, keyspace, remaining time and clock into every frame', () => {
     time.advance(400);
     const operationId = ask('a');
     expect(sent).toMatchObject([{ to: 'a', address: 'a:1' }]);
@@ -126,7 +126,7 @@ describe('PeerRequests', () => {
     });
   });
 
-  it('gives each answer to the one who asked, once, and only from the one who was asked', () => {
+  it('delivers each reply once, to its request, and only from the member that was asked', () => {
     const first = ask('a');
     const second = ask('b');
     expect(first).not.toBe(second);
@@ -137,7 +137,7 @@ describe('PeerRequests', () => {
     expect(peers.pending).toBe(1);
   });
 
-  it('tells a refusal, which did nothing, from an error after which anything is possible', () => {
+  it('distinguishes a refusal, which did nothing, from an error with an unknown outcome', () => {
     const refused = ask('a');
     const broken = ask('b');
     peers.receiveReply('a', refused, { type: 'error', code: 'NOT_READY', message: '' });
@@ -145,7 +145,7 @@ describe('PeerRequests', () => {
     expect(ended).toEqual(['a refused NOT_READY', 'b unreachable STORAGE_FAILED']);
   });
 
-  it('can be waited for: for the answer, or the error that says why there is none', async () => {
+  it('offers a promise of the reply, or of the reason why there is none', async () => {
     const asked = { keyspaceId: 3, message: question, deadline: 1000 };
     const [own, lost, refused] = ['self', 'a', 'b'].map((to) => peers.call({ ...asked, to }));
     peers.linkLost('a');
@@ -156,7 +156,7 @@ describe('PeerRequests', () => {
     expect(await refused).toMatchObject({ type: 'error', code: 'NOT_READY' });
   });
 
-  it('finds full who has more to be sent than may wait, and asks it about no key', () => {
+  it('sends no request about a key to a member whose send queue is full', () => {
     queued = 100;
     expect(peers.isFull('slow')).toBe(false);
     queued = 101;
@@ -168,13 +168,13 @@ describe('PeerRequests', () => {
     expect(sent).toHaveLength(1);
   });
 
-  it('believes no answer to another question, and none that it does not understand', () => {
+  it('rejects a reply of the wrong type, and a malformed one', () => {
     peers.receiveReply('a', ask('a'), { type: 'purge-reply', outcome: 'clear' });
     peers.receiveReply('a', ask('a'), { type: 'replica-read-reply', found: 'version', meta: Uint8Array.of(99) });
     expect(ended).toEqual(['a unreachable MALFORMED', 'a unreachable MALFORMED']);
   });
 
-  it('has this member answer itself within the call, without a frame', () => {
+  it('serves a request to this member synchronously, without a frame', () => {
     queued = 101;
     peers.ask({
       ...{ to: 'self', keyspaceId: 3, message: question, deadline: 1000 },
@@ -184,7 +184,7 @@ describe('PeerRequests', () => {
     expect([ended, sent.length, peers.pending]).toEqual([['absent'], 0, 0]);
   });
 
-  it('ends what was asked of a member whose link is lost, and what is past its deadline', () => {
+  it('fails requests whose link is lost or whose deadline has passed', () => {
     ask('a');
     ask('b');
     ask('b', 2000);

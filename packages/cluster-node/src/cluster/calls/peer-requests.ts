@@ -1,7 +1,6 @@
 /**
- * Asks members and finds their answers: numbers each request, remembers whom it was sent to, and ends it by an answer, a
- * refusal, a lost link or its deadline, whichever comes first. This member is asked like any other, but without frames: its
- * answer may come within the call.
+ * Sends requests to members and matches their replies. A request ends with a reply, a refusal, a lost link or its
+ * deadline, whichever comes first. Requests to this member itself use no frames, and may be answered synchronously.
  */
 import {
   type AnswerTo,
@@ -24,7 +23,7 @@ import type { InboundRequest, Reply } from './handler.ts';
 import type { Handshake } from './handshake.ts';
 import { downgradeFor, traceFor } from './older-members.ts';
 
-/** How a request ended when it was not answered: `refused` means that the member did nothing for it. */
+/** `refused` guarantees that the member did nothing. After `unreachable` it may have executed the request. */
 export type PeerFailure = 'refused' | 'unreachable';
 
 /** Exactly one of its two methods is called, or none if this member stops first. */
@@ -40,14 +39,14 @@ export interface PeerRequest<Asking extends Question = Question>
 interface OpenRequest {
   readonly operationId: number;
   readonly request: PeerRequest;
-  /** Of a request that does not go straight to whom it is for: who hands it on, and when that one got it. */
+  /** For a relayed request: the member that forwards it, and when it was sent there. */
   readonly relayed?: { readonly by: string; readonly at: number };
 }
 
-/** What the header of a frame says beside its stamp; what is left out is 0, and the epoch the current one. */
+/** The fields of the frame header, except the stamp. They default to 0, and the epoch to the current one. */
 type SendOptions = { readonly [Field in keyof Omit<FrameHeader, 'stamp'>]?: number | undefined } & {
   readonly traceparent?: string | undefined;
-  /** Whether the member is to answer; default: no. */
+  /** True if a reply is expected. Default false. */
   readonly isAsked?: boolean;
 };
 
@@ -72,16 +71,16 @@ export class PeerRequests {
 
   constructor(parts: PeerRequestsParts) {
     this.#parts = parts;
-    // Somewhere else in each life, so that a late answer to the life before finds nobody.
+    // Each incarnation starts at a random id, so that a late reply to the previous one matches no request.
     this.#open = new OpenRequests(Math.floor(parts.random.next() * highestOperationId));
   }
 
-  /** Requests that wait for an answer. */
+  /** The number of requests that wait for a reply. */
   get pending(): number {
     return this.#open.size;
   }
 
-  /** Whether so much waits to be sent to the member that it is asked about no further key: that counts as its refusal. */
+  /** True if the send queue to the member is full. Requests about keys then fail as refused. */
   isFull(to: string): boolean {
     const { self, transport, options } = this.#parts;
     return to !== self && transport.queuedBytes(to) > options.peerQueueBytes;
@@ -93,15 +92,18 @@ export class PeerRequests {
     const { to, message } = request;
     if (to === self) {
       const { keyspaceId, epoch, deadline, traceparent, isRepair = false } = request;
-      const asked = { from: undefined, keyspaceId, epoch, message, deadline, traceparent, isRepair };
-      return server.serve(asked, (answer) => end(request, answer));
+      const inbound = { from: undefined, keyspaceId, epoch, message, deadline, traceparent, isRepair };
+      return server.serve(inbound, (answer) => end(request, answer));
     }
     const reason = isVacant(to) ? 'NO_MEMBER' : 'key' in message && this.isFull(to) ? busy : undefined;
     if (reason !== undefined) return request.failed('refused', reason);
     this.#sendRequest(request, message);
   }
 
-  /** Sends several members this write by one message, which one of them hands on to the others. Each of them answers. */
+  /**
+   * Sends one write to several members in a single message, which one of them forwards to the others. Each of them
+   * replies.
+   */
   askViaRelay(requests: readonly PeerRequest[], write: ReplicaWrite): void {
     const { self, clock, handshake } = this.#parts;
     const first = requests.find(({ to }) => !this.isFull(to));
@@ -129,22 +131,23 @@ export class PeerRequests {
   }
 
   /**
-   * The answer, or the error that says why there is none. It never rejects; where this member stops first, it never settles.
-   * @param asked without a deadline it has as long as a request that does not say how long it may take
+   * Like {@link ask}, as a promise of the reply or of a refusal that says why there is none. It never rejects, and
+   * never settles if this member stops first.
+   * @param request its deadline defaults to `requestTimeoutMs` from now
    */
   call<Asking extends Question>(
-    asked: Omit<PeerRequest<Asking>, 'answered' | 'failed' | 'deadline'> & { readonly deadline?: number },
+    request: Omit<PeerRequest<Asking>, 'answered' | 'failed' | 'deadline'> & { readonly deadline?: number },
   ): Promise<AnswerTo<Asking> | Refusal> {
     const { clock, options } = this.#parts;
-    const { to, keyspaceId, epoch, message, traceparent, isRepair = false } = asked;
-    const { deadline = clock.monotonicMs() + options.requestTimeoutMs } = asked;
+    const { to, keyspaceId, epoch, message, traceparent, isRepair = false } = request;
+    const { deadline = clock.monotonicMs() + options.requestTimeoutMs } = request;
     return new Promise((answered) => {
       const failed = (_: PeerFailure, code: string): void => answered({ type: 'error', code, message: '' });
       this.ask<Asking>({ to, keyspaceId, epoch, message, deadline, traceparent, isRepair, answered, failed });
     });
   }
 
-  /** Sends a message that expects no answer, or is one. */
+  /** Sends a one-way message or a reply. */
   send(
     to: string,
     message: Message,
@@ -152,7 +155,7 @@ export class PeerRequests {
   ): void {
     const { transport, membership, handshake, clocks, topology, framePool } = this.#parts;
     const address = membership.addressOf(to);
-    // It is no member, and nobody has heard from it since this one started.
+    // The recipient is not a member, and has not been heard since this member started.
     if (address === '') return;
     const trace = traceparent && traceFor(to, handshake, traceparent);
     const planned = epoch ?? topology().epoch;
@@ -161,7 +164,7 @@ export class PeerRequests {
     transport.send(to, address, frame, isAsked);
   }
 
-  /** False when nobody waits for this answer from this member: late, duplicated or forged. */
+  /** Returns false if no request waits for this reply from this member: the reply is late, duplicated or forged. */
   receiveReply(from: string, operationId: number, answer: Message): boolean {
     const open = this.#open.get(operationId);
     if (open === undefined || open.request.to !== from) return false;
@@ -177,13 +180,13 @@ export class PeerRequests {
     this.#resendDirectly(({ by }) => by === member);
   }
 
-  /** Ends requests whose deadline has passed: nearly always, whoever asked has stopped waiting. */
+  /** Ends the requests whose deadline has passed. Their callers have nearly always stopped waiting already. */
   sweep(now: number): void {
     this.#end(({ request }) => request.deadline < now, deadlinePassed);
     this.#resendDirectly(({ at }) => now >= at + this.#parts.options.hintAfterMs);
   }
 
-  /** Whom the request may never have reached, for who was to hand it on is lost or late. */
+  /** Sends relayed requests again without the relay, which is unreachable or late and may never have forwarded them. */
   #resendDirectly(matches: (relayed: NonNullable<OpenRequest['relayed']>) => boolean): void {
     for (const open of this.#open.all()) {
       if (open.relayed === undefined || !matches(open.relayed)) continue;
@@ -199,7 +202,7 @@ export class PeerRequests {
   }
 }
 
-/** The member that was to hand the write on may have done so. So a refusal no longer means that nothing was done. */
+/** The relay may have forwarded the write. So a refusal of the second try no longer means that nothing was done. */
 function asRetry(request: PeerRequest): PeerRequest {
   const { to, message, keyspaceId, epoch, deadline, traceparent } = request;
   return {
@@ -214,7 +217,7 @@ function end(request: PeerRequest, answer: Message): void {
   else request.answered(answer as AnswerTo<Question>);
 }
 
-/** Codes by which a replica says that it did nothing; after any other it may have done something. */
+/** These codes guarantee that the replica did nothing. After any other code it may have executed the request. */
 const refusals: ReadonlySet<string> = new Set([
   'NOT_READY',
   busy,

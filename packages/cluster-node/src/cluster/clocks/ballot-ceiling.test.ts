@@ -10,7 +10,7 @@ const log = { info: () => undefined, warn: () => undefined, error: () => undefin
 const ballot = (counter: number): Ballot => ({ counter, proposer: 'p' });
 const counterIn = (bytes: Uint8Array): number => Number(Buffer.from(bytes).readBigUInt64BE());
 
-/** Over a storage whose writes end when the test says so. */
+/** A ceiling on a storage whose writes end when the test says so. */
 function ceilingOver(stored?: Uint8Array) {
   const writes: { readonly counter: number; readonly makesRoom: boolean; readonly ends: (error?: Error) => void }[] =
     [];
@@ -48,7 +48,7 @@ describe('the ceiling of ballots', () => {
     expect(sealedBallot(ceiling.seal).counter).toBeGreaterThan(11);
   });
 
-  it('uses what is held back on a full disk for deletions alone', async () => {
+  it('uses the reserve of a full disk only for deletions', async () => {
     const { cover, writes, ended } = ceilingOver();
     const full = new StorageError('DISK_FULL', 'no space');
     cover(10);
@@ -61,7 +61,7 @@ describe('the ceiling of ballots', () => {
     expect(ended).toEqual(['10 failed', '11 covered']);
   });
 
-  it('is not raised for a deletion either where nothing is held back any more', async () => {
+  it('is not raised even for a deletion if the reserve is used up', async () => {
     const { cover, writes, ended } = ceilingOver();
     const full = new StorageError('DISK_FULL', 'no space');
     cover(10, true);

@@ -1,6 +1,6 @@
 /**
- * A ballot that is at least as high as all that this member's acceptors were ever offered, also before a restart. If an acceptor's promise
- * is damaged on the disk, the acceptor can promise this ballot instead, and so promises no less than before.
+ * A durable upper bound of all ballots that this member's acceptors were ever offered. If an acceptor's promise is
+ * damaged on disk, the acceptor can promise this ballot instead, which is at least as high as the lost promise.
  */
 import { type Ballot, maxStampCounter, type Stamp } from '@kv/quorum';
 import { systemKey } from '@kv/wire';
@@ -12,7 +12,7 @@ import { DurableCeiling } from './durable-ceiling.ts';
 const reserve = 3000 * ballotsPerMs;
 
 export class BallotCeiling extends DurableCeiling {
-  /** The highest counter that this member was asked about; of its lives before only the ceiling is known. */
+  /** The highest counter that this member was offered. For earlier incarnations only the ceiling is known. */
   #offered: number = this.ceiling;
 
   constructor(parts: Uses<'engine' | 'failures'>) {
@@ -20,8 +20,8 @@ export class BallotCeiling extends DurableCeiling {
   }
 
   /**
-   * Calls back when the ballot is below what is remembered: at once nearly always.
-   * @param makesRoom it is for a deletion: on a full disk it may use what the storage engine holds back for these
+   * Calls `covered` when the durable ceiling is above the ballot, which is nearly always at once.
+   * @param makesRoom true for a deletion, which may use the storage engine's reserve on a full disk
    */
   cover({ counter }: Ballot, covered: () => void, failed: (failure: WriteFailure) => void, makesRoom = false): void {
     this.#offered = Math.max(this.#offered, counter);
@@ -30,12 +30,12 @@ export class BallotCeiling extends DurableCeiling {
     this.reserve(counter + reserve / 2, Math.min(counter + reserve, Number.MAX_SAFE_INTEGER));
   }
 
-  /** A seal up to which is a promise not below any that was ever made here. */
+  /** A seal that is at least as high as every promise that this member has ever made. */
   get seal(): Stamp {
     return sealAbove(this.written);
   }
 
-  /** As {@link seal}, and hardly above what was promised: proposers outbid it at once. */
+  /** Like {@link seal}, but only just above the promises, so that proposers outbid it at once. */
   get offered(): Stamp {
     return sealAbove(this.#offered);
   }

@@ -14,7 +14,7 @@ function source(wallMs: () => number, hlc = new HybridLogicalClock(), generation
 }
 
 describe('the ballots of a member', () => {
-  it('are above those before, in one millisecond too, and those of members that it heard of', () => {
+  it('exceed its earlier ones, even within a millisecond, and those of members whose stamps it has seen', () => {
     let now = 1_700_000_000_000;
     const ours = source(() => now);
     const ballots = Array.from({ length: 3000 }, () => ours.next().above());
@@ -34,14 +34,14 @@ describe('the ballots of a member', () => {
     ).toBeLessThan(0);
   });
 
-  it('have a proposer that was never used, in this life or another, and that fits the wire', () => {
+  it('have a proposer name that no incarnation has used, and that fits the wire format', () => {
     const incarnations = [1, 2, Number.MAX_SAFE_INTEGER].map((generation) => source(() => 0, undefined, generation));
     const names = incarnations.flatMap((life) => [life.next().proposer, life.next().proposer]);
     expect(new Set(names).size).toBe(names.length);
     expect(Math.max(...names.map((name) => name.length))).toBeLessThanOrEqual(maxProposerBytes);
   });
 
-  it('are plausible to whoever heard of the proposer, also when clocks are off, but never so high that none is above', () => {
+  it('are plausible to members that have seen its stamps, even with clock skew, and can always be outbid', () => {
     const heard = { ms: 1_700_000_000_000, counter: 0 };
     expect(
       isPlausibleBallot(

@@ -1,21 +1,24 @@
 /**
- * Where a proposer's ballots for a key come from: the clock, so that it is likely to be above every ballot that was
- * used for the key before, without asking. Safety does not rest on it: whoever is outbid bids more.
+ * Derives a proposer's ballots from the clock, so that a new ballot is probably above all earlier ones for the key,
+ * without a round trip. Safety does not depend on this: a proposer that is outbid tries a higher ballot.
  */
 import type { Ballot, Stamp } from '@kv/quorum';
 import type { Uses } from '../../base/basics.ts';
 
-/** Ballots of one millisecond; 2^53 of them last until the year 2248. */
+/** At this rate, counters stay below 2^53 until the year 2248. */
 export const ballotsPerMs = 1024;
 const maxCounter = Number.MAX_SAFE_INTEGER;
-/** How far ahead of all clocks that it heard of a member takes ballots: about 100 days. None could be above much higher ones. */
+/**
+ * A member accepts ballots up to about 100 days ahead of the latest stamp that it has seen. Much higher ones could
+ * never be outbid.
+ */
 const maxAhead = 2 ** 43;
 
 type BallotSourceParts = Uses<'corrected' | 'hlc' | 'identity'>;
 
 export class BallotSource {
   readonly #parts: BallotSourceParts;
-  /** This member, and which of its lives this is: raised durably at every start. */
+  /** The member's id and its generation, which every start raises durably. */
   readonly #prefix: string;
   #counter = 0;
   #proposers = 0;
@@ -29,8 +32,8 @@ export class BallotSource {
   }
 
   /**
-   * For one operation: a name that nobody ever proposes under again, of at most 60 characters, since `ballotAfter` adds four; and what
-   * to begin each attempt above.
+   * Returns the proposer name for one operation, and a function that gives the ballot that each attempt must exceed.
+   * The name is never used again. It has at most 60 characters, because `ballotAfter` adds four.
    */
   next(): { readonly proposer: string; readonly above: () => Ballot } {
     const { corrected, hlc } = this.#parts;
@@ -44,7 +47,7 @@ export class BallotSource {
   }
 }
 
-/** False for a ballot so high that it would lock out all others, by a defect of its proposer. */
+/** False for a ballot so high that it would lock out all other proposers. Only a faulty proposer sends one. */
 export function isPlausibleBallot({ counter }: Ballot, latest: Stamp): boolean {
   return counter <= Math.min(latest.ms * ballotsPerMs + maxAhead, maxCounter - ballotsPerMs);
 }

@@ -1,6 +1,7 @@
 /**
- * The latest time that was certain: most members' clocks had reached it, in this life of the member or an earlier one. It runs on
- * from there by the monotonic clock, so that whatever becomes of the wall clocks, a deadline that has passed stays passed.
+ * The certain time is a lower bound of the real time: a majority of the members' clocks has reached it, in this
+ * incarnation or an earlier one. It advances with the monotonic clock, so a deadline that has passed stays passed even
+ * if all wall clocks are set back.
  */
 import type { BatchOperation, StorageClock } from '@kv/lsm-storage/core';
 import { systemKey } from '@kv/wire';
@@ -10,16 +11,16 @@ import type { ClusterNodePorts } from '../../base/ports.ts';
 import { decodeWholeNumber, encodeWholeNumber } from '../../base/whole-number.ts';
 
 const certainKey = systemKey('certain-time');
-/** Less often: a power cut followed by a start with all clocks set back brings back what expired meanwhile. */
+/** After a power cut and a start with all clocks set back, values that expired since the last write come back. */
 const writeEveryMs = 1000;
-/** By how much it runs slower than clocks do, so that those that were set back a little catch up with it. */
+/** The certain time runs slower by this share, so that clocks that were set back a little catch up with it. */
 const slowness = 0.001;
 
 type CertainTimeParts = Uses<'clock' | 'engine' | 'failures'>;
 
 export class CertainTime {
   readonly #parts: CertainTimeParts;
-  /** Milliseconds since 1970, certain at that monotonic time. */
+  /** The time `ms`, since 1970, was certain at the monotonic time `at`. */
   #known: { readonly ms: number; readonly at: number };
   #written: { readonly ms: number; readonly at: number };
 
@@ -30,25 +31,25 @@ export class CertainTime {
     this.#written = this.#known;
   }
 
-  /** Milliseconds since 1970 that it is at least; 0 while nothing is known. */
+  /** In milliseconds since 1970; 0 while nothing is known. */
   nowMs(): number {
     const { ms, at } = this.#known;
     return ms === 0 ? 0 : ms + (this.#parts.clock.monotonicMs() - at) * (1 - slowness);
   }
 
-  /** Most clocks have reached this time. */
+  /** Call it with a time that a majority of the clocks has reached. */
   advanceTo(ms: number): void {
     if (ms > this.nowMs()) this.#known = { ms, at: this.#parts.clock.monotonicMs() };
   }
 
-  /** Has a later life know it, soon. */
+  /** Stores the time for the next incarnation, at most once a second and not on a full disk. */
   persistIfDue(): void {
     const { failures, clock } = this.#parts;
     if (clock.monotonicMs() - this.#written.at < writeEveryMs || failures.freeSpace.fullForMs !== undefined) return;
     failures.trackWrite(this.persist());
   }
 
-  /** Has a later life know it as it is now. */
+  /** Stores the time for the next incarnation now. */
   async persist(): Promise<void> {
     const ms = Math.trunc(this.nowMs());
     if (ms <= this.#written.ms) return;
@@ -56,13 +57,13 @@ export class CertainTime {
     await this.#parts.engine.put(certainKey, encodeWholeNumber(ms));
   }
 
-  /** As it is, to be written anew: what is stored of it is about to go. */
+  /** See `Service.ownRecords`. */
   ownRecords(): BatchOperation[] {
     return [{ type: 'put', key: certainKey, value: encodeWholeNumber(Math.trunc(this.nowMs())) }];
   }
 }
 
-/** The storage engine's clock: it drops the bytes of what is expired by it, late rather than early. */
+/** The clock by which the storage engine drops the bytes of expired values. It errs on the late side. */
 export interface ExpiryClock extends StorageClock {
   /** The source of the time. While it is `undefined`, nothing expires: the member's own wall clock may be wrong. */
   certain: CertainTime | undefined;

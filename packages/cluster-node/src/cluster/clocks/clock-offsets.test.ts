@@ -12,7 +12,7 @@ function offsetsAmong(...members: string[]): ClockOffsets {
   return new ClockOffsets(time, () => members);
 }
 
-/** An answer that took so long to come, from a member whose clock is so far ahead of the time, just when it was half-way. */
+/** Adds a sample with this round trip and offset. The member read its clock half-way through. */
 function hear(offsets: ClockOffsets, member: string, aheadMs: number, roundTripMs = 0): void {
   const sentAt = time.monotonicMs();
   time.advance(roundTripMs / 2);
@@ -32,7 +32,7 @@ describe('an offset', () => {
     ]);
   });
 
-  it('holds the truth, wherever on its way the answer was late', () => {
+  it('contains the true offset, whichever direction was delayed', () => {
     const delays = fc.record({ out: fc.nat({ max: 3000 }), back: fc.nat({ max: 3000 }) });
     const samples = fc.array(fc.record({ delays, pauseMs: fc.nat({ max: 5000 }) }), { minLength: 1, maxLength: 10 });
     fc.assert(
@@ -53,7 +53,7 @@ describe('an offset', () => {
     );
   });
 
-  it('comes from the answer that took the shortest time, until time has made it as uncertain as a later one', () => {
+  it('comes from the fastest reply, until age has made it as uncertain as a later one', () => {
     const offsets = offsetsAmong('a');
     hear(offsets, 'a', 100, 2);
     hear(offsets, 'a', 100, 200);
@@ -64,14 +64,14 @@ describe('an offset', () => {
     expect(offsets.all()).toMatchObject([{ errorMs: 22, ageMs: 40 }]);
   });
 
-  it('follows a clock that was set, though the answer that tells so took long', () => {
+  it('follows a clock that was set, even if that reply was slow', () => {
     const offsets = offsetsAmong('a');
     hear(offsets, 'a', 0);
     hear(offsets, 'a', 60_000, 400);
     expect(offsets.all()).toMatchObject([{ offsetMs: about(60_000), errorMs: 202 }]);
   });
 
-  it('does not go back to an answer that was overtaken by one to a later question', () => {
+  it('ignores a reply that was overtaken by the reply to a later request', () => {
     const offsets = offsetsAmong('a');
     const [sentAt, wallMs] = [time.monotonicMs(), time.wallMs()];
     time.advance(1000);
@@ -88,7 +88,7 @@ describe('an offset', () => {
     expect(offsets.all()).toMatchObject([{ offsetMs: about(-59_900), errorMs: 1 }]);
   });
 
-  it('is forgotten when its member is none any more', () => {
+  it('is forgotten when its member is removed', () => {
     const others = ['a', 'b'];
     const offsets = new ClockOffsets(time, () => others);
     hear(offsets, 'a', 100);
@@ -98,7 +98,7 @@ describe('an offset', () => {
     expect(offsets.all()).toMatchObject([{ member: 'a' }]);
   });
 
-  it('is known less exactly with time, of a member that is not heard any more', () => {
+  it('becomes less exact with time if its member is silent', () => {
     const offsets = offsetsAmong('a');
     hear(offsets, 'a', 5000);
     time.advance(3_600_000);
@@ -116,7 +116,7 @@ describe('an offset', () => {
     expect(offsets.all()).toMatchObject([{ member: 'b' }]);
   });
 
-  it('stays if only the own clock jumped, and that of another member runs on', () => {
+  it('stays if only the local clock jumped, and the clock of another member did not', () => {
     const offsets = offsetsAmong('a', 'b');
     hear(offsets, 'b', 0);
     hear(offsets, 'a', 0);
@@ -129,7 +129,7 @@ describe('an offset', () => {
     expect(offsets.correctionMs).toBeCloseTo(-86_400_000 + 201, -1);
   });
 
-  it('is kept for longer where there are so many members that gossip takes longer to ask them all', () => {
+  it('is kept longer in a large cluster, where gossip takes longer to ask all members', () => {
     const others = Array.from({ length: 99 }, (_, index) => `member ${index}`);
     const offsets = offsetsAmong(...others);
     hear(offsets, 'member 0', 100);
@@ -140,7 +140,7 @@ describe('an offset', () => {
     expect(offsets.all()).toHaveLength(0);
   });
 
-  it('is not taken from who is no other member, or from an answer before the question', () => {
+  it('is not taken from an unknown member, or from a reply that precedes its request', () => {
     const offsets = offsetsAmong('a');
     const sample = { member: 'a', sentAt: 10, receivedAt: 20, wallMs: 0 };
     for (const wrong of [{ member: 'self' }, { member: 'x' }, { receivedAt: 9 }])
@@ -150,7 +150,7 @@ describe('an offset', () => {
 });
 
 describe('the corrected clock', () => {
-  it('is the own one while nobody was heard, or only one of two others', () => {
+  it('is the local clock without samples, or with a sample of only one of two others', () => {
     const offsets = offsetsAmong('a', 'b');
     expect(offsets.correctedMs()).toBe(time.wallMs());
     hear(offsets, 'a', -60_000);
@@ -171,7 +171,7 @@ describe('the corrected clock', () => {
     expect(offsets.cautiousMs()).toEqual(about(time.wallMs()));
   });
 
-  it('is that of the others as soon as both were heard', () => {
+  it('follows the others as soon as both were sampled', () => {
     const offsets = offsetsAmong('a', 'b');
     hear(offsets, 'a', -60_000);
     hear(offsets, 'b', -59_990);
@@ -186,7 +186,7 @@ describe('the corrected clock', () => {
     expect(offsets.correctionMs).toBe(0);
   });
 
-  it('stays right while the own one jumps, before anybody was heard again', () => {
+  it('stays right when the local clock jumps, without new samples', () => {
     const offsets = offsetsAmong('a', 'b');
     hear(offsets, 'a', 0, 10);
     hear(offsets, 'b', 0, 10);
@@ -197,7 +197,7 @@ describe('the corrected clock', () => {
     }
   });
 
-  it('is the own one where it is one of two middle ones: of two members, and in a tie of four', () => {
+  it('is the local clock if that is one of two middle ones: with two members, and in a tie of four', () => {
     const two = offsetsAmong('a');
     hear(two, 'a', -60_000);
     expect(two.correctionMs).toBe(0);
@@ -217,7 +217,7 @@ describe('the corrected clock', () => {
     expect(offsets.correctionMs).toBeLessThanOrEqual(58_000);
   });
 
-  it('stays right when the others stop, until the own one is set', () => {
+  it('stays right when the others stop, until the local clock is set', () => {
     const offsets = offsetsAmong('a', 'b');
     hear(offsets, 'a', 60_000);
     hear(offsets, 'b', 60_000);
@@ -228,7 +228,7 @@ describe('the corrected clock', () => {
     expect(offsets.correctionMs).toBe(0);
   });
 
-  /** The model: sort the clocks of all, those not heard being as the own one, and take the middle one nearest to it. */
+  /** The model: sort all clocks, counting unsampled ones as the local one, and take the middle one nearest to that. */
   it('is the median of all clocks, and never beyond any', () => {
     const others = fc.array(fc.option(fc.integer({ min: -5000, max: 5000 }), { nil: undefined }), { maxLength: 8 });
     fc.assert(
@@ -242,7 +242,7 @@ describe('the corrected clock', () => {
         const lower = sorted[Math.ceil(sorted.length / 2) - 1]!;
         const upper = sorted[Math.floor(sorted.length / 2)]!;
         const median = Math.min(Math.max(0, lower), upper);
-        // Of what the answers leave open, and what time made of it since.
+        // The tolerance covers the error of the samples, and their widening since.
         const slackMs = roundTripMs / 2 + 2;
         expect(Math.abs(offsets.correctionMs - median)).toBeLessThanOrEqual(slackMs + 1);
         expect(offsets.correctionMs * median).toBeGreaterThanOrEqual(0);
@@ -280,7 +280,7 @@ describe('the log', () => {
     ]);
   });
 
-  it('does not call it right because nobody is heard any more', () => {
+  it('does not call the clock right just because samples are missing', () => {
     hear(offsets, 'a', 0);
     hear(offsets, 'b', 0);
     tick(27_000);
@@ -293,7 +293,7 @@ describe('the log', () => {
 describe('the time that a majority has reached', () => {
   const reached = (offsets: ClockOffsets) => offsets.reachedMs() - time.wallMs();
 
-  it('is unknown while too few were heard, and then no wrong clock alone can say it', () => {
+  it('is unknown with too few samples, and one wrong clock cannot advance it', () => {
     const offsets = offsetsAmong('a', 'b');
     expect(reached(offsets)).toBe(Number.NEGATIVE_INFINITY);
     hear(offsets, 'a', 86_400_000);
@@ -302,11 +302,11 @@ describe('the time that a majority has reached', () => {
     expect(reached(offsets)).toBeCloseTo(0, -1);
   });
 
-  it('is that of a member alone in its cluster', () => {
+  it('is the local clock in a cluster of one', () => {
     expect(reached(offsetsAmong())).toBe(0);
   });
 
-  it('keeps the corrected clock from going back, and is told where the others are all behind it', () => {
+  it('keeps the corrected clock from going back, and is reported if all other clocks are behind it', () => {
     const certain = time.wallMs() + 60_000;
     const offsets = new ClockOffsets(time, () => ['a', 'b'], { nowMs: () => certain });
     expect([offsets.correctedMs(), offsets.toldMs()]).toEqual([certain, certain]);

@@ -1,58 +1,64 @@
 /**
- * How far the wall clocks of the other members are from this one's, and this one's wall clock corrected by them.
+ * Estimates the offsets of the other members' wall clocks, and corrects this member's wall clock by them.
  *
- * A sample says between which two times a member's clock was (Cristian 1989): it was read after the question had left and
- * before the answer came. Samples are held against the monotonic clock, so that one's own wall clock has no part in them:
- * when it is set, all offsets are right again at once.
+ * A sample bounds a member's clock (Cristian 1989): the clock was read after the request left and before the reply
+ * arrived. Samples refer to the local monotonic clock, so all offsets are right again at once when the local wall clock
+ * is set.
  *
- * The corrected clock is the median of all members' clocks, as far as it is certain: this member's own, moved no further than
- * to where no majority of the members is surely ahead of it, nor behind it. A member whose clock is not known counts as one
- * that agrees. So one wrong clock among three moves nobody but its own member, and that one once it heard both others; of the
- * two middle clocks of an even number the nearer to one's own is taken, so that a tie moves nobody who may be right; and who
- * heard too few goes by its own clock.
+ * The corrected clock is the median of all members' clocks, as far as that is certain. It is the local clock, moved
+ * just far enough that no majority of the members is surely ahead of it or surely behind it. A member without a sample
+ * counts as agreeing. So:
+ * - One wrong clock among three corrects only its own member, once that has samples of both others.
+ * - With an even number of clocks, the nearer of the two middle ones counts. A tie moves no clock that may be right.
+ * - A member with too few samples uses its own clock.
  *
- * The clock of a member that stopped runs on here, and is known less exactly with time.
+ * The sample of a stopped member is extrapolated, and its error grows with time.
  */
 import type { Clock, Log } from '../../base/ports.ts';
 import type { CertainTime } from './certain-time.ts';
 
 interface ClockSample {
   readonly member: string;
-  /** Monotonic milliseconds here when the question left, and when the answer came. */
+  /** The local monotonic times at which the request left and the reply arrived. */
   readonly sentAt: number;
   readonly receivedAt: number;
   /** The member's wall clock in between, in milliseconds since 1970, rounded down. */
   readonly wallMs: number;
 }
 
-/** What is known of one member's wall clock. */
+/** The estimate of one member's wall clock. */
 export interface ClockOffset {
   readonly member: string;
-  /** How far it is ahead of this member's; negative: behind. */
+  /** How far it is ahead of this member's clock; negative if it is behind. */
   readonly offsetMs: number;
-  /** The true offset is at most so much more or less, unless the member's clock was set since. */
+  /** The true offset differs by at most this much, unless the member's clock was set since. */
   readonly errorMs: number;
-  /** Since it was asked. */
+  /** The age of the sample. */
   readonly ageMs: number;
 }
 
-/** Between which two numbers a member's wall clock minus the monotonic clock here was. */
+/** The bounds of a member's wall clock minus the local monotonic clock. */
 interface Bounds {
   readonly low: number;
   readonly high: number;
-  /** Monotonic milliseconds when the member was asked. */
+  /** The monotonic time of the request. */
   readonly at: number;
-  /** Since when the two clocks have run evenly, as far as is known. */
+  /** The two clocks have kept in step since this monotonic time, as far as is known. */
   readonly steadySince: number;
 }
 
-/** For at least so long a sample counts in any case, though the member's clock may have been set. */
+/** A sample counts for at least this long, although the member's clock may have been set. */
 export const clockSampleKeptMs = 30_000;
-/** The same for each member of a large cluster: gossip asks almost all of them meanwhile (three a second, by chance). */
+/**
+ * In a large cluster a sample counts this long per member. By then gossip, with three random peers a second, has asked
+ * almost all.
+ */
 const keptMsPerMember = 2000;
-/** Time makes samples wider: how often that is looked at. */
+/** Samples widen with age, so the bounds are recomputed at this interval. */
 const recomputeEveryMs = 250;
-/** Of the time since, by which a sample grows wider: more than quartz drifts, or a daemon bends a clock (0.0005). */
+/**
+ * A sample widens by this share of its age. That is more than quartz drifts or an NTP daemon slews a clock (0.0005).
+ */
 const drift = 0.001;
 
 export class ClockOffsets {
@@ -60,16 +66,19 @@ export class ClockOffsets {
   readonly #certain: Pick<CertainTime, 'nowMs'>;
   readonly #others: () => readonly string[];
   readonly #samples = new Map<string, Bounds>();
-  /** The same of this member's own clock. */
+  /** The sample of this member's own wall clock. */
   #own: Bounds;
-  /** Between which two numbers the wall clock minus the monotonic clock here must be for no majority to be on one side of it. */
+  /**
+   * The limits of the corrected clock minus the monotonic clock. Outside them, a majority would be surely ahead or
+   * surely behind.
+   */
   #low = Number.NEGATIVE_INFINITY;
   #high = Number.POSITIVE_INFINITY;
-  /** As the low bound, of a majority that this member's own clock is one of. */
+  /** Like `#low`, for a majority that includes this member's own clock. */
   #lowWithOwn = Number.NEGATIVE_INFINITY;
   /** The high bound of the other member whose clock is the latest. */
   #latest = Number.POSITIVE_INFINITY;
-  /** Monotonic milliseconds from which on these bounds are to be found anew. */
+  /** The monotonic time at which these bounds must be recomputed. */
   #recomputeAt = Number.NEGATIVE_INFINITY;
 
   /**
@@ -83,7 +92,7 @@ export class ClockOffsets {
     this.#own = this.#sampleOwnClock();
   }
 
-  /** Takes in a sample; what cannot be one, or is of nobody known, changes nothing. */
+  /** Adds a sample. Impossible samples and samples of unknown members are ignored. */
   heard({ member, ...sample }: ClockSample): void {
     const { sentAt, receivedAt } = sample;
     if (receivedAt < sentAt || !this.#others().includes(member)) return;
@@ -94,29 +103,32 @@ export class ClockOffsets {
   }
 
   /**
-   * This member's wall clock, corrected: milliseconds since 1970. It may go backwards, as wall clocks do, but not behind what is
-   * certain.
+   * The corrected wall clock, in milliseconds since 1970. Like any wall clock it may go backwards, but never below the
+   * certain time.
    */
   correctedMs(): number {
     return Math.max(this.#median(), this.#certain.nowMs());
   }
 
   /**
-   * As {@link correctedMs}, but no later than the latest of the other clocks that are known: if this member's clock is ahead of all of
-   * them, and too few were heard to correct it, it may be wrong.
+   * Like {@link correctedMs}, but no later than the latest known clock of another member. If this member's clock is
+   * ahead of all of them, it may be wrong even though there are too few samples to correct it.
    */
   cautiousMs(): number {
     return Math.max(Math.min(this.#median(), this.#latest + this.#clock.monotonicMs()), this.#certain.nowMs());
   }
 
-  /** What to tell others who ask for this member's wall clock: where all that are known are behind what is certain, that instead. */
+  /**
+   * The wall clock to report to other members. If even the median is behind the certain time, it reports at least the
+   * certain time.
+   */
   toldMs(): number {
     const wallMs = this.#clock.wallMs();
     const certainMs = this.#certain.nowMs();
     return this.#median() < certainMs ? Math.max(wallMs, certainMs) : wallMs;
   }
 
-  /** What the corrected clock is ahead of this member's wall clock; negative: behind. */
+  /** How far the corrected clock is ahead of this member's wall clock; negative if it is behind. */
   get correctionMs(): number {
     return this.correctedMs() - this.#clock.wallMs();
   }
@@ -127,13 +139,13 @@ export class ClockOffsets {
     return Math.max(this.#low + now, Math.min(this.#lowWithOwn + now, this.#clock.wallMs()));
   }
 
-  /** Whether so many were heard that they would correct this member's clock if they agreed that it is wrong. */
+  /** True if there are enough samples to correct this member's clock, should they agree that it is wrong. */
   get isJudged(): boolean {
     this.#refreshedNow();
     return this.#high !== Number.POSITIVE_INFINITY;
   }
 
-  /** Of the members whose clocks are known. */
+  /** Returns the offsets of all members that have a sample. */
   all(): readonly ClockOffset[] {
     const now = this.#refreshedNow();
     const own = this.#clock.wallMs() - now;
@@ -149,14 +161,17 @@ export class ClockOffsets {
     return Math.min(Math.max(this.#clock.wallMs(), this.#low + now), this.#high + now);
   }
 
-  /** Monotonic milliseconds, at which the bounds hold: also in a process that stood still for long. */
+  /**
+   * Returns the monotonic time, and first recomputes the bounds if they are stale, for example after a long pause of
+   * the process.
+   */
   #refreshedNow(): number {
     const now = this.#clock.monotonicMs();
     if (now >= this.#recomputeAt) this.#recompute(now);
     return now;
   }
 
-  /** Two majorities share a member, whose sample is in order: so the low bound never exceeds the high one. */
+  /** Two majorities share a member, whose own low bound is below its high bound. So `#low` never exceeds `#high`. */
   #recompute(now: number): void {
     this.#dropStaleSamples(now);
     const samples = Array.from(this.#samples.values(), (sample) => widened(sample, now));
@@ -171,9 +186,9 @@ export class ClockOffsets {
   }
 
   /**
-   * An old sample rests on the monotonic clock alone. It holds while any clock that can be seen, this member's own or one that was
-   * heard lately, has run evenly with that since. Where all have jumped, it was the monotonic clock that stood still: as it does
-   * while a machine sleeps.
+   * An old sample relies on the monotonic clock alone. It stays valid while any observable wall clock, the local one or
+   * a recently sampled one, has kept in step with the monotonic clock since. If all of them have jumped, the monotonic
+   * clock must have stopped, as it does while a machine sleeps.
    */
   #dropStaleSamples(now: number): void {
     const others = new Set(this.#others());
@@ -195,8 +210,9 @@ export class ClockOffsets {
 }
 
 /**
- * Says in the log that this member's wall clock is off, once, and once that it is right again. To be called at every tick.
- * @param mostMs by how much the clock may be off without a word
+ * Returns a function to call at every tick. It logs once when this member's wall clock is off, and once when it is
+ * right again.
+ * @param maxMs the largest offset that is not logged
  */
 export function clockAlarm(offsets: ClockOffsets, log: Log, maxMs: number): () => void {
   let isOff = false;
@@ -207,19 +223,22 @@ export function clockAlarm(offsets: ClockOffsets, log: Log, maxMs: number): () =
       isOff = true;
       log.warn('clock-off', { aheadMs, mostMs: maxMs });
     } else if (isOff && offBy <= maxMs / 2 && offsets.isJudged) {
-      // Not at the limit itself, where it may linger, nor because nobody is heard any more.
+      // Half the limit keeps the log from flapping. A lack of samples does not make the clock right.
       isOff = false;
       log.info('clock-right', { aheadMs });
     }
   };
 }
 
-/** Both clocks may show whole milliseconds only, and so be as much behind what they are. */
+/** Either clock may be truncated to whole milliseconds, so both bounds get a margin of 1 ms. */
 function boundsOf({ sentAt, receivedAt, wallMs }: Omit<ClockSample, 'member'>): Bounds {
   return { low: wallMs - 1 - receivedAt, high: wallMs + 1 - sentAt, at: sentAt, steadySince: sentAt };
 }
 
-/** Of two samples that agree the narrower, of two that do not the one asked for later: the clock was set in between. */
+/**
+ * If two samples overlap, returns the narrower one. Otherwise the clock was set in between, and it returns the later
+ * one.
+ */
 function better(newer: Bounds, older: Bounds, now: number): Bounds {
   const [a, b] = [widened(newer, now), widened(older, now)];
   if (a.low > b.high || b.low > a.high) return newer.at >= older.at ? newer : older;

@@ -1,6 +1,6 @@
 /**
- * A number on this member's disk that is above all stamps, or all ballots, that the member has used, also before a restart. It is raised
- * ahead of need, so that requests hardly ever wait for the disk.
+ * A durable upper bound of all stamps, or all ballots, that this member has ever used. It is raised ahead of need, so
+ * that requests rarely wait for the disk.
  */
 import type { BatchOperation } from '@kv/lsm-storage/core';
 import type { Uses } from '../../base/basics.ts';
@@ -11,7 +11,7 @@ interface Waiting {
   readonly number: number;
   readonly covered: () => void;
   readonly failed: (failure: WriteFailure, error: unknown) => void;
-  /** Whether the number is for a deletion. On a full disk a deletion may use the room that the storage engine holds back. */
+  /** True for a deletion, which may use the storage engine's reserve on a full disk. */
   readonly makesRoom: boolean;
 }
 
@@ -36,19 +36,19 @@ export abstract class DurableCeiling {
     this.#key = key;
   }
 
-  /** Returns the write that stores the ceiling. The healer repeats it before it removes damaged data, which may include the ceiling. */
+  /** See `Service.ownRecords`. */
   ownRecords(): BatchOperation[] {
     return [{ type: 'put', key: this.#key, value: encodeWholeNumber(this.written) }];
   }
 
-  /** Raises the ceiling to `next`, unless it is above `least` already or will be by a write that is under way. */
+  /** Raises the ceiling to `next`, unless it is already above `min` or a write in progress will put it there. */
   protected reserve(min: number, next: number): void {
     if (min >= this.#next) this.#raise(next);
   }
 
   /**
-   * One write is for all requests that wait when it begins. On a slow disk a higher write may begin before this one ends. The storage
-   * engine keeps their order, and if a full disk refuses this write, it refuses the higher one too.
+   * One write serves all requests that wait when it begins. On a slow disk a higher write may begin before this one
+   * ends. The storage engine keeps their order, and if a full disk refuses this write, it refuses the higher one too.
    */
   #raise(to: number, makesRoom = false): void {
     const { engine, failures } = this.#parts;

@@ -1,4 +1,4 @@
-/** The clocks of members that gossip: what is held against the corrected one, and what a next life knows of stamps. */
+/** The clocks of members that gossip: the uses of the corrected clock, and the stamps that survive a restart. */
 import { setImmediate } from 'node:timers/promises';
 import { compareVersions, HybridLogicalClock, type Version } from '@kv/quorum';
 import { decodeFrame, encodeFrame } from '@kv/wire';
@@ -28,11 +28,11 @@ const correctionAt = ({ node }: TestMember): number => node!.status().clockCorre
 const clockEvents = ({ logged }: TestMember): string[] => logged.filter((event) => event.startsWith('clock-'));
 const stampedNow = (aheadMs = 0): Version => ({ ms: cluster.time.wallMs() + aheadMs, counter: 0, actor });
 
-/** A client as the SDK is one: stamps its writes from a clock that hears of the members'. */
+/** Like the SDK, this client stamps its writes from a clock that merges the members' stamps. */
 class Client {
   readonly #clock = new HybridLogicalClock();
 
-  /** By any answer of a member. */
+  /** Merges the stamp of a member's reply. */
   async hear(member: TestMember): Promise<void> {
     const header = { operationId: 1, epoch: 1, keyspaceId: 0, deadlineMs: 1000, stamp: this.#clock.latest };
     const replies: Uint8Array[] = [];
@@ -68,7 +68,7 @@ describe('members that gossip', () => {
     expect([correctionAt(a), correctionAt(b), correctionAt(c)]).toEqual([0, 0, about(-minute)]);
   });
 
-  it('go by their own clocks while they hear too few', async () => {
+  it('use their own clocks while they have too few samples', async () => {
     for (const other of [a, b]) cluster.cut(other, c);
     await cluster.kill(c);
     c.clockAheadMs = minute;
@@ -80,7 +80,7 @@ describe('members that gossip', () => {
     expect(correctionAt(c)).toBeCloseTo(-minute, -1);
   });
 
-  it('notice at once that their own clock was set, and soon that that of another was', async () => {
+  it('notice at once that their own clock was set, and soon that another was', async () => {
     c.clockAheadMs = -minute;
     expect(correctionAt(c)).toBeCloseTo(minute, -1);
     await cluster.elapse(3000);
@@ -89,7 +89,7 @@ describe('members that gossip', () => {
     expect([correctionAt(a), correctionAt(b)]).toEqual([0, 0]);
   });
 
-  it('say once in the log that their own is off, and once that it is right again', async () => {
+  it('log once that their own clock is off, and once that it is right again', async () => {
     c.clockAheadMs = minute;
     await cluster.elapse(10_000);
     c.clockAheadMs = 0;
@@ -100,7 +100,7 @@ describe('members that gossip', () => {
 });
 
 describe('through a member whose clock is off', () => {
-  it('stamps of clients are held against the right time', async () => {
+  it('stamps of clients are checked against the corrected time', async () => {
     c.clockAheadMs = -minute;
     expect((await cluster.put(c, 'key', 'value', { version: stampedNow() })).outcome).toBe('applied');
     c.clockAheadMs = 2 * minute;
@@ -108,7 +108,7 @@ describe('through a member whose clock is off', () => {
     await expect(cluster.put(c, 'key', 'value', { version })).rejects.toMatchObject({ code: 'STAMP_TOO_FAR_AHEAD' });
   });
 
-  it('a value lives as long when another member stopped long ago', async () => {
+  it('a value has the right lifetime even if another member stopped long ago', async () => {
     c.clockAheadMs = minute;
     await cluster.elapse(1000);
     await cluster.kill(b);
@@ -121,7 +121,7 @@ describe('through a member whose clock is off', () => {
     expect((await cluster.get(c, 'key')).outcome).toBe('absent');
   });
 
-  it.each([minute, -minute])('a value lives as long as through any other (%i ms)', async (aheadMs) => {
+  it.each([minute, -minute])('a value has the same lifetime as through any other member (%i ms)', async (aheadMs) => {
     await cluster.put(a, 'key', 'value', { ttlMs: 10_000, w: 3 });
     c.clockAheadMs = aheadMs;
     expect((await cluster.get(c, 'key')).outcome).toBe('found');
@@ -130,7 +130,7 @@ describe('through a member whose clock is off', () => {
   });
 });
 
-it('hints are kept as long as ever by a member whose clock was set a day ahead', async () => {
+it('hints are kept for the usual time by a member whose clock was set a day ahead', async () => {
   await cluster.close();
   await start(4);
   const { owners, others } = cluster.placesOf('key');
@@ -179,7 +179,7 @@ describe('after all members were killed, one of which had run 27 seconds ahead',
   });
 });
 
-it('all clocks set back while everybody was down: who had written is not refused, and what is stamped is newer', async () => {
+it('if all clocks were set back meanwhile, earlier writers are not refused, and new stamps are newer', async () => {
   const client = new Client();
   const before = await cluster.put(a, 'key', 'old', { version: client.stamp(), w: 3 });
   await cluster.elapse(500);
@@ -189,7 +189,7 @@ it('all clocks set back while everybody was down: who had written is not refused
   expect(compareVersions((await cluster.put(c, 'key', 'newer')).version, before.version)).toBeGreaterThan(0);
 });
 
-it('nothing is written down for the clocks, right or wrong, but once a second while something stored may expire', async () => {
+it('the clocks cause no disk writes, except once a second while stored data may expire', async () => {
   const groups = () => cluster.members.map(({ node }) => node!.status().storage.groups);
   await cluster.elapse(5000);
   const before = groups();
@@ -205,7 +205,7 @@ it('nothing is written down for the clocks, right or wrong, but once a second wh
   }
 });
 
-it('starting again and again does not push the clock ahead', async () => {
+it('repeated starts do not push the clock ahead', async () => {
   for (let starts = 0; starts < 10; starts += 1) {
     await cluster.put(a, 'key', 'value');
     await restartAll();
@@ -254,7 +254,7 @@ describe('when all clocks are set back', () => {
   });
 });
 
-it('a member that starts with its clock a day ahead pushes nobody else ahead', async () => {
+it('a member that starts with its clock a day ahead pushes no other member ahead', async () => {
   await cluster.kill(b);
   b.clockAheadMs = 86_400_000;
   await cluster.restart(b);

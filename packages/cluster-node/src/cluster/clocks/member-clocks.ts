@@ -1,7 +1,9 @@
 /**
- * The clocks of a member. Its wall clock, corrected by the other members', is what it stamps by, through a hybrid logical clock
- * that hears of everybody's, and what stamps from outside, the deadlines of values and the ages of hints are held against.
- * Deletions are forgotten by the certain time.
+ * Combines the clocks of a member:
+ * - The corrected clock is its wall clock, corrected by the other members'. It decides whether a client's stamp is too
+ *   far ahead, whether a value has expired, and how old a hint is.
+ * - The hybrid logical clock issues stamps. It follows the corrected clock and the stamps of all other members.
+ * - The certain time decides when tombstones may be purged.
  */
 import type { Stamp } from '@kv/quorum';
 import { answerHeader, type FrameHeader } from '@kv/wire';
@@ -25,7 +27,7 @@ export class MemberClocks {
   readonly stamps: StampSource;
   readonly offsets: ClockOffsets;
   readonly certain: CertainTime;
-  /** With a wall clock that is corrected by the other members'. */
+  /** Its `wallMs` is corrected by the other members' clocks. */
   readonly corrected: Clock;
   readonly #parts: MemberClocksParts;
   readonly #alarm: () => void;
@@ -44,14 +46,15 @@ export class MemberClocks {
   tick(): void {
     const { deletions, hlc, options, topology } = this.#parts;
     this.#alarm();
-    // Clients that heard of a stamp this far ahead are let in only by those who heard of it too, and so must the next life.
+    // A member accepts a client's stamp this far ahead only if it has seen such a stamp itself. So the next incarnation
+    // must know it too.
     if (hlc.latest.ms > this.offsets.correctedMs() + options.maxAheadMs) this.stamps.remember(hlc.latest);
     this.certain.advanceTo(this.offsets.reachedMs());
-    // Where nothing is stored that time changes, nothing is written down for it.
+    // The certain time is stored only while some stored data depends on it.
     if (deletions.hasAny || topology().state.keyspaces.some(ownersOnly)) this.certain.persistIfDue();
   }
 
-  /** Has the next life begin where this one ends. Nothing is stamped any more. */
+  /** Stops issuing stamps, and stores the clocks so that the next incarnation continues from here. */
   async close(): Promise<void> {
     this.certain.advanceTo(this.offsets.reachedMs());
     await this.stamps.close();
@@ -59,8 +62,8 @@ export class MemberClocks {
   }
 
   /**
-   * Milliseconds since 1970 that it surely is, whatever this member's own clock says: what deadlines are held against where a value
-   * that has expired is deleted for everybody.
+   * A lower bound of the real time, in milliseconds since 1970, even if this member's clock is wrong. Use it where an
+   * expired value is deleted for all members.
    */
   certainMs(): number {
     this.certain.advanceTo(this.offsets.reachedMs());
@@ -68,16 +71,16 @@ export class MemberClocks {
   }
 
   /**
-   * The time to tell other members: they order what they stamp behind it, so that it is not ahead of what is certain, but for
-   * stamps that there are.
+   * The stamp for frames to other members, which order their own stamps after it. It uses the certain time and not the
+   * wall clock, so only stamps that were really issued can push other members' clocks ahead.
    */
   outgoingStamp(): Stamp {
     return this.#parts.hlc.read(this.certain.nowMs());
   }
 
   /**
-   * What an answer to a client says of the time: clients stamp their writes and count times to live by it.
-   * @param ready whether this member serves: before that it may not have heard yet that its clock is wrong
+   * The time fields of a reply to a client. Clients use them to stamp writes and to compute deadlines.
+   * @param ready true if this member serves. Before that it may not know yet that its clock is wrong
    */
   headerForClients(ready: boolean): Pick<FrameHeader, 'stamp' | 'deadlineMs'> {
     if (!ready) return answerHeader(this.outgoingStamp(), undefined);
@@ -86,7 +89,7 @@ export class MemberClocks {
   }
 
   /**
-   * Takes in a stamp that comes from outside the cluster.
+   * Checks a stamp from outside the cluster, and merges it into the clock.
    * @throws QuorumError STAMP_TOO_FAR_AHEAD
    */
   admit(stamp: Stamp): void {

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { RoundTimer } from './round-timer.ts';
 
-describe('the pace of rounds', () => {
-  it('follows how long they take, within bounds', () => {
+describe('RoundTimer', () => {
+  it('follows the duration of rounds, within bounds', () => {
     const pace = new RoundTimer();
     for (let round = 0; round < 40; round += 1) pace.record(60);
     expect(pace.roundMs).toBeCloseTo(60, 1);

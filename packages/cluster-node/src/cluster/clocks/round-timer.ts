@@ -1,8 +1,10 @@
-/** How long a round takes lately, from the requests to the answers: by it proposers pause that were outbid. */
+/**
+ * Keeps a moving average of the duration of a consensus round. Proposers that were outbid back off in proportion to it.
+ */
 const firstGuessMs = 4;
 const minMs = 1;
 const maxMs = 250;
-/** Of the last round, in the average. */
+/** The weight of the latest round in the average. */
 const weight = 0.2;
 
 export class RoundTimer {

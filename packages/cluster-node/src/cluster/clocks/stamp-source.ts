@@ -1,7 +1,7 @@
 /**
- * Issues versions from the hybrid logical clock, and keeps on disk a ceiling that no issued stamp has reached: after a
- * crash the clock starts from there, so that a clock set back never issues the same stamp twice. The ceiling also rises
- * above stamps of others that are to be remembered, but nothing waits for that.
+ * Issues versions from the hybrid logical clock, and keeps a durable ceiling above all issued stamps. After a crash the
+ * clock starts at the ceiling, so no stamp is issued twice even if the wall clock was set back. The ceiling also rises
+ * above foreign stamps that must be remembered, but nothing waits for that.
  */
 import type { StorageEngine } from '@kv/lsm-storage/core';
 import { compareStamps, maxStampMs, type Stamp, type Version } from '@kv/quorum';
@@ -22,7 +22,7 @@ export class StampSource extends DurableCeiling {
   readonly #parts: StampSourceParts;
   /** 32 hexadecimal digits, unique to this member. */
   readonly #actor: string;
-  /** Where this life's clock began. */
+  /** The stamp at which this incarnation's clock began. */
   readonly #floor: Stamp;
   #closed = false;
 
@@ -34,9 +34,9 @@ export class StampSource extends DurableCeiling {
   }
 
   /**
-   * Calls back with a new version: at once while the ceiling is high enough, else when it has been raised. `refused` with
-   * `DISK_FULL` instead when there is no room to raise it; a later call tries again.
-   * @param makesRoom the version is for a deletion: on a full disk it may use what the storage engine holds back for these
+   * Calls `done` with a new version: at once if the ceiling is high enough, otherwise after it has been raised. If the
+   * disk has no space for that, it calls `refused` with `DISK_FULL`, and a later call tries again.
+   * @param makesRoom true for a deletion, which may use the storage engine's reserve on a full disk
    */
   issue(done: (version: Version) => void, refused: (error: RequestError) => void, makesRoom = false): void {
     if (this.#closed) return;
@@ -57,15 +57,16 @@ export class StampSource extends DurableCeiling {
   }
 
   /**
-   * Has the next life of this member know a stamp that it did not issue: soon, and usually already, for the ceiling is ahead.
-   * What the last life left is known anyway; to reserve above that again would push the clock ahead with every start.
+   * Makes sure that the next incarnation's clock starts above a foreign stamp. It does not wait; usually the ceiling is
+   * high enough already. Stamps up to the floor are skipped, because reserving above them again would push the clock
+   * ahead at every start.
    */
   remember(stamp: Stamp): void {
     if (compareStamps(stamp, this.#floor) <= 0 || this.#parts.failures.freeSpace.fullForMs !== undefined) return;
     this.#reserveAbove(stamp.ms);
   }
 
-  /** Issues nothing any more, so that the next life begins right behind the last stamp, not where one might have been issued. */
+  /** Stops issuing stamps, and lowers the ceiling so that the next incarnation starts right after the last stamp. */
   async close(): Promise<void> {
     this.#closed = true;
     // On a full disk a deletion that waits would raise the ceiling again, after the lower ceiling that is written below.
@@ -75,8 +76,8 @@ export class StampSource extends DurableCeiling {
   }
 
   /**
-   * Stamps rise as the clock does, or by a millisecond now and then. So the ceiling is kept ahead of the clock, and only a
-   * little ahead of a stamp that is beyond it.
+   * Stamps follow the clock. If they are ahead of it, they rise by only a millisecond now and then. So the ceiling
+   * stays well ahead of the clock, but only a little ahead of such a stamp.
    */
   #reserveAbove(ms: number): void {
     if (this.#closed) return;
@@ -86,7 +87,7 @@ export class StampSource extends DurableCeiling {
   }
 }
 
-/** The floor for this life's clock: above every stamp that earlier lives issued. */
+/** Returns the floor for this incarnation's clock, which is above every stamp that earlier incarnations issued. */
 export function readCeiling(engine: StorageEngine): Stamp {
   const stored = engine.getSync(ceilingKey);
   if (stored === undefined) return { ms: 0, counter: 0 };

@@ -1,4 +1,4 @@
-/** Drives an operation on a register: carries its requests to the voters, and time to it. */
+/** Runs one operation on a CASPaxos register: it sends the requests to the voters and sets the timers. */
 import type { AcceptorReply, RegisterEffect, RegisterOperation, RegisterRequest, RegisterResult } from '@kv/quorum';
 import type { Timer, Timers } from '../../base/ports.ts';
 
@@ -12,7 +12,7 @@ interface RegisterDriverParts<Value, Result> {
   done(result: RegisterResult<Value, Result>): void;
 }
 
-/** Returns what to call when the deadline has passed. */
+/** Starts the operation. Returns the function to call when its deadline has passed. */
 export function driveRegister<Value, Result>(parts: RegisterDriverParts<Value, Result>): () => void {
   const { operation, timers } = parts;
   let pause: Timer | undefined;

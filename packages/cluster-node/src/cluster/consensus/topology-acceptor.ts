@@ -1,9 +1,10 @@
 /**
- * This member as a voter: the acceptor of the CASPaxos register that has the topology. It answers when its new state is durable.
+ * This member's role as a voter: the acceptor of the CASPaxos register that holds the topology. It replies only when
+ * its new state is durable.
  *
- * A change that a majority of the voters accepted is decided, even if the member that proposed it failed before it told any other. If a
- * voter has accepted a later epoch than its own, and no member tells it about this epoch for a while, it has the voters settle the change:
- * by an operation on the register that changes nothing.
+ * A change that a majority of the voters has accepted is decided, even if its proposer fails before announcing it. So
+ * if a voter has accepted a later epoch than its current one and gets no announcement for a while, it settles the
+ * change itself, with a register operation that changes nothing.
  */
 import type { BatchOperation } from '@kv/lsm-storage/core';
 import { accept, type AcceptorState, emptyAcceptor, prepare } from '@kv/quorum';
@@ -26,28 +27,31 @@ export interface TopologyAcceptorParts extends Uses<'clock' | 'engine' | 'random
 }
 
 const acceptorKey = systemKey('topology-acceptor');
-/** By this time the member that proposed a change has usually told all others of it. */
+/** By this time the proposer has usually announced its change. */
 const settleAfterMs = 1000;
-/** How long the voters may take: several rounds, also where answers are slow. */
+/** The timeout for settling an epoch. It allows several rounds, even with slow replies. */
 const minTimeoutMs = 4000;
 const maxTimeoutMs = 16_000;
 
 export class TopologyAcceptor {
   readonly #parts: TopologyAcceptorParts;
-  /** By the last write that was begun. */
+  /** The state of the latest write, which may not be durable yet. */
   #state: AcceptorState<TopologyState>;
-  /** The accepted epoch of which no member has told this voter. 0 after an attempt to settle it, so that the wait begins again. */
+  /**
+   * The accepted epoch that was not announced to this voter. It is 0 after an attempt to settle it, so that the wait
+   * begins again.
+   */
   #unsettled = 0;
   /** When to settle this epoch, in monotonic milliseconds. */
   #settleAt = 0;
   #isSettling = false;
   /**
-   * Doubles after each attempt. Voters that try at the same time outbid each other, and they accepted the epoch at the same time. So each
-   * of them waits for a random part of this time, and most find the epoch settled by then.
+   * Doubles after each attempt. The voters accepted the epoch at the same time, and would outbid each other if they all
+   * tried at once. So each waits for a random part of this time, and most find the epoch settled by then.
    */
   #timeoutMs = minTimeoutMs;
 
-  /** Reads what is stored. To be made before the first write. */
+  /** Loads the stored state. Construct it before the first write. */
   constructor(parts: TopologyAcceptorParts) {
     this.#parts = parts;
     this.#state = stateIn(parts.engine.getSync(acceptorKey));
@@ -75,15 +79,15 @@ export class TopologyAcceptor {
     this.#unsettled = 0;
   };
 
-  /** As it is, to be written anew: what is stored of it is about to go. */
+  /** See `Service.ownRecords`. */
   ownRecords(): BatchOperation[] {
     if (this.#state === emptyAcceptor) return [];
     return [{ type: 'put', key: acceptorKey, value: encodeTopologyAcceptor(this.#state) }];
   }
 
   /**
-   * Calls back once the acceptor's state is durable, or with the error that kept it from being so. Keyspaces must be droppable on a
-   * full disk, so that there is room again.
+   * Calls `done` when the acceptor's state is durable, or `failed`. The write may use the reserve of a full disk, so
+   * that an operator can still drop a keyspace to free space.
    */
   serve(
     request: TopologyPrepare | TopologyAccept,
@@ -93,7 +97,7 @@ export class TopologyAcceptor {
     const { ballot } = request;
     const step = 'topology' in request ? accept(this.#state, ballot, request.topology) : prepare(this.#state, ballot);
     this.#state = step.state;
-    // Also if it has not changed: the write that was to store it may have been refused.
+    // Write even an unchanged state, because the previous write may have been refused.
     const stored = this.#parts.engine.put(acceptorKey, encodeTopologyAcceptor(step.state), { makesRoom: true });
     stored.then(() => done({ type: 'topology-reply', reply: step.reply }), failed);
   }

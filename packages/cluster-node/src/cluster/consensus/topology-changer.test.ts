@@ -46,7 +46,7 @@ function changer(time: VirtualTime, known: TopologyState = first): TopologyChang
   return new TopologyChanger({ store, peers, ...rest } as unknown as TopologyChangerParts);
 }
 
-it('a change is built on what is known, also where the voters have accepted less', () => {
+it('a change builds on the known epoch, even if the voters have accepted only an older one', () => {
   const time = new VirtualTime();
   const results: TopologyChangeResult[] = [];
   const next = (current: TopologyState): TopologyState => ({ ...current, epoch: current.epoch + 1 });
@@ -55,7 +55,7 @@ it('a change is built on what is known, also where the voters have accepted less
   expect(results).toMatchObject([{ outcome: 'changed', topology: { epoch: 8 } }]);
 });
 
-it('a change whose own try may be what it was forgotten behind is unknown, not refused', async () => {
+it('a change whose own proposal may have been decided and forgotten is unknown, not refused', async () => {
   for (const code of ['OPERATION_FORGOTTEN', 'KEYSPACE_EXISTS'] as const) {
     const time = new VirtualTime();
     const results: TopologyChangeResult[] = [];

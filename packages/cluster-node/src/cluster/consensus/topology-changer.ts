@@ -1,6 +1,7 @@
 /**
- * Has the members agree on the next epoch: runs operations on the topology register until one of them has made the change, and tells every
- * member the result. The voters decide. Only if most of them are lost for good, all members that are left decide.
+ * Changes the topology by consensus: runs operations on the topology register until one of them has made the change,
+ * and then broadcasts the result. Normally the voters decide. If a majority of them is permanently lost, all surviving
+ * members decide.
  */
 import { type Change, RegisterOperation, type RegisterRequest, type RegisterResult, Voters } from '@kv/quorum';
 import type { TopologyAccept, TopologyAdopted, TopologyMember, TopologyPrepare, TopologyState } from '@kv/wire';
@@ -25,26 +26,31 @@ export interface TopologyChangerParts extends Uses<'clock' | 'identity' | 'rando
 }
 
 /**
- * - `changed`: decided. `behind` names the members that are not believed down and have not said by the deadline that they
- *   go by it; every request that begins now at any other member that is not believed down goes by it.
- * - `refused`: the change makes no sense for the topology as it is, or its id is none (see `KeyspaceChangeRequest`).
- *   Nothing was changed; only of `OPERATION_FORGOTTEN` an earlier try may have been.
- * - `unavailable`: too few voters can be reached; nothing was changed.
- * - `unknown`: it may be decided, now or later; tried again under the same id it is the same change.
+ * - `changed`: the change is decided. `behind` lists the members that are believed up but had not adopted it by the
+ *   deadline. At every other member that is believed up, new requests use it.
+ * - `refused`: the change is not valid for the current topology, or its id is not (see `KeyspaceChangeRequest`).
+ *   Nothing was changed, although after `OPERATION_FORGOTTEN` an earlier try may have succeeded.
+ * - `unavailable`: too few voters are reachable. Nothing was changed.
+ * - `unknown`: the change may be decided, now or later. It is safe to retry under the same id.
  */
 export type TopologyChangeResult =
   | { readonly outcome: 'changed'; readonly topology: TopologyState; readonly behind: readonly string[] }
   | { readonly outcome: 'refused'; readonly error: RequestError }
   | { readonly outcome: 'unavailable' | 'unknown' };
 
-/** For the answer to reach whoever asked by its deadline, though a member did not say anything. */
+/**
+ * The broadcast ends this much early, so that the result reaches the caller by the deadline even if a member is silent.
+ */
 const replyMarginMs = 50;
-/** How often it checks for which members it still waits. Then it also tells those again that refused or could not be reached. */
+/**
+ * At this interval the broadcast checks which members it still waits for, and retries those that refused or were
+ * unreachable.
+ */
 const pollMs = 100;
-/** A member that has not answered for so long is told again. */
+/** The broadcast is repeated to a member that has not replied for this long. */
 const resendAfterMs = 500;
 
-/** `settled`: what was found is decided now, and the change is yet to be made. */
+/** `settled` means that the epoch found in the register is decided now, and the change itself is still to be made. */
 type Verdict =
   | { readonly topology: TopologyState }
   | { readonly settled: TopologyState }
@@ -61,7 +67,7 @@ const memberWentSilent = new RequestError(
 
 export class TopologyChanger {
   readonly #parts: TopologyChangerParts;
-  /** Of all changes together: one that begins anew must not outbid the others sooner than they can end. */
+  /** Shared by all changes, so that a new one does not outbid the others before they can finish. */
   readonly #roundTimer = new RoundTimer();
   #operations = 0;
 
@@ -72,23 +78,26 @@ export class TopologyChanger {
   /**
    * Has the voters agree on the topology that `next` returns.
    *
-   * An operation asks the voters that it knows, and may find that others have replaced them. An epoch that changes the voters is accepted
-   * by a majority of the old voters and a majority of the new ones, so an operation that still asks the old ones finds it. That epoch must
-   * be settled by both sets before another one is built on it. Else a later epoch, which needs only the new voters, would pass for decided
-   * while the old ones may still decide otherwise. Ballots rise from epoch to epoch, also when the voters change: each one is asked of a
-   * majority of the voters that accepted the one before.
+   * An operation asks the voters that this member knows, and may find that others have replaced them. An epoch that
+   * changes the voters needs a majority of the old voters and a majority of the new ones (joint consensus), so an
+   * operation that still asks the old voters finds it. Both sets must settle that epoch before another is built on it.
+   * Otherwise a later epoch, which needs only the new voters, would count as decided while the old voters could still
+   * decide differently. Ballots rise from epoch to epoch, even across a change of voters, because each ballot goes to a
+   * majority of the voters that accepted the previous one.
    */
   readonly agree = (next: Next, timeoutMs: number, done: Done): void => {
     const { clock, store, strategies } = this.#parts;
     const deadline = clock.monotonicMs() + timeoutMs;
     const setsOf = strategies.votersOf;
-    /** The last one that is known to be decided. */
+    /** The latest topology that is known to be decided. */
     let known = store.current.state;
-    /** Whether an attempt proposed the change, or found that an earlier try had: a proposal that was outbid may still be accepted. */
+    /**
+     * True if an attempt has proposed the change or found it made. A proposal that was outbid may still be accepted.
+     */
     let isProposed = false;
-    /** @param settles whether only to confirm the change that was found */
+    /** @param settles true to only confirm the epoch that was found */
     const ask = (voters: VoterSets, settles: boolean): void => {
-      /** What comes next where not these voters are to decide, but others. */
+      /** Set if other voters must decide. It starts the operation with them. */
       let askOthers: (() => void) | undefined;
       const switchVoters = (
         others: VoterSets,
@@ -96,14 +105,16 @@ export class TopologyChanger {
         topology: TopologyState,
       ): Change<TopologyState, Verdict> => {
         askOthers = () => ask(others, isFound);
-        // The voters before never accepted a recovery together. Whoever finds one completes it.
+        // The previous voters never accepted a recovery as a group, so the proposer that finds one completes it.
         if (topology.epoch >= known.epoch + epochsAhead) known = topology;
         return { result: { topology }, leave: true };
       };
       const propose = (found: TopologyState | undefined): Change<TopologyState, Verdict> => {
-        // The voters that a recovery names may have accepted less than is known. They are told, or it would be taken back.
+        // The voters that a recovery appoints may have accepted only an older epoch. Write the known one to them, or it
+        // would be undone.
         const isMissing = found === undefined ? settles : found.epoch < known.epoch;
-        // While the register is empty, only the first epoch is decided: every member made that of its configuration.
+        // While the register is empty, only the first epoch is decided: every member computed it from its
+        // configuration.
         const current = found === undefined || isMissing ? known : found;
         const catchUp = isMissing && { next: current };
         const isNewer = current.epoch > known.epoch;
@@ -130,9 +141,9 @@ export class TopologyChanger {
           known = verdict.settled;
           return ask([known.voters], false);
         }
-        // Members may not have heard of the epoch that the change was refused for. They are told once, for nobody waits for them.
+        // Some members may not know the epoch that caused the refusal. Broadcast it once, without waiting for replies.
         if (result.value !== undefined) this.#broadcast(result.value, clock.monotonicMs(), () => undefined);
-        // Its own try may be what so many changes came behind.
+        // This call's own proposal may have been decided, and then forgotten after many later changes.
         const mayBeMade = verdict.error.code === 'OPERATION_FORGOTTEN' && isProposed;
         done(mayBeMade ? { outcome: 'unknown' } : { outcome: 'refused', error: verdict.error });
       });
@@ -141,11 +152,11 @@ export class TopologyChanger {
   };
 
   /**
-   * Has all members that are left decide about the topology, once, when most voters are lost for good. All of them must take part: a member
-   * that did not would continue with the lost members if these came back.
+   * Recovers from the permanent loss of a majority of the voters: all surviving members decide one epoch. Every one of
+   * them must take part, because a member that did not would continue with the lost members if these came back.
    *
-   * They accept the epoch as voters do, under a higher ballot than any before. So the next voters build on it.
-   * @param lost names of the lost members
+   * The survivors accept the epoch as voters do, under a higher ballot than any before, so the next voters build on it.
+   * @param lost the names of the lost members
    * @param next returns the topology without them
    */
   async recover(lost: readonly string[], next: Next, timeoutMs: number): Promise<TopologyChangeResult> {
@@ -178,7 +189,7 @@ export class TopologyChanger {
   }
 
   /**
-   * Asks all members that are not lost for their topologies. Then this member has the newest one.
+   * Fetches the topology from every surviving member, so that this member has the newest one.
    * @returns the ids of these members
    * @throws RequestError MEMBER_DOWN
    */
@@ -200,7 +211,7 @@ export class TopologyChanger {
     }
   }
 
-  /** What becomes of the change, on top of the epoch that is decided. */
+  /** Applies the change to a decided topology. Returns the proposal, or the result if there is nothing to propose. */
   #evaluate(current: TopologyState, next: Next): Change<TopologyState, Verdict> {
     try {
       const topology = next(current);
@@ -215,16 +226,16 @@ export class TopologyChanger {
   }
 
   /**
-   * Tells every member of an epoch that was decided. A member answers when it has stored this epoch. Members that are believed down, or
-   * were never heard, are told too, but nobody waits for their answers: they hear of the epoch with the first frame of any member, before
-   * they serve requests.
+   * Sends a decided epoch to every member. A member replies when it has stored the epoch. The broadcast does not wait
+   * for members that are down or unheard: they learn the epoch from the first frame of any member, before they serve
+   * requests.
    * @param done called once, by the deadline
    */
   #broadcast(topology: TopologyState, deadline: number, done: Done): void {
     const { self, clock, peers, stateOf, timers } = this.#parts;
     const until = deadline - Math.min(replyMarginMs, Math.max(0, deadline - clock.monotonicMs()) / 10);
     const ids = topology.members.map(({ id }) => id);
-    /** The members that have not answered, and when to tell them again. */
+    /** The members that have not replied, and when to send to them again. */
     const unanswered = new Map(ids.map((id) => [id, Number.POSITIVE_INFINITY]));
     // A member that is only suspected may still serve its clients.
     const mustAnswer = (id: string): boolean => ['alive', 'suspect'].includes(stateOf(id));
@@ -261,7 +272,7 @@ export class TopologyChanger {
     poll();
   }
 
-  /** Drives one operation of the register. Calls back once, by the deadline. */
+  /** Runs one operation on the register. Calls `done` once, by the deadline. */
   #decide<Result>(
     voters: Voters,
     change: (found: TopologyState | undefined) => Change<TopologyState, Result>,
@@ -274,7 +285,7 @@ export class TopologyChanger {
     const operation = new RegisterOperation(voters, change, {
       proposer: `${identity.nodeId}.${identity.generation}.${this.#operations}`,
       random,
-      // As it is when the pause begins: the first answers that a member hears may be those that outbid it.
+      // A getter, because the replies that outbid this member may be the first ones that it measures.
       get pauseMs() {
         return 2 * roundTimer.roundMs;
       },
@@ -301,7 +312,7 @@ export class TopologyChanger {
   }
 }
 
-/** Whether the topology that was judged has the change already. */
+/** True if the evaluated topology already contains the change. */
 function isAlreadyMade({ next, result }: Change<TopologyState, Verdict>): boolean {
   return next === undefined && 'topology' in result;
 }

@@ -6,7 +6,7 @@ import { TopologyFollower, type TopologyFollowerParts } from './topology-followe
 describe('TopologyFollower', () => {
   let asked: PeerRequest[];
   let current: { readonly epoch: number; readonly state: { readonly voters: readonly string[] } };
-  /** Of the topology that is told next. */
+  /** Belongs to the topology that is fetched next. */
   let next: typeof current | Error;
   let follower: TopologyFollower;
 
@@ -30,12 +30,12 @@ describe('TopologyFollower', () => {
     } as unknown as TopologyFollowerParts);
   });
 
-  /** Every member that was asked tells the next topology. */
+  /** Every member that was asked replies with the next topology. */
   function answer(): void {
     for (const request of asked.splice(0)) request.answered({} as never);
   }
 
-  it('asks the voters that there are now where former ones tell of them', () => {
+  it('asks the new voters if the former ones name them', () => {
     const answers: unknown[] = [];
     next = { epoch: 2, state: { voters: ['c', 'd', 'e'] } };
     follower.refresh((unheard) => answers.push(unheard));
@@ -45,7 +45,7 @@ describe('TopologyFollower', () => {
     expect(answers).toEqual([undefined]);
   });
 
-  it('fetches a later epoch that comes in the frame right behind the topology that it asked for', () => {
+  it('fetches a later epoch that arrives in the frame right after the fetched topology', () => {
     const outcomes: string[] = [];
     next = { ...current, epoch: 2 };
     follower.noteEpoch('b', 2);
@@ -59,7 +59,7 @@ describe('TopologyFollower', () => {
     expect([asked.length, outcomes]).toEqual([1, []]);
   });
 
-  it('a topology that makes no ring is told to the connection that brought it, and the next one is fetched', () => {
+  it('throws an invalid ring at the connection that brought it, and fetches the next topology', () => {
     const outcomes: string[] = [];
     next = new Error('no ring');
     follower.noteEpoch('b', 2);

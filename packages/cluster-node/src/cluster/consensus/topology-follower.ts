@@ -1,9 +1,9 @@
 /**
- * Keeps up with the others' epochs: whoever sends a frame says his, and a member that finds itself behind fetches the
- * topology from there. A request that was planned with an epoch not known here waits for it.
+ * Keeps this member's topology up to date. Every frame carries its sender's epoch, and a member that finds itself
+ * behind fetches the topology from that sender. A request that was planned in a later epoch waits for the fetch.
  *
- * Before a request is refused because this member does not know its keyspace, the voters are asked: the keyspace may have been made while
- * this member was cut off.
+ * Before this member refuses a request for an unknown keyspace, it asks the voters: the keyspace may have been created
+ * while this member was cut off.
  */
 import type { TopologyState } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
@@ -19,16 +19,16 @@ export interface TopologyFollowerParts extends Uses<'clock'> {
   readonly store: TopologyStore;
 }
 
-/** How long a member may take to tell its topology. */
+/** The timeout for fetching a topology. */
 const fetchWithinMs = 2000;
-/** How long a request waits for the voters, and up to a tick more: that is how often deadlines are looked at. */
+/** How long a request waits for the voters. Deadlines are checked once a tick, so it may wait one tick more. */
 const answerWithinMs = 250;
-/** How long what was learned is taken as new: whoever asks for what is nowhere makes the voters no work. */
+/** How long the voters' answer is cached, so that requests for a missing keyspace do not overload them. */
 const freshForMs = 100;
-/** Requests that wait at once, for an epoch or for the voters: more would be a way to fill this member's memory. */
+/** Limits the requests that wait for an epoch or for the voters, so that they cannot fill this member's memory. */
 const maxWaiting = 1024;
 
-/** @param unheard what to refuse a request with that asks for what is still unknown: too few voters told what they know */
+/** @param error set if too few voters answered. Use it to refuse a request whose keyspace is still unknown */
 export type Refreshed = (error: RequestError | undefined) => void;
 
 export class TopologyFollower {
@@ -38,7 +38,7 @@ export class TopologyFollower {
   readonly #held: Parameters<TopologyFollower['hold']>[] = [];
   /** Requests that wait for the voters' answers. */
   readonly #waiting: Refreshed[] = [];
-  /** What {@link refresh} says while the answers are new. */
+  /** The result of {@link refresh} while the answers are cached. */
   #lastError: RequestError | undefined;
   #freshUntil = Number.NEGATIVE_INFINITY;
 
@@ -47,9 +47,9 @@ export class TopologyFollower {
   }
 
   /**
-   * Has a member tell its topology, and goes by that if it is later. That happens before the next frame of the member is looked at, which
-   * may need it.
-   * @param done called once, with whether the member told a topology; never if this member stops first
+   * Fetches a member's topology, and adopts it if it is later. The adoption is synchronous, because the member's next
+   * frame may need it.
+   * @param done called once, with true if the member sent a topology. It is never called if this member stops first
    */
   fetchFrom(to: string, deadline: number, done: (isFetched: boolean) => void): void {
     const { peers, store } = this.#parts;
@@ -59,7 +59,8 @@ export class TopologyFollower {
         store.adopt(topology);
         isFetched = true;
       } finally {
-        // It throws where the topology makes no ring. That ends the connection which brought it, and whoever waits here goes on.
+        // `adopt` throws if the topology has no valid ring. That closes the connection that brought it, but the waiting
+        // requests must continue.
         done(isFetched);
       }
     };
@@ -67,7 +68,7 @@ export class TopologyFollower {
     peers.ask({ to, keyspaceId: 0, message: { type: 'topology-request' }, deadline, answered, failed });
   }
 
-  /** A member told its epoch. */
+  /** Starts a fetch if a member's frame carries a later epoch. */
   noteEpoch(from: string, epoch: number): void {
     const { clock, store } = this.#parts;
     if (this.#isFetching || epoch <= store.current.epoch) return;
@@ -79,19 +80,24 @@ export class TopologyFollower {
     });
   }
 
-  /** Serves a request once its epoch is known here, or refuses it if that cannot be. `heard` comes first. */
+  /**
+   * Serves a request once this member knows its epoch, or refuses it if it cannot wait. Call {@link noteEpoch} first.
+   */
   hold(epoch: number, serve: () => void, refuse: () => void): void {
     if (epoch <= this.#parts.store.current.epoch) serve();
     else if (!this.#isFetching || this.#held.length >= maxWaiting) refuse();
     else this.#held.push([epoch, serve, refuse]);
   }
 
-  /** Serves the requests that waited for the present epoch, once all other parts go by it. */
+  /** Serves the requests that waited for the current epoch. Call it after all other parts have adopted that epoch. */
   releaseHeld(): void {
     for (const held of this.#held.splice(0)) this.hold(...held);
   }
 
-  /** Calls back once: as soon as a majority of the voters told what they know, or no further one says so in time. */
+  /**
+   * Fetches the voters' topologies. Calls `done` once: when a majority has answered, or when no more answers can come
+   * in time.
+   */
   refresh(done: Refreshed): void {
     const isFresh = this.#parts.clock.monotonicMs() < this.#freshUntil;
     if (isFresh || this.#waiting.length >= maxWaiting) return done(this.#lastError);
@@ -110,7 +116,7 @@ export class TopologyFollower {
       const error = tooFewVoters(voters, answers);
       if (isOver || (error !== undefined && pending > 0)) return;
       isOver = true;
-      // The members that were asked answered that others decide now.
+      // The answers named other voters, so those must be asked.
       if (error === undefined && !isSameSet(voters, store.current.state.voters)) return this.#askVoters();
       this.#lastError = error;
       this.#freshUntil = clock.monotonicMs() + freshForMs;
@@ -128,8 +134,8 @@ export class TopologyFollower {
 }
 
 /**
- * `undefined`: a majority of the voters answered. Members are told only of changes that a majority has accepted. So one of the voters that
- * answered knows the change, unless the change is still unsettled (see `topology-acceptor.ts`).
+ * Returns `undefined` if a majority of the voters answered. Only changes that a majority has accepted are announced, so
+ * one of these voters knows the change, unless it is still unsettled (see `topology-acceptor.ts`).
  */
 function tooFewVoters({ length }: readonly string[], answers: number): RequestError | undefined {
   if (2 * answers > length) return undefined;

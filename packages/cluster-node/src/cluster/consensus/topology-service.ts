@@ -1,4 +1,4 @@
-/** Has keyspaces changed for clients; and tells other members the topology, adopts theirs and votes about the next one. */
+/** The entry points of topology consensus: keyspace changes from clients, and topology messages from other members. */
 import {
   changeIdAt,
   changeIdMs,
@@ -25,19 +25,13 @@ export interface KeyspaceChangeParts extends Uses<'clock' | 'random' | 'ready'> 
   readonly clocks: MemberClocks;
   readonly stateOf: StateOf;
 }
-export interface TopologyHandlerParts extends Uses<'failures' | 'ready'> {
-  readonly addresses: AddressBook;
-  readonly store: TopologyStore;
-  readonly voter: TopologyAcceptor;
-}
 
-/** What a client asks of the topology. */
 export interface KeyspaceChangeRequest {
   /**
-   * A UUID of version 7 in lowercase (see `changeIdAt` in `@kv/wire`), the same for every try: a change that was made is not
-   * made again. Under the same id another change is another one. The last 16 in the order of the ids' times are remembered, and
-   * one that is below all of them is refused as `OPERATION_FORGOTTEN`. Default: the change is not tried again, and gets an id
-   * here.
+   * A lowercase UUID of version 7 (see `changeIdAt` in `@kv/wire`). Use the same id for every try, so that the change
+   * is made at most once. A different change under the same id counts as a new one. The cluster remembers the 16 ids
+   * with the latest times, and refuses an older id with `OPERATION_FORGOTTEN`. Default: a new id, for a change that
+   * will not be retried.
    */
   readonly id?: string | undefined;
   readonly change: KeyspaceChange;
@@ -71,7 +65,8 @@ export function changeKeyspaces(
   const ms = changeIdMs(id);
   if (ms === undefined) return refused(new RequestError('INVALID_CHANGE_ID', `${changeIdForm}, got ${id}`));
   try {
-    // Its time is judged once, here, where it enters the cluster: one far ahead would have all others forgotten.
+    // Check the id's time once, where it enters the cluster. Ids far in the future would push all others out of the
+    // remembered list.
     clocks.admit({ ms, counter: 0 });
   } catch (thrown) {
     const error = asRequestError(thrown);
@@ -81,13 +76,19 @@ export function changeKeyspaces(
   begin(rememberedId(id, ms, change));
 }
 
-/** Tells other members the topology, adopts theirs, and votes on the next epoch. */
+export interface TopologyHandlerParts extends Uses<'failures' | 'ready'> {
+  readonly addresses: AddressBook;
+  readonly store: TopologyStore;
+  readonly voter: TopologyAcceptor;
+}
+
+/** Serves the topology to other members, adopts theirs, and votes on the next epoch. */
 export function topologyHandlers({ addresses, failures, ready, store, voter }: TopologyHandlerParts): Handlers {
   const vote: Handler<TopologyPrepare | TopologyAccept> = {
     serve(message, _, reply) {
       if (!ready()) return reply(refusal('NOT_READY', 'this member is still starting'));
       voter.serve(message, reply, (error) => {
-        reply(refusal('STORAGE_FAILED', 'this voter could not make its word durable'));
+        reply(refusal('STORAGE_FAILED', 'this voter could not make its vote durable'));
         failures.writeFailed(error);
       });
     },

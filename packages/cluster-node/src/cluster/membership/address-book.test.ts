@@ -76,7 +76,7 @@ describe('a member that starts at another address', () => {
     await expectAllFound();
   });
 
-  it('is found by a member that was down meanwhile, though no third member can tell it', async () => {
+  it('is found by a member that was down meanwhile, without the help of a third member', async () => {
     const [a, b] = await start(2);
     await cluster.kill(a);
     await move(b, 'new:2');
@@ -240,7 +240,7 @@ describe('a cluster with a member that joined later', () => {
   });
 });
 
-describe('an address is not taken over', () => {
+describe('an announced address is refused', () => {
   it('from an earlier start of the member, also after a restart', async () => {
     const [a, , c] = await start();
     await move(c, 'new:3');
@@ -267,7 +267,7 @@ describe('an address is not taken over', () => {
     expect(addressAt(a, c)).toBe('memory:3');
   });
 
-  it('if a living member has it', async () => {
+  it('if a live member has it', async () => {
     const [a, b, c] = await start();
     await move(c, b.address);
     await cluster.elapse(3000);

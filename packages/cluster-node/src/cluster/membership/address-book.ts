@@ -1,11 +1,12 @@
 /**
- * The addresses of the members. The address that a member has told comes first, then that in the topology file, then that in the topology.
- * A told address is stored if it differs from the other two, so that a restart does not forget a move. A stored address counts only until
- * an operator changes the address of this member in the topology file.
+ * Keeps the addresses of the members. An address that a member has announced comes first, then the one in the topology
+ * file, then the one in the topology. An announced address is stored if it differs from the other two, so that it
+ * survives a restart. A stored address counts only until an operator changes that member's address in the topology
+ * file.
  *
- * A member that starts at a new address, and is given only new addresses of the others, may be part of a copy of the cluster. The original
- * members would take its frames for those of their own peer. So it withholds every address that it only remembers, until the member tells
- * one again.
+ * A member that starts at a new address, and is given only new addresses of the others, may be part of a clone of the
+ * cluster. The original members would mistake its frames for those of their own peer. So it withholds every address
+ * that it only remembers, until that member announces one again.
  */
 import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
 import {
@@ -25,7 +26,7 @@ const addressesKey = systemKey('addresses');
 /** The addresses that a member is started with. */
 export interface GivenAddresses {
   readonly own: string;
-  /** Those of the topology file, by id. */
+  /** The addresses in the topology file, by member id. */
   readonly configured: ReadonlyMap<string, string>;
   /** Any member may listen at one of these. */
   readonly seeds: readonly string[];
@@ -38,16 +39,22 @@ function readAddresses(engine: StorageEngine): readonly StoredAddress[] {
   return stored === undefined ? [] : decodeAddresses(stored).members;
 }
 
-/** For restored folders: the generation of a member may be lower now than the one in which it told its address. */
+/**
+ * For restored folders, where a member's generation may now be lower than the one in which it announced its address.
+ */
 export async function forgetGenerations(engine: StorageEngine): Promise<void> {
   const members = readAddresses(engine).map((each) => ({ ...each, generation: 0 }));
   if (members.length > 0) await engine.put(addressesKey, encodeAddresses({ members }));
 }
 
+interface AddressBookParts extends Uses<'engine' | 'failures' | 'identity' | 'self'> {
+  readonly topology: () => PlacedTopology;
+}
+
 export class AddressBook {
   readonly given: GivenAddresses;
-  readonly #parts: Uses<'engine' | 'failures' | 'identity' | 'self'> & { readonly topology: () => PlacedTopology };
-  /** The last address that each member has told. This member is included. */
+  readonly #parts: AddressBookParts;
+  /** The last address that each member has announced, this member included. */
   readonly #announced: Map<string, KnownAddress>;
   /** The members that have moved at some time. Their addresses are stored. */
   readonly #moved: Set<string>;
@@ -55,10 +62,7 @@ export class AddressBook {
   readonly #withheld: Set<string>;
   #isStored = true;
 
-  constructor(
-    parts: Uses<'engine' | 'failures' | 'identity' | 'self'> & { readonly topology: () => PlacedTopology },
-    given: GivenAddresses,
-  ) {
+  constructor(parts: AddressBookParts, given: GivenAddresses) {
     const { engine, identity, self, topology } = parts;
     this.given = given;
     this.#parts = parts;
@@ -68,7 +72,7 @@ export class AddressBook {
     this.#announced = new Map(stored.filter(({ address }) => address !== '').map((each) => [each.id, each]));
     this.#withheld = new Set(stored.filter(({ address }) => address === '').map(({ id }) => id));
     this.#moved = new Set(this.#announced.keys());
-    // The others may have another topology file, so the own one does not count here.
+    // The other members may have a different topology file, so the local file does not count here.
     if (given.own !== (this.#announced.get(self) ?? topology().member(self))?.address) {
       this.#noteMove(self);
       if (this.#isGivenOnlyNewAddresses(remembered)) this.#withholdUnconfigured();
@@ -76,7 +80,7 @@ export class AddressBook {
     this.#announced.set(self, { id: self, generation: identity.generation, address: given.own });
   }
 
-  /** Whether other members may know another address of this one. */
+  /** True if other members may know an older address of this one. */
   get hasMoved(): boolean {
     return this.#moved.has(this.#parts.self);
   }
@@ -86,12 +90,15 @@ export class AddressBook {
     return this.#announced.get(member)?.address ?? this.listed(member) ?? '';
   }
 
-  /** As {@link of}, but a withheld address becomes a name that never resolves (RFC 6761): the member is unreachable as usual. */
+  /**
+   * Like {@link of}, but a withheld address becomes a name that never resolves (RFC 6761), so the member simply appears
+   * unreachable.
+   */
   toDial(member: string): string {
     return this.#withheld.has(member) ? `${member}.invalid:1` : this.of(member);
   }
 
-  /** As {@link applyTo}, with the addresses of {@link toDial}. */
+  /** Like {@link applyTo}, with the addresses of {@link toDial}. */
   forClients(state: TopologyState): TopologyState {
     const applied = this.applyTo(state);
     if (this.#withheld.size === 0) return applied;
@@ -109,12 +116,12 @@ export class AddressBook {
     return members.every((member, index) => member === state.members[index]) ? state : { ...state, members };
   }
 
-  /** Whether the member has told its present address in this generation or a later one. */
+  /** True if the member has announced its present address in this generation or a later one. */
   knowsLater({ id, generation }: KnownAddress): boolean {
     return generation <= (this.#announced.get(id)?.generation ?? 0);
   }
 
-  /** Takes in what a member says of itself. */
+  /** Records the address that a member announces for itself. */
   learn(announced: KnownAddress): void {
     if (this.knowsLater(announced)) return;
     const { id, generation, address } = announced;
@@ -122,7 +129,7 @@ export class AddressBook {
     this.#announced.set(id, { id, generation, address });
   }
 
-  /** A new epoch may have lost members, or name an older address than the epoch before. */
+  /** A new epoch may remove members, or list an older address than the previous epoch. */
   onTopology(): void {
     for (const id of this.#withheld) if (this.listed(id) === undefined) this.#withheld.delete(id);
     for (const { id, address } of this.#announced.values()) {
@@ -132,7 +139,7 @@ export class AddressBook {
     }
   }
 
-  /** Stores what has changed. */
+  /** Stores the addresses if they have changed. */
   tick(): void {
     if (this.#isStored) return;
     this.#isStored = true;
@@ -143,7 +150,7 @@ export class AddressBook {
     });
   }
 
-  /** Returns the write that stores the addresses. The healer repeats it before it removes damaged data. */
+  /** See `Service.ownRecords`. */
   ownRecords(): BatchOperation[] {
     const moved = [...this.#announced.values()].filter(({ id }) => this.#moved.has(id));
     const withheld = [...this.#withheld].map((id) => ({ id, generation: 0, address: '' }));
@@ -151,7 +158,10 @@ export class AddressBook {
     return members.length === 0 ? [] : [{ type: 'put', key: addressesKey, value: encodeAddresses({ members }) }];
   }
 
-  /** The topology file hides the address in the topology: if the folder is a copy, the original member may listen there. */
+  /**
+   * The topology file overrides the address in the topology: if the folder is a clone, the original member may listen
+   * there.
+   */
   listed(member: string): string | undefined {
     const inTopology = this.#parts.topology().member(member)?.address;
     return inTopology && (this.given.configured.get(member) ?? inTopology);

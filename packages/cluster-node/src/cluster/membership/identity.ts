@@ -1,8 +1,8 @@
 /**
- * A member's identity is a UUID that never changes, and a generation that every start raises. Both are in `identity.json`. A member whose folder
- * was wiped must not come back under its old name, because it has forgotten writes that it acknowledged. So the file is created only at the
- * first start of the member, after the storage engine has stored the same name. At later starts a folder that lacks one of the two is
- * refused.
+ * A member's identity is a permanent UUID and a generation that every start raises. Both are in `identity.json`. A
+ * member whose folder was wiped must not come back under its old id, because it has lost writes that it acknowledged.
+ * So the file is created only at the first start, after the storage engine has stored the same id. Later starts refuse
+ * a folder that lacks either.
  */
 import { type BatchOperation, type FileSystem, replaceFile, StorageEngine, withFile } from '@kv/lsm-storage/core';
 import { decodeIdentity, encodeIdentity, type Identity, systemKey } from '@kv/wire';
@@ -58,7 +58,7 @@ export async function raiseGeneration(
   return identity;
 }
 
-/** Returns the write that stores the member's name. The healer repeats it before it removes damaged data, which may include the name. */
+/** Returns the write that stores the member's id. See `Service.ownRecords`. */
 export function ownerRecord({ nodeId }: Identity): BatchOperation {
   return { type: 'put', key: ownerKey, value: new TextEncoder().encode(nodeId) };
 }

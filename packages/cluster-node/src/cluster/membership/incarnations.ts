@@ -1,12 +1,13 @@
 /**
- * Finds out whether this member's folder is an older copy, or a new one, even after all members were down. Each member stores the
- * generation of every other member, and its write mark: a number that a member raises on its disk every few seconds while it
- * acknowledges writes. When two members meet, each tells the other what it has stored about it. A member whose own numbers are
- * lower has lost writes.
+ * Detects that this member's folder is an older copy or was wiped, even after all members were down. Each member stores
+ * the generation and the write mark of every other member. The write mark is a number that a member raises on its disk
+ * every few seconds while it acknowledges writes. When two members connect, each sends the other the numbers that it
+ * has stored about it. A member whose own numbers are lower has lost writes.
  *
- * A member tells its mark only after the mark is durable, so a crash never leaves it behind what others know. And it tells the
- * mark only to members that have already told it what they stored: otherwise it could overwrite the proof. It tells another member's
- * generation only once that is durable too, so this message confirms a start (see `start-check.ts`).
+ * A member sends its mark only when the mark is durable, so a crash never leaves it behind what others know. It sends
+ * the mark only to members that have already reported their stored numbers, because otherwise it could overwrite the
+ * evidence. It also reports another member's generation only when that is durable, so the message confirms a start (see
+ * `start-check.ts`).
  */
 import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
 import {
@@ -34,13 +35,13 @@ interface IncarnationsParts extends Uses<'clock' | 'counters' | 'engine' | 'fail
   readonly topology: () => PlacedTopology;
 }
 
-/** What earlier lives of this member left. */
+/** Reads the record that earlier incarnations of this member stored. */
 export function readIncarnations(engine: Pick<StorageEngine, 'getSync'>): LivesRecord {
   const stored = engine.getSync(incarnationsKey);
   return stored === undefined ? { writeMark: 0, others: [] } : decodeLivesRecord(stored);
 }
 
-/** Keeps this member's own mark: it never falls. */
+/** Forgets the other members' numbers. This member's own mark stays, because it must never fall. */
 export async function forgetOthers(engine: StorageEngine): Promise<void> {
   await engine.put(incarnationsKey, encodeLivesRecord({ ...readIncarnations(engine), others: [] }));
 }
@@ -50,18 +51,18 @@ export class Incarnations {
   readonly #unheard: UnheardMembers;
   /** The generations of the others that the folder held at this start. */
   readonly #foundGenerations: ReadonlyMap<string, number>;
-  /** Durable. */
+  /** The durable write mark. */
   #writeMark: number;
-  /** The highest that any write to the disk said. */
+  /** The highest mark of any write, durable or not. */
   #written: number;
   readonly #others: Map<string, Life>;
-  /** Those that said in this life what they remember of this member. */
+  /** The members that have reported, in this incarnation, their numbers for this member. */
   readonly #checkers = new Set<string>();
   /** The generations of the others that are durable here. */
   #storedGenerations: ReadonlyMap<string, number>;
-  /** Members that have stored the generation of this life. */
+  /** The members that have stored the generation of this incarnation. */
   readonly #confirmers = new Set<string>();
-  /** This member says nothing of itself until its durable mark is so high. */
+  /** This member sends its own numbers only after its durable mark has reached this value. */
   #firstMarkToSend = Number.POSITIVE_INFINITY;
   #acknowledged = 0;
   #isDirty: boolean;
@@ -82,17 +83,17 @@ export class Incarnations {
     this.#acknowledged = this.#countAcknowledged();
   }
 
-  /** Whether this member has heard from the other one, in any life. */
+  /** True if any incarnation of this member has heard from the other member. */
   knows(member: string): boolean {
     return this.#others.has(member);
   }
 
-  /** Whether the member has said what it remembers of this one, or never will. */
+  /** True if the member has reported its numbers for this one, or runs a release that never does. */
   isCheckedBy(member: string): boolean {
     return this.#checkers.has(member) || this.#isTooOld(member);
   }
 
-  /** True if the member has stored the generation of this life, or never will. */
+  /** True if the member has stored the generation of this incarnation, or runs a release that never does. */
   isConfirmedBy(member: string): boolean {
     return this.#confirmers.has(member) || this.#isTooOld(member);
   }
@@ -103,8 +104,8 @@ export class Incarnations {
   }
 
   /**
-   * Raises the mark, and then begins to tell it with the generation of this life. An older copy reaches any generation if its start fails
-   * often enough, but it does not reach this mark.
+   * Raises the mark, and then starts to send it with this incarnation's generation. An older copy can reach any
+   * generation if its start fails often enough, but it cannot reach this mark.
    */
   announce(): void {
     this.#written += 1;
@@ -112,7 +113,10 @@ export class Incarnations {
     this.#writeNow();
   }
 
-  /** Tells a member what this one remembers of it, and how far this one has come, unless it would not understand. */
+  /**
+   * Sends a member the numbers stored about it and, if allowed, this member's own. Members of older releases get
+   * nothing.
+   */
   sendTo(member: string): void {
     const { handshake, identity, peers } = this.#parts;
     if (!handshake.knowsFeature(member, features.lives, false)) return;
@@ -124,7 +128,7 @@ export class Incarnations {
     peers.send(member, { type: 'lives', ...(maySend && { sender }), ...(receiver && { receiver }) });
   }
 
-  /** Takes in what a member tells. False: it has heard from this member what is not in this folder. */
+  /** Processes a member's numbers. Returns false if they prove that this member's folder is outdated. */
   receive(from: string, { sender, receiver }: Lives): boolean {
     const isFirst = !this.#checkers.has(from);
     if (isFirst && receiver !== undefined && isAhead(receiver, this.#unheard.since(from))) return false;
@@ -145,7 +149,7 @@ export class Incarnations {
     void this.#write(acknowledged);
   }
 
-  /** As it is, to be written anew: what is stored of it is about to go. */
+  /** See `Service.ownRecords`. */
   ownRecords(): BatchOperation[] {
     return [{ type: 'put', key: incarnationsKey, value: this.#encoded() }, this.#unheard.ownRecord()];
   }
@@ -158,14 +162,14 @@ export class Incarnations {
     return new Map(Array.from(this.#others, ([id, { generation }]) => [id, generation]));
   }
 
-  /** A start waits for this write. */
+  /** Skips the write interval, because a starting member waits for this write. */
   #writeNow(): void {
     this.#isDirty = true;
     this.#nextWriteAt = 0;
     this.tick();
   }
 
-  /** Frames may come late: neither number ever falls. */
+  /** Frames may arrive late, so neither number is ever lowered. */
   #remember(member: string, { generation, writeMark }: Life): void {
     if (!this.#others.has(member)) this.#forgetFormer();
     const known = this.#others.get(member) ?? { generation: 0, writeMark: 0 };
@@ -178,7 +182,7 @@ export class Incarnations {
     if (generation > known.generation) this.#writeNow();
   }
 
-  /** The record has room for all members that there can be at a time, but servers may come and go for years. */
+  /** The record can hold the largest possible cluster, but not all servers that come and go over the years. */
   #forgetFormer(): void {
     const { topology } = this.#parts;
     for (const id of this.#others.keys()) if (topology().member(id) === undefined) this.#others.delete(id);
@@ -213,7 +217,7 @@ export class Incarnations {
     if (this.#nextWriteAt === 0) this.tick();
   }
 
-  /** Tells the members that wait for what is durable now. */
+  /** Notifies the members that waited for this write to become durable. */
   #stored(writeMark: number, generations: ReadonlyMap<string, number>, released: readonly string[]): void {
     const isAnnounced = this.#writeMark < this.#firstMarkToSend && writeMark >= this.#firstMarkToSend;
     const started = [...generations.keys()].filter((id) => generations.get(id) !== this.#storedGenerations.get(id));
@@ -228,7 +232,7 @@ export class Incarnations {
     return encodeLivesRecord({ writeMark: this.#written, others });
   }
 
-  /** Rises with whatever this member gives its word for: data, votes, hints, what was forgotten, the topology. */
+  /** Rises with everything that this member must not forget: writes, votes, hints, purges and epochs. */
   #countAcknowledged(): number {
     const { counters, topology } = this.#parts;
     const { replicaWrites, acceptorPrepares, acceptorAccepts, hintsKept, deletionsPurged } = counters;
@@ -236,7 +240,10 @@ export class Incarnations {
   }
 }
 
-/** True if a member that was told nothing since `start` remembers that generation or a later mark: only another folder can have told it. */
+/**
+ * True if a member that was sent nothing since `start` remembers that generation or a later mark. Only another folder
+ * can have sent it.
+ */
 function isAhead(remembered: Life, start: Life): boolean {
   return remembered.generation >= start.generation || remembered.writeMark > start.writeMark;
 }

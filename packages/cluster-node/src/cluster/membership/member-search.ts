@@ -1,6 +1,6 @@
 /**
- * Looks for members that cannot be reached: it tries one address after the other at which they may listen. A wrong guess does no harm,
- * because the transport hands frames only to the member that they are for.
+ * Searches for unreachable members by trying their possible addresses in turn. A wrong guess is harmless, because the
+ * transport delivers a frame only to the member that it is addressed to.
  */
 import type { MemberView } from '@kv/gossip';
 import type { Uses } from '../../base/basics.ts';
@@ -11,13 +11,13 @@ import type { AddressBook } from './address-book.ts';
 const guessEveryMs = 1000;
 
 interface Search {
-  /** Frames go here. `undefined`: to the address of the book. */
+  /** The address being tried; `undefined` for the one in the address book. */
   guess: string | undefined;
   guesses: number;
-  /** Whether the link was lost since the last guess. */
+  /** True if the link was lost since the last guess. */
   hasFailed: boolean;
   nextAt: number;
-  /** Whether the guess is the address of a process that runs on an older folder of the member. */
+  /** True if the guess is the address of a process that runs on an older copy of the member's folder. */
   isOlder: boolean;
 }
 
@@ -29,7 +29,7 @@ interface MemberSearchParts extends Uses<'clock'> {
 
 export class MemberSearch {
   readonly #parts: MemberSearchParts;
-  /** By the members that have not answered since their link was lost. */
+  /** One search for each member that has not answered since its link was lost. */
   readonly #searches = new Map<string, Search>();
 
   constructor(parts: MemberSearchParts) {
@@ -49,13 +49,18 @@ export class MemberSearch {
     this.#searches.set(member, Object.assign(search, { hasFailed: true, isOlder: false }));
   }
 
-  /** A process runs on an older folder of the member. If the member is lost, frames go to this process, so that it finds out and stops. */
+  /**
+   * A process runs on an older copy of the member's folder. If the member is lost, frames go to that process, so that
+   * it finds out and stops.
+   */
   foundOlder(member: string, address: string): void {
     const search = this.#searches.get(member);
     if (search !== undefined) Object.assign(search, { guess: address, hasFailed: false, isOlder: true });
   }
 
-  /** The member waits for an answer, which goes to the address of the book: that is more likely right than a guess. */
+  /**
+   * The member waits for a reply. The reply goes to the address in the book, which is more likely right than a guess.
+   */
   gossipRequested(member: string): void {
     const search = this.#searches.get(member);
     if (search?.isOlder === false) search.guess = undefined;
@@ -65,7 +70,7 @@ export class MemberSearch {
     this.#searches.delete(member);
   }
 
-  /** Makes the guesses that are due. Returns the members that are to be greeted at another address now. */
+  /** Makes the guesses that are due. Returns the members to greet at a new address now. */
   guess(): string[] {
     const { clock, topology } = this.#parts;
     const now = clock.monotonicMs();
@@ -84,14 +89,15 @@ export class MemberSearch {
     return guessed;
   }
 
-  /** The addresses at which the member may listen. The first one is that of the book. */
+  /** The addresses at which the member may listen. The one in the address book comes first. */
   candidates(member: string): string[] {
     const { addresses, membership } = this.#parts;
     const known = addresses.toDial(member);
     const view = membership.viewOf(member);
-    // Other members hear it, so they know best.
+    // Other members can reach it, so the gossiped address is the best guess.
     if (view?.liveness === 'alive') return [...new Set([known, view.address])];
-    // Not the address in the topology: a member that returns there says so, and in a copy of a cluster the original listens there.
+    // The address in the topology is not a candidate. A member that returns there announces it, and if this cluster is
+    // a clone, the original member listens there.
     const listed = [view?.address, addresses.given.configured.get(member), ...addresses.given.seeds];
     const others = listed.filter((each): each is string => each !== undefined && each !== known);
     return [known, ...new Set(others.filter((address) => this.holderOf(address) === undefined))];

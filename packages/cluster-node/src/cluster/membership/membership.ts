@@ -1,10 +1,11 @@
 /**
- * What this member believes of the others: drives the gossip protocol, carries its messages, and says who is up. With each
- * exchange it asks what time it is there.
+ * Runs the gossip protocol and its failure detector, and says which members are up. Each exchange also samples the
+ * peer's clock.
  *
- * It also drives the check that this member's folder is no older copy, which must end before the member serves (`start-check.ts`).
+ * It also runs the check that this member's folder is not an older copy, which must end before the member serves
+ * (`start-check.ts`).
  *
- * Answers go to the address that the other member knows. So a member that has moved tells its address without being asked.
+ * Peers reply to the address that they know, so a member that has moved announces its address unasked.
  */
 import { type GossipEffect, Gossiper, type GossipMessage, type MemberView } from '@kv/gossip';
 import type { GossipAck, GossipAck2, GossipState, GossipSyn, Lives } from '@kv/wire';
@@ -30,10 +31,13 @@ interface MembershipParts
   readonly topology: () => PlacedTopology;
 }
 
-/** A later answer says little of what time it is. */
+/** A slower reply is useless as a clock sample. */
 const maxRoundTripMs = 5000;
 
-/** Gossip judges only members that it has heard. One that ran before, and stays unheard for so long after this one's start, is down. */
+/**
+ * The failure detector knows only members that it has heard. A member that ran before counts as down if it is still
+ * unheard this long after this member's start.
+ */
 const unheardForMs = 10_000;
 
 export class Membership {
@@ -47,7 +51,7 @@ export class Membership {
   readonly #check: StartCheck;
   /** Members that count as down until gossip hears of them. */
   readonly #silent = new Set<string>();
-  /** Where members listened that are none any more: they are still answered. */
+  /** The addresses of former members, which still get replies. */
   readonly #former = new Map<string, string>();
   #silenceEnds = Number.POSITIVE_INFINITY;
 
@@ -69,7 +73,7 @@ export class Membership {
     );
   }
 
-  /** The topology may have other members now, or tell other addresses of them. */
+  /** The new topology may have other members, or other addresses for them. */
   onTopology(topology: Topology): void {
     const { addresses, fatal, self } = this.#parts;
     if (topology.member(self) === undefined) fatal(hasLeft(self));
@@ -103,7 +107,7 @@ export class Membership {
     this.#execute(this.#gossiper.tick(this.#parts.clock.monotonicMs()));
   }
 
-  /** @param operationId of the frame */
+  /** @param operationId the operation id in the frame's header */
   receive(from: string, message: GossipSyn | GossipAck | GossipAck2, operationId: number): void {
     const { clock, peers, incarnations } = this.#parts;
     const announced = message.type === 'gossip-syn' ? undefined : message.states.find(({ id }) => id === from);
@@ -121,12 +125,13 @@ export class Membership {
   }
 
   /**
-   * A connection with a member begins. Before it is asked for anything it finds out whether its folder is behind.
-   * @param dialed the address at which the member answered, if this one made the connection
+   * Called when a connection to a member opens. The member gets its stored numbers before any request, so that it finds
+   * out first if its folder is outdated.
+   * @param dialed the address at which the member answered, if this member opened the connection
    */
   connected(member: string, dialed: string | undefined): void {
     const { addresses, fatal, incarnations, self } = this.#parts;
-    // This member has taken the former address of another one, and looked for that one there.
+    // This member has taken another member's former address, and dialed itself while searching for that member.
     if (member === self) return;
     if (dialed === addresses.given.own) {
       const found = `${this.#nameOf(member)} listens at ${dialed} already`;
@@ -141,7 +146,7 @@ export class Membership {
     fatal(folderBehind(`others have heard of later writes of member ${self} than its data folder holds`));
   }
 
-  /** No frame reaches the member at the moment. */
+  /** Called when the link to a member is lost or cannot be opened. */
   unreachable(member: string): void {
     this.#search.lost(member);
     // It may be up at another address, and know that this member's folder is behind.
@@ -149,8 +154,8 @@ export class Membership {
   }
 
   /**
-   * Another member did not let this one in, and goes by that epoch. Who is no member by a later epoch than its own has left, and missed
-   * it; by an earlier one it may be yet to join there.
+   * Called when a member at `epoch` has refused this member's hello. If a later epoch does not list this member, it was
+   * removed without noticing. An earlier epoch may simply predate its join.
    */
   refused(code: string, epoch: number): void {
     const { topology, fatal, self } = this.#parts;
@@ -176,17 +181,17 @@ export class Membership {
     return this.#gossiper.member(member);
   }
 
-  /** Those that a request may be sent to with hope. Who was not heard yet may well be up. */
+  /** Returns the members that are not believed down. An unheard member may well be up. */
   reachable(members: readonly string[]): string[] {
     return members.filter((member) => this.stateOf(member) !== 'down');
   }
 
-  /** 0 for a member believed alive, more the less is believed of it: an order in which to ask. */
+  /** Ranks a member for requests: 0 if it is believed alive, and higher the less likely it is to answer. */
   suspicionOf(member: string): number {
     return suspicion[this.stateOf(member)];
   }
 
-  /** Where frames for a member go. Empty if it is not known. */
+  /** Returns the address for frames to the member, or an empty string if it is unknown. */
   addressOf(member: string): string {
     return this.#search.guessFor(member) ?? (this.#parts.addresses.toDial(member) || (this.#former.get(member) ?? ''));
   }
@@ -202,7 +207,7 @@ export class Membership {
     }
   }
 
-  /** Whether a member may have the address that it tells. If not, the log says why. */
+  /** True if the member may use the address that it announces. Otherwise it logs the reason. */
   #allows(announced: GossipState): boolean {
     const { id, address } = announced;
     const { addresses, faults } = this.#parts;
@@ -257,7 +262,7 @@ export class Membership {
     this.#send(member, { type: 'gossip-syn', clusterId, digests, suspects: [] });
   }
 
-  /** @param operationId of the frame that they come of */
+  /** @param operationId the operation id of the frame that caused the effects */
   #execute(effects: readonly GossipEffect[], operationId = 0): void {
     for (const effect of effects) this.#executeOne(effect, operationId);
   }
@@ -293,17 +298,17 @@ export class Membership {
     }
   }
 
-  /** @param operationId for an ack: that of the frame that it answers */
+  /** @param operationId for an ack: the operation id of the frame that it answers */
   #send(to: string, message: GossipMessage, operationId = 0): void {
     const { addresses, clock, clocks, peers } = this.#parts;
     if (message.type === 'gossip-ack2') return peers.send(to, message);
-    // Before the answer: with that, whoever starts may serve.
+    // The stored numbers go first, because the gossip reply may allow a starting member to serve.
     this.#parts.incarnations.sendTo(to);
     if (message.type === 'gossip-ack') {
       const wallMs = Math.max(0, Math.trunc(clocks.offsets.toldMs()));
       return peers.send(to, { ...message, wallMs }, { operationId });
     }
-    // A member that is sought at another address may withhold the address of this one.
+    // A member that this one searches for at another address may be withholding this member's address.
     const mayLackAddress = addresses.hasMoved || this.#search.guessFor(to) !== undefined;
     if (!this.#answering.delete(to) && mayLackAddress) this.#announceAddress(to);
     const sentAt = clock.monotonicMs();
@@ -313,7 +318,7 @@ export class Membership {
     peers.ask({ to, keyspaceId: 0, message, deadline, answered, failed: () => undefined });
   }
 
-  /** Every version takes in the last message of an exchange, also without the two before it. */
+  /** Every release accepts an ack2 without the syn and ack before it. */
   #announceAddress(to: string): void {
     const { identity, peers, self } = this.#parts;
     const own = this.viewOf(self);

@@ -42,7 +42,7 @@ async function restart(member: TestMember): Promise<void> {
   await starting;
 }
 
-/** Whether the member ever said that it serves. */
+/** True if the member was ever ready. */
 async function servesWithin(member: TestMember, ms: number): Promise<boolean> {
   let served = false;
   for (let passed = 0; passed < ms; passed += 50) {
@@ -93,7 +93,7 @@ describe('a member whose folder is older than what it acknowledged', () => {
     expect(await cluster.get(c, 'key', { r: 3 })).toMatchObject({ value: bytesOf('new') });
   });
 
-  it('stops as soon as it meets one that remembers, whatever it has acknowledged since', async () => {
+  it('stops as soon as it meets a member that remembers more, whatever it has acknowledged since', async () => {
     const folder = copyOf(c);
     await cluster.put(a, 'key', 'new', { w: 3 });
     await cluster.elapse(5000);
@@ -114,7 +114,7 @@ describe('a member whose folder is older than what it acknowledged', () => {
     expect(c.fatal).toMatchObject({ code: 'GENERATION_BEHIND' });
   });
 
-  it('serves when all others were set back with it', async () => {
+  it('serves if all other folders were rolled back with it', async () => {
     await allDown();
     const folders = cluster.members.map(copyOf);
     await startAll();
@@ -150,7 +150,7 @@ describe('a copy from before the last start', () => {
     Object.assign(c, older);
   });
 
-  it('does not serve, however short that life was and however often the copy is started', async () => {
+  it('does not serve, however short that incarnation was and however often the copy is started', async () => {
     for (let start = 0; start < 3; start += 1) {
       await startAll();
       expect(await servesWithin(c, 4000)).toBe(false);
@@ -166,7 +166,7 @@ describe('a copy from before the last start', () => {
     expect(c.fatal).toMatchObject({ code: 'GENERATION_BEHIND' });
   });
 
-  it('shares no quorum with a member that has not said what it remembers', async () => {
+  it('shares no quorum with a member that has not checked it', async () => {
     c.intercept = (frame, from) => {
       if (!/^(lives|gossip)/.test(decodeFrame(frame).message.type)) c.node?.receive(from, frame);
     };
@@ -261,7 +261,7 @@ describe('a member that starts again', () => {
     expect(await cluster.put(c, 'key', 'both', { sloppy: false })).toMatchObject({ outcome: 'applied' });
   });
 
-  it('serves only when a majority has stored that', async () => {
+  it('serves only when a majority has stored its start', async () => {
     await cluster.kill(c);
     for (const other of [a, b]) {
       other.intercept = (frame, from) => {
@@ -294,7 +294,7 @@ describe('folders that were copied one after the other while members acknowledge
     expect(cluster.members.map(({ fatal }) => fatal === undefined)).toEqual([false, false, true]);
   });
 
-  it('serve once all members are told that they were restored, and are guarded again from then on', async () => {
+  it('serve once all members are started as restored, and are checked again from then on', async () => {
     await startAll({ restored: true });
     await cluster.elapse(1000);
     expect(cluster.members.map(({ node }) => node?.ready)).toEqual([true, true, true]);
@@ -328,7 +328,7 @@ describe('a member that crashed', () => {
   });
 });
 
-describe('what members tell of their writes', () => {
+describe('the write mark that members exchange', () => {
   let told: Lives[];
   const marks = (): number[] => told.flatMap(({ sender }) => sender?.writeMark ?? []);
   beforeEach(() => {
@@ -336,7 +336,7 @@ describe('what members tell of their writes', () => {
     cluster.tap((message) => message.type === 'lives' && told.push(message));
   });
 
-  it('changes while they acknowledge some, and only then', async () => {
+  it('changes only while they acknowledge writes', async () => {
     await cluster.put(a, 'key', 'value', { w: 3 });
     await cluster.elapse(5000);
     const before = Math.max(...marks());
@@ -348,7 +348,7 @@ describe('what members tell of their writes', () => {
     expect(Math.max(...marks())).toBe(before + 1);
   });
 
-  it('is not sent to a node of a version that does not know it', async () => {
+  it('is not sent to a node of a release that does not know it', async () => {
     const types = new Set<string>();
     c.intercept = (frame) => types.add(decodeFrame(frame).message.type);
     await cluster.elapse(5000);

@@ -3,7 +3,7 @@ import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { TestCluster } from '../../testing/test-cluster.ts';
 
-it('two halves that were started while a partition lay between them are one cluster again after it', async () => {
+it('two halves that started during a network partition form one cluster when it heals', async () => {
   const cluster = await TestCluster.start({ turn: () => setImmediate(), members: 4 });
   const statesSeen = (): string[][] =>
     cluster.members.map(({ node }) => node?.status().members.map(({ state }) => state) ?? []);

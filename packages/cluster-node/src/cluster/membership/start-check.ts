@@ -1,15 +1,18 @@
 /**
- * Decides when a member that has started may serve. Its folder may be an older copy, and only other members can know that.
+ * Decides when a starting member may serve. Its folder may be an older copy, and only other members can know that.
  *
- * 1. The others say what they remember of this member. If one remembers more than the folder holds, the member stops.
- * 2. The member raises its write mark, and tells it with its generation. The others store both, and confirm that. From then on they
- *    recognise every copy of the folder from before this start.
+ * 1. The others report the numbers that they have stored about this member. If one is ahead of the folder, the member
+ *   stops.
+ * 2. The member raises its write mark, and sends it with its generation. The others store both and confirm that. From
+ *   then on they recognise every copy of the folder from before this start.
  *
- * Each step needs a majority of the members, this one included, and waits briefly for the rest. Two such majorities may have only this
- * member in common, so the first step waits longer if the missing members could be the only witnesses of a later start.
+ * Each step needs a majority of the members, this one included, and waits briefly for the rest. Two such majorities may
+ * have only this member in common, so the first step waits longer if the missing members could be the only witnesses of
+ * a later start.
  *
- * No wait is endless, because a cluster must come back without members that are lost. A member that serves without a majority shares
- * quorums only with members that have taken both steps. A witness that returns still stops it (see `unheard-members.ts`).
+ * Every wait has a limit, because a cluster must be able to restart without members that are lost. A member that serves
+ * without a majority shares quorums only with members that have taken both steps. A witness that returns still stops it
+ * (see `unheard-members.ts`).
  */
 import type { MemberView } from '@kv/gossip';
 import type { Uses } from '../../base/basics.ts';
@@ -27,7 +30,7 @@ export class StartCheck {
   readonly #parts: StartCheckParts;
   /** Members that were neither heard nor found unreachable yet. */
   readonly #ungreeted: Set<string>;
-  /** Members that have answered themselves, and have said what they remember. */
+  /** The members that have answered directly, and have reported their numbers for this member. */
   readonly #checkers = new Set<string>();
   readonly #unreachable = new Set<string>();
   /** `unconfirmed`: the member serves, but no majority has stored its start yet. */
@@ -68,7 +71,7 @@ export class StartCheck {
     this.#startedAt = this.#parts.clock.monotonicMs();
   }
 
-  /** The member has answered by gossip, and has said what it remembers. */
+  /** The member has answered by gossip, and has reported its numbers for this member. */
   checkedBy(member: string): void {
     this.#ungreeted.delete(member);
     this.#unreachable.delete(member);
@@ -83,7 +86,7 @@ export class StartCheck {
     this.advance();
   }
 
-  /** Takes the steps that are due. To be called when time has passed, or a member has said something. */
+  /** Takes the steps that are due. Call it at every tick, and after every message that may complete a step. */
   advance(): void {
     if (this.#step === 'over' || this.#startedAt === undefined) return;
     const { identity, incarnations, log, options } = this.#parts;
@@ -116,9 +119,9 @@ export class StartCheck {
     if (!this.#areMajority([...this.#checkers])) return false;
     const others = otherRingMembers(topology().state, self);
     const missing = others.filter((member) => !this.#checkers.has(member));
-    // Unless the missing members and this one are a majority, one of the judges has stored every confirmed start.
+    // Unless the missing members and this one form a majority, one of the checkers has stored every confirmed start.
     if (missing.length === 0 || !this.#areMajority(missing)) return true;
-    // A judge that has been running all the time was told of every start, unless it was cut off.
+    // A checker that has been running all the time was notified of every start, unless it was cut off.
     const hasKeptRunning = (member: string): boolean =>
       this.#checkers.has(member) && incarnations.hasKeptRunning(member, membership.viewOf(member)?.generation);
     if (others.some(hasKeptRunning)) return true;

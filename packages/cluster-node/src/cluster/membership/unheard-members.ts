@@ -39,7 +39,7 @@ export class UnheardMembers {
     return this.#since.get(member) ?? this.#start;
   }
 
-  /** A listed member must not be told new numbers: after a crash they would look like proof of an older copy. */
+  /** A listed member must not be sent new numbers: after a crash they would look like proof of an older copy. */
   isListed(member: string): boolean {
     return this.#listed.has(member);
   }
@@ -67,7 +67,7 @@ export class UnheardMembers {
     return released;
   }
 
-  /** The write that stores the record again, for when the stored one is about to be cut out. */
+  /** See `Service.ownRecords`. */
   ownRecord(): BatchOperation {
     return { type: 'put', key: unheardKey, value: this.#encoded() };
   }

@@ -15,12 +15,12 @@ const first: TopologyState = {
 const idOf = (ms: number): string => changeIdAt(ms, '0'.repeat(19));
 const alter = { kind: 'alter', name: 'default', settings: {} } as const;
 
-/** After changes under the ids of these times. */
+/** Returns the topology after changes whose ids have these times. */
 function after(...times: number[]): TopologyState {
   return times.reduce((state, ms) => changeKeyspace(state, idOf(ms), alter), first);
 }
 
-/** What becomes of a try: the epoch that it makes, or the code of its refusal. */
+/** Returns the epoch that a try makes, or the code of its refusal. */
 function tried(state: TopologyState, id: string): number | string {
   try {
     return changeKeyspace(state, id, alter).epoch;
@@ -36,7 +36,7 @@ describe('a keyspace that is created while servers join or leave', () => {
     changeKeyspace(state, idOf(1), { kind: 'create', name: 'new', settings: {}, ...(replicas && { replicas }) })
       .keyspaces[1]?.replicas;
 
-  it('is refused where a topology could not name all copies that may move', () => {
+  it('is refused if the topology could not list all ranges that may move', () => {
     const many = { ...first, partitions: 40_000 };
     expect(create(many)).toBe(1);
     expect(() => create({ ...many, elastic: emptyElastic })).toThrow(
@@ -44,7 +44,7 @@ describe('a keyspace that is created while servers join or leave', () => {
     );
   });
 
-  it('has no more copies than there are members that own something and stay', () => {
+  it('has no more copies than there are owners that stay', () => {
     const joining = { ...first, members, partitions: 4, owners: [0, 1, 0, 1] };
     expect(create(joining)).toBe(2);
     expect(() => create(joining, 3)).toThrow('1 to 2 replicas in a cluster of 2, got 3; servers that have no part');
@@ -78,13 +78,13 @@ describe('a cluster with 64 keyspaces', () => {
 describe('a change that is tried again', () => {
   const times = Array.from({ length: 17 }, (_, i) => 100 + i);
 
-  it('is recognised behind 15 others, and refused as forgotten behind 16', () => {
+  it('is recognised after 15 others, and refused as forgotten after 16', () => {
     expect(tried(after(...times.slice(0, 16)), idOf(100))).toBe(17);
     expect(tried(after(...times), idOf(100))).toBe('OPERATION_FORGOTTEN');
     expect(tried(after(...times), idOf(101))).toBe(18);
   });
 
-  it('is refused as forgotten even where it would make no sense any more', () => {
+  it('is refused as forgotten even if it is no longer valid', () => {
     const id = idOf(99);
     const made = changeKeyspace(first, id, { kind: 'create', name: 'x', settings: {} });
     const later = times.reduce((state, ms) => changeKeyspace(state, idOf(ms), alter), made);
@@ -93,14 +93,14 @@ describe('a change that is tried again', () => {
     );
   });
 
-  it('is recognised however late its id is for the order, and makes room in that order', () => {
+  it('is recognised even if its id is out of order, and ids are forgotten in the order of their times', () => {
     const state = after(...times.slice(1), 201);
     expect(state.changes).toEqual([...state.changes].sort());
     expect(tried(state, idOf(101))).toBe('OPERATION_FORGOTTEN');
     expect(tried(state, idOf(102))).toBe(18);
   });
 
-  it('does not stand behind ids that have no time, which were drawn once', () => {
+  it('is remembered in preference to old ids that have no time', () => {
     const old = Array.from({ length: 16 }, (_, i) => `ffffffff-ffff-4fff-8fff-ffffffffff${10 + i}`);
     const state = { ...first, epoch: 17, changes: old };
     expect(tried(state, idOf(1))).toBe(18);

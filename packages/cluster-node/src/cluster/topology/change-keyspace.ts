@@ -1,4 +1,7 @@
-/** What a change of a keyspace makes of the topology: the next epoch, or why there is none. */
+/**
+ * Applies a keyspace change to the topology: returns the next epoch, or throws the reason why the change is not
+ * allowed.
+ */
 import { type Copies, murmur3 } from '@kv/hash-ring';
 import { changeIdAt, changeIdMs, type KeyspaceChange, type TopologyKeyspace, type TopologyState } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
@@ -10,18 +13,18 @@ import { isRestoring } from './restoring-name.ts';
 
 /** Every keyspace costs each member a hash tree in each of its partitions. */
 export const maxKeyspaces = 64;
-/** Temporary keyspaces of restores come on top, so that a full cluster can be restored too. */
+/** The temporary keyspaces of restores are extra, so that a cluster at the limit can be restored too. */
 const maxRestoring = 8;
-/** Changes that are recognised when they are tried again. */
+/** The number of recent changes whose retries are recognised. */
 const rememberedChanges = 16;
 const defaultReplicas = 3;
-/** Ranges that a topology can name while they move. */
+/** The most ranges that a topology can list as moving. */
 export const maxRanges = 65_536;
 
 /**
- * @param id of the change: if this topology has it already, the very same topology comes back
- * @throws RequestError KEYSPACE_EXISTS, UNKNOWN_KEYSPACE, INVALID_KEYSPACE, KEYSPACE_FIXED, KEYSPACE_RESIZING, TOO_MANY_KEYSPACES;
- *   OPERATION_FORGOTTEN where it may have been made already
+ * @param id the id of the change. If the topology already has it, the same object is returned
+ * @throws RequestError KEYSPACE_EXISTS, UNKNOWN_KEYSPACE, INVALID_KEYSPACE, KEYSPACE_FIXED, KEYSPACE_RESIZING,
+ *   TOO_MANY_KEYSPACES; OPERATION_FORGOTTEN if the change may have been made already
  */
 export function changeKeyspace(state: TopologyState, id: string, change: KeyspaceChange): TopologyState {
   if (state.changes.includes(id)) return state;
@@ -41,12 +44,12 @@ export function changeKeyspace(state: TopologyState, id: string, change: Keyspac
   }
 }
 
-/** `undefined`: nothing is said of them. */
+/** Returns `undefined` if the change does not set the number of copies. */
 function requestedCopies({ replicas, spread }: KeyspaceChange & { kind: 'create' | 'alter' }): Copies | undefined {
   return spread === undefined ? replicas : Object.fromEntries(spread.map((each) => [each.dataCentre, each.copies]));
 }
 
-/** Forgets where copies of those were to be that are none any more. */
+/** Sets the keyspaces, and drops the data centre settings of keyspaces that no longer exist. */
 function withKeyspaces(next: TopologyState, keyspaces: readonly TopologyKeyspace[]): TopologyState {
   const { elastic } = next;
   if (elastic === undefined) return { ...next, keyspaces };
@@ -55,8 +58,8 @@ function withKeyspaces(next: TopologyState, keyspaces: readonly TopologyKeyspace
 }
 
 /**
- * The lowest id is forgotten first. So whatever was forgotten is below all that is remembered, and what is below that is
- * refused, for it may have been made.
+ * Adds an id, and forgets the lowest if the list is full. So every forgotten id is below all remembered ones. Such an
+ * id is refused, because its change may have been made.
  */
 function remember(changes: readonly string[], id: string): string[] {
   const remembered = [...changes, id].sort(byTime).slice(-rememberedChanges);
@@ -78,7 +81,7 @@ function created(next: TopologyState, change: KeyspaceChange & { kind: 'create' 
     throw new RequestError('KEYSPACE_EXISTS', `there is a keyspace ${name} already`);
   }
   checkRoom(keyspaces, name);
-  // Somebody may be about to join or leave, which was allowed for the keyspaces that there were.
+  // A member may be about to join or leave, and that was checked only against the existing keyspaces.
   if (elastic !== undefined && partitions * (keyspaces.length + 1) > maxRanges) {
     const found = `a cluster of ${partitions} partitions whose members come and go`;
     throw new RequestError('TOO_MANY_KEYSPACES', `${found} has at most ${keyspaces.length} keyspaces: drop one first`);
@@ -94,7 +97,7 @@ function created(next: TopologyState, change: KeyspaceChange & { kind: 'create' 
   };
 }
 
-/** @throws RequestError TOO_MANY_KEYSPACES if a keyspace of this name does not fit beside the others */
+/** @throws RequestError TOO_MANY_KEYSPACES if a keyspace with this name would exceed the limits */
 function checkRoom(others: readonly TopologyKeyspace[], name: string): void {
   const restoring = others.filter(isRestoring).map((each) => each.name);
   if (!isRestoring({ name }) && others.length - restoring.length >= maxKeyspaces) {
@@ -143,7 +146,7 @@ function altered(state: TopologyState, next: TopologyState, change: KeyspaceChan
   return startResizing(state, changed, keyspace.id, copies);
 }
 
-/** Its data stays under its id, so that what is written to the keyspace that had the name before can never mix with it. */
+/** The data stays under the keyspace's id, so writes to the keyspace that had the name before can never mix with it. */
 function renamed(next: TopologyState, change: KeyspaceChange & { kind: 'rename' }): TopologyState {
   const { name, to, replaces } = change;
   const known = keyspaceNamed(next, name);

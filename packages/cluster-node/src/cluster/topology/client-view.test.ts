@@ -12,11 +12,11 @@ const first = firstTopology({
 });
 
 describe('the topology for clients', () => {
-  it('is the one that there is as long as nothing moved', () => {
+  it('is the full topology if nothing has ever moved', () => {
     expect(clientView(first)).toEqual(first);
   });
 
-  it('has no parts, and names for partitions that move the owner before', () => {
+  it('omits the newer parts, and names the previous owner of a moving partition', () => {
     const ringBefore = first.owners.map((owner) => (owner + 1) % 3);
     const moving = [{ partition: 2, keyspaceId: 1, owners: [0] }];
     const seen = clientView({ ...first, access: [], elastic: { ...emptyElastic, moving, ringBefore } });
@@ -25,7 +25,7 @@ describe('the topology for clients', () => {
     expect(Object.keys(clientView({ ...first, access: [] }))).not.toContain('access');
   });
 
-  it('has the copies by data centre for a client that asks, and nothing else of the parts', () => {
+  it('adds only the copies by data centre for a client that asks for them', () => {
     const spread = [{ keyspaceId: 1, dataCentre: 'berlin', copies: 1 }];
     const seen = clientViewWithSpread({ ...first, access: [], elastic: { ...emptyElastic, spread, wanted: 4 } });
     expect(seen).toEqual({ ...first, elastic: { ...emptyElastic, spread } });

@@ -1,4 +1,7 @@
-/** The topology as clients get it, in the layout that all of them can read; and what their requests mean if they have an older one. */
+/**
+ * The topology for clients, in the layout that all releases can read, and the meaning of requests from clients with an
+ * older topology.
+ */
 import { type ConsistencyLevel, majority } from '@kv/quorum';
 import type { TopologyKeyspace, TopologyState } from '@kv/wire';
 import { emptyElastic } from './next-ring.ts';
@@ -15,7 +18,7 @@ export function clientView({ elastic, access: _, ...state }: TopologyState): Top
   return { ...state, owners: state.owners.map(ownerOf) };
 }
 
-/** The {@link clientView} with the copies by data centre, for a client that has asked for them. */
+/** The {@link clientView} plus the copies per data centre, for clients that request them. */
 export function clientViewWithSpread(state: TopologyState): TopologyState {
   const spread = state.elastic?.spread ?? [];
   if (spread.length === 0) return clientView(state);
@@ -23,11 +26,12 @@ export function clientViewWithSpread(state: TopologyState): TopologyState {
 }
 
 /**
- * Clients say how many replicas are to answer as a number, which they made of a level and the number of replicas that they know. As a level it
- * keeps its meaning where the keyspace has another number since, or gets one before the request is over. If the client knows an older
- * number, at least a majority answers. The client hears of the change with the answer.
- * @param epoch that the client goes by
- * @returns `undefined`: it can only be meant as a number
+ * Converts a client's replica count back into a consistency level. The client computed the count from a level and the
+ * replication factor that it knows, and only the level keeps its meaning if that factor has changed or changes during
+ * the request. If the client's factor is outdated, at least a majority must answer. The reply tells the client about
+ * the change.
+ * @param epoch the client's epoch
+ * @returns `undefined` if the count corresponds to no level
  */
 export function levelOf(
   requested: number,

@@ -33,7 +33,7 @@ describe('copies by data centre', () => {
     { dataCentre: 'paris', copies: 1 },
   ];
 
-  it('are part of the topology for as long as there is the keyspace', () => {
+  it('are part of the topology as long as the keyspace exists', () => {
     const [, wide] = first.keyspaces;
     expect([wide?.replicas, centresOf(first, wide!)]).toEqual([3, { berlin: 1, paris: 2 }]);
     const created = changed(first, { kind: 'create', name: 'new', settings: {}, spread });
@@ -49,7 +49,7 @@ describe('copies by data centre', () => {
     ]);
   });
 
-  it('move where only the data centres are others', () => {
+  it('move if only the data centres change', () => {
     const altered = changed(first, { kind: 'alter', name: 'wide', settings: {}, spread });
     expect(altered.elastic?.moving).toHaveLength(16);
     expect(altered.keyspaces[1]).toMatchObject({ replicas: 3, since: 2 });
@@ -67,7 +67,7 @@ describe('copies by data centre', () => {
     expect(() => checkTopologyConfig({ ...config, keyspaces })).toThrow(fault);
   });
 
-  it('need as many servers there: one that leaves, or is replaced', () => {
+  it('need that many servers there, also when one leaves or is replaced', () => {
     const change = (asked: MemberChange): TopologyState =>
       changeMembers(first, asked, (id) => (id === idOf(4) ? 'down' : 'alive'));
     const refusal = 'without m3 there are 1 members in paris, and keyspace wide has more replicas there';
@@ -79,7 +79,7 @@ describe('copies by data centre', () => {
     expect(() => change({ kind: 'join', member: elsewhere, instead: 'm4' })).toThrow('m4 was in the data centre paris');
   });
 
-  it('keep no member that is lost, also where a whole data centre is', () => {
+  it('do not keep a lost member in the cluster, even if a whole data centre is lost', () => {
     const lost = ['m3', 'm4', 'm5'];
     const state = changeMembers(first, { kind: 'recover', lost, acceptDataLoss: true }, (id) =>
       [idOf(1), idOf(2)].includes(id) ? 'alive' : 'down',
@@ -94,7 +94,7 @@ describe('copies by data centre', () => {
     expect(without.elastic?.resizing).toBeUndefined();
   });
 
-  it('of the keyspace that has most are balanced', () => {
+  it('are balanced for the keyspace with the most copies', () => {
     expect(maxCopiesOf([3, { berlin: 3, paris: 2 }, 4])).toEqual({ berlin: 3, paris: 2 });
   });
 });

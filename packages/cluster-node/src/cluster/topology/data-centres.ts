@@ -1,24 +1,24 @@
-/** Keyspaces with a number of copies for each data centre, in the place of one number for all. */
+/** Supports keyspaces that set their number of copies per data centre, instead of one total. */
 import type { Copies } from '@kv/hash-ring';
 import type { DataCentreCopies, Elastic, TopologyKeyspace, TopologyState } from '@kv/wire';
 import { copiesWanted, isVacant } from './places.ts';
 import type { Topology } from './topology.ts';
 
-/** Copies by the name of the data centre. */
+/** The number of copies, by the name of the data centre. */
 export type CopiesByCentre = Exclude<Copies, number>;
 
 export type MemberLocations = readonly { readonly dataCentre?: string | undefined }[];
 
-/** A keyspace as people are told of it. */
+/** A keyspace as the status and the API show it. */
 export interface KeyspaceView extends TopologyKeyspace {
-  /** How many of its replicas are in each data centre; absent where they are not counted so. */
+  /** The replicas in each data centre. Absent if the keyspace has only a total. */
   readonly dataCentres?: CopiesByCentre;
 }
 
-/** In all data centres together: more answers would not fit into a receipt. */
+/** The limit for all data centres together. A receipt cannot hold more answers. */
 const maxCopies = 12;
 
-/** How many copies the keyspace is to have in each data centre; `undefined`: they are not counted so. */
+/** Returns the keyspace's target number of copies per data centre, or `undefined` if it has only a total. */
 export function centresOf(
   { elastic }: TopologyState,
   { id }: Pick<TopologyKeyspace, 'id'>,
@@ -27,7 +27,7 @@ export function centresOf(
   return own.length === 0 ? undefined : Object.fromEntries(own.map(({ dataCentre, copies }) => [dataCentre, copies]));
 }
 
-/** How many copies its data is to have. */
+/** Returns the keyspace's target number of copies. */
 export function copiesOf(state: TopologyState, keyspace: TopologyKeyspace): Copies {
   return centresOf(state, keyspace) ?? copiesWanted(state, keyspace);
 }
@@ -36,12 +36,12 @@ export function countCopies(copies: Copies): number {
   return typeof copies === 'number' ? copies : Object.values(copies).reduce((sum, each) => sum + each, 0);
 }
 
-/** Of several keyspaces, the copies to balance on the ring that they share: those of the one that has most. */
+/** Returns the largest of these settings. All keyspaces share one ring, which is balanced for that setting. */
 export function maxCopiesOf(all: readonly Copies[]): Copies {
   return all.reduce((max, copies) => (countCopies(copies) > countCopies(max) ? copies : max), 1);
 }
 
-/** The same for equal copies. */
+/** Returns a map key that is equal for equal settings. */
 export function nameOfCopies(copies: Copies): number | string {
   return typeof copies === 'number' ? copies : JSON.stringify(Object.entries(copies).sort());
 }
@@ -59,8 +59,8 @@ export function viewKeyspace(state: TopologyState, keyspace: TopologyKeyspace): 
 }
 
 /**
- * The owners of a partition in one data centre. A place that nobody fills counts where one is missing, so that a member that is gone for
- * good does not make a majority of fewer.
+ * Returns the owners of a partition in one data centre. Vacant places fill in for missing owners, so that a permanently
+ * lost member does not shrink the majority.
  */
 export function ownersInDataCentre(
   dataCentre: string,
@@ -74,7 +74,7 @@ export function ownersInDataCentre(
   return [...present, ...owners.filter(isVacant).slice(0, Math.max(0, missing))];
 }
 
-/** Those of the members that are in other data centres than this one, together with the others that are there. */
+/** Groups the members outside the `home` data centre by their data centre. */
 export function groupByRemoteCentre(
   home: string | undefined,
   topology: Topology,
@@ -89,7 +89,7 @@ export function groupByRemoteCentre(
   return [...groups.values()];
 }
 
-/** One sentence for everything that is wrong. */
+/** Returns one message for each problem. */
 export function centreProblems(
   name: string,
   copies: CopiesByCentre,

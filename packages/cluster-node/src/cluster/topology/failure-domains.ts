@@ -6,11 +6,14 @@ export type DomainOf = (member: TopologyMember) => string;
 
 export const dataCentreOf: DomainOf = ({ dataCentre = '' }) => dataCentre;
 
-/** As on the ring, a member without a rack is a rack of its own, and racks of two data centres differ even if their names do not. */
+/**
+ * As on the ring, a member without a rack is a rack of its own. Racks in different data centres differ even if they
+ * have the same name.
+ */
 export const rackOf: DomainOf = ({ id, rack, dataCentre = '' }) =>
   rack === undefined ? id : JSON.stringify([dataCentre, rack]);
 
-/** The number of these members in the group that has the most of them. */
+/** Returns the size of the largest group among these members. */
 export function largestShare(members: readonly TopologyMember[], domainOf: DomainOf): number {
   const domains = members.map(domainOf);
   return Math.max(0, ...domains.map((domain) => domains.filter((other) => other === domain).length));

@@ -1,4 +1,4 @@
-/** The first epoch of a cluster, made of the configuration alone: every member computes the same one. */
+/** Computes the first epoch of a cluster from the configuration alone, so every member gets the same result. */
 import { allocate } from '@kv/hash-ring';
 import type { TopologyMember, TopologyState } from '@kv/wire';
 import { maxCopiesOf, withCentres } from './data-centres.ts';
@@ -7,10 +7,10 @@ import { emptyElastic, ownerTable } from './next-ring.ts';
 import type { MemberConfig, TopologyConfig } from './topology-config.ts';
 import { maxVoters } from './voters.ts';
 
-/** To allocate takes a while, and members that run in one process, as in the simulator, are made of one configuration. */
+/** Allocating a ring is slow, and members in one process, as in the simulator, share one configuration. */
 const cache = new WeakMap<TopologyConfig, TopologyState>();
 
-/** @param config without faults */
+/** @param config must have passed `checkTopologyConfig` */
 export function firstTopology(config: TopologyConfig): TopologyState {
   const known = cache.get(config);
   if (known !== undefined) return known;
@@ -36,8 +36,9 @@ export function firstTopology(config: TopologyConfig): TopologyState {
 }
 
 /**
- * An odd number, so that each of them makes a difference: as many of the first members as may be, by id. Members of all releases
- * compute this from the same file, so it cannot change: two members are both voters, and racks count only from the next epoch on.
+ * Picks the members with the lowest ids: as many as allowed, but an odd number, because one more would tolerate no
+ * further failure. All releases must compute the same result from the same file, so this rule cannot change: a cluster
+ * of two has two voters, and racks count only from the next epoch on.
  */
 function votersAmong(members: readonly TopologyMember[]): string[] {
   const max = Math.min(maxVoters, members.length);

@@ -5,10 +5,10 @@ import type { KeyspaceSettings, TopologyKeyspace } from '@kv/wire';
 import { kindOf } from '../../base/keyspace-kind.ts';
 import { centreProblems, countCopies, type MemberLocations } from './data-centres.ts';
 
-/** What a keyspace is asked for by name: its id and epoch are the cluster's to give. */
+/** The settings with which a keyspace is created. The cluster assigns its id and epoch. */
 export interface NamedKeyspace extends KeyspaceSettings {
   readonly name: string;
-  /** N: distinct servers that hold each key, 1 to 7; or so many in each data centre: `{ berlin: 3, paris: 2 }`. */
+  /** The replication factor N, 1 to 7, or one factor per data centre: `{ berlin: 3, paris: 2 }`. */
   readonly replicas: Copies;
 }
 
@@ -16,7 +16,7 @@ const keyspaceNameForm = /^[a-z0-9][a-z0-9._-]{0,63}$/;
 export const maxReplicas = 7;
 const maxTtlMs = 2 ** 48 - 1;
 
-/** With every default filled in. The settings must have no faults. */
+/** Fills in the defaults. The settings must be valid. */
 export function keyspaceOf(requested: NamedKeyspace, id: number, since: number): TopologyKeyspace {
   const { name, replicas, mode = 'eventual', conflict = 'last-write-wins' } = requested;
   const { sloppy = !ownersOnly({ mode, conflict }) } = requested;
@@ -25,12 +25,15 @@ export function keyspaceOf(requested: NamedKeyspace, id: number, since: number):
   return { id, name, replicas: countCopies(replicas), ...settings, since };
 }
 
-/** A register is agreed on by the owners of its key, and only they give dots to siblings: nobody can stand in for them. */
+/**
+ * True if the keyspace cannot use fallbacks. Only a key's owners can agree on its register or assign dots to its
+ * siblings.
+ */
 export function ownersOnly(keyspace: Pick<KeyspaceSettings, 'mode' | 'conflict'>): boolean {
   return kindOf(keyspace) !== 'plain';
 }
 
-/** One sentence for everything that is wrong. */
+/** Returns one message for each problem. */
 export function keyspaceProblems(
   requested: NamedKeyspace & { readonly id?: number },
   members: MemberLocations,

@@ -29,13 +29,13 @@ describe('keyspaces of a running cluster', () => {
     return answers[0]!;
   }
 
-  /** `laterMs`: than now. */
+  /** `laterMs` counts from now. */
   function nextId(laterMs = 0): string {
     changes += 1;
     return changeIdAt(cluster.time.wallMs() + laterMs, changes.toString(16).padStart(19, '0'));
   }
 
-  it('do not go back where the disk was full for some of their changes, and there was room again', async () => {
+  it('do not revert if a full disk refused some of their changes and then had space again', async () => {
     const third = members[2]!;
     await change(members[0]!, create('one'));
     third.disk.observe(({ operation }) => {
@@ -61,7 +61,7 @@ describe('keyspaces of a running cluster', () => {
     ...more,
   });
 
-  it('are made at any member and usable at every other at once', async () => {
+  it('can be created at any member, and are usable at every other at once', async () => {
     const result = await change(members[0]!, create('orders', { settings: { ttlMs: 1000, readLevel: 'all' } }));
     expect(result).toMatchObject({ outcome: 'changed', topology: { epoch: 2, nextKeyspaceId: 3 } });
     for (const { node } of members) {
@@ -84,7 +84,7 @@ describe('keyspaces of a running cluster', () => {
     expect(await cluster.get(members[2]!, 'key')).toMatchObject({ outcome: 'absent' });
   });
 
-  it('with siblings are never sloppy, and are not said to be', async () => {
+  it('with siblings are never sloppy, and are not shown as sloppy', async () => {
     const made = await change(members[0]!, create('carts', { settings: { conflict: 'siblings' } }));
     expect(made).toMatchObject({ outcome: 'changed' });
     expect(members[1]!.node!.topology.keyspace('carts')).toMatchObject({ conflict: 'siblings', sloppy: false });
@@ -98,7 +98,7 @@ describe('keyspaces of a running cluster', () => {
     expect(altered).toMatchObject({ outcome: 'changed' });
   });
 
-  it('are refused by name where they make no sense, and then nothing changes', async () => {
+  it('refuse an invalid change with a specific code, and stay unchanged', async () => {
     const refused = async (asked: KeyspaceChange): Promise<unknown> => {
       const result = await change(members[0]!, asked);
       return result.outcome === 'refused' ? result.error.code : result;
@@ -117,7 +117,7 @@ describe('keyspaces of a running cluster', () => {
     expect(members.map(({ node }) => node!.topology.epoch)).toEqual([1, 1, 1]);
   });
 
-  it('where a change is refused, a member that hangs is told the present ones only once', async () => {
+  it('after a refused change, a hanging member is sent the current topology only once', async () => {
     await change(members[0]!, create('orders'));
     members[2]!.intercept = () => undefined;
     let told = 0;
@@ -127,7 +127,7 @@ describe('keyspaces of a running cluster', () => {
     expect(told).toBe(2);
   });
 
-  it('take the name of another one, which is dropped for it, in the same moment everywhere', async () => {
+  it('can take the name of another one, which is dropped in the same epoch', async () => {
     await change(members[0]!, create('next'));
     for (const [keyspace, value] of [
       ['default', 'old'],
@@ -154,7 +154,7 @@ describe('keyspaces of a running cluster', () => {
     ]);
   });
 
-  it('another change under an id that was used is another change', async () => {
+  it('a different change under a used id counts as a new change', async () => {
     const id = nextId();
     await change(members[0]!, create('one'), id);
     const other = await change(members[1]!, create('two'), id);
@@ -169,7 +169,7 @@ describe('keyspaces of a running cluster', () => {
     ]);
   });
 
-  it('changes asked for at the same time at two members become two epochs', async () => {
+  it('concurrent changes at two members become two epochs', async () => {
     const results = await Promise.all([change(members[0]!, create('left')), change(members[1]!, create('right'))]);
     expect(results.map(({ outcome }) => outcome)).toEqual(['changed', 'changed']);
     await cluster.elapse(500);
@@ -195,7 +195,7 @@ describe('keyspaces of a running cluster', () => {
     expect(await storedAnywhere(2)).toBe(0);
   });
 
-  it('what is written to a keyspace is on all disks, as the tests around this one count it', async () => {
+  it('a write to a keyspace reaches all disks, as the neighbouring tests assume', async () => {
     await change(members[0]!, create('there'));
     await cluster.put(members[0]!, 'key', 'value', { keyspace: 'there', w: 3 });
     expect(await storedAnywhere(2)).toBe(3);
@@ -215,10 +215,10 @@ describe('keyspaces of a running cluster', () => {
     expect(await storedAnywhere(2)).toBe(0);
   });
 
-  it('a change is told only once every member that is alive goes by it, durably', async () => {
+  it('a change is acknowledged only when every live member has stored it', async () => {
     const late = members[2]!;
     const held: Uint8Array[] = [];
-    // It is slow to hear anything of the others, and alive.
+    // The member is alive, but its frames arrive late.
     late.intercept = (frame) => void held.push(frame);
     const told = change(members[0]!, create('orders'));
     await cluster.elapse(500);
@@ -231,7 +231,7 @@ describe('keyspaces of a running cluster', () => {
     expect((await cluster.open(late)).topology.epoch).toBe(2);
   });
 
-  it('a change that a living member does not acknowledge is told as made by the deadline, and names it', async () => {
+  it('a change that a live member does not acknowledge succeeds by the deadline, and names that member', async () => {
     const late = members[2]!;
     cluster.cut(late, members[0]!);
     cluster.cut(late, members[1]!);
@@ -240,7 +240,7 @@ describe('keyspaces of a running cluster', () => {
     const id = nextId();
     expect(await change(members[0]!, create('other'), id)).toMatchObject({ outcome: 'changed', behind: [late.id] });
     cluster.heal();
-    // Asked again under its id it is the same change, and waits for those who did not know.
+    // A retry under the same id is the same change, and waits for the members that missed it.
     const again = await change(members[1]!, create('other'), id);
     expect(again).toMatchObject({ outcome: 'changed', topology: { epoch: 3 }, behind: [] });
     expect(late.node!.topology.epoch).toBe(3);
@@ -254,7 +254,7 @@ describe('keyspaces of a running cluster', () => {
     expect(cluster.time.monotonicMs() - before).toBeLessThan(500);
   });
 
-  it('a change that was made and forgotten is not made again, through whichever member', async () => {
+  it('a change that was made and forgotten is not made again through any member', async () => {
     const id = nextId();
     const alter = { kind: 'alter', name: 'default', settings: { readLevel: 'one' } } as const;
     expect(await change(members[0]!, alter, id)).toMatchObject({ outcome: 'changed', topology: { epoch: 2 } });
@@ -265,7 +265,7 @@ describe('keyspaces of a running cluster', () => {
     expect(members[1]!.node!.topology.keyspace('default')).toMatchObject({ readLevel: 'quorum', since: 18 });
   });
 
-  it('a change has an id of about now, or gets one', async () => {
+  it('a change needs an id with about the current time, or is given one', async () => {
     const ahead = await change(members[0]!, create('ahead'), nextId(60_000));
     expect(ahead).toMatchObject({ outcome: 'refused', error: { code: 'STAMP_TOO_FAR_AHEAD' } });
     const random = await change(members[0]!, create('random'), 'aaaaaaaa-aaaa-4aaa-8aaa-aaaaaaaaaaaa');
@@ -274,7 +274,7 @@ describe('keyspaces of a running cluster', () => {
     members[0]!.node!.changeKeyspace({ change: create('once'), timeoutMs: 2000 }, (result) => answers.push(result));
     await cluster.elapse(1000);
     expect(answers).toMatchObject([{ outcome: 'changed', topology: { epoch: 2 } }]);
-    // What has an id of now comes after it.
+    // A change with a current id sorts after it.
     expect(await change(members[1]!, create('next'))).toMatchObject({ outcome: 'changed', topology: { epoch: 3 } });
   });
 
@@ -313,7 +313,7 @@ describe('keyspaces of a running cluster', () => {
     expect(unheard[2]).toBeUndefined();
   });
 
-  it('what a majority said before tells nothing to who asks when it can be heard no more', async () => {
+  it('an earlier answer of a majority is not reused when the majority is unreachable', async () => {
     await cluster.close();
     cluster = await TestCluster.start({ turn, members: 5 });
     await cluster.elapse(1000);
@@ -332,7 +332,7 @@ describe('keyspaces of a running cluster', () => {
     expect(unheard).toEqual(['told', 'TOO_FEW_VOTERS']);
   });
 
-  it('a later topology that comes while the voters are asked does not end the asking', async () => {
+  it('a later topology that arrives while the voters are asked does not end the query', async () => {
     const [late, other] = [members[2]!, members[1]!];
     const unheard: (string | undefined)[] = [];
     late.node!.refreshTopology((error) => unheard.push(error?.code ?? 'told'));
@@ -345,7 +345,7 @@ describe('keyspaces of a running cluster', () => {
     expect(unheard).toEqual(['told']);
   });
 
-  it('a change that a majority accepted is known soon, though whoever proposed it died before it told anybody', async () => {
+  it('a change that a majority accepted spreads soon, even if its proposer died before announcing it', async () => {
     const [proposer, witness, away] = [members[0]!, members[1]!, members[2]!];
     await cluster.kill(away);
     witness.intercept = (frame, from) => {
@@ -364,7 +364,7 @@ describe('keyspaces of a running cluster', () => {
       expect(node!.topology.keyspace('orders')).toMatchObject({ id: 2, since: 2 });
   });
 
-  it('a member that hears nothing says so soon, and who asks for what is nowhere makes the others little work', async () => {
+  it('an isolated member fails quickly, and requests for a missing keyspace cause little traffic', async () => {
     const late = members[2]!;
     let told = 0;
     const refresh = (): void => late.node!.refreshTopology(() => (told += 1));
@@ -387,7 +387,7 @@ describe('keyspaces of a running cluster', () => {
     expect(told).toBe(3002);
   });
 
-  it('without a majority of the voters nothing is changed, and it is said so', async () => {
+  it('without a majority of the voters nothing is changed, and the result says so', async () => {
     cluster.cut(members[0]!, members[1]!);
     cluster.cut(members[0]!, members[2]!);
     expect(await change(members[0]!, create('alone'))).toMatchObject({ outcome: 'unavailable' });
@@ -396,7 +396,7 @@ describe('keyspaces of a running cluster', () => {
     expect(members[0]!.node!.topology.epoch).toBe(1);
   });
 
-  it('a change that an earlier try may have made is not told as unavailable', async () => {
+  it('a change that an earlier try may have made is not reported as unavailable', async () => {
     const [asked, other, silent] = members as [TestMember, TestMember, TestMember];
     const id = nextId();
     const tried = async (): Promise<string> => (await change(asked, create('orders'), id)).outcome;
@@ -412,7 +412,7 @@ describe('keyspaces of a running cluster', () => {
     expect(await tried()).toBe('unknown');
   });
 
-  it('a topology that was gone by is remembered across a restart', async () => {
+  it('an adopted topology survives a restart', async () => {
     await change(members[0]!, create('kept'));
     for (const member of members) {
       await member.node!.close();
@@ -466,7 +466,7 @@ describe('keyspaces of a running cluster', () => {
     },
   );
 
-  it('a request that meets the drop of its strong keyspace under way ends so too', async () => {
+  it('a request whose strong keyspace is dropped while it runs ends in the same way', async () => {
     const late = members[2]!;
     await change(members[0]!, create('gone', { settings: { mode: 'strong' } }));
     await isolated(late, { kind: 'drop', name: 'gone' });

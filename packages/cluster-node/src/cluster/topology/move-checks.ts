@@ -5,7 +5,7 @@ import type { StateOf } from '../../base/member-state.ts';
 import { maxRanges } from './change-keyspace.ts';
 import { emptyElastic } from './next-ring.ts';
 
-/** Before copies are made or given up at servers that stay. @throws RequestError NOT_SUPPORTED, MEMBER_DOWN */
+/** Call it before the number of copies changes. @throws RequestError NOT_SUPPORTED, MEMBER_DOWN */
 export function checkMoves(state: TopologyState, stateOf: StateOf): void {
   checkRanges(state);
   checkUp(state, state.members, stateOf, 'its data gets no other number of copies before it is back');

@@ -8,7 +8,7 @@ import { centresOf, countCopies, maxCopiesOf, withCentres } from './data-centres
 import { copiesWanted, stayingOwners } from './places.ts';
 import { RingTopology } from './ring-topology.ts';
 
-/** The part of a topology about moves, if nothing has ever moved. */
+/** The rebalance part of a topology in which nothing has ever moved. */
 export const emptyElastic: Elastic = {
   moving: [],
   leaving: [],
@@ -20,19 +20,19 @@ export const emptyElastic: Elastic = {
   wanted: 0,
 };
 
-/** How many copies a keyspace gets by itself, at most. */
+/** As a small cluster grows, its keyspaces gain copies automatically, up to this number. */
 const maxAutomaticCopies = 3;
 
 /**
- * The last owner table and its input. To compute a table takes long. If the voters agree on another change meanwhile, the change of the
- * ring is tried again, and must be quicker than the first time.
+ * Caches the last owner table with its input, because computing one is slow. If the voters agree on another change
+ * meanwhile, the ring change is retried, and the retry must be faster than the first try.
  */
 let last: { readonly from: string; readonly owners: readonly number[] } = { from: '', owners: [] };
 
 /**
- * The owner table for all members that own something, and for members that `isReady` accepts and that are not to leave. It changes as
- * little of the present table as it can.
- * @param membersBefore the same members in the same order, with the weights by which the present table was made
+ * Computes the owner table for the members that stay, and that either own partitions or pass `isReady`. It changes as
+ * little of the present table as possible.
+ * @param membersBefore the same members in the same order, with the weights from which the present table was computed
  */
 export function* ownersInSteps(
   state: TopologyState,
@@ -46,7 +46,8 @@ export function* ownersInSteps(
   const eligible = members.filter((member, index) => owning.has(index) || staying.includes(member));
   const before = membersBefore.filter((_, index) => owning.has(index));
   const table = owners.map((owner) => before.indexOf(membersBefore[owner] as TopologyMember));
-  // A member that is to leave keeps its part until there are enough others: one that joined may be yet to start.
+  // A leaving member keeps its partitions until there are enough others. A member that has joined may not have started
+  // yet.
   const servers = staying.length < countCopies(copies) ? eligible : staying;
   const from = JSON.stringify([members.map(({ id }) => id), servers, copies, before, table]);
   if (last.from !== from) {
@@ -56,14 +57,14 @@ export function* ownersInSteps(
   return last.owners;
 }
 
-/** The owner of each partition, as a number in the list of members. */
+/** Returns the owner of each partition, as an index into `members`. */
 export function ownerTable(ring: Ring, members: readonly TopologyMember[]): number[] {
   const indexes = new Map(members.map(({ id }, index) => [id, index]));
   return Array.from({ length: ring.partitions }, (_, partition) => indexes.get(ring.ownerOf(partition).id) ?? 0);
 }
 
 /**
- * The next epoch. Ranges whose copies are not where its owner table says are listed as moving.
+ * Returns the next epoch. It lists a range as moving if its copies are not where the new owner table puts them.
  * @param changed the fields that differ from `state`: the owner table, or the number of copies
  */
 export function withRing(
@@ -92,8 +93,9 @@ export function withRing(
 }
 
 /**
- * Returns the next epoch, in which a keyspace begins to get another number of copies. Each range gets or gives up one copy after the other.
- * Until all ranges are done, the keyspace has the higher of both numbers, and requests count the copies that their range has.
+ * Returns the next epoch, in which a keyspace begins to change its number of copies. Each range gains or drops one copy
+ * at a time. Until all ranges are done, the keyspace has the higher of the two numbers, and requests count the copies
+ * that their range has.
  * @param next the topology with all other changes; the keyspace still has its old number of copies there
  * @throws RequestError KEYSPACE_RESIZING
  */
@@ -114,11 +116,11 @@ export function startResizing(state: TopologyState, next: TopologyState, id: num
     keyspaces: keyspaces.map((one) => (one.id === id ? { ...one, replicas: Math.max(before, replicas) } : one)),
     elastic: { ...rest, ...(lowered !== undefined && { resizing: lowered }) },
   });
-  // If the copies to be given up were lost before, no range has to move, and the change is complete at once.
+  // If the surplus copies were lost earlier, no range has to move, and the change is complete at once.
   return finishResizing(changed);
 }
 
-/** Gives each keyspace whose copies are all in place the number of replicas that it was to get. */
+/** Sets the final number of replicas for each keyspace that has no moving range left. */
 export function finishResizing(state: TopologyState): TopologyState {
   const { elastic = emptyElastic, epoch, owners } = state;
   const { moving, resizing, ...rest } = elastic;
@@ -126,7 +128,7 @@ export function finishResizing(state: TopologyState): TopologyState {
   const ownerCount = new Set(owners).size;
   const keyspaces = state.keyspaces.map((keyspace) => {
     if (isMoving(keyspace.id)) return keyspace;
-    // The members that were to get the other copies may have left before they got them.
+    // The members that were to receive the new copies may have left before they got them.
     const wanted = copiesWanted(state, keyspace);
     // A data centre gets its copies again once it has servers.
     const replicas = centresOf(state, keyspace) === undefined ? Math.min(wanted, ownerCount) : wanted;
@@ -137,8 +139,8 @@ export function finishResizing(state: TopologyState): TopologyState {
 }
 
 /**
- * Computes the ring of all members that stay, and that own something or are ready, and the number of copies of each keyspace on this ring.
- * It runs in short steps, because this takes long.
+ * Computes the ring of the members that stay, and that either own partitions or are ready, and each keyspace's number
+ * of copies on it. It runs in short steps, because it is slow.
  */
 export function* growRing(
   state: TopologyState,
@@ -146,7 +148,7 @@ export function* growRing(
 ): Steps<Pick<TopologyState, 'owners' | 'keyspaces'>> {
   const before = new Set(state.owners).size;
   const after = Math.max(before, Math.min(stayingOwners(state, isReady).length, maxAutomaticCopies));
-  // A cluster that began with one or two servers has too few copies: each server that comes brings one more, up to three.
+  // A cluster that began with one or two servers has too few copies. Each new server adds one, up to three.
   const keyspaces = state.keyspaces.map((keyspace) => {
     const isSmall =
       keyspace.replicas === before && before < maxAutomaticCopies && centresOf(state, keyspace) === undefined;

@@ -27,7 +27,7 @@ function moving(owners: readonly number[], step?: MovingRange['step']): Topology
 describe('places', () => {
   const ring = new RingTopology(first);
 
-  it('are where the ring says, as long as nothing moves', () => {
+  it('follow the ring while nothing moves', () => {
     expect(ring.owners(keyspace, 5)).toEqual(ring.targetOwners(keyspace, 5));
     expect(
       first.members
@@ -38,7 +38,7 @@ describe('places', () => {
     expect(ring.moveOf({ partition: 5, keyspaceId: 1 })).toBeUndefined();
   });
 
-  it('of a range that moves are those of the topology, and whoever takes part holds a copy', () => {
+  it('of a moving range come from the topology, and sender and receiver both hold a copy', () => {
     const step = { kind: 'relieve', phase: 'copying', since: 2, from: 0, to: 3 } as const;
     const topology = new RingTopology(moving([0, 1, 2], step), ring);
     expect(topology.owners(keyspace, 5)).toEqual([idOf(1), idOf(2), idOf(3)]);
@@ -50,7 +50,7 @@ describe('places', () => {
     expect(topology.owners(keyspace, 6)).toEqual(ring.owners(keyspace, 6));
   });
 
-  it('that are others than in another epoch are found by the numbers of their ranges', () => {
+  it('that differ from another epoch are reported by range number', () => {
     const step = { kind: 'relieve', phase: 'copying', since: 2, from: 0, to: 3 } as const;
     const [waiting, begun] = [moving([0, 1, 2]), moving([0, 1, 2], step)].map((state) => new RingTopology(state, ring));
     const moved = numberOfRange({ partition: 5, keyspaceId: 1 });
@@ -62,18 +62,18 @@ describe('places', () => {
     expect(new RingTopology(first).changedSince(ring).size).toBe(32);
   });
 
-  it('are what a member needs for its clock to count: many who came at once do not outvote the others', () => {
+  it('are required for a clock to count, so that many new members cannot outvote the others', () => {
     const owners = first.owners.map((owner) => Math.min(owner, 1));
     const state = { ...first, owners, elastic: emptyElastic };
     expect(otherRingMembers(state, idOf(4))).toEqual([idOf(1), idOf(2)]);
     expect(otherRingMembers(first, idOf(4))).toEqual([1, 2, 3, 5].map(idOf));
   });
 
-  it('are not vacant where somebody gave the members ids of zeros', () => {
+  it('are not vacant if members have ids of zeros', () => {
     expect([0, 1, 2].map((n) => isVacant(`00000000-0000-0000-0000-00000000000${n}`))).toEqual([false, false, false]);
   });
 
-  it('that nobody fills have an owner all the same, who is nobody', () => {
+  it('that are vacant have a placeholder as their owner', () => {
     const [, gone = ''] = new RingTopology(moving([0, vacant, 2])).owners(keyspace, 5);
     expect([gone, isVacant(gone), isVacant(idOf(1))]).toEqual([idOfVacant(1), true, false]);
   });

@@ -1,12 +1,13 @@
 /**
- * Who has which copy while copies move. A range whose copies lie where the ring says has nothing here; of all others the topology
- * names the owners, one for each place, and what is being done about it.
+ * Reads the placement of copies out of a topology. Each of a range's N copies has a place, which is filled by an owner
+ * or is vacant. The ring gives the owners of most ranges. For a moving range the topology lists the owner of each
+ * place, and the current step.
  */
 import { type MovingRange, type TopologyKeyspace, type TopologyState, vacant } from '@kv/wire';
 import { numberOfRange } from '../../base/range.ts';
 import type { PlacedRange, Topology } from './topology.ts';
 
-/** By the number of the range. */
+/** Returns the moving ranges, by range number. */
 export function placedRanges({ elastic, members }: TopologyState): ReadonlyMap<number, PlacedRange> {
   const idOf = (member = vacant): string | undefined => members[member]?.id;
   const placed = ({ owners, step }: MovingRange): PlacedRange => ({
@@ -16,21 +17,22 @@ export function placedRanges({ elastic, members }: TopologyState): ReadonlyMap<n
   return new Map((elastic?.moving ?? []).map((range) => [numberOfRange(range), placed(range)]));
 }
 
-/** Whether the same members have copies of the range, are getting one or giving one up. */
+/** True if both have the same owners, the same sender and the same receiver. */
 export function haveSameCopies(a: PlacedRange | undefined, b: PlacedRange | undefined): boolean {
   if (a === undefined || b === undefined || a.owners.length !== b.owners.length) return false;
   const isSameStep = a.step?.from === b.step?.from && a.step?.to === b.step?.to;
   return isSameStep && a.owners.every((owner, place) => owner === b.owners[place]);
 }
 
-/** Whether the member is to own nothing, and to go once it has given everything up. */
+/** True if the member is being decommissioned: it hands over all its copies, and then leaves. */
 export function isLeaving(member: string, { elastic, members }: TopologyState): boolean {
   return elastic?.leaving.some((index) => members[index]?.id === member) === true;
 }
 
 /**
- * Members that have a part of the ring, and stay. Only these can own copies of a new keyspace, or become voters.
- * @param isReady whether a member that has no part yet counts too; default: it does not
+ * Returns the members that own a part of the ring and are not leaving. Only these can own copies of a new keyspace, or
+ * become voters.
+ * @param isReady returns true for members that count although they own nothing yet. Default: none
  */
 export function stayingOwners(
   { members, owners, elastic }: TopologyState,
@@ -41,27 +43,33 @@ export function stayingOwners(
   return members.filter(({ id }, index) => elastic?.leaving.includes(index) !== true && isOwner(id, index));
 }
 
-/** How many copies the data of a keyspace is to have. While some are being given up, its `replicas` is the number from before. */
+/**
+ * Returns the keyspace's target number of copies. While copies are being dropped, its `replicas` is still the old
+ * number.
+ */
 export function copiesWanted({ elastic }: TopologyState, { id, replicas }: TopologyKeyspace): number {
   const { resizing } = elastic ?? {};
   return resizing?.keyspaceId === id ? resizing.replicas : replicas;
 }
 
-/** Drawn at random: people who write a topology by hand may give their members ids of zeros. */
+/** A random prefix, because a hand-written topology may well give its members ids of zeros. */
 const vacantPrefix = '5d0c8e6b-4f27-4b93-a6d1-';
 
-/** What stands for the owner in a place that nobody fills: a member that is down, and that no member has the id of. */
+/** Returns the placeholder id for a vacant place. No member has this id, and it always counts as down. */
 export function idOfVacant(place: number): string {
   return vacantPrefix + place.toString(16).padStart(12, '0');
 }
 
-/** Whether it was a member, and is none any more. */
+/** True if the id belongs to a member that has been removed. */
 export function isFormer(topology: Topology, id: string): boolean {
   const { elastic } = topology.state;
   return elastic !== undefined && topology.member(id) === undefined && elastic.former.includes(id);
 }
 
-/** The other members whose clocks count. Many new members, which own nothing yet, must not outvote the rest. */
+/**
+ * Returns the other members that own a part of the ring. Only they count for majorities of clocks and of start checks,
+ * so that many new members cannot outvote the rest.
+ */
 export function otherRingMembers({ elastic, members, owners }: TopologyState, self: string): string[] {
   const owning = new Set(owners);
   const isOnRing = (index: number): boolean => elastic === undefined || owning.has(index);

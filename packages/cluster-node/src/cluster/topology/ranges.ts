@@ -4,7 +4,7 @@ import { type KeyspaceKind, kindOf } from '../../base/keyspace-kind.ts';
 import type { Range } from '../../base/range.ts';
 import type { PlacedTopology, Topology } from './topology.ts';
 
-/** Nobody, where there is no such keyspace any more. */
+/** Returns no owners if the keyspace was dropped. */
 export function ownersIn(topology: Topology, { partition, keyspaceId }: Range): readonly string[] {
   const keyspace = topology.keyspaceById(keyspaceId);
   return keyspace === undefined ? [] : topology.owners(keyspace, partition);
@@ -15,7 +15,10 @@ export function kindIn(topology: Topology, { keyspaceId }: Range): KeyspaceKind 
   return keyspace && kindOf(keyspace);
 }
 
-/** Reads for repair and moves give way to requests, except during a handover: then the requests for the range wait for these reads. */
+/**
+ * Reads for repair and rebalance yield to client requests, except during a handover, when the range's requests wait for
+ * these reads.
+ */
 export function mayRunInBackground(topology: PlacedTopology, range: Range): boolean {
   return topology.moveOf(range)?.step?.phase !== 'handing-over';
 }

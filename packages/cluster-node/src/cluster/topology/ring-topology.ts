@@ -1,7 +1,4 @@
-/**
- * One epoch of the topology, with the ring of its owner table. It tells which members requests ask (`owners`), which have a copy on their
- * disks (`holds`), and to which the copies belong (`goal`). These are the same members, except while copies move.
- */
+/** Implements one epoch of the topology on the ring of its owner table. */
 import { type Copies, type Ring, ringOf, type Share, shares, tokenOf } from '@kv/hash-ring';
 import type { TopologyKeyspace, TopologyMember, TopologyState } from '@kv/wire';
 import { numberOfRange, type Range } from '../../base/range.ts';
@@ -9,11 +6,11 @@ import { centresOf, copiesOf, countCopies, nameOfCopies } from './data-centres.t
 import { haveSameCopies, placedRanges } from './places.ts';
 import type { PlacedRange, PlacedTopology } from './topology.ts';
 
-/** What follows from the copies that there are to be. */
+/** The preference lists and shares that the ring gives for one setting of copies. */
 interface Placement {
   readonly copies: Copies;
   readonly owners: readonly (readonly string[])[];
-  /** Of each partition, computed when it is first asked for. */
+  /** By partition, computed on first use. */
   readonly fallbacks: (readonly string[] | undefined)[];
   readonly shares: ReadonlyMap<string, Share>;
 }
@@ -27,13 +24,13 @@ export class RingTopology implements PlacedTopology {
   readonly #keyspacesById: ReadonlyMap<number, TopologyKeyspace>;
   /** By {@link nameOfCopies}. All epochs with this ring share it. */
   readonly #placements: Map<number | string, Placement>;
-  /** Where copies are to lie, by the id of the keyspace. */
+  /** The target placement of each keyspace, by its id. */
   readonly #targets: ReadonlyMap<number, Placement>;
   readonly #placed: ReadonlyMap<number, PlacedRange>;
 
   /**
-   * @param before another epoch, whose ring is used again if it is the same one
-   * @throws RingError when the owners are not those of a ring
+   * @param before another epoch, whose ring is reused if it is the same
+   * @throws RingError if the owner table is not a valid ring
    */
   constructor(state: TopologyState, before?: PlacedTopology) {
     const { members, keyspaces, owners } = state;
@@ -86,12 +83,12 @@ export class RingTopology implements PlacedTopology {
     return this.#placed.size === 0 ? undefined : this.#placed.get(numberOfRange(range));
   }
 
-  /** Numbers of the ranges that may have other copies here than in another epoch. */
+  /** Returns the numbers of the ranges whose copies may be placed differently than in `before`. */
   changedSince(before: RingTopology): ReadonlySet<number> {
     const moving = [...before.#placed.keys(), ...this.#placed.keys()];
     const changed = new Set(moving.filter((each) => !haveSameCopies(before.#placed.get(each), this.#placed.get(each))));
     for (const keyspaceId of new Set([...before.#targets.keys(), ...this.#targets.keys()])) {
-      // All epochs with the same ring share what follows from it.
+      // Epochs with the same ring share their placement objects.
       if (before.#targets.get(keyspaceId) === this.#targets.get(keyspaceId)) continue;
       for (let partition = 0; partition < this.state.partitions; partition += 1) {
         changed.add(numberOfRange({ partition, keyspaceId }));
@@ -124,7 +121,7 @@ export class RingTopology implements PlacedTopology {
   }
 }
 
-/** Whether the same members own the same partitions, and copies spread over them alike. */
+/** True if both have the same owner table, and members with the same weights, racks and data centres. */
 function haveSameRing(a: TopologyState, b: TopologyState): boolean {
   const layoutOf = ({ partitions, members }: TopologyState): string =>
     JSON.stringify([partitions, ...members.map(({ id, weight, rack, dataCentre }) => [id, weight, rack, dataCentre])]);

@@ -20,7 +20,7 @@ const first = firstTopology({
   keyspaces: [{ id: 1, name: 'default', replicas: 3 }],
 });
 
-/** Means, as slow as the simulator draws them. */
+/** Mean latencies, as slow as the simulator draws them. */
 const frameMs = 50;
 const syncMs = 20;
 const stallMs = 500;
@@ -44,7 +44,7 @@ class SlowVoter {
   }
 }
 
-/** All voters propose the next epoch at the same moment. @returns what each of them came to */
+/** All voters propose the next epoch at the same moment. @returns the outcome of each */
 function proposeAtOnce(seed: number, withinMs: number): string[] {
   const time = new VirtualTime();
   const random = seeded(seed);
@@ -84,7 +84,7 @@ function proposeAtOnce(seed: number, withinMs: number): string[] {
   return outcomes;
 }
 
-it('voters that propose at the same time give way to each other for long enough, though answers are slow', () => {
+it('voters that propose at the same time back off long enough, even if replies are slow', () => {
   const longestMs = 16_000;
   for (let seed = 1; seed <= 30; seed += 1) {
     expect([seed, proposeAtOnce(seed, longestMs)]).toEqual([seed, members.map(() => 'changed')]);

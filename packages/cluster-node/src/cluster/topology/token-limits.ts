@@ -3,7 +3,7 @@ import { type AccessEntry, bytesOfAccess, WireError } from '@kv/wire';
 
 export const maxTokens = 256;
 
-/** One sentence, if the format cannot hold them. */
+/** Returns a message if the wire format cannot hold these tokens. */
 export function accessProblems(access: readonly AccessEntry[]): string[] {
   try {
     bytesOfAccess(access.slice(0, maxTokens));

@@ -31,7 +31,7 @@ describe('checkTopologyConfig', () => {
     expect(faultsOf({ ...valid, members })).toBe('');
   });
 
-  it('names every fault at once', () => {
+  it('names every problem at once', () => {
     const [first, second] = valid.members;
     const faults = faultsOf({
       clusterId: 'mine',
@@ -56,7 +56,7 @@ describe('checkTopologyConfig', () => {
     }
   });
 
-  it('has no strength and no sloppiness, where there are siblings', () => {
+  it('refuses a keyspace with siblings that is strong or sloppy', () => {
     const carts = { id: 2, name: 'carts', replicas: 1, conflict: 'siblings' } as const;
     const faults = (more: object): string =>
       faultsOf({ ...valid, keyspaces: [...valid.keyspaces, { ...carts, ...more }] });
@@ -66,7 +66,7 @@ describe('checkTopologyConfig', () => {
     expect(faults({ mode: 'strong' })).toContain('it has no conflicts and no siblings');
   });
 
-  it('wants at least one member and one keyspace', () => {
+  it('requires at least one member and one keyspace', () => {
     expect(faultsOf({ ...valid, members: [], keyspaces: [] })).toMatch(
       /1 to 1024 members, got 0; .*at least one keyspace/,
     );

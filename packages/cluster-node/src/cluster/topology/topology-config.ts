@@ -5,19 +5,19 @@ import { keyspaceProblems, type NamedKeyspace } from './keyspace-settings.ts';
 import { accessProblems } from './token-limits.ts';
 
 export interface MemberConfig {
-  /** The member's identity for ever: a UUID. */
+  /** The member's permanent identity, a UUID. */
   readonly id: string;
   /** A short name for people, unique in the cluster. */
   readonly name: string;
-  /** `host:port` where it listens; may change between starts. */
+  /** The `host:port` at which it listens. It may change between starts. */
   readonly address: string;
-  /** Capacity in relation to the other members; its share of the ring follows. Above 0, at most 1000; default 1. */
+  /** Its capacity relative to the other members, which sets its share of the ring. Above 0, at most 1000. Default 1. */
   readonly weight?: number | undefined;
   readonly rack?: string | undefined;
   readonly dataCentre?: string | undefined;
 }
 
-/** A keyspace as it is asked for: what is left out is as {@link keyspaceOf} says. */
+/** A keyspace in the topology file. `keyspaceOf` fills in the defaults. */
 export interface KeyspaceConfig extends NamedKeyspace {
   /** Part of every storage key: 1 to 2^32−1, never reused. */
   readonly id: number;
@@ -30,7 +30,7 @@ export interface TopologyConfig {
   readonly partitions: number;
   readonly members: readonly MemberConfig[];
   readonly keyspaces: readonly KeyspaceConfig[];
-  /** Tokens that there are from the beginning on. Default: none. */
+  /** The initial access tokens. Default: none. */
   readonly access?: readonly AccessEntry[] | undefined;
 }
 
@@ -46,7 +46,7 @@ export function nextName(members: readonly { readonly name: string }[]): string 
   return `node-${number}`;
 }
 
-/** @throws ClusterNodeError INVALID_TOPOLOGY naming every fault at once */
+/** @throws ClusterNodeError INVALID_TOPOLOGY, with all problems in one message */
 export function checkTopologyConfig(config: TopologyConfig): void {
   const problems = [...clusterProblems(config), ...config.members.flatMap(memberProblems)];
   problems.push(...config.keyspaces.flatMap((keyspace) => keyspaceProblems(keyspace, config.members)));

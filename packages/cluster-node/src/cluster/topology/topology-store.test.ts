@@ -12,7 +12,7 @@ const first = firstTopology({
   keyspaces: [{ id: 1, name: 'default', replicas: 1 }],
 });
 
-it('a topology has the same fields in the same order, whether it was configured, changed or told', () => {
+it('a topology has the same fields in the same order, whether it was configured, changed or received', () => {
   const changed: TopologyState = { ...first, epoch: 2, elastic: emptyElastic };
   const told = decodeTopologyRecord(encodeTopologyRecord(changed));
   const fields = [first, changed, told, { type: 'topology', ...told }].map((state) => {
@@ -23,7 +23,7 @@ it('a topology has the same fields in the same order, whether it was configured,
   expect(new Set(fields).size).toBe(1);
 });
 
-it('a member that is none any more erases nothing', () => {
+it('a removed member erases nothing', () => {
   const batch = vi.fn(() => Promise.resolve());
   const incomingRanges = { between: () => [{ type: 'delete', key: Uint8Array.of(1) }] };
   const store = new TopologyStore({ engine: { batch }, incomingRanges, self: idOf(2) } as never, first);

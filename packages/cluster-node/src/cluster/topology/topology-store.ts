@@ -1,6 +1,6 @@
 /**
- * The topology that this member goes by: the newest epoch that it has heard of, across restarts too. What an epoch takes from it, a
- * dropped keyspace or the copy of a range, is erased in the same write.
+ * Holds and stores this member's current topology: the newest epoch that it has seen. The write that stores an epoch
+ * also erases the data that the member loses with it, such as a dropped keyspace or a range that has moved away.
  */
 import { type BatchOperation, isShortage, type StorageEngine } from '@kv/lsm-storage/core';
 import {
@@ -26,17 +26,17 @@ interface TopologyStoreParts extends Uses<'engine' | 'failures' | 'self'> {
 }
 
 export class TopologyStore {
-  /** Called after each change. `changed`: numbers of the ranges that may have other copies than before. */
+  /** Called after each change, with the numbers of the ranges whose owners may have changed. */
   onChange?: (topology: PlacedTopology, changed: ReadonlySet<number>) => void;
   /** Settles when the last write of a topology is over, whether it failed or not. */
   written: Promise<unknown> = Promise.resolve();
   readonly #parts: TopologyStoreParts;
   #current: RingTopology;
-  /** What belongs to it and the disk had no room for; `undefined`: the current topology is stored, with all that it erases. */
+  /** The operations of a topology write that a full disk refused. It is `undefined` if there is nothing to retry. */
   #pending: BatchOperation[] | undefined;
   #storedEpoch: number;
 
-  /** `state`: as it is stored. */
+  /** @param state the stored topology */
   constructor(parts: TopologyStoreParts, state: TopologyState) {
     this.#parts = parts;
     this.#current = new RingTopology(withFixedShape(state));
@@ -48,9 +48,9 @@ export class TopologyStore {
   }
 
   /**
-   * Goes by an epoch that was decided, if it is a later one. It holds at once: whatever is written from here on lies behind
-   * it in the log, so that nothing is acknowledged that would survive without it; but where the disk has no room for it, a
-   * smaller write may get in first, and a restart would then have to hear of the epoch again.
+   * Adopts a decided epoch if it is later than the current one. It takes effect at once. All later writes follow it in
+   * the log, so no acknowledged write survives a crash without it. The exception is a full disk: a smaller write may
+   * succeed first, and after a restart the member must then learn the epoch again.
    */
   adopt(state: TopologyState): void {
     const before = this.#current;
@@ -60,7 +60,7 @@ export class TopologyStore {
     this.onChange?.(this.#current, this.#current.changedSince(before));
   }
 
-  /** A member that is none any more erases nothing: if it was declared lost, its copies may be the last ones. */
+  /** A removed member erases nothing: if it was declared lost, its copies may be the last ones. */
   #erasedSince(before: RingTopology): BatchOperation[] {
     const current = this.#current;
     if (current.member(this.#parts.self) === undefined) return [];
@@ -69,17 +69,20 @@ export class TopologyStore {
     return [...deleteRanges(ranges), ...this.#parts.incomingRanges.between(before, current)];
   }
 
-  /** Returns the write that stores the topology. The healer repeats it before it removes damaged data, which may include the topology. */
+  /** See `Service.ownRecords`. */
   ownRecords(): BatchOperation[] {
     return [{ type: 'put', key: topologyKey, value: encodeTopologyRecord(this.#current.state), makesRoom: true }];
   }
 
-  /** Whether no restart forgets that the member goes by this epoch. */
+  /** True if this epoch or a later one is durable. */
   hasStored(epoch: number): boolean {
     return epoch <= this.#storedEpoch;
   }
 
-  /** As {@link adopt}. Calls back, once, when that epoch or a later one is on disk, or cannot be now. */
+  /**
+   * Like {@link adopt}. Calls `done` once: with true when this epoch or a later one is durable, with false if the write
+   * failed.
+   */
   adoptDurably(state: TopologyState, done: (stored: boolean) => void): void {
     this.adopt(state);
     if (this.hasStored(state.epoch)) return done(true);
@@ -87,12 +90,12 @@ export class TopologyStore {
     void this.written.then(() => done(this.hasStored(state.epoch)));
   }
 
-  /** Tries again what the disk had no room for. */
+  /** Retries a write that a full disk refused. */
   tick(): void {
     if (this.#pending !== undefined) this.#store(this.#pending);
   }
 
-  /** Always the newest topology: one that the disk had no room for must not come behind a later one that it had. */
+  /** Always stores the newest topology, so that the retry of an older epoch cannot overwrite a later one. */
   #store(more: BatchOperation[]): void {
     this.#pending = undefined;
     const { epoch } = this.#current;
@@ -105,8 +108,8 @@ export class TopologyStore {
 }
 
 /**
- * With all fields, in one order, whoever made it: V8 compiles the code of requests for the shapes of what they read, and throws it away
- * when an epoch has another one.
+ * Gives every topology the same fields in the same order. V8 optimises the request path for the object shapes that it
+ * sees, and would deoptimise it when an epoch has another shape.
  */
 function withFixedShape(state: TopologyState): Required<TopologyState> {
   const { epoch, clusterId, partitions, members, owners, nextKeyspaceId, voters, changes, access, elastic } = state;

@@ -13,7 +13,7 @@ const first = firstTopology({
 const ballot = { counter: 1, proposer: 'other' };
 const stored = encodeTopologyAcceptor({ promised: ballot, accepted: { ballot, value: { ...first, epoch: 7 } } });
 
-/** A member whose voters never agree: when it asks them to settle the epoch that it accepted, and until when. */
+/** Returns the start and deadline of each attempt to settle an epoch, at a member whose voters never agree. */
 function tries(random: number, forMs: number): { at: number; forMs: number }[] {
   let now = 0;
   let ended: (() => void) | undefined;
@@ -40,8 +40,8 @@ function tries(random: number, forMs: number): { at: number; forMs: number }[] {
   return asked;
 }
 
-describe('settling an epoch that nobody told of', () => {
-  it('takes longer with each try, and begins at another moment than others do from the first one on', () => {
+describe('settling an epoch that was never announced', () => {
+  it('gets a longer timeout with each try, and starts at a random time even on the first', () => {
     const [mine, others] = [tries(0, 60_000), tries(0.9, 60_000)];
     expect(mine.slice(0, 4).map(({ forMs }) => forMs)).toEqual([4000, 8000, 16_000, 16_000]);
     expect(others[0]!.at - mine[0]!.at).toBeGreaterThan(2000);

@@ -143,7 +143,7 @@ class Run {
 }
 
 describe('a change of the voters', () => {
-  it('never has two topologies of one epoch decided, nor any change lost that was made', () => {
+  it('never decides two topologies for one epoch, and never loses a decided change', () => {
     let changes = 0;
     const runs = Number(process.env['KV_VOTER_RUNS'] ?? 60);
     for (let seed = 1; seed <= runs; seed += 1) {
@@ -156,7 +156,7 @@ describe('a change of the voters', () => {
   });
 });
 
-describe('the voters that there should be', () => {
+describe('the choice of voters', () => {
   const state = { ...first, owners: [0, 1, 2, 3], voters: ids.slice(0, 3) };
   const leaving = (...indexes: number[]): TopologyState => ({
     ...state,
@@ -164,12 +164,12 @@ describe('the voters that there should be', () => {
   });
   const all = (): boolean => true;
 
-  it('stay who they are while nothing calls for others', () => {
+  it('keeps the present voters unless others are better', () => {
     expect(votersFor(state, all)).toBe(state.voters);
     expect(votersFor(state, (member) => member !== ids[0])).toBe(state.voters);
   });
 
-  it('are others where one leaves, and more where there are more members with a place', () => {
+  it('replaces a voter that leaves, and adds voters when more members own partitions', () => {
     expect(votersFor(leaving(0), all)).toEqual([ids[1], ids[2], ids[3]]);
     expect(votersFor({ ...state, voters: ids.slice(0, 1) }, all)).toEqual(ids.slice(0, 3));
     expect(votersFor({ ...state, owners: [0, 1, 2, 3, 4] }, all)).toEqual(ids.slice(0, 5));
@@ -193,7 +193,7 @@ describe('the voters that there should be', () => {
     ['a a a a a b', 5, 'a a a a b'],
     ['x/a x/b x/c y/a y/b z/a z/b', 5, 'x/a x/b y/a y/b z/a'],
     ['x/a x/a x/a y/a y/b y/c', 5, 'x/a x/a y/a y/b y/c'],
-  ])('are spread over %s, once and for all', (places, count, expected) => {
+  ])('spreads them over %s, and is then stable', (places, count, expected) => {
     const before = placed(places, count);
     const voters = votersFor(before, all);
     expect(voters.map((id) => before.members[Number(id)]?.name).sort()).toEqual(expected.split(' '));
@@ -202,7 +202,7 @@ describe('the voters that there should be', () => {
     for (const down of voters) expect(votersFor({ ...before, voters }, (id) => id !== down)).toBe(voters);
   });
 
-  it('wait for a living one to be there', () => {
+  it('waits until a live candidate exists', () => {
     const { voters } = state;
     expect(votersFor(leaving(0), (member) => member !== ids[3])).toEqual(voters);
   });

@@ -1,24 +1,27 @@
-/** The voters: 1, 3 or 5 members that decide about the next epoch. Voters before and after agree on an epoch that changes them. */
+/**
+ * The voters are the 1, 3 or 5 members that decide the next epoch. An epoch that changes them needs both the old and
+ * the new voters.
+ */
 import type { TopologyMember, TopologyState } from '@kv/wire';
 import { dataCentreOf, largestShare, rackOf } from './failure-domains.ts';
 import { emptyElastic } from './next-ring.ts';
 import { stayingOwners } from './places.ts';
 
-/** More of them would make no decision safer, and every decision slower. */
+/** More voters would make every decision slower, and none safer. */
 export const maxVoters = 5;
 
 const domains = [dataCentreOf, rackOf];
 
-/** Something is decided when a majority of each set has accepted it. */
+/** A value is decided when a majority of each set has accepted it. */
 export type VoterSets = readonly (readonly string[])[];
 
-/** Whose word makes this topology decided. */
+/** Returns the voter sets that must each accept this topology. */
 export function votersOf({ voters, elastic }: TopologyState): VoterSets {
   const before = elastic?.votersBefore ?? [];
   return before.length === 0 ? [voters] : [before, voters];
 }
 
-/** Whether a majority of each of the first is one of each of the second too. */
+/** True if every needed set is among the asked sets. */
 export function covers(asked: VoterSets, needed: VoterSets): boolean {
   return needed.every((set) => asked.some((other) => isSameSet(set, other)));
 }
@@ -27,7 +30,7 @@ export function isSameSet(a: readonly string[], b: readonly string[]): boolean {
   return a.length === b.length && a.every((voter) => b.includes(voter));
 }
 
-/** `next` follows `current`: it names the voters before where it changes them, and only there. */
+/** Records the previous voters in `next` if it changes the voters of `current`, and clears that list otherwise. */
 export function withVotersBefore(current: TopologyState, next: TopologyState): TopologyState {
   const { elastic } = next;
   const votersBefore = isSameSet(current.voters, next.voters) ? [] : current.voters;
@@ -36,8 +39,9 @@ export function withVotersBefore(current: TopologyState, next: TopologyState): T
 }
 
 /**
- * The voters that there should be; the present list itself if no other one is better. Voters are spread over data centres, and then over
- * racks. Five are better than three, unless only five would give one rack or data centre a majority.
+ * Chooses the best voters, and returns the present list itself if no other is better. Voters are spread over data
+ * centres, and then over racks. Five are better than three, unless only five would give one rack or data centre a
+ * majority.
  */
 export function votersFor(state: TopologyState, isAlive: (member: string) => boolean): readonly string[] {
   const { voters } = state;
@@ -45,7 +49,7 @@ export function votersFor(state: TopologyState, isAlive: (member: string) => boo
   const counts = staying.length >= 5 ? [5, 3] : staying.length >= 3 ? [3] : [1];
   const present = voters.flatMap((voter) => staying.find(({ id }) => id === voter) ?? []);
   const others = staying.filter((member) => !present.includes(member) && isAlive(member.id));
-  // Present voters win ties: a new one has to learn all that was agreed. So the member that drives the moves also stays the first.
+  // Present voters win ties, because a new one must catch up. This also keeps the rebalance leader first in the list.
   const ranked = spreadOut([...present, ...others.sort((a, b) => (a.id < b.id ? -1 : 1))], isAlive);
   const choices = counts.filter((count) => count <= ranked.length).map((count) => ranked.slice(0, count));
   const mayStay = present.length === voters.length && counts.includes(voters.length);
@@ -65,7 +69,7 @@ function spreadOut(candidates: readonly TopologyMember[], isAlive: (member: stri
   }
 }
 
-/** Lower is better; an earlier number counts before all later ones. */
+/** Lower is better. The numbers are compared in order. */
 function weaknessOf(voters: readonly TopologyMember[]): number[] {
   const withMajority = domains.filter((domainOf) => 2 * largestShare(voters, domainOf) > voters.length);
   const crowding = domains.map((_, level) =>
@@ -86,11 +90,16 @@ function lowestBy<T>(items: readonly T[], costOf: (item: T) => readonly number[]
   return items.map((item) => ({ item, cost: costOf(item) })).sort((a, b) => compare(a.cost, b.cost))[0]?.item;
 }
 
-/** The next epoch, with the voters that there should be; the same state if these are the voters already, or while copies move. */
+/**
+ * Returns the next epoch, with the best voters. Returns the same state if it has them already, or while copies move.
+ */
 export function withVotersFor(state: TopologyState, isAlive: (member: string) => boolean): TopologyState {
   const voters = (state.elastic ?? emptyElastic).moving.length > 0 ? state.voters : votersFor(state, isAlive);
   return voters === state.voters ? state : { ...state, epoch: state.epoch + 1, voters };
 }
 
-/** Members that are only cut off may go on deciding. Their epochs must stay below this one, so that they stop once they hear of it. */
+/**
+ * A recovery skips this many epochs. Members that were only cut off may keep deciding, and their epochs must stay
+ * lower, so that they stop when they learn of the recovery.
+ */
 export const epochsAhead = 1_000_000;

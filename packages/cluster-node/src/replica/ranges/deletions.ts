@@ -1,8 +1,8 @@
-/** Which ranges hold deletions: only those are worth a round, and a look through what they store. */
+/** Tracks the ranges that may hold tombstones. Only these need purge rounds and sweeps. */
 import { numberOfRange, type Range, rangeNumbered } from '../../base/range.ts';
 
 export class Deletions {
-  /** By number of the range. The ranges are kept as objects, because the purger goes through all of them in every tick. */
+  /** By range number. The ranges are kept as objects, because the purger iterates over all of them in every tick. */
   readonly #ranges = new Map<number, Range>();
 
   get hasAny(): boolean {
@@ -27,7 +27,10 @@ export class Deletions {
     for (const range of this.ranges) if (!hasCopy(range)) this.forget(range);
   }
 
-  /** A look through the range begins: what it finds, or what is stored meanwhile, is noted again. */
+  /**
+   * Called when a sweep of the range begins. Tombstones that it finds, or that are written meanwhile, note the range
+   * again.
+   */
   forget(range: Range): void {
     this.#ranges.delete(numberOfRange(range));
   }

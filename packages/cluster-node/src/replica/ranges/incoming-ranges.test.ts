@@ -5,7 +5,7 @@ import { IncomingRanges } from './incoming-ranges.ts';
 const range = { partition: 1, keyspaceId: 1 };
 const stored = { key: encodeTakingKey(1, 1), value: encodeTakingRecord({ since: 5, state: 'copied' }) };
 
-it('only those who still wait hear that a range is taken', async () => {
+it('only callers that still wait are notified of a completed handover', async () => {
   const engine = { scan: () => [stored], batch: () => Promise.resolve() };
   const incomingRanges = new IncomingRanges(engine as never, 'self');
   const told: string[] = [];
@@ -16,7 +16,7 @@ it('only those who still wait hear that a range is taken', async () => {
   expect(told).toEqual(['second']);
 });
 
-it('a range does not count as taken if its copy began anew while this was being stored', async () => {
+it('a handover does not count as complete if the copy restarted while this was being stored', async () => {
   let written = (): void => undefined;
   const batch = (): Promise<void> => new Promise((done) => (written = done));
   const incomingRanges = new IncomingRanges({ scan: () => [stored], batch } as never, 'self');

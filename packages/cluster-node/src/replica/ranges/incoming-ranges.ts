@@ -1,6 +1,7 @@
 /**
- * Keeps a small record on the disk for each range that this member takes over or has taken over: by which step, and how far it has come.
- * When the member adopts an epoch, the same write erases the ranges that it begins to take over, and those that it gives up for good.
+ * Keeps a small durable record for each range that this member is receiving or has received: the step that brings it,
+ * and its progress. The write that stores a new epoch also erases the ranges that the member begins to receive, and
+ * those that it has handed over for good.
  */
 import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
 import {
@@ -19,12 +20,12 @@ export class IncomingRanges {
   readonly #engine: StorageEngine;
   readonly #self: string;
   readonly #records = new Map<number, TakingRecord>();
-  /** Ranges of which a note is on its way to the disk. */
+  /** The ranges whose record is being written. */
   readonly #noting = new Set<number>();
-  /** Callbacks that wait until a range is taken. */
+  /** Callbacks that wait until the handover of a range is complete. */
   readonly #waiting = new Set<{ readonly number: number; readonly done: () => void }>();
 
-  /** Reads what is stored. To be made before the first write. */
+  /** Loads the stored records. Construct it before the first write. */
   constructor(engine: StorageEngine, self: string) {
     this.#engine = engine;
     this.#self = self;
@@ -33,23 +34,23 @@ export class IncomingRanges {
     }
   }
 
-  /** `undefined`: it has had the range since the cluster began, or does not have it. */
+  /** Returns `undefined` if this member has had the range since the cluster was created, or does not have it. */
   of(range: Range): TakingRecord | undefined {
     return this.#records.size === 0 ? undefined : this.#records.get(numberOfRange(range));
   }
 
-  /** Whether this member takes the range over, and may still lack records of it. */
+  /** True if this member is receiving the range, and may still lack some of its records. */
   isTaking(range: Range): boolean {
     const state = this.of(range)?.state;
     return state === 'copying' || state === 'copied';
   }
 
-  /** Whether it may have come further than {@link of} says. */
+  /** True while a progress record is being written. The disk may then be ahead of {@link of}. */
   isNoting(range: Range): boolean {
     return this.#noting.has(numberOfRange(range));
   }
 
-  /** The operations that belong into the write by which the member adopts the epoch `after`. */
+  /** Returns the operations to include in the write that stores the epoch `after`. */
   between(before: PlacedTopology, after: PlacedTopology): BatchOperation[] {
     const moving = [before, after].flatMap(({ state }) => state.elastic?.moving ?? []);
     const ranges = new Map(moving.map((move) => [numberOfRange(move), move]));
@@ -69,14 +70,20 @@ export class IncomingRanges {
     });
   }
 
-  /** The step of the epoch `since` copies the range from the beginning. The operations store this, and erase the present copy. */
+  /**
+   * Starts the copy afresh for the step of the epoch `since`. The returned operations record this, and erase the
+   * present copy.
+   */
   begin(range: Range, since: number): BatchOperation[] {
     const record: TakingRecord = { since, state: 'copying' };
     this.#records.set(numberOfRange(range), record);
     return [...deleteRanges(copyRanges(range.partition, range.keyspaceId)), putRecord(range, record)];
   }
 
-  /** Records how far the step of the epoch `since` has come. Resolves when this is durable; to false if the step is over, or began anew. */
+  /**
+   * Stores the progress of the step `record.since`. Resolves when it is durable, to false if the step has ended or
+   * restarted.
+   */
   async note(range: Range, record: TakingRecord): Promise<boolean> {
     const number = numberOfRange(range);
     const before = this.#records.get(number);
@@ -94,14 +101,17 @@ export class IncomingRanges {
     return true;
   }
 
-  /** Calls `done` as soon as the range is taken. @returns a function that cancels this: it may take longer than anybody waits */
+  /**
+   * Calls `done` when the handover of the range is complete. @returns a function that cancels the wait, which may
+   * outlast any request
+   */
   whenTaken(range: Range, done: () => void): () => void {
     const waiting = { number: numberOfRange(range), done };
     this.#waiting.add(waiting);
     return () => void this.#waiting.delete(waiting);
   }
 
-  /** As they are, to be written anew: what is stored of them is about to go. */
+  /** See `Service.ownRecords`. */
   ownRecords(): BatchOperation[] {
     return Array.from(this.#records, ([number, record]) => putRecord(rangeNumbered(number), record));
   }

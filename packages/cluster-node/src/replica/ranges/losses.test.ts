@@ -20,12 +20,12 @@ function moving(phase: 'copying' | 'handing-over'): TopologyState {
   return { ...first, epoch: 2, elastic: { ...emptyElastic, moving: [range] } };
 }
 
-describe('what was lost', () => {
+describe('lost storage keys', () => {
   const { gte, lt } = dataRange(5, 1);
   const lostBy = (member: number, state: TopologyState) =>
     lostRecordsIn([{ from: gte, to: lt }], idOf(member), new RingTopology(state)).records.map(({ range }) => range);
 
-  it('counts for whoever has a copy of the range, also while it hands it over or gets it', () => {
+  it('count for every holder of the range, including its sender and its receiver', () => {
     for (const phase of ['copying', 'handing-over'] as const) {
       const state = moving(phase);
       for (const member of [1, 2, 3, 4]) expect(lostBy(member, state)).toEqual([{ partition: 5, keyspaceId: 1 }]);
@@ -33,7 +33,7 @@ describe('what was lost', () => {
     }
   });
 
-  it("is the member's own where it says by which steps it got its ranges", () => {
+  it('count as local state if they hold the records of incoming ranges', () => {
     const lost = { from: takingRecords.gte, to: takingRecords.lt };
     expect(lostRecordsIn([lost], idOf(1), new RingTopology(first))).toMatchObject({ records: [], own: true });
   });

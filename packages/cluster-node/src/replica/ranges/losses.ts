@@ -1,7 +1,7 @@
 /**
- * What this member has lost because the bytes rotted, and has not got back yet from the other owners, across restarts too.
- * As long as a key is lost, whoever asks this member what it holds of it is refused: it has forgotten what it once said. What
- * the owners' own repair brings it takes, for that is how it comes whole again (see {@link Healer}).
+ * Keeps a durable list of the keys that this member has lost to disk damage and has not restored yet. Requests for a
+ * lost key are refused, because the member may have forgotten writes that it acknowledged. Repair writes from the other
+ * owners are accepted, because they restore the key (see `Healer`).
  */
 import { compareKeys } from '@kv/anti-entropy';
 import type { BatchOperation, KeyRange as EngineRange, StorageEngine } from '@kv/lsm-storage/core';
@@ -28,7 +28,7 @@ import { nameOfRange, type Range, rangeNamed, type RecordKey } from '../../base/
 import { rangesIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology, Topology } from '../../cluster/topology/topology.ts';
 
-/** Some of the storage keys of a range. */
+/** An interval of storage keys within a range. */
 interface LostKeys {
   readonly range: Range;
   readonly keys: KeyRange;
@@ -47,7 +47,7 @@ export class Losses {
   readonly #engine: StorageEngine;
   readonly #ranges = new Map<string, readonly KeyRange[]>();
 
-  /** Reads what is stored. To be made before anything is served. */
+  /** Loads the stored losses. Construct it before the member serves. */
   constructor(engine: StorageEngine) {
     this.#engine = engine;
     for (const { key, value } of engine.scan(lossRecords)) {
@@ -71,14 +71,14 @@ export class Losses {
     return stored.some((each) => lost.some(({ gte, lt }) => compareKeys(gte, each) <= 0 && compareKeys(each, lt) < 0));
   }
 
-  /** Whether a scan of these storage keys would miss something. */
+  /** True if any of these storage keys is lost. */
   meets(range: Range, { gte, lt }: KeyRange): boolean {
     return this.of(range).some((keys) => compareKeys(keys.gte, lt) < 0 && compareKeys(gte, keys.lt) < 0);
   }
 
   /**
-   * They are lost from the call on; resolves once no restart forgets it, nor what is to be written beside it. Writes down all
-   * losses anew.
+   * Marks the keys as lost at once, and rewrites the records of all losses. Resolves when these and the operations
+   * `alongside` are durable.
    */
   async add(keys: readonly LostKeys[], alongside: readonly BatchOperation[]): Promise<void> {
     for (const { range, keys: lost } of keys) this.#ranges.set(nameOfRange(range), merged([...this.of(range), lost]));
@@ -89,16 +89,16 @@ export class Losses {
     await this.#engine.batch([...records, ...alongside]);
   }
 
-  /** All of the range has come back. Holds once it resolves. */
+  /** Clears the losses of a range that is completely restored. It takes effect when the promise resolves. */
   async lift(range: Range): Promise<void> {
     const name = nameOfRange(range);
     const lost = this.#ranges.get(name);
     await this.#engine.delete(encodeLossKey(range.partition, range.keyspaceId));
-    // More may have been lost meanwhile: that was written behind.
+    // More keys may have been lost meanwhile. Their record was written after this deletion.
     if (this.#ranges.get(name) === lost) this.#ranges.delete(name);
   }
 
-  /** Forgets what is no keyspace any more, and ranges of which this member has no copy; default: it has one of each. */
+  /** Forgets the losses of dropped keyspaces, and of ranges for which `has` returns false. */
   follow(topology: Topology, has: (range: Range) => boolean = () => true): void {
     for (const name of this.#ranges.keys()) {
       const range = rangeNamed(name);
@@ -107,7 +107,10 @@ export class Losses {
   }
 }
 
-/** In order, and none beside or over another; where there are too many, what lies between them counts as lost too. */
+/**
+ * Sorts the intervals, and merges those that touch or overlap. If too many remain, one interval covers them all, gaps
+ * included.
+ */
 function merged(ranges: readonly KeyRange[]): readonly KeyRange[] {
   const sorted = [...ranges].sort((a, b) => compareKeys(a.gte, b.gte));
   const result: KeyRange[] = [];
@@ -124,11 +127,11 @@ interface LostData {
   readonly records: readonly LostKeys[];
   /** Ranges for which hints may be lost. */
   readonly hints: readonly Range[];
-  /** Whether data that the member keeps only for itself is lost. The member has all of this in memory too. */
+  /** True if the member's local state is affected. The member has all of that state in memory too. */
   readonly own: boolean;
 }
 
-/** Finds out to which records, hints and other data the unreadable storage keys belong. */
+/** Maps unreadable storage keys to the records, hints and local state that they belong to. */
 export function lostRecordsIn(lost: readonly EngineRange[], self: string, topology: PlacedTopology): LostData {
   const lostOf = (stored: KeyRange): KeyRange[] => lost.flatMap((each) => intersection(each, stored) ?? []);
   const records = rangesIn(topology, (...copy) => topology.holds(self, ...copy)).flatMap((range) => {

@@ -26,7 +26,7 @@ function standingOf(member: number): RangeOwnership {
   return new RangeOwnership(engine as never, idOf(member), () => topology);
 }
 
-it('a copy that moves has only those requests planned again that are for the member before or after', () => {
+it('a move causes replanning only for requests to its sender or its receiver', () => {
   const codeOf = (member: number, planned: number) =>
     standingOf(member).refusal({ partition: 5, keyspaceId }, planned)?.code;
   expect([1, 8, 9].map((planned) => codeOf(1, planned))).toEqual(['EPOCH_TOO_OLD', 'EPOCH_TOO_OLD', 'NOT_AN_OWNER']);
@@ -34,7 +34,7 @@ it('a copy that moves has only those requests planned again that are for the mem
   for (const member of [2, 3]) for (const planned of [1, 8, 9]) expect(codeOf(member, planned)).toBeUndefined();
 });
 
-it('requests for all other copies go on, whenever they were planned', () => {
+it('requests to all other copies are served, whenever they were planned', () => {
   const [keyspace] = state.keyspaces;
   for (const member of [1, 2, 3, 4]) {
     const ownership = standingOf(member);

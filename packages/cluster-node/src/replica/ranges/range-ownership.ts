@@ -1,4 +1,7 @@
-/** Decides whether this member serves a range while copies move. It refuses nothing in a cluster in which nothing has ever moved. */
+/**
+ * Decides whether this member serves a range during a rebalance. It refuses nothing in a cluster in which nothing has
+ * ever moved.
+ */
 import type { StorageEngine } from '@kv/lsm-storage/core';
 import type { Refusal } from '@kv/wire';
 import type { Range } from '../../base/range.ts';
@@ -7,7 +10,7 @@ import { ownersIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { IncomingRanges } from './incoming-ranges.ts';
 
-/** A request can wait for this: it mostly takes milliseconds to take a range over, unless the other member is down. */
+/** A request can wait after this refusal: a handover usually takes milliseconds, unless the sender is down. */
 export const notReceivedYet: Refusal = refusal('NOT_READY', 'this member is taking the range over from another one');
 const elsewhere = refusal('NOT_AN_OWNER', 'this member does not own the keys that it was asked for');
 const movedSince = refusal('EPOCH_TOO_OLD', 'copies of the range have moved since the request was planned');
@@ -17,7 +20,7 @@ export class RangeOwnership {
   readonly #self: string;
   readonly #topology: () => PlacedTopology;
 
-  /** To be made before the first write. */
+  /** Construct it before the first write. */
   constructor(engine: StorageEngine, self: string, topology: () => PlacedTopology) {
     this.incomingRanges = new IncomingRanges(engine, self);
     this.#self = self;
@@ -30,8 +33,9 @@ export class RangeOwnership {
   }
 
   /**
-   * @param planned the epoch by which the request was planned; this member knows it. A request that was planned before this member got the
-   * range was meant for another copy, which may have answered it already.
+   * Returns the reason why this member cannot serve the range, if there is one.
+   * @param planned the epoch in which the request was planned, which this member must know. A request from before this
+   *   member received the range was meant for another copy, which may have answered it already
    */
   refusal(range: Range, planned: number): Refusal | undefined {
     const topology = this.#topology();
@@ -41,19 +45,19 @@ export class RangeOwnership {
     return this.incomingRanges.isTaking(range) ? notReceivedYet : undefined;
   }
 
-  /** Whether requests for the range are for this member. */
+  /** True if this member is an owner of the range in the current epoch. */
   owns(range: Range): boolean {
     return ownersIn(this.#topology(), range).includes(this.#self);
   }
 
-  /** Whether this member serves the range now. For a request that was checked before, and has waited since. */
+  /** True if this member serves the range now. Use it to recheck a request that has waited. */
   answersFor(range: Range): boolean {
     return this.refusal(range, this.#topology().epoch) === undefined;
   }
 
   /**
-   * Whether `member` may copy the range from this member. It may if it takes the place of this member, or if it fills a vacant or
-   * additional place and this member is an owner. When a place is dropped, every remaining owner may.
+   * True if `member` may copy the range from this member. It may if it takes this member's place, or if it fills a
+   * vacant or additional place and this member is an owner. When a place is dropped, every remaining owner may.
    */
   givesTo(member: string | undefined, range: Range): boolean {
     const { owners = [], step } = this.#topology().moveOf(range) ?? {};
@@ -63,8 +67,9 @@ export class RangeOwnership {
   }
 
   /**
-   * Whether this member may compare the range with other owners. After such comparisons deletions are purged. A copy that is being dropped
-   * may have older records than these deletions. So the remaining owners take its records first, unless this copy is gone.
+   * True if this member may compare the range with other owners. Tombstones are purged after such comparisons, and a
+   * copy that is being dropped may have records older than those tombstones. So the remaining owners must fetch its
+   * records first, unless that copy is lost.
    */
   mayCompare(range: Range): boolean {
     const { step } = this.#topology().moveOf(range) ?? {};

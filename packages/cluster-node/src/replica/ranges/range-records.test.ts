@@ -6,7 +6,7 @@ const version = { ms: 1, counter: 0, actor: '0'.repeat(32) };
 const ballot = { counter: 1, proposer: 'p' };
 
 describe('a register', () => {
-  it('is looked for again where it is a deletion, or a promise that nobody made use of', () => {
+  it('may become purgeable if it is a deletion or an unused promise', () => {
     const mayBe = (accepted: typeof ballot | undefined, deleted: boolean): boolean =>
       registers.mayBecomePurgeable(
         encodeRegisterMeta({ version, deleted, promised: ballot, ...(accepted && { accepted }) }),

@@ -26,30 +26,42 @@ import type { Range } from '../../base/range.ts';
 import { isDeletion, isRecordMeta, isRegisterMeta } from '../../base/record.ts';
 import { ballotsPerMs } from '../../cluster/clocks/ballot-source.ts';
 
+const noBytes = new Uint8Array(0);
+
 export interface RangeRecords {
   readonly areRegisters: boolean;
   readonly rangeOf: (range: Range) => KeyRange;
   readonly storageKey: (range: Range, key: Uint8Array) => Uint8Array;
-  /** The user's key: a view. */
+  /** Returns the user's key, as a view of the storage key. */
   readonly keyIn: (storageKey: Uint8Array) => Uint8Array;
-  /** Bytes whose order says which of two records is newer; `undefined`: it does not count. */
+  /**
+   * Returns bytes that sort by the record's age, newest last; `undefined` if the record does not belong in the hash
+   * tree.
+   */
   readonly versionIn: (meta: Uint8Array) => Uint8Array | undefined;
-  /** Whether these bytes, from another member, are the meta of such a record. */
+  /** True if these bytes from another member are a valid meta for this kind of record. */
   readonly isMeta: (meta: Uint8Array) => boolean;
-  /** Positive where the first of two metas is of the newer record, zero for the same record. */
+  /** Returns a positive number if `a` is the newer record, and zero if both are the same. */
   readonly compare: (a: Uint8Array, b: Uint8Array) => number;
   /**
-   * Whether the record no longer counts. All owners decide alike, because they compare the record with the watermark that they agreed on,
-   * and not with their clocks, which may be ahead. So a value with a time to live counts until the watermark has passed its deadline.
+   * True if the record is below the purge watermark and can be ignored. All owners decide alike, because they use the
+   * agreed watermark and not their clocks, which may be ahead. So an expired value is purgeable only when the watermark
+   * has passed its deadline.
    */
   readonly isPurgeable: (meta: Uint8Array, watermark: Stamp) => boolean;
-  /** Whether the record no longer counts, or may no longer count later without another write. */
+  /** True if the record is purgeable, or can become so without another write. */
   readonly mayBecomePurgeable: (meta: Uint8Array) => boolean;
-  /** Whether the record can be deleted from the disk, because the seal of its range refuses all that the record would refuse. */
+  /**
+   * True if the record can be removed from the disk, because the seal of its range refuses every write that the record
+   * would refuse.
+   */
   readonly canErase: (meta: Uint8Array, watermark: Stamp, valueOf: () => Uint8Array | undefined) => boolean;
 }
 
-/** One record of a key, deletions included; the highest version is the newest. */
+/**
+ * The rules for eventual keyspaces. A key has one record, which may be a tombstone, and the highest version is the
+ * newest.
+ */
 export const versionedRecords: RangeRecords = {
   areRegisters: false,
   rangeOf: ({ partition, keyspaceId }) => dataRange(partition, keyspaceId),
@@ -71,7 +83,10 @@ export function mayBecomePurgeable(meta: Uint8Array): boolean {
   return isDeletion(meta) || deadlineOfMeta(meta) !== undefined;
 }
 
-/** What the acceptor of a key accepted, under its ballot. What it only promised is its own affair. */
+/**
+ * The rules for strong keyspaces. Owners compare accepted values by their ballots. Promises are local, and are not
+ * compared.
+ */
 export const registers: RangeRecords = {
   areRegisters: true,
   rangeOf: ({ partition, keyspaceId }) => acceptorRange(partition, keyspaceId),
@@ -87,7 +102,7 @@ export const registers: RangeRecords = {
     return deleted && isBelow && compareStamps(version, watermark) <= 0;
   },
   mayBecomePurgeable: (meta) => acceptedKindIn(meta) !== 'value',
-  // An acceptor also refuses what is below its promise, and operations that its value remembers.
+  // An acceptor also refuses ballots below its promise, and operations that its value remembers.
   canErase: (meta, watermark, valueOf) => {
     const { promised, accepted } = decodeRegisterMeta(meta);
     const isPromisedAbove = promised !== undefined && compareBallots(promised, sealedBallot(watermark)) >= 0;
@@ -98,17 +113,15 @@ export const registers: RangeRecords = {
   },
 };
 
-const noBytes = new Uint8Array(0);
-
-/** A ballot above all that proposers took from their clocks up to this stamp. */
+/** Returns a ballot above all that proposers derived from their clocks up to this stamp. */
 export function sealedBallot({ ms }: Stamp): Ballot {
   return { counter: (ms + 1) * ballotsPerMs, proposer: '' };
 }
 
 /**
- * The promise of an acceptor whose range is sealed up to this stamp. The seal counts as a promise, whether or not the acceptor was ever
- * asked for one. That is safe, because a promise may be raised at any time. So even after a deletion was purged, the acceptor refuses every
- * proposal from before that.
+ * Returns the effective promise of an acceptor whose range is sealed up to this stamp. The seal counts as a promise,
+ * even if the acceptor never got a prepare. That is safe, because a promise may be raised at any time. So even after a
+ * tombstone is purged, the acceptor refuses every proposal from before it.
  */
 export function promiseUnder(sealed: Stamp, promised: Ballot | undefined): Ballot | undefined {
   return sealed.ms === 0 ? promised : higherBallot(promised, sealedBallot(sealed));

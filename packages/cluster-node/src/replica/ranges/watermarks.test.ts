@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { StorageFailures } from '../../base/storage-failures.ts';
 import { Watermarks, type WatermarksDependencies } from './watermarks.ts';
 
-it('whoever has a range sealed hears that this failed before the member stops because of it', async () => {
+it('a failed seal is reported to its caller before it stops the member', async () => {
   const events: string[] = [];
   const failures = new StorageFailures({ fatal: () => void events.push('stopped') } as never);
   const put = (): Promise<void> => Promise.reject(new StorageError('POISONED', 'an earlier write failed'));

@@ -1,11 +1,14 @@
 /**
- * How far each range was purged, and what this member takes no more of it, across restarts too: one small record for each
- * range that was ever sealed.
+ * Stores one small record for each range that was ever sealed: the watermark up to which tombstones may be purged, and
+ * the seals up to which this member refuses writes and hints.
  *
- * The owners of a range agree on its watermark in three steps, driven by the first of them (see {@link PurgeRound}). Every member
- * of the cluster takes no hint up to a stamp any more, and keeps none; then every owner takes no write up to it from outside; then
- * each owner is compared with all others. From there on every owner has the newest of what was ever written up to the stamp, and
- * nothing older can come in: deletions up to it have nothing left to hide.
+ * The first owner of a range raises its watermark in three steps (see `PurgeRound`):
+ * 1. Every member of the cluster stops accepting hints up to a stamp, and has none left.
+ * 2. Every owner stops accepting writes from outside up to that stamp.
+ * 3. Each owner is compared with all others.
+ *
+ * After that every owner has the newest of all writes up to the stamp, and no older write can arrive. So tombstones up
+ * to the stamp have nothing left to hide.
  */
 import type { BatchOperation } from '@kv/lsm-storage/core';
 import { compareStamps, type Stamp, zeroStamp } from '@kv/quorum';
@@ -29,11 +32,11 @@ export interface WatermarksDependencies extends Uses<'engine' | 'failures'> {
 const untouched: PurgeRecord = { watermark: zeroStamp, sealed: zeroStamp, hintsSealed: zeroStamp };
 
 interface Marks {
-  /** What is durable, and holds: nobody is refused, nor told of a promise, by what a crash could make forgotten. */
+  /** The record in effect. Refusals and promises must not depend on a seal that a crash could undo. */
   durable: PurgeRecord;
-  /** What the last write that was begun says. */
+  /** The record of the latest write, which may not be durable yet. */
   written: PurgeRecord;
-  /** The seal before which all that was decided without it is durable. */
+  /** The highest seal for which all writes decided before it are durable. */
   settled: Stamp;
 }
 
@@ -41,7 +44,7 @@ export class Watermarks {
   readonly #dependencies: WatermarksDependencies;
   readonly #ranges = new Map<number, Marks>();
 
-  /** Reads what is stored. To be made before the first write. */
+  /** Loads the stored records. Construct it before the first write. */
   constructor(dependencies: WatermarksDependencies) {
     this.#dependencies = dependencies;
     for (const { key, value } of dependencies.engine.scan(purgeRecords)) {
@@ -57,30 +60,33 @@ export class Watermarks {
   }
 
   /**
-   * The seal that may be told of as a promise: whoever is told of a higher one could be told later of a lower promise, from
-   * before the seal, that took longer to become durable.
+   * Returns the highest seal that may be reported as a promise. With a higher seal, a reader could later see a lower
+   * promise, made before the seal, that took longer to become durable.
    */
   settled(range: Range): Stamp {
     return this.#ranges.get(numberOfRange(range))?.settled ?? zeroStamp;
   }
 
-  /** No hint up to the stamp is taken once it is `done`, durably if true; and what was taken before is durable too. */
+  /** Refuses hints up to the stamp. When `done` gets true, the seal and all hints accepted before it are durable. */
   sealHints(range: Range, upTo: Stamp, done: (durable: boolean) => void): void {
     void this.#seal(range, { ...untouched, hintsSealed: upTo }, done);
   }
 
-  /** As {@link sealHints}, of writes from outside. */
+  /** Like {@link sealHints}, but also refuses writes from outside. */
   seal(range: Range, upTo: Stamp, done: (durable: boolean) => void): void {
     void this.#seal(range, { ...untouched, sealed: upTo, hintsSealed: upTo }, done);
   }
 
-  /** Some owner holds this watermark, so it holds for all of them. It holds here once it is durable. */
+  /**
+   * Adopts a watermark from another owner; a watermark of one owner is valid for all. It takes effect when it is
+   * durable.
+   */
   raise(range: Range, watermark: Stamp, done: (durable: boolean) => void = () => undefined): void {
     if (compareStamps(watermark, this.of(range).watermark) <= 0) done(true);
     else void this.#seal(range, { watermark, sealed: watermark, hintsSealed: watermark }, done);
   }
 
-  /** As they are, to be written anew: what is stored of them is about to go. */
+  /** Returns the writes that store all records again. See `Service.ownRecords`. */
   restated(): BatchOperation[] {
     return Array.from(this.#ranges, ([number, { written }]) => {
       const { partition, keyspaceId } = rangeNumbered(number);
@@ -88,14 +94,16 @@ export class Watermarks {
     });
   }
 
-  /** Forgets what is no keyspace any more. */
+  /** Forgets the ranges of dropped keyspaces. */
   follow(topology: Topology): void {
     for (const number of this.#ranges.keys()) {
       if (topology.keyspaceById(rangeNumbered(number).keyspaceId) === undefined) this.#ranges.delete(number);
     }
   }
 
-  /** What was decided before the seal held lies before the second write in the log. */
+  /**
+   * Writes the record twice. Writes that were decided before the seal took effect precede the second one in the log.
+   */
   async #seal(range: Range, raised: PurgeRecord, done: (durable: boolean) => void): Promise<void> {
     let isDurable: boolean;
     try {
@@ -108,7 +116,7 @@ export class Watermarks {
     done(isDurable);
   }
 
-  /** False: there is no such keyspace any more. */
+  /** Resolves to false if the keyspace was dropped. */
   async #change(range: Range, raised: PurgeRecord): Promise<boolean> {
     const { engine, failures, topology } = this.#dependencies;
     const { partition, keyspaceId } = range;
@@ -118,7 +126,7 @@ export class Watermarks {
     const next = highest(marks.written, raised);
     this.#ranges.set(numberOfRange(range), marks);
     marks.written = next;
-    // What it allows to be forgotten takes room.
+    // This write may use the reserve of a full disk, because the purge that it allows frees space.
     const makesRoom = failures.freeSpace.fullForMs !== undefined;
     await engine.put(encodePurgeKey(partition, keyspaceId), encodePurgeRecord(next), { makesRoom });
     failures.freeSpace.checkRecovery();
@@ -128,11 +136,11 @@ export class Watermarks {
 }
 
 /**
- * The stamp up to which this member refuses a record. It refuses a write from outside up to the seal. It refuses a record from another
- * owner's repair up to its own watermark, and only if that owner read the record at a lower watermark: then this member may have purged a
- * newer tombstone of the key.
+ * Returns the stamp up to which this member refuses a record. It refuses a write from outside up to the seal. It
+ * refuses a record from another owner's repair up to its own watermark, and only if that owner read the record at a
+ * lower watermark: then this member may have purged a newer tombstone of the key.
  *
- * @param readUnder the watermark of the other owner when it read the record; `undefined`: the write comes from outside
+ * @param readUnder the other owner's watermark when it read the record; `undefined` if the write comes from outside
  */
 export function refusedUpTo({ watermark, sealed }: PurgeRecord, readUnder: Stamp | undefined): Stamp {
   if (readUnder === undefined) return sealed;

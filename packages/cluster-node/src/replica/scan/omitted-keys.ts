@@ -18,14 +18,14 @@ export const digestBytes: number = 2 * laneBytes;
 
 export class OmittedKeys {
   readonly #records: RangeRecords;
-  /** Milliseconds since 1970: what has expired by then is dead. */
+  /** Values that have expired by this time, in milliseconds since 1970, count as deleted. */
   readonly #deadBy: number;
   readonly #lanes: number[] = [];
   #high = 0;
   #low = 0;
-  /** Entries that were left out. */
+  /** The number of entries that were left out. */
   omitted = 0;
-  /** Entries that were told though they are dead. */
+  /** The number of deleted entries that were sent. */
   landmarks = 0;
 
   constructor(records: RangeRecords, deadBy: number) {
@@ -33,7 +33,7 @@ export class OmittedKeys {
     this.#deadBy = deadBy;
   }
 
-  /** Whether an entry is left out; to be asked of all, in their order. */
+  /** Returns true if the entry is left out. Call it for every entry, in key order. */
   readonly omits = (storageKey: Uint8Array, meta: Uint8Array): boolean => {
     const { areRegisters, versionIn } = this.#records;
     const kind = areRegisters ? acceptedKindIn(meta) : this.#isDead(meta) ? 'deletion' : 'value';
@@ -54,7 +54,7 @@ export class OmittedKeys {
     return true;
   };
 
-  /** As the answer tells them; `undefined`: there were none. To be asked once, at the end. */
+  /** Returns the digests for the reply, or `undefined` if no deletion was left out. Call it once, at the end. */
   digests(): Uint8Array | undefined {
     this.#endGap();
     if (this.omitted === 0 || this.#lanes.every((lane) => lane === 0)) return undefined;

@@ -1,4 +1,7 @@
-/** Reads a stretch of one range of this member's own storage: bounded, in pieces, off the calling thread where it must. */
+/**
+ * Scans a part of one range in this member's storage. The scan is bounded, and reads in pieces so that it does not
+ * block requests.
+ */
 import type { ReadOptions } from '@kv/lsm-storage/core';
 import {
   compareMetaVersions,
@@ -16,18 +19,18 @@ import { recordsIn } from '../ranges/range-records.ts';
 import { OmittedKeys } from './omitted-keys.ts';
 import { storageRange } from './scan-range.ts';
 
-/** What is read at once: of entries in memory about as many as take half a millisecond. */
+/** The entries in one piece. In memory they take about half a millisecond to read. */
 const pieceEntries = 512;
-/** The same where others lie between them that are not told. */
+/** The entries in one piece if omitted entries may lie between them. */
 const sparsePieceEntries = 64;
-/** Of what is not told, about as many entries as are passed in a millisecond or two. */
+/** The most entries that one reply omits. Skipping them takes a millisecond or two. */
 const maxOmitted = 4096;
-/** The coordinator judges deadlines, not the replicas. */
+/** The coordinator checks expiry, not the replicas. */
 const everything = { tombstones: true, now: 0 } as const;
 const maxReplyBytes = 1024 * 1024;
 const maxValueBytes = 2 * maxReplyBytes;
 
-/** Rejects with a StorageError when what is stored is damaged, or the storage was closed meanwhile. */
+/** Rejects with a StorageError if the data is damaged, or the storage was closed meanwhile. */
 export async function scanReplica(
   { counters, engine, hlc }: Uses<'counters' | 'engine' | 'hlc'>,
   range: Range & ReadOptions,
@@ -71,7 +74,7 @@ export async function scanReplica(
         entries.push(isSent ? { key, meta, value } : { key, meta });
       }
       hlc.merge(versionOfMeta(latest));
-      // After many entries that were left out, the answer ends here, so that other requests have their turn.
+      // After many omitted entries the reply ends here, so that other requests are not delayed.
       const hasOmittedEnough = (omittedKeys?.omitted ?? 0) >= maxOmitted || piece.at(-1)?.value === undefined;
       if (deadBy !== undefined && hasOmittedEnough) break;
     }

@@ -36,7 +36,7 @@ describe('the range of a scan', () => {
     );
   });
 
-  it('leaves the prefix as it came, which over a socket is a Buffer', () => {
+  it('does not modify the prefix, which may be a Buffer from a socket', () => {
     const asked = { prefix: Buffer.from('user:\xff', 'latin1') };
     const range = { partition: 7, keyspaceId: 9 };
     const first = storageRange(range, asked, versionedRecords);

@@ -21,9 +21,9 @@ const step = fc.oneof(
 );
 
 /**
- * A store whose writes are decided, then seen by scans, then told, each write in its turn, and a scan beside them. When
- * there is no room, all that are not seen yet are refused together. When the tree begins again, the scan waits for the writes
- * that were decided before.
+ * Models a store with a concurrent scan. Its writes are decided, then visible to scans, then reported, all in order. A
+ * full disk refuses all writes that are not visible yet. When the tree restarts, the scan waits for the writes that
+ * were decided before.
  */
 class Model {
   readonly tree = new RangeTree(1);
@@ -31,7 +31,7 @@ class Model {
   readonly #visible = new Map<string, number>();
   readonly #unseen: { key: string; version: number | undefined }[] = [];
   readonly #untold: { key: string; before: number | undefined; version: number | undefined; note: boolean }[] = [];
-  /** Writes that were decided before the tree was restarted, and are not told yet. */
+  /** Writes that were decided before the tree was restarted, and are not reported yet. */
   #barrier = 0;
   #versions = 0;
   /** Counts the entries that the scan is reading. */
@@ -68,7 +68,7 @@ class Model {
     for (const { key, before } of refused.reverse()) set(this.#decided, key, before);
   }
 
-  /** A write is told only once it is seen. */
+  /** A write is reported only once it is visible. */
   tell(): void {
     if (this.#untold.length <= this.#unseen.length) return;
     this.#barrier = Math.max(0, this.#barrier - 1);
@@ -126,7 +126,7 @@ function set(versions: Map<string, number>, key: string, version: number | undef
 }
 
 describe('the tree of a range', () => {
-  it('counts exactly what is stored, wherever the scan was when a write was decided, seen or told', () => {
+  it('matches the storage exactly, wherever the scan was when a write was decided, read or reported', () => {
     const nodes = [...Array(16).keys()];
     fc.assert(
       fc.property(fc.subarray([...keys]), fc.array(step, { maxLength: 40, size: 'max' }), (stored, steps) => {

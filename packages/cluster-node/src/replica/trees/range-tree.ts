@@ -1,41 +1,42 @@
 /**
- * The hash tree of one keyspace in one partition, in step with what this member stores of it. Each durable write changes
- * it by what was there before and what is there now. What was there when the member started is counted by a scan in
- * pieces, beside the writes: a key counts as soon as the scan has passed it, and a write of a key that the scan has not
- * come to is left to it.
+ * The hash tree (Merkle tree) of one range, kept in step with this member's storage. Each durable write replaces the
+ * key's old version with the new one.
+ *
+ * The tree is built by a scan that runs in pieces, concurrently with writes. A key is in the tree once the scan has
+ * passed it. A write to a key that the scan has not reached yet is left to the scan.
  */
 import { compareKeys, HashTree } from '@kv/anti-entropy';
 import { copyBytes } from '@kv/wire';
 
-/** What one write does to a key: as trees count versions, `undefined` where there is none. */
+/** The version of a key before and after one write, in the tree's encoding; `undefined` if it has none. */
 export interface VersionChange {
   readonly before: Uint8Array | undefined;
   readonly after: Uint8Array | undefined;
 }
 
-/** A key that is written while the range is counted. */
+/** A key that is written while the tree is being built. */
 interface WrittenKey {
   readonly key: Uint8Array;
-  /** The version after the last write that was told. The scan counts this one, whatever it has read. */
+  /** The version after the last finished write. The scan uses this version instead of the one that it has read. */
   version: Uint8Array | undefined;
-  /** Writes that were decided and not told yet. */
+  /** The number of writes that are decided but not finished. */
   writes: number;
 }
 
-/** Whether a write was noted when it was decided, to be given back when it is over. */
+/** True if the write was tracked when it was decided. Pass it back when the write ends. */
 export type WriteNote = boolean;
 
 export class RangeTree {
   /** Replaced by each {@link RangeTree.restart}. */
   tree: HashTree;
-  /** Whether the tree counts everything that is stored. */
+  /** True if the tree covers all stored keys. */
   complete = false;
-  /** The last key that the scan has counted: the scan continues behind it. `undefined`: the scan has not begun. */
+  /** The last key that the scan has added, after which it continues; `undefined` before the scan begins. */
   scanned: Uint8Array | undefined;
   readonly #levels: number;
   /**
-   * The scan cannot know whether it has read these keys before or after their writes: the writes are not told yet, or were told while
-   * the scan was reading.
+   * The scan cannot know whether it read these keys before or after their writes: the writes are unfinished, or
+   * finished while the scan was reading.
    */
   readonly #written = new Map<string, WrittenKey>();
   #isReading = false;
@@ -46,20 +47,20 @@ export class RangeTree {
     this.tree = new HashTree({ levels });
   }
 
-  /** True if the tree counts all that is stored, and no write is under way. */
+  /** True if the tree is complete and no write is in progress. */
   get isSettled(): boolean {
     return this.complete && this.#pendingWrites === 0;
   }
 
-  /** Takes a tree that counts all that is stored, in place of a scan. Call it before the first write. */
+  /** Adopts a complete tree instead of building one. Call it before the first write. */
   load(tree: HashTree): void {
     this.tree = tree;
     this.complete = true;
   }
 
   /**
-   * Counts from the beginning, for what is stored is not what was counted. The scan may go on only once all writes that were
-   * decided before are over: those were not noted.
+   * Discards the tree, because it no longer matches the storage. The scan may continue only after all earlier writes
+   * have finished, because those were not tracked.
    */
   restart(): void {
     this.tree = new HashTree({ levels: this.#levels });
@@ -67,7 +68,7 @@ export class RangeTree {
     this.scanned = undefined;
   }
 
-  /** A write was decided; `written` must follow once it is durable, or `notWritten`, with what this returned. */
+  /** Call it when a write is decided. Then pass the result to {@link written} or {@link notWritten}. */
   writing(key: Uint8Array, before: Uint8Array | undefined): WriteNote {
     this.#pendingWrites += 1;
     if (this.complete) return false;
@@ -78,7 +79,9 @@ export class RangeTree {
     return true;
   }
 
-  /** A write that was decided is durable. Writes of one key are told in the order in which they were decided. */
+  /**
+   * Call it when a write is durable. The writes of one key must be reported in the order in which they were decided.
+   */
   written(key: Uint8Array, { before, after }: VersionChange, note: WriteNote): void {
     this.#pendingWrites -= 1;
     if (note) this.#endNoted(key).version = after;
@@ -86,8 +89,8 @@ export class RangeTree {
   }
 
   /**
-   * A write that was decided came to nothing, as did every later one of the key that was decided meanwhile: the engine
-   * refuses them together.
+   * Call it when a decided write has failed. All writes of the key that were decided after it fail too, because the
+   * engine refuses them together.
    */
   notWritten(key: Uint8Array, note: WriteNote): void {
     this.#pendingWrites -= 1;
@@ -95,8 +98,8 @@ export class RangeTree {
   }
 
   /**
-   * The scan begins to read its next entries, as they are stored now. Writes may be told before it calls {@link count} with them, and
-   * then {@link endReading}.
+   * Call it when the scan begins to read its next piece. Writes may finish before the scan calls {@link count} with the
+   * entries, and then {@link endReading}.
    */
   beginReading(): void {
     this.#isReading = true;
@@ -107,7 +110,7 @@ export class RangeTree {
     for (const [name, { writes }] of this.#written) if (writes === 0) this.#written.delete(name);
   }
 
-  /** The scan found what is stored under the next keys, in byte order; what has no version does not count. */
+  /** Adds the scan's next entries, which must be in key order. Entries without a version are skipped. */
   count(entries: readonly { readonly key: Uint8Array; readonly version: Uint8Array | undefined }[]): void {
     const last = entries.at(-1)?.key;
     if (last === undefined) return;
@@ -118,13 +121,16 @@ export class RangeTree {
     this.scanned = last;
   }
 
-  /** The scan found no more entries. */
+  /** Call it when the scan has found no more entries. */
   finish(): void {
     this.#addWrittenKeys(undefined);
     this.complete = true;
   }
 
-  /** Counts the written keys that the scan now passes, whether it has seen them or not. `undefined`: up to the end of the range. */
+  /**
+   * Adds the written keys that the scan now passes, whether it has seen them or not. `undefined` means the end of the
+   * range.
+   */
   #addWrittenKeys(through: Uint8Array | undefined): void {
     for (const { key, version: counted } of this.#written.values()) {
       const isPassed = !this.#covers(key) && (through === undefined || compareKeys(key, through) <= 0);
@@ -145,7 +151,7 @@ export class RangeTree {
   }
 }
 
-/** One character for each byte: equal for equal keys. */
+/** Returns a map key with one character for each byte. */
 function nameOf(key: Uint8Array): string {
   return String.fromCharCode.apply(null, key as unknown as number[]);
 }

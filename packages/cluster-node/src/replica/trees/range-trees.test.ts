@@ -13,7 +13,7 @@ import { RangeTrees } from './range-trees.ts';
 const range = { partition: 0, keyspaceId: 1 };
 const version = { ms: 1, counter: 0, actor: '0'.repeat(32) };
 const meta = encodeRecordMeta({ kind: 'value', version, codec: 0, rawLength: 0, contentType: '' });
-/** More than a listing looks at, and more than two pieces of a count. */
+/** More than a listing examines, and more than two pieces of a build. */
 const keys = Array.from({ length: 10_500 }, (_, number) => Uint8Array.of(number >> 8, number & 0xff));
 const numberOf = ([high = 0, low = 0]: Uint8Array): number => (high << 8) | low;
 const all = { includes: () => true, after: undefined, through: undefined, limit: 1024 };
@@ -61,7 +61,7 @@ function summary({ entries, through }: Listing): unknown {
   return { entries: entries.length, through: through && numberOf(through) };
 }
 
-it('a range is counted once, however many callers wait for its pieces', async () => {
+it('a tree is built once, however many callers wait for its pieces', async () => {
   const count = async (): Promise<void> => {
     while (await trees.buildRange(range));
   };
@@ -71,7 +71,7 @@ it('a range is counted once, however many callers wait for its pieces', async ()
   expect(trees.toSave().map(({ tree }) => tree.toBytes())).toEqual([expected.toBytes()]);
 });
 
-it('a piece that was being read when a recount began is not counted', async () => {
+it('a piece that was being read when a rebuild began is discarded', async () => {
   await Promise.all([trees.buildRange(range), erase(), trees.rebuild(range)]);
   while (await trees.buildRange(range));
   expect(trees.toSave().map(({ tree }) => tree.entries)).toEqual([0]);
@@ -92,7 +92,7 @@ it('a listing has the keys that were stored at the call, even if the range is er
   expect(summary(await listing)).toEqual({ entries: 1024, through: 1023 });
 });
 
-it('reads give way to requests, unless requests wait for the handover of the range', async () => {
+it('reads run in the background, unless requests wait for the handover of the range', async () => {
   const iterator = vi.spyOn(engine, 'iterator');
   await trees.buildRange(range);
   phase = 'handing-over';

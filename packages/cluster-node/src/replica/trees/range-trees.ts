@@ -1,4 +1,7 @@
-/** The hash trees of all ranges of which this member has a copy, a range being one keyspace in one partition. */
+/**
+ * Builds and holds the hash trees of all ranges of which this member has a copy, and lists their entries for repair and
+ * purge.
+ */
 import { compareKeys, type Entry, listFrom, type Listing, type Query } from '@kv/anti-entropy';
 import type { ScannedEntry } from '@kv/wire';
 import type { Factory, Uses } from '../../base/basics.ts';
@@ -15,23 +18,23 @@ interface TrackedRange {
   readonly range: Range;
   readonly records: RangeRecords;
   readonly tree: RangeTree;
-  /** The piece that is being counted. */
+  /** The piece that is being added to the tree. */
   piece?: Promise<void> | undefined;
 }
 
-/** A piece of a look through a range. */
+/** The result of one piece of a sweep. */
 interface PurgeablePiece {
   /** The user's keys. */
   readonly purgeable: readonly Uint8Array[];
-  /** Where to go on; `undefined`: it came to the end. */
+  /** The key after which to continue; `undefined` at the end of the range. */
   readonly through: Uint8Array | undefined;
 }
 
 /** Entries that are read in one time slice. */
 const stepEntries = 256;
-/** Entries that are counted together. Each piece seeks in all sorted runs, so it is much larger than a step. */
+/** Entries in one piece of a build. Each piece seeks in all sorted runs, so it is much larger than a step. */
 const pieceEntries = 4096;
-/** A listing ends after it has looked at so many entries, wanted or not. */
+/** A listing ends after it has examined this many entries, whether they match or not. */
 const listedEntries = 10_000;
 
 interface RangeTreesParts extends Uses<'engine' | 'failures' | 'options' | 'ready' | 'self' | 'slices'> {
@@ -46,14 +49,14 @@ export class RangeTrees {
   readonly #trees = new Map<number, TrackedRange>();
   /** The ranges whose trees are not complete. */
   readonly #unbuilt = new Set<TrackedRange>();
-  /** What of their ranges is stored could not be read. */
+  /** The trees whose ranges could not be read. */
   readonly #unreadable = new Set<RangeTree>();
-  /** To be counted from the beginning, once what was being written is. */
+  /** The trees whose rebuild waits for earlier writes to finish. */
   readonly #waiting = new Set<RangeTree>();
 
   /**
-   * To be made before the first write.
-   * @param saved trees that count what is stored now; the other ranges are counted
+   * Construct it before the first write.
+   * @param saved trees that match the storage now. The trees of all other ranges are built
    */
   constructor(parts: RangeTreesParts, saved: readonly SavedTree[] = []) {
     this.#parts = parts;
@@ -67,11 +70,11 @@ export class RangeTrees {
     if (tracked === undefined || tree.levels !== options.repairTreeLevels) return;
     tracked.tree.load(tree);
     this.#unbuilt.delete(tracked);
-    // A write does not note a mere promise, which can be purged too. Only a look through the range finds these.
+    // Writes do not note bare promises, which can be purged too. Only a sweep finds them.
     if (hasDeletions || tracked.records.areRegisters) deletions.note(range);
   }
 
-  /** The trees that count exactly what is stored of their ranges. */
+  /** Returns the trees that match the storage exactly. */
   toSave(): SavedTree[] {
     const { deletions } = this.#parts;
     const settled = [...this.#trees.values()].filter(({ tree }) => tree.isSettled);
@@ -79,8 +82,8 @@ export class RangeTrees {
   }
 
   /**
-   * Keeps a tree for each range that this member has or is getting, and no other. What is new is to be counted.
-   * @param changed numbers of the ranges that may have other copies than before
+   * Keeps a tree for exactly the ranges that this member holds or is receiving. New trees still have to be built.
+   * @param changed the numbers of the ranges whose owners may have changed
    */
   onTopology(topology: PlacedTopology, changed: Iterable<number>): void {
     const { self, options, strategies } = this.#parts;
@@ -99,21 +102,21 @@ export class RangeTrees {
     }
   }
 
-  /** `undefined` where this member has no copy. */
+  /** Returns `undefined` if this member has no copy of the range. */
   of(range: Range): RangeTree | undefined {
     return this.#trees.get(numberOfRange(range))?.tree;
   }
 
   /**
-   * Counts a little more of what was stored before this member started. False: everything is counted that can be read;
-   * a range in which something cannot stays uncounted, and so is not compared with anybody.
+   * Builds the next piece of any incomplete tree. Resolves to false if there is nothing to build. The tree of an
+   * unreadable range stays incomplete, so that range is not compared with other owners.
    */
   async buildNext(): Promise<boolean> {
     for (const tracked of this.#unbuilt) if (this.#canBuild(tracked)) return this.buildRange(tracked.range);
     return false;
   }
 
-  /** As {@link buildNext}, of one range: somebody waits for it. */
+  /** Like {@link buildNext}, for one range that a caller waits for. */
   async buildRange(range: Range): Promise<boolean> {
     const tracked = this.#trees.get(numberOfRange(range));
     if (tracked === undefined || !this.#canBuild(tracked)) return false;
@@ -122,12 +125,12 @@ export class RangeTrees {
     return true;
   }
 
-  /** What could not be read may be readable now: the next scans try it once more. */
+  /** Lets the next builds try the unreadable ranges again. */
   retryUnreadable(): void {
     this.#unreadable.clear();
   }
 
-  /** What is stored of the range is not what was counted any more. Resolves when the next scans can count it again. */
+  /** Discards a tree that no longer matches the storage. Resolves when it can be built again. */
   async rebuild(range: Range): Promise<void> {
     const tracked = this.#trees.get(numberOfRange(range));
     if (tracked === undefined) return;
@@ -137,7 +140,7 @@ export class RangeTrees {
     this.#unreadable.delete(tree);
     this.#waiting.add(tree);
     try {
-      // Behind all writes that were decided before.
+      // An empty batch finishes after all earlier writes.
       await this.#parts.engine.batch([]);
     } finally {
       this.#waiting.delete(tree);
@@ -154,7 +157,7 @@ export class RangeTrees {
     tree.beginReading();
     try {
       const found = await this.#read(tracked, tree.scanned, pieceEntries);
-      // A recount has begun meanwhile, so the entries may be gone.
+      // A rebuild has begun meanwhile, so the entries may be gone.
       if (tree.tree !== hashes) return;
       tree.count(found.map(({ key, meta }) => ({ key, version: records.versionIn(meta) })));
       const isKept = this.of(range) === tree;
@@ -171,9 +174,9 @@ export class RangeTrees {
   }
 
   /**
-   * Lists entries of a range for an exchange, as they are stored at the call. It leaves out records that are spent: no owner must get
-   * these from another.
-   * @throws StorageError when the keys cannot be read
+   * Lists entries of a range for an exchange, as they are stored at the call. It leaves out purgeable records, because
+   * these must not spread to other owners.
+   * @throws StorageError if the keys cannot be read
    */
   async list(range: Range, query: Query): Promise<Listing> {
     const tracked = this.#trees.get(numberOfRange(range));
@@ -199,7 +202,7 @@ export class RangeTrees {
   }
 
   /**
-   * Returns the next entries of a range that no longer count, and the key up to which it has looked. If other entries may be purged later,
+   * Returns the next purgeable keys of a range, and the last key examined. If other entries may become purgeable later,
    * it notes that the range holds deletions.
    */
   async purgeableIn(range: Range, after: Uint8Array | undefined, limit: number): Promise<PurgeablePiece> {
@@ -222,7 +225,7 @@ export class RangeTrees {
     }
   }
 
-  /** A read that the closing of the storage has ended is no damage. */
+  /** A read that failed because the storage was closed is not damage. */
   #readFailed(error: unknown): void {
     if (this.#parts.ready()) this.#parts.failures.readFailed(error);
   }

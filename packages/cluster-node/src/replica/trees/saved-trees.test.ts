@@ -43,7 +43,7 @@ async function write(text: string): Promise<void> {
   await cluster.elapse(300);
 }
 
-/** Starts the member, and returns how many ranges it had to count. */
+/** Starts the member, and returns the number of trees that it had to rebuild. */
 async function countedAtStart(member: TestMember, options?: Partial<ClusterNodeOptions>): Promise<number> {
   const finish = vi.spyOn(RangeTree.prototype, 'finish');
   await cluster.restart(member, options && { options });
@@ -71,7 +71,7 @@ async function changeStorage({ disk, manifest }: TestMember, change: (engine: St
 }
 
 describe('after a clean stop', () => {
-  it('a member loads its trees, and they stay equal to counted ones through writes, expiry and purges', async () => {
+  it('a member loads its trees, and they stay equal to rebuilt ones through writes, expiry and purges', async () => {
     const member = await start({ purgeAfterMs: 1000, purgeIntervalMs: 1000 });
     await cluster.stop(member);
     expect(await countedAtStart(member)).toBe(0);
@@ -123,7 +123,7 @@ describe('after a clean stop', () => {
     expect((await readTreesFile(member.disk))?.trees.filter(({ hasDeletions }) => hasDeletions)).toHaveLength(1);
   });
 
-  it('the trees of ranges that the member is still taking over are not saved', async () => {
+  it('the trees of ranges that the member is still receiving are not saved', async () => {
     await start();
     for (const giver of cluster.members) {
       giver.intercept = (frame, from) => frame[4] !== copyRangeType && giver.node?.receive(from, frame);
@@ -138,7 +138,7 @@ describe('after a clean stop', () => {
 
 const copyRangeType = 90;
 
-describe('a member counts its trees', () => {
+describe('a member rebuilds its trees', () => {
   it('after a crash, even if the file of the stop before is still there', async () => {
     const member = await start();
     await cluster.stop(member);
@@ -189,14 +189,14 @@ describe('a member counts its trees', () => {
     expect(member.warned).toContain('hash-trees-unreadable');
   });
 
-  it('if it met damage before it stopped', async () => {
+  it('if it found damage before it stopped', async () => {
     const member = await start();
     (member.node?.counters as { damagedReads: number }).damagedReads += 1;
     await cluster.stop(member);
     expect(await countedAtStart(member)).toBe(ranges);
   });
 
-  it('if they could not be saved, and it stops without an error all the same', async () => {
+  it('if they could not be saved, which does not make the stop fail', async () => {
     const member = await start();
     vi.spyOn(member.disk, 'rename').mockRejectedValueOnce(new Error('no room'));
     await cluster.stop(member);

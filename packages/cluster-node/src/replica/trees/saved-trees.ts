@@ -1,9 +1,10 @@
 /**
- * Keeps the hash trees over a clean stop, so that the next start need not read all keys.
+ * Keeps the hash trees across a clean stop, so that the next start need not read all keys.
  *
- * A wrong tree can hide a difference between two owners. So saved trees are used only by the very next start of the member, and only if
- * the storage engine is exactly as it was closed. Every start, of any release, raises the generation before it writes a record. A
- * restore, a shortened log or a repair of the files changes the sequence or the sizes. In all other cases the member counts.
+ * A wrong tree can hide a difference between two owners. So saved trees are used only by the very next start of the
+ * member, and only if the storage engine is exactly as it was closed. Every start, of any release, raises the
+ * generation before it writes a record. A restore, a shortened log or a repair of the files changes the sequence or the
+ * sizes. In all other cases the member rebuilds its trees.
  */
 import { LOCK_FILE, type StorageEngine } from '@kv/lsm-storage/core';
 import type { Identity, TreesOrigin } from '@kv/wire';
@@ -17,8 +18,9 @@ import { readTreesFile, removeTreesFile, type SavedTree, writeTreesFile } from '
 type Ports = Pick<ClusterNodePorts, 'fileSystem' | 'log'>;
 
 /**
- * Returns the trees that the last life saved, if they still count what is stored, and removes their file. Call it right after the engine
- * has opened, before any write or compaction. It never fails: the trees can be counted.
+ * Returns the trees that the previous incarnation saved, if they still match the storage, and removes their file. Call
+ * it right after the engine has opened, before any write or compaction. It never fails, because the trees can be
+ * rebuilt.
  */
 export async function loadTrees(
   { fileSystem, log }: Ports,
@@ -34,12 +36,15 @@ export async function loadTrees(
   } catch (error) {
     log.warn('hash-trees-unreadable', { error });
   }
-  // A file that stays is harmless: it names a generation that is over.
+  // A leftover file is harmless, because it names a past generation.
   await removeTreesFile(fileSystem).catch(() => undefined);
   return trees;
 }
 
-/** Saves the trees of a member whose engine has closed without an error. It never fails: the next start can count them. */
+/**
+ * Saves the trees of a member whose engine has closed without an error. It never fails, because the next start can
+ * rebuild them.
+ */
 export async function saveTrees(
   { fileSystem, log }: Ports,
   parts: Uses<'counters' | 'engine' | 'failures' | 'identity'> & {
@@ -49,14 +54,14 @@ export async function saveTrees(
   },
 ): Promise<void> {
   const { counters, engine, failures, identity, store, incomingRanges } = parts;
-  // Counting finds the damage again, so that the healer hears of it.
+  // A rebuild finds the damage again, and reports it to the healer.
   if (counters.damagedReads > 0) return;
   // The trees follow the topology in memory. Unless that is stored, the disk still has the ranges that it erases.
   if (!store.hasStored(store.current.epoch)) return;
-  // A takeover erases its range first, and recounts the tree only later.
+  // A receiver erases its range first, and rebuilds the tree only later.
   const trees = parts.trees.toSave().filter(({ range }) => !incomingRanges.isTaking(range));
   try {
-    // The next start needs the last room of a full disk for itself.
+    // The next start needs the remaining space of a full disk.
     if (trees.length === 0 || failures.freeSpace.lowSpaceError !== undefined) return;
     const lock = await fileSystem.lock(LOCK_FILE);
     try {

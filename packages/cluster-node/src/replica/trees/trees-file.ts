@@ -1,4 +1,6 @@
-/** Reads and writes the file of saved hash trees, one tree at a time. Drawn in docs/formats/hash-trees.md. */
+/**
+ * Reads and writes the file of saved hash trees, one tree at a time. docs/formats/hash-trees.md describes the format.
+ */
 import { HashTree } from '@kv/anti-entropy';
 import { type FileSystem, type StorageFile, withFile } from '@kv/lsm-storage/core';
 import {
@@ -26,7 +28,7 @@ export interface TreesFile {
 
 export const treesFileName = 'hash-trees';
 const temporaryName = `${treesFileName}.tmp`;
-/** Records are gathered until they are worth a write. */
+/** Records are buffered up to this size. */
 const writeBytes = 1024 * 1024;
 
 /** The file gets its name only when all of it is durable. */
@@ -66,12 +68,12 @@ export async function readTreesFile(fileSystem: FileSystem): Promise<TreesFile |
   });
 }
 
-/** Also removes what an interrupted write has left. */
+/** Also removes the temporary file of an interrupted write. */
 export async function removeTreesFile(fileSystem: FileSystem): Promise<void> {
   for (const name of [treesFileName, temporaryName]) if (await fileSystem.exists(name)) await fileSystem.remove(name);
 }
 
-/** Returns a function that reads the next record. Each read also brings the length of the record behind it. */
+/** Returns a function that reads the next record. Each read also fetches the length of the following record. */
 async function recordsOf(file: StorageFile): Promise<() => Promise<Uint8Array>> {
   const size = await file.size();
   let position = 0;

@@ -50,7 +50,7 @@ it('a sweep takes more and more time until it is over, or deletions might come m
       purgeableIn: () => {
         pieces += 1;
         now += 4;
-        return { spent: [], through: Uint8Array.of(1) };
+        return { purgeable: [], through: Uint8Array.of(1) };
       },
     },
     watermarks: { of: () => ({ watermark: { ms: 1, counter: 0 } }) },
