@@ -40,6 +40,42 @@ const age: number | undefined = entry.found ? entry.value.age : undefined;
 console.log(outcome, age);
 `;
 
+/** Compiled to CommonJS. The second half mixes the two builds, as a program does whose dependencies differ in format. */
+const commonJsProgram = `
+import { connect, KvError } from '@kv/client-sdk';
+
+async function main(): Promise<void> {
+  await using kv = await connect(process.argv[2] ?? '');
+  const { outcome } = await kv.keyspace<number>('default').set('commonjs', 1);
+  const esm = await import('@kv/client-sdk');
+  const error: unknown = await kv.keyspace('default').get('').catch((thrown: unknown) => thrown);
+  console.log(outcome, Object.is(esm.KvError, KvError), error instanceof esm.KvError && error.code);
+}
+void main();
+`;
+
+const jestTest = `
+const { connect, KvError } = require('@kv/client-sdk');
+const { KeyvKv } = require('@kv/client-sdk/keyv');
+const { default: kvDriver } = require('@kv/client-sdk/unstorage');
+
+let kv;
+afterAll(() => kv?.close());
+
+test('every entry point works', async () => {
+  expect(require('@kv/client-sdk/core').KvError).toBe(KvError);
+  kv = await connect(process.env.KV_URL);
+  const keyspace = kv.keyspace('default');
+  await keyspace.set('jest', { list: [1, 2] });
+  expect(await keyspace.get('jest')).toStrictEqual({ list: [1, 2] });
+  await keyspace.set(Buffer.from('jest'), Buffer.from([1, 2]));
+  expect(await keyspace.get('jest')).toStrictEqual(new Uint8Array([1, 2]));
+  await expect(keyspace.get('')).rejects.toThrow(KvError);
+  await new KeyvKv(keyspace).set('jest', 'text');
+  await kvDriver({ keyspace }).setItem('jest', 'text');
+}, 60_000);
+`;
+
 /** Flushes and compacts, for which the engine needs files that are in no bundle. */
 const storingProgram = `
 import { openStorage } from '@kv/lsm-storage';
@@ -98,9 +134,10 @@ describe('the libraries', () => {
 
   beforeAll(async () => {
     const packages = libraries.map((name) => packed.tarballOf(`kv-${name}`));
-    home = await packed.install('libraries', [...packages, '@types/node@20']);
+    home = await packed.install('libraries', [...packages, '@types/node@20', 'jest@30']);
     const everything = libraries.map((name, index) => `export * as p${index} from '@kv/${name}';`).join('\n');
     await writeFile(join(home, 'src/program.ts'), typedProgram);
+    await writeFile(join(home, 'src/commonjs.cts'), commonJsProgram);
     await writeFile(join(home, 'src/everything.ts'), everything);
   }, 180_000);
 
@@ -138,10 +175,19 @@ describe('the libraries', () => {
   });
 
   it('type-check for Node, load, and talk to a cluster', { timeout: 120_000 }, async () => {
-    await typeCheck({ module: 'nodenext', rootDir: join(home, 'src'), outDir: 'out' });
+    await typeCheck({ module: 'node16', rootDir: join(home, 'src'), outDir: 'out' });
     await run(process.execPath, ['out/everything.js'], { cwd: home });
     const { stdout } = await run(process.execPath, ['out/program.js', running.connection], { cwd: home });
     expect(stdout.trim()).toBe('applied 36');
+    const commonJs = await run(process.execPath, ['out/commonjs.cjs', running.connection], { cwd: home });
+    expect(commonJs.stdout.trim()).toBe('applied false KEY_EMPTY');
+  });
+
+  it('work in Jest with its default settings', { timeout: 120_000 }, async () => {
+    await writeFile(join(home, 'client.test.cjs'), jestTest);
+    const env = { ...process.env, KV_URL: running.connection };
+    const { stderr } = await run(join(home, 'node_modules/.bin/jest'), [], { cwd: home, env });
+    expect(stderr).toContain('1 passed');
   });
 });
 
@@ -158,6 +204,9 @@ it('the package kv from git starts a cluster and has the client', { timeout: 900
     expect(members.match(/ alive /g)).toHaveLength(3);
     const { stdout } = await run(process.execPath, ['application.js', `kv://${address}`], { cwd: home });
     expect(stdout.trim()).toBe('applied 36');
+    // Without the flag, Node would load ES modules here too.
+    const required = "require('kv'); require('kv/keyv'); require('kv/unstorage')";
+    await run(process.execPath, ['--no-experimental-require-module', '--eval', required], { cwd: home });
   } finally {
     cluster.kill('SIGTERM');
     if (cluster.exitCode === null) await new Promise((resolve) => cluster.once('exit', resolve));

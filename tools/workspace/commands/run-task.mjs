@@ -1,6 +1,6 @@
 /** The smaller npm scripts: each installs and builds what it needs quietly, then becomes the program that it runs. */
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { runChild } from '../children.mjs';
 import { install, npmCommand } from '../install.mjs';
@@ -9,7 +9,8 @@ import { shellWord } from '../options.mjs';
 import { listProjects, readJson, root } from '../places.mjs';
 import { createProgress } from '../progress.mjs';
 import { Refusal } from '../refusal.mjs';
-import { bundledClientFolder, bundlePackages, clientFolder } from './bundle-packages.mjs';
+import { publishedFolder } from './bundle-library.mjs';
+import { bundlePackages } from './bundle-packages.mjs';
 
 /** @typedef {import('../progress.mjs').Progress} Progress */
 
@@ -191,7 +192,7 @@ async function packPackages(_argv, progress) {
   rmSync(target, { recursive: true, force: true });
   mkdirSync(target);
   const [npm, ...argv] = npmCommand();
-  const folders = packages.map(({ folder }) => (folder === clientFolder ? bundledClientFolder : `./${folder}`));
+  const folders = packages.map(({ folder }) => publishedFolder(basename(folder)));
   argv.push('pack', `--pack-destination=${target}`, '--loglevel=error', '.', ...folders);
   const code = await runChild(npm, argv, { cwd: root, output: 'inherit' });
   if (code === 0) console.log(installCommand(target));

@@ -7,7 +7,8 @@ import { publint } from 'publint';
 import { formatMessage } from 'publint/utils';
 import ts from 'typescript';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { bundledClientFolder, bundlePackages } from '../commands/bundle-packages.mjs';
+import { bundledLibraries, publishedFolder } from '../commands/bundle-library.mjs';
+import { bundlePackages } from '../commands/bundle-packages.mjs';
 import { listFiles, listPackages, root } from './repository.ts';
 
 const run = promisify(execFile);
@@ -43,11 +44,6 @@ beforeAll(async () => {
   await bundlePackages();
   packed = new Map((await pack(['.', ...packages.map(publishedFolder)])).map((entry) => [entry.name, entry]));
 }, 240_000);
-
-/** The client is published with the libraries that it uses in it. */
-function publishedFolder(name: string): string {
-  return name === 'client-sdk' ? bundledClientFolder : `./packages/${name}`;
-}
 
 async function pack(folders: readonly string[]): Promise<PackedPackage[]> {
   // Its script would bundle once more what is bundled.
@@ -99,6 +95,16 @@ function isRunByEndToEndTests(name: string): boolean {
   );
 }
 
+/** @param profile `esm-only` leaves out CommonJS, and the resolution from before `exports` */
+function complaintsAboutTypes({ filename }: PackedPackage, profile: 'strict' | 'esm-only'): Promise<string> {
+  const attw = join(root, 'node_modules/@arethetypeswrong/cli/dist/index.js');
+  const argv = [attw, join(tarballs, filename), '--profile', profile, '--no-emoji', '--no-color'];
+  return run(process.execPath, argv, { cwd: tarballs }).then(
+    () => '',
+    (error: { stdout?: string; message: string }) => error.stdout ?? error.message,
+  );
+}
+
 describe('kv', () => {
   const manifest = (folder: string) =>
     JSON.parse(readFileSync(join(root, folder, 'package.json'), 'utf8')) as PackageJson & {
@@ -125,9 +131,16 @@ describe('kv', () => {
   });
 
   it('has types that need no option of TypeScript', () => {
-    const program = ts.createProgram([join(root, bundledClientFolder, 'node.d.ts')], { noEmit: true, types: [] });
+    const program = ts.createProgram([join(root, publishedFolder('client-sdk'), 'node.d.ts')], {
+      noEmit: true,
+      types: [],
+    });
     const complaints = ts.getPreEmitDiagnostics(program);
     expect(complaints.map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, ' '))).toEqual([]);
+  });
+
+  it('has types for ES modules and for CommonJS', { timeout: 120_000 }, async () => {
+    expect(await complaintsAboutTypes(packed.get('kv')!, 'strict')).toBe('');
   });
 
   it('carries its licence, its command and its exports, and no source', () => {
@@ -167,15 +180,8 @@ describe.each(packages)('@kv/%s', (name) => {
   });
 
   it('has types that arrive as they are meant', { timeout: 120_000 }, async () => {
-    const attw = join(root, 'node_modules/@arethetypeswrong/cli/dist/index.js');
-    const tarball = join(tarballs, packedAs(name).filename);
-    // The profile leaves out what only concerns CommonJS and resolution from before `exports`.
-    const argv = [attw, tarball, '--profile', 'esm-only', '--no-emoji', '--no-color'];
-    const complaints = await run(process.execPath, argv, { cwd: tarballs }).then(
-      () => '',
-      (error: { stdout?: string; message: string }) => error.stdout ?? error.message,
-    );
-    expect(complaints).toBe('');
+    const profile = bundledLibraries.includes(name) ? 'strict' : 'esm-only';
+    expect(await complaintsAboutTypes(packedAs(name), profile)).toBe('');
   });
 });
 

@@ -1,5 +1,5 @@
 import { inspect } from 'node:util';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { aVersion, found, refuse } from '../testing/fake-answers.ts';
 import { FakeCluster } from '../testing/fake-cluster.ts';
 import { connectWith, type KvClient } from './client.ts';
@@ -158,5 +158,23 @@ describe('the stack of an error', () => {
     for (const node of cluster.nodes) node.isDumb = true;
     const error = await cluster.settle(theCaller(() => kv.keyspaces.list({ timeoutMs: 50 }), ''));
     expect((error as KvError).stack).toContain('theCaller');
+  });
+});
+
+describe('instanceof KvError', () => {
+  it('accepts the errors of another copy of this package, and nothing else', async () => {
+    vi.resetModules();
+    const other = await import('./errors.ts');
+    expect(other.KvError).not.toBe(KvError);
+    expect(new other.KvError('CLOSED', 'closed') instanceof KvError).toBe(true);
+    const lookalike = Object.assign(new Error('closed'), { name: 'KvError', code: 'CLOSED' });
+    for (const value of [lookalike, null, undefined, 'KvError'] as unknown[])
+      expect(value instanceof KvError).toBe(false);
+  });
+
+  it('still tells a subclass from its base', () => {
+    class Special extends KvError {}
+    expect(new Special('CLOSED', 'closed') instanceof Special).toBe(true);
+    expect(new KvError('CLOSED', 'closed') instanceof Special).toBe(false);
   });
 });

@@ -140,6 +140,11 @@ export class KvError extends Error {
   /** Of `setMany` and the like: what became of each key, in their order. */
   declare readonly outcomes: readonly Outcome<unknown>[] | undefined;
 
+  /** A program may load this package twice, as an ES module and as CommonJS. `instanceof` accepts the errors of both. */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    return this === KvError ? brand in Object(value) : super[Symbol.hasInstance](value);
+  }
+
   constructor(code: KvErrorCode, message: string, details: KvErrorDetails = {}) {
     super(message);
     this.code = code;
@@ -160,6 +165,9 @@ export class KvError extends Error {
     );
   }
 }
+
+const brand = Symbol.for('@kv/client-sdk.KvError');
+Object.defineProperty(KvError.prototype, brand, { value: true });
 
 function hidden(value: unknown): PropertyDescriptor {
   return { value, writable: true, configurable: true };
