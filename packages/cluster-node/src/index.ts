@@ -30,6 +30,16 @@ export type { CanLose, CanLoseDomain } from './node/can-lose.ts';
 export { Admission } from './node/clients/admission.ts';
 export { BudgetShare, ByteBudget, type ByteBudgetLimits, ClientBudget } from './node/clients/byte-budget.ts';
 export type { Reply } from './node/clients/client-server.ts';
+export {
+  type DataMember,
+  Entrance,
+  type KeyspaceRef,
+  type KeyWrite,
+  type KeyWriteResult,
+  type Operation,
+  type RequestKind,
+} from './node/clients/entrance.ts';
+export { guardedMember } from './node/clients/guarded-member.ts';
 export { ClusterNode } from './node/cluster-node.ts';
 export {
   type Asked,
@@ -40,7 +50,6 @@ export {
   type TakeoverDependencies,
   Takings,
 } from './node/deprecated.ts';
-export { type DataMember, guardedMember } from './node/guarded-member.ts';
 export type { ClusterNodeConfig } from './node/open-parts.ts';
 export type { MemberStatus, NodeStatus } from './node/status.ts';
 export { defaultStrategies, type Strategies } from './node/strategies.ts';

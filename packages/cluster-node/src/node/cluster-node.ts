@@ -28,9 +28,10 @@ import type { RepairDebt } from '../services/anti-entropy/repairer.ts';
 import type { BackupBarrier } from '../services/backup/backup-barrier.ts';
 import type { MemberChange } from '../services/rebalance/member-change.ts';
 import type { MovePlans } from '../services/rebalance/move-plans.ts';
-import type { Admission } from './clients/admission.ts';
+import { Admission } from './clients/admission.ts';
 import type { ClientBudget } from './clients/byte-budget.ts';
 import { ClientServer, type Reply } from './clients/client-server.ts';
+import { Entrance } from './clients/entrance.ts';
 import { receiveFrame } from './frame-router.ts';
 import { type ClusterNodeConfig, openParts } from './open-parts.ts';
 import { type Given, Parts } from './parts.ts';
@@ -43,6 +44,10 @@ export class ClusterNode {
   /** Of the requests that it coordinated since it started. */
   readonly durations: Durations;
   readonly access: AccessControl;
+  /** The memory budget of requests. `serve` admits its frames. Admit a request yourself before you call another method for it. */
+  readonly admission: Admission;
+  /** Admission, rights and the other steps that all protocols share. */
+  readonly entrance: Entrance;
   readonly plans: MovePlans;
   readonly copies: BackupBarrier;
   /** See `Membership.refused`. */
@@ -66,7 +71,9 @@ export class ClusterNode {
     this.plans = parts.plans;
     this.#ports = given.ports;
     this.#parts = parts;
-    this.#clientServer = new ClientServer(parts);
+    this.admission = new Admission(parts.options, parts.counters);
+    this.entrance = new Entrance(this, parts.access);
+    this.#clientServer = new ClientServer(parts, this.entrance);
     given.opened.storageClock.certain = parts.clocks.certain;
     parts.store.onChange = (current, changed) => {
       parts.log.info('topology-changed', { epoch: current.epoch });
@@ -166,11 +173,6 @@ export class ClusterNode {
       throw error;
     }
     this.#clientServer.serve(frame, bytes.length, reply, client, caller);
-  }
-
-  /** Who may come in. Frames that are served are admitted here; who calls the other methods asks for admission first. */
-  get admission(): Admission {
-    return this.#clientServer.admission;
   }
 
   /** As {@link put}; without `refused` what would be refused ends as `unavailable`. @throws RequestError before anything is sent */

@@ -21,11 +21,9 @@ import { refusal } from '../../base/refusals.ts';
 import type { FoundValue, GetResult, PutResult, RequestOptions } from '../../base/requests.ts';
 import { failureIn } from '../../cluster/calls/handler.ts';
 import type { TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
-import type { TopologyFollower } from '../../cluster/consensus/topology-follower.ts';
 import { changeKeyspaces, type KeyspaceChangeParts } from '../../cluster/consensus/topology-service.ts';
 import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import { clientView, clientViewWithSpread, levelOf } from '../../cluster/topology/client-view.ts';
-import { maxReplicas } from '../../cluster/topology/keyspace-settings.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import type { StoredReadResult } from '../../coordinator/eventual/plain-read.ts';
@@ -35,14 +33,25 @@ import type { PageResult, Scanner } from '../../coordinator/scan/page-scan.ts';
 import type { PageEntry } from '../../coordinator/scan/scan-entry.ts';
 import type { ScannedValue } from '../../coordinator/scan/scan-request.ts';
 import { changeReply, changeRequest, checkPlain } from '../../coordinator/strong/change-messages.ts';
-import { type AccessControl, type Caller, permissionFor } from '../../services/access/access-control.ts';
-import { Admission, overheadBytes } from './admission.ts';
+import type { AccessControl, Caller } from '../../services/access/access-control.ts';
+import { overheadBytes } from './admission.ts';
 import type { BudgetShare, ClientBudget } from './byte-budget.ts';
+import type { Entrance, RequestKind } from './entrance.ts';
 
 /** Sends an answer to a client; `left` is to be called once it has left this process, or never will. */
 export type Reply = (frame: Uint8Array, left: () => void) => void;
 
-const writes: ReadonlySet<Message['type']> = new Set(['put', 'delete', 'change', 'put-sibling']);
+/** A message that is not listed here holds too little memory to count. */
+const kinds: ReadonlyMap<Message['type'], RequestKind> = new Map([
+  ['get', 'read'],
+  ['get-siblings', 'read'],
+  ['put', 'write'],
+  ['delete', 'write'],
+  ['change', 'write'],
+  ['put-sibling', 'write'],
+  ['scan', 'scan'],
+  ['topology-request', 'topology'],
+]);
 
 /** With the span because of which members are asked. */
 type TracedHeader = FrameHeader & Pick<RequestOptions, 'traceparent'>;
@@ -53,18 +62,17 @@ interface ClientServerParts
   readonly access: AccessControl;
   readonly addresses: AddressBook;
   readonly coordinator: Coordinator;
-  readonly follower: TopologyFollower;
   readonly scanner: Scanner;
   readonly topology: () => PlacedTopology;
 }
 
 export class ClientServer {
-  readonly admission: Admission;
   readonly #parts: ClientServerParts;
+  readonly #entrance: Entrance;
 
-  constructor(parts: ClientServerParts) {
+  constructor(parts: ClientServerParts, entrance: Entrance) {
     this.#parts = parts;
-    this.admission = new Admission(parts.options, parts.counters);
+    this.#entrance = entrance;
   }
 
   /** @param bytes of the frame */
@@ -75,6 +83,8 @@ export class ClientServer {
     client: ClientBudget,
     caller?: Caller,
   ): void {
+    const entrance = this.#entrance;
+    const kind = kinds.get(message.type);
     let share: BudgetShare | undefined;
     const span = traceparent === undefined ? undefined : this.#parts.tracer?.begin(message.type, traceparent);
     const send = (frame: Uint8Array, failure: string | undefined): void => {
@@ -90,40 +100,26 @@ export class ClientServer {
     };
     const answer = (answered: Message): void => {
       const frame = this.#encode(header, answered);
-      const busy = share && this.#account(share, message, frame.length);
+      const busy = share && this.#account(share, kind, frame.length);
       if (busy === undefined) send(frame, span && failureIn(answered));
       else refuse(busy);
     };
     try {
-      share = this.#admit(header, message, bytes, client);
+      if (kind !== undefined) share = entrance.admit(client, kind, header.keyspaceId, bytes);
     } catch (error) {
       return refuse(error);
     }
     const handle = (): void => {
       try {
-        if (caller !== undefined) this.#check(caller, header, message);
+        entrance.authorize(caller, header.keyspaceId, message);
         const its = traceparent === undefined ? header : { traceparent: span?.traceparent ?? traceparent, ...header };
         this.#handle(its, message, answer, refuse, caller);
       } catch (error) {
         refuse(error);
       }
     };
-    if (this.#isKnown(header) && !this.#isBehind(header, message)) return handle();
-    this.#parts.follower.refresh((unheard) => {
-      if (unheard === undefined || this.#isKnown(header)) handle();
-      else refuse(unheard);
-    });
-  }
-
-  /** @throws RequestError UNAUTHENTICATED, FORBIDDEN; UNKNOWN_KEYSPACE, for rights are those of a name */
-  #check(caller: Caller, header: FrameHeader, message: Message): void {
-    const keyspace = header.keyspaceId === 0 ? '' : knownKeyspace(this.#parts.topology(), header.keyspaceId).name;
-    this.#parts.access.check(caller, permissionFor(message, keyspace));
-  }
-
-  /** Of what concerns no keyspace the id is 0. */
-  #isKnown({ keyspaceId }: FrameHeader): boolean {
-    return keyspaceId === 0 || this.#parts.topology().keyspaceById(keyspaceId) !== undefined;
+    if (entrance.knows(header.keyspaceId) && !this.#isBehind(header, message)) return handle();
+    entrance.refresh(header.keyspaceId, (error) => (error === undefined ? handle() : refuse(error)));
   }
 
   /** Whether the client may know of another number of replicas than this member does, and mean more than one of them. */
@@ -131,19 +127,9 @@ export class ClientServer {
     return epoch > this.#parts.topology().epoch && unpackQuorum(numberIn(message) ?? 1).number > 1;
   }
 
-  /** `undefined`: it holds nothing worth counting. @throws RequestError BUSY */
-  #admit({ keyspaceId }: FrameHeader, { type }: Message, bytes: number, client: ClientBudget): BudgetShare | undefined {
-    if (type === 'get' || type === 'get-siblings') return this.admission.read(client);
-    if (type === 'scan') return this.admission.scan(client);
-    if (type === 'topology-request') return this.admission.topology(client);
-    if (!writes.has(type)) return undefined;
-    const copies = this.#parts.topology().keyspaceById(keyspaceId)?.replicas ?? maxReplicas;
-    return this.admission.write(client, bytes, copies);
-  }
-
   /** What a write came to must be told; what was read need not be, where there is no room to tell it. */
-  #account(share: BudgetShare, { type }: Message, bytes: number): RequestError | undefined {
-    if (type === 'get' || type === 'get-siblings') return this.admission.brought(share, bytes);
+  #account(share: BudgetShare, kind: RequestKind | undefined, bytes: number): RequestError | undefined {
+    if (kind === 'read') return this.#entrance.admission.brought(share, bytes);
     share.force(overheadBytes + bytes);
     return undefined;
   }

@@ -2,7 +2,7 @@
  * Who may do what. The current epoch is asked for each request, so that a token which was revoked is of no use any more on
  * connections that are open either.
  */
-import type { AccessEntry, ChangeTo, Message, Verb } from '@kv/wire';
+import type { AccessEntry, Verb } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { LogFields } from '../../base/ports.ts';
@@ -111,38 +111,6 @@ export class AccessControl implements Service {
   #isValid({ expiresMs }: AccessEntry): boolean {
     return expiresMs === undefined || this.nowMs < expiresMs;
   }
-}
-
-/** Returns the right that a client needs for this message about the keyspace. A message that is not listed here is for administrators. */
-export function permissionFor(message: Message, keyspace: string): Permission {
-  switch (message.type) {
-    case 'topology-request':
-      return { power: 'any' };
-    case 'get':
-    case 'get-siblings':
-      return { verbs: ['get'], keyspace, key: message.key };
-    case 'put':
-    case 'delete':
-      return { verbs: [message.type], keyspace, key: message.key };
-    case 'put-sibling':
-      return { verbs: [message.content === undefined ? 'delete' : 'put'], keyspace, key: message.key };
-    case 'change':
-      return { verbs: verbsOfChange(message.to.type, message.wantCurrent), keyspace, key: message.key };
-    case 'scan':
-      return { verbs: verbsOfScan(message.values), keyspace, key: message.prefix };
-    default:
-      return { power: 'admin' };
-  }
-}
-
-/** @param wantsCurrent whether the answer to a conflict has the present value; the answer to an addition always has the sum */
-export function verbsOfChange(to: ChangeTo['type'], wantsCurrent: boolean): readonly Verb[] {
-  if (to === 'add') return ['put', 'get'];
-  return wantsCurrent ? [to, 'get'] : [to];
-}
-
-export function verbsOfScan(values: boolean): readonly Verb[] {
-  return values ? ['scan', 'get'] : ['scan'];
 }
 
 /** Whether a token with these rights may do that. */

@@ -11,9 +11,10 @@ import {
 } from '@kv/wire';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RequestError } from '../../base/errors.ts';
-import { type DataMember, guardedMember } from '../../node/guarded-member.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
+import type { DataMember } from './entrance.ts';
+import { guardedMember } from './guarded-member.ts';
 
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 const key = bytesOf('a/1');

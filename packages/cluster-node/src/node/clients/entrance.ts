@@ -1,0 +1,269 @@
+/**
+ * The entrance of a member. Every protocol takes a client's request through the same steps, and their rules exist only here:
+ * - `refresh` asks the voters for the topology if the member does not know the keyspace;
+ * - `admit` reserves memory for the request;
+ * - `authorize` checks the rights of the caller;
+ * - `write` makes a put, a delete or a change, as the keyspace requires.
+ *
+ * The methods that run a request call `authorize` themselves. A caller of `undefined` may do everything.
+ */
+import type { ChangeTo, KeyspaceMode, Message, TopologyKeyspace, Verb } from '@kv/wire';
+import { RequestError } from '../../base/errors.ts';
+import type {
+  ChangeRequest,
+  ChangeResult,
+  DeleteRequest,
+  GetRequest,
+  GetResult,
+  PutRequest,
+  PutResult,
+  RequestCondition,
+} from '../../base/requests.ts';
+import type { TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
+import type { Refreshed } from '../../cluster/consensus/topology-follower.ts';
+import type { KeyspaceChangeRequest } from '../../cluster/consensus/topology-service.ts';
+import { maxReplicas } from '../../cluster/topology/keyspace-settings.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import type { Refused } from '../../coordinator/request/request-driver.ts';
+import { knownKeyspace } from '../../coordinator/request/request-plan.ts';
+import type { ScanRequest, ScanResult } from '../../coordinator/scan/scan-request.ts';
+import type { AccessControl, Caller, Permission } from '../../services/access/access-control.ts';
+import type { Admission } from './admission.ts';
+import type { BudgetShare, ClientBudget } from './byte-budget.ts';
+
+/** The part of a member that works on keys and keyspaces. `ClusterNode` documents the methods. */
+export interface DataMember {
+  readonly topology: PlacedTopology;
+  readonly admission: Admission;
+  refreshTopology(done: Refreshed): void;
+  get(request: GetRequest, done: (result: GetResult) => void, refused?: Refused): void;
+  put(request: PutRequest, done: (result: PutResult) => void, refused: Refused): void;
+  delete(request: DeleteRequest, done: (result: PutResult) => void, refused: Refused): void;
+  change(request: ChangeRequest, done: (result: ChangeResult) => void, refused: Refused): void;
+  scan(request: ScanRequest, done: (result: ScanResult) => void): void;
+  changeKeyspace(request: KeyspaceChangeRequest, done: (result: TopologyChangeResult) => void): void;
+}
+
+/** The name of a keyspace, or its id. The id 0 stands for a request that has no keyspace. */
+export type KeyspaceRef = string | number;
+
+/** Decides how much memory a request reserves. See {@link Admission}. */
+export type RequestKind = 'read' | 'write' | 'scan' | 'topology';
+
+/** The fields of a request that decide which rights it needs. A client's message can be passed as it is. */
+export type Operation =
+  | Message
+  | { readonly type: 'get' | 'put' | 'delete'; readonly key: Uint8Array }
+  | {
+      readonly type: 'change';
+      readonly key: Uint8Array;
+      readonly to: Pick<ChangeTo, 'type'>;
+      readonly wantCurrent: boolean;
+    }
+  | { readonly type: 'scan'; readonly prefix: Uint8Array; readonly values: boolean }
+  | { readonly type: 'change-keyspace' };
+
+/** A write of one key, in a keyspace of any mode. */
+export interface KeyWrite {
+  readonly request: Omit<DeleteRequest, 'version' | 'retry'>;
+  /**
+   * From {@link Entrance.modeOf}, at the time when the protocol decided whether to read a condition. If the keyspace is replaced by one of
+   * the other mode before the value has arrived, the write is refused. So it never runs without its condition.
+   */
+  readonly mode: KeyspaceMode;
+  /** Only a strong keyspace accepts one. */
+  readonly condition?: RequestCondition | undefined;
+  readonly to:
+    | {
+        readonly type: 'put';
+        readonly value: Uint8Array;
+        readonly contentType: string;
+        readonly ttlMs?: number | undefined;
+      }
+    | { readonly type: 'delete' };
+}
+
+export type KeyWriteResult =
+  | { readonly mode: 'eventual'; readonly result: PutResult }
+  | { readonly mode: 'strong'; readonly result: ChangeResult };
+
+export class Entrance {
+  readonly admission: Admission;
+  readonly #member: DataMember;
+  readonly #access: Pick<AccessControl, 'check'>;
+
+  constructor(member: DataMember, access: Pick<AccessControl, 'check'>) {
+    this.admission = member.admission;
+    this.#member = member;
+    this.#access = access;
+  }
+
+  get topology(): PlacedTopology {
+    return this.#member.topology;
+  }
+
+  /** If false, call {@link refresh} before you answer that there is no such keyspace: the member may have been cut off. */
+  knows(keyspace: KeyspaceRef): boolean {
+    return keyspace === 0 || this.#find(keyspace) !== undefined;
+  }
+
+  /** Asks the voters for the topology. `done` gets TOO_FEW_VOTERS if too few answered and the keyspace is still unknown. */
+  refresh(keyspace: KeyspaceRef, done: Refreshed): void {
+    this.#member.refreshTopology((refusal) => done(this.knows(keyspace) ? undefined : refusal));
+  }
+
+  /**
+   * Reserves memory for a request. Give the share back when the answer has left the process.
+   * @param bytes the size of a write, as far as it is known
+   * @throws RequestError BUSY
+   */
+  admit(client: ClientBudget, kind: RequestKind, keyspace: KeyspaceRef, bytes: number): BudgetShare {
+    switch (kind) {
+      case 'read':
+        return this.admission.read(client);
+      case 'write':
+        return this.admission.write(client, bytes, this.#copiesOf(keyspace));
+      case 'scan':
+        return this.admission.scan(client);
+      case 'topology':
+        return this.admission.topology(client);
+    }
+  }
+
+  /** Reserves memory for further bytes of a write whose size was not known. @throws RequestError BUSY */
+  admitMore(share: BudgetShare, keyspace: KeyspaceRef, bytes: number): void {
+    this.admission.grow(share, bytes * (1 + this.#copiesOf(keyspace)));
+  }
+
+  /** @throws RequestError UNAUTHENTICATED, FORBIDDEN, NOT_READY; UNKNOWN_KEYSPACE for an unknown id, because grants use names */
+  authorize(caller: Caller | undefined, keyspace: KeyspaceRef, operation: Operation): void {
+    if (caller !== undefined) this.#access.check(caller, permissionFor(operation, this.#nameOf(keyspace)));
+  }
+
+  get(caller: Caller | undefined, request: GetRequest, done: (result: GetResult) => void, refused?: Refused): void {
+    this.authorize(caller, request.keyspace, { type: 'get', key: request.key });
+    this.#member.get(request, done, refused);
+  }
+
+  put(caller: Caller | undefined, request: PutRequest, done: (result: PutResult) => void, refused: Refused): void {
+    this.authorize(caller, request.keyspace, { type: 'put', key: request.key });
+    this.#member.put(request, done, refused);
+  }
+
+  delete(
+    caller: Caller | undefined,
+    request: DeleteRequest,
+    done: (result: PutResult) => void,
+    refused: Refused,
+  ): void {
+    this.authorize(caller, request.keyspace, { type: 'delete', key: request.key });
+    this.#member.delete(request, done, refused);
+  }
+
+  /** Does not require the right to read the key. So do not show the client the `current` value of a conflict. */
+  change(
+    caller: Caller | undefined,
+    request: ChangeRequest,
+    done: (result: ChangeResult) => void,
+    refused: Refused,
+  ): void {
+    const { keyspace, key, to } = request;
+    this.authorize(caller, keyspace, { type: 'change', key, to, wantCurrent: false });
+    this.#member.change(request, done, refused);
+  }
+
+  scan(caller: Caller | undefined, request: ScanRequest, done: (result: ScanResult) => void): void {
+    const { keyspace, prefix = new Uint8Array(0), values = true } = request;
+    this.authorize(caller, keyspace, { type: 'scan', prefix, values });
+    this.#member.scan(request, done);
+  }
+
+  changeKeyspace(
+    caller: Caller | undefined,
+    request: KeyspaceChangeRequest,
+    done: (result: TopologyChangeResult) => void,
+  ): void {
+    this.authorize(caller, 0, { type: 'change-keyspace' });
+    this.#member.changeKeyspace(request, done);
+  }
+
+  /**
+   * Returns the mode in which a write runs. An unknown keyspace counts as eventual, and the write is refused later.
+   * @throws RequestError NOT_SUPPORTED for options that a strong keyspace does not accept
+   */
+  modeOf({ keyspace, w, context }: KeyWrite['request']): KeyspaceMode {
+    if (this.#find(keyspace)?.mode !== 'strong') return 'eventual';
+    if (w !== undefined) {
+      const message = `keyspace ${keyspace} is strong: a majority of its owners always answers, got w=${w}`;
+      throw new RequestError('NOT_SUPPORTED', message);
+    }
+    if (context === undefined) return 'strong';
+    throw new RequestError('NOT_SUPPORTED', `keyspace ${keyspace} has no siblings, so a write cannot have a context`);
+  }
+
+  /** Makes a change in a strong keyspace, and a put or a delete in an eventual one. @throws RequestError before anything is sent */
+  write(
+    caller: Caller | undefined,
+    { request, mode, condition, to }: KeyWrite,
+    done: (written: KeyWriteResult) => void,
+    refused: Refused,
+  ): void {
+    // Each field is named: in Node 20 a spread followed by more fields can take microseconds.
+    const { keyspace, key, level, sloppy, timeoutMs, traceparent, w, context } = request;
+    if (mode === 'strong' || condition !== undefined) {
+      const change = { keyspace, key, level, sloppy, timeoutMs, traceparent, condition, to };
+      return this.change(caller, change, (result) => done({ mode: 'strong', result }), refused);
+    }
+    const written = (result: PutResult): void => done({ mode: 'eventual', result });
+    if (to.type === 'delete') return this.delete(caller, request, written, refused);
+    const { value, contentType, ttlMs } = to;
+    const put = { keyspace, key, level, sloppy, timeoutMs, traceparent, w, context, value, contentType, ttlMs };
+    this.put(caller, put, written, refused);
+  }
+
+  #find(keyspace: KeyspaceRef): TopologyKeyspace | undefined {
+    const { topology } = this.#member;
+    return typeof keyspace === 'string' ? topology.keyspace(keyspace) : topology.keyspaceById(keyspace);
+  }
+
+  #nameOf(keyspace: KeyspaceRef): string {
+    if (typeof keyspace === 'string') return keyspace;
+    return keyspace === 0 ? '' : knownKeyspace(this.#member.topology, keyspace).name;
+  }
+
+  /**
+   * A frame has an id, and is admitted before the refresh, so its keyspace may turn out to have any number of replicas. A request with a
+   * name is admitted after the refresh, so an unknown keyspace gets no copies.
+   */
+  #copiesOf(keyspace: KeyspaceRef): number {
+    return this.#find(keyspace)?.replicas ?? (typeof keyspace === 'number' ? maxReplicas : 0);
+  }
+}
+
+/** Returns the rights that an operation needs. An operation that is not listed here is for administrators. */
+function permissionFor(operation: Operation, keyspace: string): Permission {
+  switch (operation.type) {
+    case 'topology-request':
+      return { power: 'any' };
+    case 'get':
+    case 'get-siblings':
+      return { verbs: ['get'], keyspace, key: operation.key };
+    case 'put':
+    case 'delete':
+      return { verbs: [operation.type], keyspace, key: operation.key };
+    case 'put-sibling':
+      return { verbs: [operation.content === undefined ? 'delete' : 'put'], keyspace, key: operation.key };
+    case 'change':
+      return { verbs: verbsOfChange(operation.to.type, operation.wantCurrent), keyspace, key: operation.key };
+    case 'scan':
+      return { verbs: operation.values ? ['scan', 'get'] : ['scan'], keyspace, key: operation.prefix };
+    default:
+      return { power: 'admin' };
+  }
+}
+
+/** A change also reads the key if its answer has the sum of an addition, or the current value of a conflict. */
+function verbsOfChange(to: ChangeTo['type'], wantCurrent: boolean): readonly Verb[] {
+  if (to === 'add') return ['put', 'get'];
+  return wantCurrent ? [to, 'get'] : [to];
+}
