@@ -46,6 +46,7 @@ const depConstraints = [
 
 /** The layers inside a project, lowest first, as folders below `src`. Imports may only point downwards. */
 const layersOf = {
+  'apps/node': ['base', 'system', 'config', 'network', 'security', 'bootstrap', 'backups', 'peers', 'fronts'],
   'packages/lsm-storage': ['core', 'contract', 'node', 'level'],
   'packages/cluster-node': ['base', 'cluster', 'replica', 'coordinator', 'services', 'node'],
 };

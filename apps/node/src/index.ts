@@ -4,4 +4,4 @@
  * @packageDocumentation
  */
 export { type NodeEvents, type RunningNode, startNode } from './compose.ts';
-export { type Config, ConfigError, readConfig } from './config.ts';
+export { type Config, ConfigError, readConfig } from './config/config.ts';

@@ -3,8 +3,8 @@
  * that was started with an IPC channel stops when that channel closes, so that it never outlives its starter.
  */
 import { advisedThreads, threadPool } from '@kv/member-host';
-import { startNode, type RunningNode } from './compose.ts';
-import { type Config, helpText, readConfig } from './config.ts';
+import { type RunningNode, startNode } from './compose.ts';
+import { type Config, helpText, readConfig } from './config/config.ts';
 import type { ProcessLog } from './system/log.ts';
 import { withoutEcho } from './system/signals.ts';
 import { spaceOutCollections } from './system/space-out-collections.ts';

@@ -3,8 +3,8 @@
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
-import { explainLoadFailure } from './load-failure.ts';
 import { keepTicksFast } from './system/keep-ticks-fast.ts';
+import { explainLoadFailure } from './system/load-failure.ts';
 
 await keepTicksFast();
 

@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { ClusterNode } from '@kv/cluster-node';
 import { build } from 'vite';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { configSchema } from './config.ts';
+import { configSchema } from './config/config.ts';
 import { TestCluster } from './testing/test-cluster.ts';
 
 const folder = fileURLToPath(new URL('..', import.meta.url));

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { optionRows } from './config.ts';
-import { problemTypes } from './http/problem-details.ts';
+import { problemTypes } from './base/problem-details.ts';
+import { optionRows } from './config/config.ts';
 
 const readme = readFileSync(new URL('../README.md', import.meta.url), 'utf8');
 

@@ -27,7 +27,7 @@ function commands(): Names {
 
 function routes(): Names {
   const found: Record<string, string> = {};
-  for (const path of listFiles().filter((name) => /^apps\/node\/src\/http\/.*-routes?\.ts$/.test(name))) {
+  for (const path of listFiles().filter((name) => /^apps\/node\/src\/fronts\/http\/.*-routes?\.ts$/.test(name))) {
     const text = read(path);
     for (const [, method = '', literal, name] of text.matchAll(/app\.([a-z]+)\(\s*(?:'([^']+)'|(\w+))/g)) {
       const route = literal ?? new RegExp(`const ${name} = '([^']+)'`).exec(text)?.[1];

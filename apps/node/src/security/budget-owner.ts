@@ -1,6 +1,6 @@
 /** Decides which connections share one part of the memory for requests. */
 import type { Caller } from '@kv/cluster-node';
-import { isLoopback } from '../listen-address.ts';
+import { isLoopback } from '../config/listen-address.ts';
 
 /**
  * Those with the same token or certificate, else those of the same address. Undefined: only this connection, for programs on this

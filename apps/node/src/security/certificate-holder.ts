@@ -1,7 +1,7 @@
 /** Reads who a certificate belongs to: a URI in its `subjectAltName` names the holder. Its subject proves nothing. */
 import type { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
-import { splitAddress } from '../listen-address.ts';
+import { splitAddress } from '../config/listen-address.ts';
 
 export type Holder =
   | { readonly type: 'member'; readonly clusterId: string; readonly id: string }

@@ -2,8 +2,8 @@
 import { constants, createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { DEFAULT_CIPHERS, type SecureContextOptions } from 'node:tls';
-import { decodeSavedAscii } from '../saved-text.ts';
-import { StartError } from '../start-error.ts';
+import { decodeSavedAscii } from '../base/saved-text.ts';
+import { StartError } from '../base/start-error.ts';
 import { describeHolder, isOfMember } from './certificate-holder.ts';
 
 /** Paths. */

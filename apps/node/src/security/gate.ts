@@ -5,17 +5,23 @@
 import { X509Certificate } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { createSecureContext, type SecureContext, type TLSSocket } from 'node:tls';
+import { createSecureContext, type SecureContext, type SecureContextOptions, type TLSSocket } from 'node:tls';
 import type { AccessControl, Caller, Clock, Log, RecurringFaults } from '@kv/cluster-node';
 import type { Hello } from '@kv/wire';
-import type { DialedTls } from '../connections/upgrade.ts';
-import { Problem } from '../http/problem-details.ts';
-import type { ServerTls } from '../http/tls-server.ts';
+import { Problem } from '../base/problem-details.ts';
+import type { DialedTls } from '../network/upgrade.ts';
 import { describeHolder, holderOf, isOfMember } from './certificate-holder.ts';
 import { CredentialWatch } from './credential-watch.ts';
 import type { Credentials } from './credentials.ts';
 import { FailedAttempts } from './failed-attempts.ts';
 import { idOfToken, isTokenOf } from './tokens.ts';
+
+export interface ServerTls {
+  readonly context: SecureContextOptions;
+  /** Has each later context told. */
+  onRenewed(renewed: (context: SecureContextOptions) => void): void;
+  handshakeFailed(error: NodeJS.ErrnoException, address: string | undefined): void;
+}
 
 export interface GateDependencies {
   readonly clusterId: string;

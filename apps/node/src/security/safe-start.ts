@@ -1,7 +1,7 @@
 /** Checks the options that decide who can reach the data of a node, so that nobody can by accident. */
-import type { Config } from '../config.ts';
-import { checkedListenAddress, type ListenAddress } from '../listen-address.ts';
-import { StartError } from '../start-error.ts';
+import { StartError } from '../base/start-error.ts';
+import type { Config } from '../config/config.ts';
+import { checkedListenAddress, type ListenAddress } from '../config/listen-address.ts';
 import { type CredentialFiles, type Credentials, type Owner, readCredentials } from './credentials.ts';
 
 export type SafetyOptions = Pick<

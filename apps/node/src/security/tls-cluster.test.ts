@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { connect } from '@kv/client-sdk';
 import { anyClusterId, FrameDecoder, type Hello } from '@kv/wire';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { helloFrame } from '../connections/hello-frame.ts';
+import { helloFrame } from '../network/connection.ts';
 import { problemOf, RawConnection, type RawRequest, type RawResponse, send } from '../testing/raw-http.ts';
 import { type ClientTls, clusterId, TestCertificates } from '../testing/test-certificates.ts';
 import { eventually, memberId, TestCluster } from '../testing/test-cluster.ts';

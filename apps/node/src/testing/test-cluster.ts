@@ -1,11 +1,11 @@
 /** A cluster of real nodes in this process: real sockets on free loopback ports, real files in a temporary folder. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer, type AddressInfo } from 'node:net';
+import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TopologyConfig } from '@kv/cluster-node';
 import { type RunningNode, startNode } from '../compose.ts';
-import type { Config } from '../config.ts';
+import type { Config } from '../config/config.ts';
 import type { CredentialFiles } from '../security/credentials.ts';
 import { clusterId, type TestCertificates } from './test-certificates.ts';
 

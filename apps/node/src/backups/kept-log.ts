@@ -1,0 +1,89 @@
+/**
+ * The log of this node's storage, kept for a backup that goes on: `kv backup --follow` fetches what was written since. It is kept for one
+ * backup at a time.
+ */
+import { readdir, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { ClusterNode } from '@kv/cluster-node';
+import { StorageError } from '@kv/lsm-storage';
+import { Problem } from '../base/problem-details.ts';
+import { type FileRead, isBackupId, readWithDigest } from './storage-copy.ts';
+
+export interface LogSegment {
+  readonly name: string;
+  readonly bytes: number;
+}
+
+export interface KeptSegments {
+  /** Milliseconds since 1970 by the clocks and stamps of all members: the segments have every write that was acknowledged before. */
+  readonly nowMs: number;
+  /** The oldest first. */
+  readonly segments: readonly LogSegment[];
+}
+
+export class KeptLog {
+  readonly #folder: string;
+  readonly #member: () => Pick<ClusterNode, 'copies' | 'access'>;
+
+  /** @param data folder of the storage @param member throws a RequestError while there is none */
+  constructor(data: string, member: () => Pick<ClusterNode, 'copies' | 'access'>) {
+    this.#folder = join(data, 'kept');
+    this.#member = member;
+  }
+
+  /** Keeps what is written from now on. @param beside the only other backup that it is still kept for */
+  async begin(id: string, beside?: string): Promise<void> {
+    const { log } = this.#member().copies;
+    for (const other of await this.#othersThan(id)) if (other !== beside) await log.end(other);
+    await log.begin(id);
+  }
+
+  async endAll(): Promise<void> {
+    for (const id of await this.#othersThan('')) await this.end(id);
+  }
+
+  /** All that was written until now, but for what was let go. @throws Problem UNKNOWN_BACKUP, BACKUP_REPLACED */
+  async segments(id: string): Promise<KeptSegments> {
+    const { access, copies } = this.#member();
+    const nowMs = Math.max(access.nowMs, copies.stampedMs);
+    return { nowMs, segments: (await this.#known(id, copies.log.segments(id))).segments };
+  }
+
+  /** @throws Problem NOT_FOUND */
+  async read(id: string, name: string): Promise<FileRead> {
+    const path = join(this.#folder, id, name);
+    const found = /^\d{10,}\.log$/.test(name) ? await stat(path).catch(() => undefined) : undefined;
+    if (found === undefined) throw new Problem('NOT_FOUND', `backup ${id} has no segment ${JSON.stringify(name)}`);
+    return readWithDigest(path, found.size);
+  }
+
+  /** It was copied. @throws Problem UNKNOWN_BACKUP, BACKUP_REPLACED */
+  letGo(id: string, name: string): Promise<void> {
+    return this.#known(id, this.#member().copies.log.drop(id, [name]));
+  }
+
+  end(id: string): Promise<void> {
+    return this.#member().copies.log.end(id);
+  }
+
+  async #known<Result>(id: string, asked: Promise<Result>): Promise<Result> {
+    try {
+      return await asked;
+    } catch (cause) {
+      if (!(cause instanceof StorageError) || cause.code !== 'NOT_FOUND') throw cause;
+      if ((await this.#othersThan(id)).length > 0) {
+        throw new Problem('BACKUP_REPLACED', 'another kv backup --follow has begun, and only one can follow a cluster');
+      }
+      throw new Problem(
+        'UNKNOWN_BACKUP',
+        `this node keeps no log for backup ${id}: its disk was full, or it was ended`,
+      );
+    }
+  }
+
+  /** Ids of the other backups that the log is kept for. */
+  async #othersThan(id: string): Promise<string[]> {
+    const names = await readdir(this.#folder).catch(() => []);
+    return names.filter((name) => isBackupId(name) && name !== id);
+  }
+}

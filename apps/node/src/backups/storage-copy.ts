@@ -1,0 +1,179 @@
+/**
+ * The copy of this node's storage that a backup is made of. There is one at a time: it shares its files with the storage, and keeps
+ * their space taken. It goes when the node starts, or when nobody has asked for it for some minutes.
+ */
+import { createHash } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { readdir, rm, rmdir, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { BackupBarrier, CopyUnderWay } from '@kv/cluster-node';
+import { Problem } from '../base/problem-details.ts';
+
+/** A file to be sent. */
+export interface FileRead {
+  readonly bytes: number;
+  readonly pieces: AsyncIterable<Uint8Array>;
+}
+
+export interface CopiedFile {
+  readonly name: string;
+  readonly bytes: number;
+  /** Milliseconds since 1970. A file that has the same name and time in another copy is the same file. */
+  readonly modifiedMs: number;
+}
+
+export interface CopiedStorage {
+  /** Number of the last write in it. */
+  readonly sequence: number;
+  readonly files: readonly CopiedFile[];
+}
+
+interface Copy {
+  readonly id: string;
+  readonly expiry: NodeJS.Timeout;
+  made: CopyUnderWay | undefined;
+  /** Undefined until it is complete. */
+  files: readonly CopiedFile[] | undefined;
+  verified?: Promise<string[]>;
+}
+
+/** Writes wait at most this long. If copying all members takes longer, the backup begins again. */
+const heldForMs = 2000;
+/** `kv backup` asks every few seconds, but for while the copy is made, which may take two minutes. */
+const keptForMs = 180_000;
+/** A verification can take hours, so a request waits only this long for it. */
+const answerWithinMs = 5000;
+/** Before the id, in the name of its folder: the others there are copies that somebody else made. */
+const prefix = 'kv-backup-';
+
+export class StorageCopy {
+  readonly #folder: string;
+  readonly #copies: () => BackupBarrier;
+  #current: Copy | undefined;
+
+  /** @param data folder of the storage @param copies throws a RequestError while there is no member */
+  constructor(data: string, copies: () => BackupBarrier) {
+    this.#folder = join(data, 'checkpoints');
+    this.#copies = copies;
+  }
+
+  /**
+   * Has the writes of clients wait until `release`, so that all members can be copied in the same moment.
+   * @throws Problem BACKUP_UNDER_WAY
+   */
+  async hold(id: string): Promise<void> {
+    const copies = this.#copies();
+    if (this.#current !== undefined) {
+      throw new Problem(
+        'BACKUP_UNDER_WAY',
+        'another backup is being made. If it was interrupted, this node forgets it within three minutes',
+      );
+    }
+    // If this fails, the next copy removes the files, or the next start of the node.
+    const expiry = setTimeout(() => void this.remove().catch(() => undefined), keptForMs).unref();
+    this.#current = { id, expiry, made: undefined, files: undefined };
+    await copies.hold(heldForMs);
+  }
+
+  /**
+   * Begins the copy. Writes that come after this resolves are not in it. A repeated call returns the same copy.
+   * @returns milliseconds since 1970: nothing in the copy is stamped later
+   * @throws Problem UNKNOWN_BACKUP
+   */
+  make(id: string): Promise<number> {
+    const copy = this.#copyOf(id);
+    copy.made ??= this.#copies().make(prefix + id);
+    return copy.made.decided;
+  }
+
+  /** Waits until the copy is complete, and lists its files. @throws Problem UNKNOWN_BACKUP, NOT_FOUND */
+  async list(id: string): Promise<CopiedStorage> {
+    const copy = this.#copyOf(id);
+    if (copy.made === undefined) throw new Problem('NOT_FOUND', `nobody has asked for the copy of backup ${id} yet`);
+    const sequence = await copy.made.complete;
+    return { sequence, files: (copy.files ??= await this.#filesOf(id)) };
+  }
+
+  /**
+   * Starts to verify the files of the copy, unless that is under way.
+   * @returns a sentence for each damaged file; undefined if the verification goes on
+   * @throws Problem UNKNOWN_BACKUP, NOT_FOUND
+   */
+  async verify(id: string): Promise<string[] | undefined> {
+    await this.list(id);
+    const copy = this.#copyOf(id);
+    copy.verified ??= this.#copies().verify();
+    return Promise.race([copy.verified, pause(answerWithinMs, undefined, { ref: false })]);
+  }
+
+  /** Whether writes have waited until now. @throws Problem UNKNOWN_BACKUP */
+  release(id: string): boolean {
+    this.#copyOf(id);
+    return this.#copies().release();
+  }
+
+  /** @throws Problem UNKNOWN_BACKUP, NOT_FOUND */
+  read(id: string, name: string): FileRead {
+    const file = this.#copyOf(id).files?.find((each) => each.name === name);
+    if (file === undefined) throw new Problem('NOT_FOUND', `backup ${id} has no file ${JSON.stringify(name)}`);
+    return readWithDigest(join(this.#pathOf(id), file.name), file.bytes);
+  }
+
+  async remove(): Promise<void> {
+    clearTimeout(this.#current?.expiry);
+    this.#current = undefined;
+    const names = await readdir(this.#folder).catch(() => []);
+    for (const name of names) {
+      if (name.startsWith(prefix)) await rm(join(this.#folder, name), { recursive: true, force: true });
+    }
+    // It stays if there is something else in it.
+    await rmdir(this.#folder).catch(() => undefined);
+  }
+
+  async #filesOf(id: string): Promise<readonly CopiedFile[]> {
+    const names = await readdir(this.#pathOf(id));
+    return Promise.all(
+      names.map(async (name) => {
+        const { size, mtimeMs } = await stat(join(this.#pathOf(id), name));
+        return { name, bytes: size, modifiedMs: Math.trunc(mtimeMs) };
+      }),
+    );
+  }
+
+  #pathOf(id: string): string {
+    return join(this.#folder, prefix + id);
+  }
+
+  #copyOf(id: string): Copy {
+    if (this.#current?.id !== id) {
+      throw new Problem(
+        'UNKNOWN_BACKUP',
+        `this node has no copy for backup ${id}: it restarted, its disk was full, or nobody asked for it for three minutes`,
+      );
+    }
+    this.#current.expiry.refresh();
+    return this.#current;
+  }
+}
+
+const digestBytes = 32;
+
+/** The file, and its SHA-256 behind it. */
+export function readWithDigest(path: string, bytes: number): FileRead {
+  return { bytes: bytes + digestBytes, pieces: withDigest(path) };
+}
+
+async function* withDigest(path: string): AsyncGenerator<Uint8Array, undefined> {
+  const hash = createHash('sha256');
+  for await (const piece of createReadStream(path, { highWaterMark: 256 * 1024 }) as AsyncIterable<Buffer>) {
+    hash.update(piece);
+    yield piece;
+  }
+  yield hash.digest();
+  return undefined;
+}
+
+export function isBackupId(text: string): boolean {
+  return /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/.test(text);
+}

@@ -1,0 +1,48 @@
+/** `founding.json` in a data folder: the cluster's founding id, or a founder's ticket until there is one. See docs/formats/founding.md. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { NodeFileSystem } from '@kv/lsm-storage';
+import { replaceFile } from '@kv/lsm-storage/core';
+import { z } from 'zod';
+import { StartError } from '../base/start-error.ts';
+
+export const foundingFile = 'founding.json';
+
+export const foundingSchema = z.object({
+  ticket: z.guid().optional().meta({ description: 'Drawn for an empty folder. Absent once the member has started.' }),
+  founding: z.guid().optional().meta({ description: 'The founding id. Absent while the founder waits.' }),
+  tickets: z.array(z.guid()).optional().meta({ description: 'The tickets with which the cluster was founded.' }),
+  refusedFor: z
+    .string()
+    .optional()
+    .meta({ description: 'Id of a node of another founding. This node starts only with `--create`.' }),
+});
+export type FoundingRecord = z.output<typeof foundingSchema>;
+
+export function encodeFounding(record: FoundingRecord): string {
+  return `${JSON.stringify(record)}\n`;
+}
+
+/** Returns an empty record if the folder has no such file. @throws StartError FOLDER_UNAVAILABLE */
+export function readFounding(data: string): FoundingRecord {
+  const path = join(data, foundingFile);
+  try {
+    return foundingSchema.parse(JSON.parse(readFileSync(path, 'utf8')));
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === 'ENOENT') return {};
+    const reason = code ?? 'it is damaged: copy this file from another member';
+    throw new StartError('FOLDER_UNAVAILABLE', `cannot read ${path} (${reason})`, { cause: error });
+  }
+}
+
+/** Atomic and durable. */
+export function writeFounding(data: string, record: FoundingRecord): Promise<void> {
+  return replaceFile(new NodeFileSystem(data), foundingFile, new TextEncoder().encode(encodeFounding(record)));
+}
+
+export const foundingPath = '/v1/cluster/founding';
+
+export const foundingViewSchema = foundingSchema.extend({ clusterId: z.string() });
+
+export type FoundingView = z.output<typeof foundingViewSchema>;

@@ -1,0 +1,181 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { join } from 'node:path';
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { type RunningNode, startNode } from '../compose.ts';
+import type { Config } from '../config/config.ts';
+import { TestCertificates } from '../testing/test-certificates.ts';
+import { eventually, freePorts, TestCluster } from '../testing/test-cluster.ts';
+
+let cluster: TestCluster;
+const joined: RunningNode[] = [];
+afterEach(async () => {
+  await Promise.all(joined.splice(0).map((node) => node.close()));
+  await cluster.close();
+});
+
+function configOf(name: string, more: Partial<Config> = {}): Config {
+  const { topology: _, node: __, ...config } = cluster.config(0);
+  return { ...config, data: join(cluster.folder, name), join: `127.0.0.1:${cluster.ports[0]}`, ...more };
+}
+
+let ended: Error | undefined;
+
+async function started(config: Config): Promise<RunningNode> {
+  const fatal = (error: Error): void => void (ended = error);
+  const events = { listening: () => undefined, ready: () => undefined, fatal };
+  const node = await startNode(config, events);
+  joined.push(node);
+  await eventually(() => node.member.ready);
+  return node;
+}
+
+const urlOf = (port: number | string, key: string): string =>
+  `http://127.0.0.1:${port}/v1/keyspaces/default/keys/${key}`;
+
+describe('a node that joins', () => {
+  it('needs the address of a member and a folder, takes over its part, starts again by the same command, and leaves', async () => {
+    cluster = await TestCluster.start();
+    const [port = 0] = cluster.ports;
+    for (let key = 0; key < 30; key += 1) {
+      expect((await fetch(urlOf(port, `${key}`), { method: 'PUT', body: `${key}` })).status).toBe(204);
+    }
+    const fourth = await started(configOf('new'));
+    const { id } = fourth.member;
+    expect(fourth.member.status()).toMatchObject({ name: 'node-4' });
+    const keyspace = fourth.member.topology.keyspace('default');
+    const copies = (): number => (keyspace === undefined ? 0 : fourth.member.topology.shareOf(id, keyspace).copies);
+    await eventually(() => copies() > 40 && fourth.member.topology.state.elastic?.moving.length === 0, 60_000);
+    const { address } = fourth.member.status();
+    for (let key = 0; key < 30; key += 1) {
+      const answer = await fetch(urlOf(address.split(':')[1] ?? '', `${key}`));
+      expect(await answer.text()).toBe(`${key}`);
+    }
+    await joined.splice(0)[0]?.close();
+    const again = await started(configOf('new'));
+    expect(again.member.status()).toMatchObject({ id, name: 'node-4', address, generation: 2 });
+    const leave = (name: string) => fetch(`http://127.0.0.1:${port}/v1/cluster/members/${name}`, { method: 'DELETE' });
+    expect((await leave('node-9')).status).toBe(404);
+    expect((await leave('node-4')).status).toBe(202);
+    await eventually(() => ended !== undefined, 60_000);
+    expect(ended).toMatchObject({ code: 'LEFT' });
+  }, 90_000);
+
+  it('joins a cluster with certificates as the member that its own one names, if one of those it knows answers', async () => {
+    const certificates = await TestCertificates.create();
+    cluster = await TestCluster.start({ certificates });
+    const id = '99999999-9999-4999-8999-999999999999';
+    const files = certificates.write(join(cluster.folder, 'tls'), await certificates.member(id));
+    const tls = { tlsCertificate: files.certificate, tlsKey: files.key, tlsCa: files.ca };
+    const [silent = 0] = await freePorts(1);
+    const members = [silent, ...cluster.ports].map((port) => `127.0.0.1:${port}`).join();
+    const fourth = await started(configOf('new', { ...tls, join: members, rack: 'b' }));
+    expect(fourth.member.id).toBe(id);
+    expect(fourth.member.topology.member(id)).toMatchObject({ name: 'node-4', rack: 'b' });
+    await eventually(() => cluster.node(2).member.status().members[3]?.state === 'alive');
+    const { tlsCertificate: _, tlsKey: __, tlsCa: ___, ...plain } = configOf('without', { join: members });
+    await expect(startNode(plain, {} as never)).rejects.toThrow('speaks TLS only');
+  });
+
+  it('takes the place of one that is gone, with its name and all that it had', async () => {
+    cluster = await TestCluster.start();
+    const [port = 0] = cluster.ports;
+    for (let key = 0; key < 30; key += 1) {
+      expect((await fetch(urlOf(port, `${key}`), { method: 'PUT', body: `${key}` })).status).toBe(204);
+    }
+    const remove = async (query = '') => {
+      const url = `http://127.0.0.1:${port}/v1/cluster/members/node-2/remove${query}`;
+      return ((await (await fetch(url, { method: 'POST' })).json()) as { code: string }).code;
+    };
+    expect(await remove()).toBe('TOO_FEW_MEMBERS');
+    expect(await remove('?accept-data-loss=perhaps')).toBe('INVALID_PARAMETER');
+    expect(await remove('?force=true')).toBe('UNKNOWN_PARAMETER');
+    const heir = configOf('heir', { replace: 'node-2' });
+    await expect(startNode(heir, {} as never)).rejects.toThrow('node-2 answers');
+    await cluster.stopNode(1);
+    const { member } = cluster.node(0);
+    await eventually(() => member.status().members.some(({ state }) => state === 'down'), 60_000);
+    const second = await started(heir);
+    expect(second.member.status()).toMatchObject({ name: 'node-2' });
+    await eventually(() => member.topology.state.elastic?.moving.length === 0, 60_000);
+    await cluster.stopNode(2);
+    for (let key = 0; key < 30; key += 1) expect(await (await fetch(urlOf(port, `${key}`))).text()).toBe(`${key}`);
+  }, 120_000);
+
+  it('is told why the cluster does not take it in', async () => {
+    cluster = await TestCluster.start({ nodes: 1 });
+    await expect(startNode(configOf('named', { node: 'node-1' }), {} as never)).rejects.toMatchObject({
+      code: 'CANNOT_JOIN',
+      message: 'there is a member node-1 already',
+    });
+    const taken = `127.0.0.1:${cluster.ports[0]}`;
+    await expect(startNode(configOf('there', { listen: taken }), {} as never)).rejects.toThrow(`listens at ${taken}`);
+    const far = configOf('far', { listen: '192.0.2.1:7400' });
+    await expect(startNode(far, {} as never)).rejects.toThrow('choose another address than 192.0.2.1:7400');
+  });
+
+  it('is not taken in with the folder of another node, and with another address if it could not start at the first', async () => {
+    cluster = await TestCluster.start({ nodes: 1 });
+    const { state } = cluster.node(0).member.topology;
+    const { data } = cluster.config(0);
+    await expect(startNode(configOf('', { data }), {} as never)).rejects.toThrow('is the folder of another node');
+    expect(cluster.node(0).member.topology.state).toBe(state);
+    const [taken = 0, free = 0] = await freePorts(2);
+    const server = createServer().listen(taken, '127.0.0.1');
+    await expect(startNode(configOf('new', { listen: `127.0.0.1:${taken}` }), {} as never)).rejects.toThrow();
+    server.close();
+    const second = await started(configOf('new', { listen: `127.0.0.1:${free}` }));
+    expect(second.member.status()).toMatchObject({ name: 'node-2', address: `127.0.0.1:${free}` });
+    await eventually(() => cluster.node(0).member.status().members[1]?.state === 'alive');
+  });
+
+  it('chooses another port if another node has got the one that it chose when it first asked', async () => {
+    cluster = await TestCluster.start({ nodes: 1 });
+    const config = configOf('late');
+    const id = '99999999-9999-4999-8999-999999999999';
+    mkdirSync(config.data);
+    writeFileSync(join(config.data, 'join.json'), JSON.stringify({ id, address: `127.0.0.1:${cluster.ports[0]}` }));
+    const late = await started(config);
+    expect(late.member.id).toBe(id);
+    expect(late.member.topology.state.members).toHaveLength(2);
+  });
+
+  it('asks again, under the same id, until the cluster can agree', async () => {
+    cluster = await TestCluster.start({ nodes: 1 });
+    const [port = 0] = await freePorts(1);
+    const asked: string[] = [];
+    const server = createServer((request, response) => {
+      asked.push(request.url ?? '');
+      const isOver = asked.length === 3;
+      response.writeHead(isOver ? 409 : 503, { 'content-type': 'application/json' });
+      response.end(JSON.stringify({ detail: isOver ? 'enough' : 'too few voters' }));
+    }).listen(port, '127.0.0.1');
+    await expect(startNode(configOf('late', { join: `127.0.0.1:${port}` }), {} as never)).rejects.toThrow('enough');
+    server.close();
+    expect(new Set(asked).size).toBe(1);
+  });
+
+  it.each([
+    [[503, 409], 'answer 2'],
+    [[503], 'answer 1'],
+  ])('asks both members, however slow the first one is, and tells the last answer: %j', async (statuses, message) => {
+    cluster = await TestCluster.start({ nodes: 1 });
+    // This node runs in the same process, whose clock the test changes.
+    await cluster.stopNode(0);
+    const now = performance.now.bind(performance);
+    const ports = await freePorts(2);
+    const servers = statuses.map((status, index) =>
+      createServer((_, response) => {
+        // The time to join is over after this answer.
+        vi.spyOn(performance, 'now').mockImplementation(() => now() + 60_000);
+        response.writeHead(status, { 'content-type': 'application/json' });
+        response.end(JSON.stringify({ detail: `answer ${index + 1}` }));
+      }).listen(ports[index], '127.0.0.1'),
+    );
+    const members = ports.map((port) => `127.0.0.1:${port}`).join();
+    const refused = await startNode(configOf('late', { join: members }), {} as never).catch((error: Error) => error);
+    vi.restoreAllMocks();
+    for (const server of servers) server.close();
+    expect(refused).toMatchObject({ code: 'CANNOT_JOIN', message });
+  });
+});

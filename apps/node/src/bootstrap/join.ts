@@ -1,0 +1,175 @@
+/**
+ * Joins a cluster that there is. Who the node is, and what was agreed on with it, is kept beside its data from the first try on: so it
+ * asks under the same id until it is told, and every later start is the same command.
+ */
+import { randomUUID, X509Certificate } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { join as joinPath } from 'node:path';
+import { NodeFileSystem } from '@kv/lsm-storage';
+import { replaceFile } from '@kv/lsm-storage/core';
+import { makeFolder } from '@kv/member-host';
+import { decodeTopologyRecord, type TopologyMember, type TopologyState } from '@kv/wire';
+import { z } from 'zod';
+import { readPem } from '../base/saved-text.ts';
+import { StartError } from '../base/start-error.ts';
+import type { Config } from '../config/config.ts';
+import { splitAddress } from '../config/listen-address.ts';
+import { weightIn } from '../config/weight.ts';
+import { askNode } from '../network/ask-node.ts';
+import { holderOf } from '../security/certificate-holder.ts';
+import type { CredentialFiles } from '../security/credentials.ts';
+import { filesOf } from '../security/safe-start.ts';
+import { writeFounding } from './founding-file.ts';
+
+const joinFile = 'join.json';
+
+const keptSchema = z.object({
+  id: z.string(),
+  address: z.string(),
+  /** In Base64, as it was told last; absent until the cluster has taken the node in. */
+  topology: z.string().optional(),
+  /** Whether the node has started on its folder: from then on an empty one is a loss. */
+  hasStarted: z.boolean().default(false),
+});
+type Kept = z.output<typeof keptSchema>;
+
+export interface Joined {
+  readonly topology: TopologyState;
+  readonly self: TopologyMember;
+  readonly create: boolean;
+  /** To be called once the node has its identity on disk. */
+  readonly started: () => Promise<void>;
+}
+
+const answerSchema = z.object({ topology: z.string(), founding: z.guid().optional() });
+type Answer = z.output<typeof answerSchema>;
+const problemSchema = z.object({ detail: z.string() });
+/** How long a cluster may take to agree, or to have a majority again. */
+const patienceMs = 30_000;
+const pauseMs = 500;
+/** Ports behind that of the member which are tried. */
+const mostPorts = 100;
+
+/**
+ * @param at addresses of members, with commas between them
+ * @throws StartError CANNOT_JOIN, FOLDER_UNAVAILABLE, ADDRESS_UNAVAILABLE, TLS_INCOMPLETE
+ */
+export async function joinCluster(at: string, config: Config): Promise<Joined> {
+  const { data, node, rack, dataCentre, replace, acceptDataLoss, listen, address: told = listen } = config;
+  const members = at.split(',');
+  const files = filesOf(config);
+  makeFolder(data);
+  const keep = (kept: Kept): Promise<void> =>
+    replaceFile(new NodeFileSystem(data), joinFile, new TextEncoder().encode(`${JSON.stringify(kept, null, 2)}\n`));
+  const found = readKept(data);
+  let kept = found;
+  if (kept === undefined && existsSync(joinPath(data, 'identity.json'))) {
+    throw new StartError('CANNOT_JOIN', `${data} is the folder of another node: name a new one with --data`);
+  }
+  // Until the node has started once, it chooses its port anew: another node may listen there, or this node cannot.
+  if (kept === undefined || (!kept.hasStarted && told !== kept.address)) {
+    const address = told ?? (await freeAddressBehind(members[0] ?? ''));
+    kept = { id: kept?.id ?? idOf(files), address, hasStarted: false };
+    await keep(kept);
+  }
+  if (!kept.hasStarted) {
+    const { id, address } = kept;
+    const instead = replace !== undefined && { instead: replace, acceptDataLoss };
+    const place = { ...(rack !== undefined && { rack }), ...(dataCentre !== undefined && { dataCentre }) };
+    const weight = weightIn(config);
+    const size = weight !== undefined && { weight };
+    const asked = { address, ...(node !== undefined && { name: node }), ...place, ...size, ...instead };
+    const { topology, founding } = await askToJoin(members, { id, files, asked });
+    if (founding !== undefined) await writeFounding(data, { founding });
+    kept = { ...kept, topology };
+    await keep(kept);
+  } else if (told !== undefined && !isEveryInterface(told)) {
+    kept = { ...kept, address: told };
+  }
+  const { id, address, hasStarted } = kept;
+  const topology = decodeTopologyRecord(Buffer.from(kept.topology ?? '', 'base64'));
+  const self = topology.members.find((member) => member.id === id);
+  if (self === undefined) throw new StartError('CANNOT_JOIN', `${joinPath(data, joinFile)} is of another node`);
+  // A new address is kept only when the node has started at it, so that later starts do not repeat a typing error.
+  const isKept = hasStarted && address === found?.address;
+  const started = async (): Promise<void> => (isKept ? undefined : keep({ ...kept, hasStarted: true }));
+  return { topology, self: { ...self, address }, create: !hasStarted, started };
+}
+
+/** A node can listen there, but other machines cannot reach it by this address. */
+function isEveryInterface(address: string): boolean {
+  return ['0.0.0.0', '::'].includes(splitAddress(address).host);
+}
+
+function readKept(data: string): Kept | undefined {
+  const path = joinPath(data, joinFile);
+  let text: string;
+  try {
+    text = readFileSync(path, 'utf8');
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+    throw new StartError('FOLDER_UNAVAILABLE', `cannot read ${path}`, { cause: error });
+  }
+  return keptSchema.parse(JSON.parse(text));
+}
+
+/** The one that the certificate names, if it names any. */
+function idOf(files: CredentialFiles | undefined): string {
+  const holder = files && holderOf(new X509Certificate(readPem(files.certificate)));
+  return holder?.type === 'member' ? holder.id : randomUUID();
+}
+
+interface Entrance {
+  readonly id: string;
+  /** Of a cluster that speaks TLS. */
+  readonly files: CredentialFiles | undefined;
+  /** See `joinCluster` of the HTTP API. */
+  readonly asked: object;
+}
+
+/** The same request again and again, to one member after the other: under one id the node becomes a member once. */
+async function askToJoin(members: readonly string[], { id, files, asked }: Entrance): Promise<Answer> {
+  const deadline = performance.now() + patienceMs;
+  const silence = `${members.join(', ')} do not answer: is a member of the cluster running there?`;
+  let why = silence;
+  for (let tries = 0; ; tries += 1) {
+    const at = members[tries % members.length] ?? '';
+    try {
+      const tls = files && {
+        ca: readPem(files.ca),
+        cert: readPem(files.certificate),
+        key: readPem(files.key),
+      };
+      const request = { method: 'PUT', path: `/v1/cluster/members/${id}`, body: asked, tls };
+      const { status, body } = await askNode(at, request);
+      if (status === 200) return answerSchema.parse(body);
+      why = problemSchema.safeParse(body).data?.detail ?? `${at} answers ${status}`;
+      if (status < 500) throw new StartError('CANNOT_JOIN', why);
+    } catch (error) {
+      if (error instanceof StartError) throw error;
+      // The answer of another member explains more than a failed connection, so it stays.
+      if (files !== undefined && why.startsWith(silence)) why = `${silence} (${(error as Error).message})`;
+    }
+    // Each member is asked at least once: a request to a machine that is switched off takes ten seconds.
+    if (performance.now() > deadline && tries >= members.length - 1) throw new StartError('CANNOT_JOIN', why);
+    await new Promise((resolve) => setTimeout(resolve, pauseMs));
+  }
+}
+
+/** On the same interface, the first port behind the member's that nobody listens at. */
+async function freeAddressBehind(at: string): Promise<string> {
+  const { host, port } = splitAddress(at);
+  for (let next = port + 1; next <= Math.min(port + mostPorts, 65_535); next += 1) {
+    if (await isFree(host, next)) return host.includes(':') ? `[${host}]:${next}` : `${host}:${next}`;
+  }
+  throw new StartError('ADDRESS_UNAVAILABLE', `no port behind ${at} is free on this machine: name one with --listen`);
+}
+
+function isFree(host: string, port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const server = createServer();
+    server.once('error', () => resolve(false));
+    server.listen({ host, port }, () => server.close(() => resolve(true)));
+  });
+}

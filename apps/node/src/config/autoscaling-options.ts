@@ -1,0 +1,47 @@
+/** The options by which a cluster chooses how many members it has. */
+import { z } from 'zod';
+import { parseDuration } from '../base/duration.ts';
+
+const boundsForm = /^([1-9]\d{0,3})\.\.([1-9]\d{0,3})$/;
+const mostMembers = 1024;
+
+const bounds = z.string().transform((text, context) => {
+  const [least, most] = (boundsForm.exec(text) ?? []).slice(1).map(Number);
+  if (least !== undefined && most !== undefined && least <= most && most <= mostMembers) return { least, most };
+  context.addIssue({
+    code: 'custom',
+    message: `must be two numbers of members such as 3..6, got ${JSON.stringify(text)}`,
+  });
+  return z.NEVER;
+});
+
+const time = z
+  .string()
+  .transform(parseDuration)
+  .refine((ms) => ms > 0 && ms <= 86_400_000, { error: 'must be a time of at most 1d, such as 60s' });
+/** Members measure their load once a second, and a decision needs at least ten measurements. */
+const longTime = time.refine((ms) => !(ms < 10_000), { error: 'must be at least 10s' });
+
+export const autoscalingOptions = {
+  autoscale: bounds.optional().meta({
+    value: 'FROM..TO',
+    description: 'the fewest and the most members; the cluster decides by its load how many it wants',
+  }),
+  autoscaleOperations: z.coerce
+    .number({ error: 'must be a number of operations' })
+    .positive('must be above 0')
+    .optional()
+    .meta({ value: 'N', description: 'add members when each has more operations a second than this' }),
+  autoscaleLatency: time.optional().meta({
+    value: 'TIME',
+    description: 'add members when 1 of 100 reads takes longer than this',
+  }),
+  autoscaleOutAfter: longTime.optional().meta({
+    value: 'TIME',
+    description: 'add members after too much load for this time: `60s` if not given',
+  }),
+  autoscaleInAfter: longTime.optional().meta({
+    value: 'TIME',
+    description: 'remove a member after fewer were enough for this time: `5m` if not given',
+  }),
+};

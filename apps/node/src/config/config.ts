@@ -1,0 +1,377 @@
+/**
+ * The configuration of a node: one schema that reads flags, environment and file, prints `--help` and writes the table
+ * of the README. Flags win over `KV_*` variables, those over the file, and every fault is reported at once.
+ */
+import { readFileSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { defaultOptions } from '@kv/cluster-node';
+import { parse as parseYaml } from 'yaml';
+import { z } from 'zod';
+import { addressForm, addressRangeForm, isAddress, isAddressRange } from '../base/address-forms.ts';
+import { parseDuration } from '../base/duration.ts';
+import { decodeSavedText } from '../base/saved-text.ts';
+import { autoscalingOptions } from './autoscaling-options.ts';
+import { defaultMemoryBudget, memoryOptions } from './memory-budget.ts';
+import { readTopologyFile } from './topology-file.ts';
+import { weightSchema } from './weight.ts';
+
+const mebibyte = 1024 * 1024;
+const yes = z.union([z.boolean(), z.stringbool()], { error: 'must be true or false' });
+const text = z.string({ error: 'is required' }).min(1, { error: 'must not be empty', abort: true });
+const list = z
+  .union([z.array(z.string()), z.string().transform((all) => all.split(','))], { error: 'must be a list of texts' })
+  .transform((items) => items.map((item) => item.trim()).filter((item) => item !== ''));
+const ranges = z.array(z.string().refine(isAddressRange, { error: quoting(addressRangeForm) }));
+
+function quoting(form: string): (issue: { readonly input?: unknown }) => string {
+  return ({ input }) => `${form}, got ${JSON.stringify(input)}`;
+}
+
+const originForm = 'must be * or an origin such as https://example.com';
+
+function isOrigin(text: string): boolean {
+  return text === '*' || (URL.canParse(text) && new URL(text).origin === text);
+}
+
+function checkTopologyFile(path: string, context: z.core.$RefinementCtx<string>): void {
+  const file = readTopologyFile(path);
+  if (file.type === 'topology') return;
+  for (const fault of file.faults) context.addIssue({ code: 'custom', message: `is not usable: ${fault}` });
+}
+
+/** The members that there are, where the node is none of them. */
+function otherMembers({ topology, node }: { topology?: unknown; node?: unknown }): readonly string[] {
+  if (typeof topology !== 'string' || typeof node !== 'string' || node === '') return [];
+  const file = readTopologyFile(topology);
+  const names = file.type === 'topology' ? file.topology.members.map(({ name }) => name) : [];
+  return names.includes(node) ? [] : names;
+}
+
+/** Every option there is, in the order of `--help`. The keys are those of a configuration file. */
+const options = z.strictObject({
+  topology: text
+    .superRefine(checkTopologyFile)
+    .optional()
+    .meta({ value: 'FILE', description: 'JSON file that names the cluster, its members and keyspaces' }),
+  join: text
+    .refine((all) => all.split(',').every(isAddress), { error: quoting(addressForm) })
+    .optional()
+    .meta({
+      value: 'HOST:PORT,…',
+      description: 'join the cluster of these members, in place of a topology; give the same option at later starts',
+    }),
+  address: text
+    .refine(isAddress, { error: quoting(addressForm) })
+    .optional()
+    .meta({
+      value: 'HOST:PORT',
+      description: 'where the other members reach this node; it may change from start to start',
+    }),
+  rack: text
+    .optional()
+    .meta({ value: 'NAME', description: 'rack of a node that joins: copies of a key are in different racks' }),
+  dataCentre: text.optional().meta({ value: 'NAME', description: 'data centre of a node that joins' }),
+  weight: z
+    .union([z.literal('disk'), z.coerce.number().pipe(weightSchema)], {
+      error: 'must be a number from 0.01 to 1000, or disk',
+    })
+    .optional()
+    .meta({
+      value: 'N|disk',
+      description: 'how much of the data this node gets, compared with others; disk: by the size of its disk',
+    }),
+  replace: text.optional().meta({
+    value: 'NAME',
+    description: 'with --join: take the place and the name of this member, which is down for good',
+  }),
+  acceptDataLoss: yes.optional().meta({
+    description: 'with --replace: do it even if acknowledged writes may be lost',
+  }),
+  node: text.optional().meta({
+    value: 'NAME',
+    description:
+      'which member of the topology this process is, or the name of a node that joins: ' +
+      'the next free `node-N` if not given',
+  }),
+  data: text.meta({ value: 'DIR', description: "this member's own folder" }),
+  create: yes.default(false).meta({
+    description: 'first start of this member: write its identity; without it an empty folder is refused',
+  }),
+  restored: yes.default(false).meta({
+    description: 'for one start of every node, after all data folders were restored from copies of different moments',
+  }),
+  listen: text
+    .refine(isAddress, { error: quoting(addressForm) })
+    .optional()
+    .meta({
+      value: 'HOST:PORT',
+      description:
+        "where to listen, if it differs from the member's address; " +
+        'if not given, a node that joins takes the first free port behind that of `--join`',
+    }),
+  allowAddress: list.pipe(ranges).default([]).meta({
+    value: 'ADDRESS|CIDR',
+    description: 'also listen on an address that is not loopback, without any authentication: for closed test networks',
+  }),
+  tlsCertificate: text.optional().meta({
+    value: 'FILE',
+    description: 'certificate of this member, as PEM: the node then speaks TLS only, and may listen on any address',
+  }),
+  tlsKey: text.optional().meta({ value: 'FILE', description: 'its private key, as PEM' }),
+  tlsCa: text.optional().meta({
+    value: 'FILE',
+    description: 'certificates of the authorities that sign for this cluster, as PEM',
+  }),
+  insecure: yes.optional().meta({
+    description: 'listen on any address without TLS: everyone who can reach the node can read and change all data',
+  }),
+  refuseWhenCutOff: text
+    .transform(parseDuration)
+    .refine((ms) => ms > 0, { error: 'must be a whole number of ms, s, m, h or d, such as 60s' })
+    .optional()
+    .meta({
+      value: 'TIME',
+      description: 'refuse all tokens after this time without contact to a majority of the voters, such as 60s',
+    }),
+  cors: list
+    .pipe(z.array(z.string().refine(isOrigin, { error: quoting(originForm) })))
+    .default([])
+    .meta({
+      value: 'ORIGIN',
+      description: 'answer web pages of this origin, `*` for all: a page may then do whatever the HTTP API does',
+    }),
+  ...memoryOptions,
+  requestBudget: z.coerce
+    .number({ error: 'must be a number of MiB' })
+    .int('must be a whole number of MiB')
+    .min(1, 'must be at least 1 MiB')
+    .max(65_536, 'must be at most 65536 MiB')
+    .default(defaultOptions.requestBytes / mebibyte)
+    .meta({
+      value: 'MIB',
+      description: 'memory for requests in progress, in MiB; when it is used up, requests are refused as `BUSY`',
+    }),
+  connectionsPerAddress: z.coerce
+    .number({ error: 'must be a number' })
+    .int('must be a whole number')
+    .min(1, 'must be at least 1')
+    .optional()
+    .meta({
+      value: 'N',
+      description: 'the most connections of one address; if not given: half of all, and no limit for loopback',
+    }),
+  drain: text
+    .transform(parseDuration)
+    .refine((ms) => ms <= 3_600_000, { error: 'must be a time of at most 1h, such as 10s' })
+    .optional()
+    .meta({
+      value: 'TIME',
+      description: 'after `SIGTERM`, serve for this time while `/readyz` says no, so that load balancers go elsewhere',
+    }),
+  ...autoscalingOptions,
+  logFile: text.optional().meta({ value: 'FILE', description: 'append the log there instead of to standard output' }),
+  logLevel: z
+    .enum(['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'], {
+      error: 'must be one of trace, debug, info, warn, error, fatal, silent',
+    })
+    .default('info')
+    .meta({ value: 'LEVEL', description: 'how much to log' }),
+});
+
+function given(
+  key: string,
+  error: string,
+): { path: [string]; error: string; when: (given: { value: unknown }) => boolean } {
+  return { path: [key], error, when: ({ value }) => typeof value === 'object' };
+}
+
+/** What one option must be, and what they must be together; the latter is checked also where another one is wrong. */
+export const configSchema: typeof options = options
+  .refine((given) => otherMembers(given).length === 0, {
+    path: ['node'],
+    error: ({ input }) => `names no member of the topology: there is ${otherMembers(input as object).join(', ')}`,
+    when: ({ value }) => typeof value === 'object',
+  })
+  .refine(({ topology, join }) => topology !== undefined || join !== undefined, given('topology', 'is required'))
+  .refine(
+    ({ topology, join }) => topology === undefined || join === undefined,
+    given('join', 'goes without a topology'),
+  )
+  .refine(({ node, join }) => node !== undefined || join !== undefined, given('node', 'is required'))
+  .refine(({ rack, join }) => rack === undefined || join !== undefined, given('rack', 'goes with --join'))
+  .refine(
+    ({ dataCentre, join }) => dataCentre === undefined || join !== undefined,
+    given('dataCentre', 'goes with --join'),
+  )
+  .refine(({ replace, join }) => replace === undefined || join !== undefined, given('replace', 'goes with --join'))
+  .refine(
+    ({ autoscaleOutAfter = 0, autoscaleInAfter = autoscaleOutAfter }) => autoscaleInAfter >= autoscaleOutAfter,
+    given('autoscaleInAfter', 'must not be shorter than --autoscale-out-after'),
+  );
+
+export type Config = z.output<typeof configSchema> & { memoryBudget: number };
+
+/** Options of the command line that are no part of the configuration. */
+const commandOptions = {
+  config: { value: 'FILE', description: 'read options from a JSON or YAML file as well' },
+  help: { value: undefined, description: 'print this and exit' },
+} as const;
+
+export class ConfigError extends Error {
+  override readonly name = 'ConfigError';
+  readonly code = 'INVALID_CONFIG';
+  /** One sentence for each thing that is wrong. */
+  readonly faults: readonly string[];
+
+  constructor(faults: readonly string[], options?: { cause?: unknown }) {
+    super(`the configuration is not valid: ${faults.join('; ')} (see --help)`, options);
+    this.faults = faults;
+  }
+}
+
+export interface OptionRow {
+  readonly flag: string;
+  readonly variable: string;
+  /** Name of its value, absent for a switch. */
+  readonly value: string | undefined;
+  /** What it is when it is not given; absent for switches, lists and what must be given. */
+  readonly fallback: string | undefined;
+  readonly description: string;
+}
+
+/** What `--help` and the README say about each option. */
+export function optionRows(): OptionRow[] {
+  return Object.entries(configSchema.shape).map(([key, schema]) => {
+    const { value, description = '' } = (schema.meta() ?? {}) as { value?: string; description?: string };
+    return { flag: flagOf(key), variable: variableOf(key), value, fallback: fallbackOf(schema), description };
+  });
+}
+
+export function helpText(): string {
+  const rows = optionRows().map(({ flag, variable, value, fallback, description }) => ({
+    left: value === undefined ? flag : `${flag} ${value}`,
+    right: `${description}${fallback === undefined ? '' : ` (default ${fallback})`} [${variable}]`,
+  }));
+  for (const [key, { value, description }] of Object.entries(commandOptions)) {
+    rows.push({ left: value === undefined ? `--${key}` : `--${key} ${value}`, right: description });
+  }
+  const width = Math.max(...rows.map(({ left }) => left.length));
+  const lines = rows.map(({ left, right }) => `  ${left.padEnd(width)}  ${right}`);
+  const usage = [
+    'usage: kv node --topology FILE --node NAME --data DIR [option …]',
+    '       kv node --join HOST:PORT --data DIR [option …]',
+    'In a clone, write `node apps/node/dist/main.js` instead of `kv node`.',
+  ];
+  return [...usage, '', ...lines].join('\n');
+}
+
+/**
+ * @returns `'help'` when help was asked for
+ * @throws ConfigError naming every fault
+ */
+export function readConfig(args: readonly string[], environment: NodeJS.ProcessEnv): Config | 'help' {
+  const flags = readFlags(args);
+  if (flags.help) return 'help';
+  const faults = [...flags.faults];
+  const path = flags.config ?? environment['KV_CONFIG'];
+  const given = { ...readFile(path, faults), ...readEnvironment(environment), ...flags.options };
+  const checked = configSchema.safeParse(given);
+  for (const issue of checked.error?.issues ?? []) faults.push(describeIssue(issue));
+  if (faults.length > 0 || checked.data === undefined) throw new ConfigError(faults, { cause: checked.error });
+  const { nodesOnMachine, memoryBudget = defaultMemoryBudget(nodesOnMachine) } = checked.data;
+  return { ...checked.data, memoryBudget };
+}
+
+interface Flags {
+  readonly options: Record<string, unknown>;
+  readonly config?: string;
+  readonly help: boolean;
+  readonly faults: string[];
+}
+
+function readFlags(args: readonly string[]): Flags {
+  const options: Record<string, unknown> = {};
+  const faults: string[] = [];
+  let config: string | undefined;
+  const rest = [...args];
+  for (let argument = rest.shift(); argument !== undefined; argument = rest.shift()) {
+    if (argument === '--help' || argument === '-h') return { options, help: true, faults };
+    const [flag = '', inline] = splitOnce(argument, '=');
+    const isConfig = flag === '--config';
+    const key = Object.keys(configSchema.shape).find((name) => flagOf(name) === flag);
+    if (key === undefined && !isConfig) {
+      faults.push(`there is no option ${JSON.stringify(argument)}`);
+      continue;
+    }
+    const isSwitch = key !== undefined && isSwitchOption(key);
+    const value = inline ?? (isSwitch ? true : nextValue(rest));
+    if (value === undefined) faults.push(`${flag} needs a value`);
+    else if (isConfig) config = String(value);
+    else if (key !== undefined) options[key] = merged(options[key], value, key);
+  }
+  return { options, help: false, faults, ...(config !== undefined && { config }) };
+}
+
+/** A value is whatever follows, unless it looks like the next flag. */
+function nextValue(rest: string[]): string | undefined {
+  return rest[0]?.startsWith('--') ? undefined : rest.shift();
+}
+
+/** A list may be given by repeating its flag; of anything else the last one counts. */
+function merged(before: unknown, value: unknown, key: string): unknown {
+  const isList = Array.isArray(configSchema.shape[key as keyof Config].safeParse(undefined).data);
+  return isList && typeof before === 'string' ? `${before},${String(value)}` : value;
+}
+
+function readEnvironment(environment: NodeJS.ProcessEnv): Record<string, unknown> {
+  const given = Object.keys(configSchema.shape).map((key) => [key, environment[variableOf(key)]] as const);
+  return Object.fromEntries(given.filter(([, value]) => value !== undefined));
+}
+
+function readFile(path: string | undefined, faults: string[]): Record<string, unknown> {
+  if (path === undefined) return {};
+  const folder = dirname(resolve(path));
+  // Other relative paths start from the working directory, as in flags.
+  const located = (_key: unknown, value: unknown): unknown =>
+    typeof value === 'string' ? value.replace(/^\$\{configDir\}/, () => folder) : value;
+  try {
+    const content: unknown = parseYaml(decodeSavedText(readFileSync(path)), located);
+    if (typeof content === 'object' && content !== null && !Array.isArray(content)) return { ...content };
+    faults.push(`${path} must hold an object with options`);
+  } catch (error) {
+    faults.push(`cannot read ${path}: ${oneLine(error)}`);
+  }
+  return {};
+}
+
+function describeIssue(issue: z.core.$ZodIssue): string {
+  if (issue.code === 'unrecognized_keys') return `there is no option ${issue.keys.join(', ')}`;
+  const key = String(issue.path[0]);
+  return `${flagOf(key)} (${variableOf(key)}) ${issue.message}`;
+}
+
+function isSwitchOption(key: string): boolean {
+  return optionRows().some(({ flag, value }) => flag === flagOf(key) && value === undefined);
+}
+
+function fallbackOf(schema: z.ZodType): string | undefined {
+  const { data } = schema.safeParse(undefined);
+  return typeof data === 'string' || typeof data === 'number' ? String(data) : undefined;
+}
+
+function flagOf(key: string): string {
+  return `--${key.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+}
+
+function variableOf(key: string): string {
+  return `KV_${key.replaceAll(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase()}`;
+}
+
+function splitOnce(text: string, separator: string): [string, string?] {
+  const at = text.indexOf(separator);
+  return at < 0 ? [text] : [text.slice(0, at), text.slice(at + 1)];
+}
+
+function oneLine(error: unknown): string {
+  return (error instanceof Error ? error.message : String(error)).split('\n')[0] ?? '';
+}

@@ -1,0 +1,94 @@
+/**
+ * A client's connection: its requests go to the member, the answers come back in any order. A client that asks for more
+ * than it reads is not read from any more until it has caught up; what its requests hold counts towards the member's budget
+ * until the answers have left.
+ */
+import type { ClientBudget, ClusterNode, Reply } from '@kv/cluster-node';
+import { answerHeader, decodeTraced, encodeFrame } from '@kv/wire';
+import type { Connection } from '../../network/connection.ts';
+
+/** Requests of one client under way at once. Higher lets one client take more of the node. */
+const maxRequests = 1024;
+/** Bytes of answers that may wait for one client. */
+const maxQueuedBytes = 8 * 1024 * 1024;
+/** Bytes of waiting answers that the budget does not count, such as refusals for lack of room. */
+const maxUncountedBytes = 256 * 1024;
+
+/** Hears whether the client waits for anything. */
+export interface SessionUse {
+  begin(): void;
+  end(): void;
+}
+
+export class ClientSession {
+  readonly #connection: Connection;
+  readonly #use: SessionUse;
+  readonly #member: Pick<ClusterNode, 'serve'>;
+  readonly #budget: ClientBudget;
+  #requests = 0;
+  #paused = false;
+  #awaitsDrain = false;
+  #stopped = false;
+
+  constructor(connection: Connection, member: Pick<ClusterNode, 'serve'>, budget: ClientBudget, use: SessionUse) {
+    this.#connection = connection;
+    this.#use = use;
+    this.#member = member;
+    this.#budget = budget;
+  }
+
+  /** Requests under way. */
+  get requests(): number {
+    return this.#requests;
+  }
+
+  receive(frame: Uint8Array): void {
+    if (this.#stopped) this.#refuse(frame);
+    else this.#serve(frame);
+    this.#balance();
+  }
+
+  /** Refuses further requests; those under way are still answered. */
+  stop(): void {
+    this.#stopped = true;
+  }
+
+  #serve(frame: Uint8Array): void {
+    this.#requests += 1;
+    if (this.#requests === 1) this.#use.begin();
+    const reply: Reply = (answer, left) => {
+      this.#requests -= 1;
+      if (this.#requests === 0) this.#use.end();
+      this.#connection.send(answer, left);
+      this.#balance();
+    };
+    this.#member.serve(frame, reply, this.#budget);
+  }
+
+  /** The client then asks another node, and need not wait until this connection ends. */
+  #refuse(frame: Uint8Array): void {
+    const { header } = decodeTraced(frame);
+    // The client gets its own stamp back, and learns no time from it.
+    const told = { ...header, ...answerHeader(header.stamp, undefined) };
+    this.#connection.send(encodeFrame(told, { type: 'error', code: 'NOT_READY', message: 'this node is stopping' }));
+  }
+
+  #balance(): void {
+    const mostBytes = Math.min(maxQueuedBytes, this.#budget.held + maxUncountedBytes);
+    const isFull = this.#requests >= maxRequests || this.#connection.queuedBytes > mostBytes;
+    if (isFull) this.#awaitDrain();
+    if (isFull === this.#paused) return;
+    this.#paused = isFull;
+    if (isFull) this.#connection.pause();
+    else this.#connection.resume();
+  }
+
+  #awaitDrain(): void {
+    if (this.#awaitsDrain) return;
+    this.#awaitsDrain = true;
+    this.#connection.onceDrained(() => {
+      this.#awaitsDrain = false;
+      this.#balance();
+    });
+  }
+}

@@ -1,0 +1,190 @@
+/**
+ * The answering side of `Upgrade: kv/1`: peers and SDKs connect here, say who they are, and their frames go to the
+ * member. What is wrong with a connection ends that connection and nothing else.
+ */
+import { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import type { Caller, ClusterNode, RecurringFaults } from '@kv/cluster-node';
+import type { Hello } from '@kv/wire';
+import { Problem } from '../../base/problem-details.ts';
+import { type ConnectionRoom, endlessRoom } from '../../network/connection-limiter.ts';
+import { Connection, type ConnectionHandlers, helloFrame, keepAliveMs } from '../../network/connection.ts';
+import { acceptUpgrade, writeProblem } from '../../network/upgrade.ts';
+import { budgetOwnerOf } from '../../security/budget-owner.ts';
+import { ClientSession } from './client-session.ts';
+
+export type ServedMember = Pick<ClusterNode, 'hello' | 'checkHello' | 'receive' | 'serve' | 'admission'>;
+
+export interface FrameServerDependencies {
+  /** Gets the hello of each caller that `admit` has let in, before the member checks it. */
+  readonly met?: (hello: Hello) => void;
+  /** Undefined until the member is open. */
+  member(): ServedMember | undefined;
+  /** Connections that broke are told here. */
+  readonly faults: Pick<RecurringFaults, 'report'>;
+  /** A frame came from this member. */
+  heard(member: string): void;
+  /** Told which connections are in use; a connection of a member always is. Default: no limit. */
+  readonly room?: Pick<ConnectionRoom, 'begin' | 'end' | 'countClosing'>;
+  /** A member has opened a connection. Called before its first frame is received. */
+  readonly connected?: (member: string) => void;
+  /** Finds the sender of this hello. Default: no check, and everybody may do everything. @throws Problem UNAUTHENTICATED */
+  readonly admit?: ((socket: Duplex, hello: Hello) => Caller) | undefined;
+  /** The name of a member, for the log. Default: its id. */
+  readonly nameOf?: (id: string) => string;
+  /** How long a connection may take to say hello. */
+  readonly helloTimeoutMs?: number;
+  /** How long none of the answers to a client may leave although some wait. */
+  readonly unreadTimeoutMs?: number;
+}
+
+/**
+ * Answers that wait for a client use memory of the node. Longer: clients that do not read keep this memory for longer. Shorter: a client
+ * behind a slow network loses its connection when many large answers leave together.
+ */
+const defaultUnreadTimeoutMs = 20_000;
+/** How often the node looks for progress in that time. It counts looks and not the time: a node that was stopped for a while sent nothing. */
+const mostLooksInVain = 20;
+/**
+ * Node.js sends all waiting answers in one write, and shows no progress until that ends. So a client gets the same time again for each so
+ * many bytes that wait.
+ */
+const bytesReadMeanwhile = 4 * 1024 * 1024;
+/** Connections that may wait for the member to open. */
+const mostEarly = 256;
+
+export class FrameServer {
+  readonly #dependencies: FrameServerDependencies;
+  readonly #connections = new Set<Connection>();
+  readonly #clients = new Map<Connection, ClientSession>();
+  /** Connections that came before the member was open. */
+  #early: (readonly [socket: Duplex, head: Buffer])[] = [];
+  #refusing = false;
+  readonly #looking: NodeJS.Timeout;
+
+  constructor(dependencies: FrameServerDependencies) {
+    this.#dependencies = dependencies;
+    const { unreadTimeoutMs = defaultUnreadTimeoutMs } = dependencies;
+    this.#looking = setInterval(() => this.#endUnread(unreadTimeoutMs), unreadTimeoutMs / mostLooksInVain).unref();
+  }
+
+  get connections(): number {
+    return this.#connections.size;
+  }
+
+  /** Requests of clients that are under way. */
+  get requests(): number {
+    return [...this.#clients.values()].reduce((sum, client) => sum + client.requests, 0);
+  }
+
+  /** Takes over a connection whose client asked for frames. Who comes before the member is open waits for it. */
+  upgrade(socket: Duplex, head: Buffer): void {
+    socket.on('error', () => undefined);
+    if (this.#dependencies.member() === undefined && !this.#refusing && this.#early.length < mostEarly) {
+      this.#early.push([socket, head]);
+    } else {
+      this.#decide(socket, head);
+    }
+  }
+
+  /** The member is open. */
+  open(): void {
+    for (const [socket, head] of this.#early.splice(0)) this.#decide(socket, head);
+  }
+
+  /** Takes no further connection and no further request; what is under way goes on. */
+  refuse(): void {
+    this.#refusing = true;
+    this.open();
+    for (const client of this.#clients.values()) client.stop();
+  }
+
+  /** Ends every connection once what was sent on it has left. */
+  close(): void {
+    this.refuse();
+    clearInterval(this.#looking);
+    for (const connection of this.#connections) connection.end();
+  }
+
+  #endUnread(timeoutMs: number): void {
+    for (const connection of this.#connections) {
+      const patience = mostLooksInVain * (1 + connection.queuedBytes / bytesReadMeanwhile);
+      if (connection.lookForProgress() < patience) continue;
+      this.#room.countClosing('unread');
+      connection.destroy(new Error(`it read no answer for ${timeoutMs} ms`));
+    }
+  }
+
+  get #room(): NonNullable<FrameServerDependencies['room']> {
+    return this.#dependencies.room ?? endlessRoom;
+  }
+
+  #decide(socket: Duplex, head: Buffer): void {
+    const member = this.#dependencies.member();
+    if (member === undefined || this.#refusing) {
+      writeProblem(socket, new Problem('NOT_READY', 'this node is starting or stopping'));
+    } else {
+      if (socket instanceof Socket) socket.setNoDelay(true).setKeepAlive(true, keepAliveMs);
+      acceptUpgrade(socket, head);
+      this.#serve(member, socket);
+    }
+  }
+
+  #serve(member: ServedMember, socket: Duplex): void {
+    let receive: (frame: Uint8Array) => void = () => undefined;
+    let who: Pick<Hello, 'role' | 'nodeId'> | undefined;
+    let caller: Caller | undefined;
+    const handlers: ConnectionHandlers = {
+      check: (hello) => {
+        caller = this.#dependencies.admit?.(socket, hello);
+        this.#dependencies.met?.(hello);
+        member.checkHello(hello);
+      },
+      opened: (hello) => {
+        who = hello;
+        receive = this.#receiverFor(member, hello, { connection, socket, caller });
+      },
+      frame: (frame) => receive(frame),
+      closed: (error) => {
+        this.#connections.delete(connection);
+        this.#clients.delete(connection);
+        if (error !== undefined) this.#lost(who, error);
+      },
+    };
+    const hello = helloFrame(member.hello('node'));
+    const connection = new Connection(socket, hello, handlers, this.#dependencies.helloTimeoutMs);
+    this.#connections.add(connection);
+  }
+
+  /** A member is a cause of its own; clients are many, and come and go under ids of their own. */
+  #lost(who: Pick<Hello, 'role' | 'nodeId'> | undefined, error: Error): void {
+    if (who === undefined) this.#room.countClosing('hello');
+    const { faults, nameOf = (id: string) => id } = this.#dependencies;
+    const end = who?.role === 'node' ? nameOf(who.nodeId) : (who?.role ?? 'unknown');
+    const code = 'code' in error ? String(error.code) : error.message;
+    faults.report('connection-lost', { end, code }, { reason: error.message });
+  }
+
+  #receiverFor(
+    member: ServedMember,
+    hello: Hello,
+    { connection, socket, caller }: { connection: Connection; socket: Duplex; caller: Caller | undefined },
+  ): (frame: Uint8Array) => void {
+    const room = this.#room;
+    if (hello.role === 'client') {
+      const use = { begin: () => room.begin(socket), end: () => room.end(socket) };
+      const serve: ServedMember['serve'] = (frame, reply, client) => member.serve(frame, reply, client, caller);
+      const budget = member.admission.client(budgetOwnerOf(caller, (socket as Socket).remoteAddress));
+      const session = new ClientSession(connection, { serve }, budget, use);
+      this.#clients.set(connection, session);
+      return (frame) => session.receive(frame);
+    }
+    const from = hello.nodeId;
+    room.begin(socket);
+    this.#dependencies.connected?.(from);
+    return (frame) => {
+      this.#dependencies.heard(from);
+      member.receive(from, frame);
+    };
+  }
+}

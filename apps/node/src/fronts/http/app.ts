@@ -1,0 +1,132 @@
+/** The HTTP application: every route, and the answer to requests that match no route. */
+import type { HttpBindings } from '@hono/node-server';
+import { type ClusterNode, type Log, RequestError, type Tracer } from '@kv/cluster-node';
+import { Hono } from 'hono';
+import type { KeptLog } from '../../backups/kept-log.ts';
+import { isProblemCode, Problem, type ProblemCode, withOutcome } from '../../base/problem-details.ts';
+import type { FoundingView } from '../../bootstrap/founding-file.ts';
+import { type AccessRoutesDependencies, addAccessRoutes } from './access/access-routes.ts';
+import { addBackupRoutes, type BackupRoutesDependencies } from './backups/backup-routes.ts';
+import { addLogRoutes } from './backups/log-routes.ts';
+import { addBatchRoutes } from './batches/batch-routes.ts';
+import { addClusterRoutes, type ClusterRoutesDependencies } from './cluster/cluster-routes.ts';
+import { addFoundingRoute } from './cluster/founding-route.ts';
+import { addMemberRoutes, type MemberRoutesDependencies } from './cluster/member-routes.ts';
+import { addPlanRoutes, type PlanRoutesDependencies } from './cluster/plan-routes.ts';
+import { addRemovalRoute } from './cluster/removal-route.ts';
+import { addScalingRoute } from './cluster/scaling-route.ts';
+import { letPagesAsk, refuseForeignPages } from './foreign-pages.ts';
+import { addKeyRoutes, keyHandlers, type KeyRoutesDependencies } from './keys/key-routes.ts';
+import { keyShortcut, type Shortcut } from './keys/key-shortcut.ts';
+import { addKeyspaceRoutes } from './keyspaces/keyspace-routes.ts';
+import { addMetricsRoute, type MetricsDependencies } from './metrics/metrics-route.ts';
+import { addOpenApiRoute } from './openapi/openapi-route.ts';
+import { authenticatedCaller, type HttpAccess, onlyAdmitted } from './request/authentication.ts';
+import { routingPath } from './request/request-target.ts';
+import { followTraces } from './request/traces.ts';
+import { addScanRoutes } from './scans/scan-routes.ts';
+
+export type HttpApp = Hono<{ Bindings: HttpBindings }> & {
+  /** The server offers it each request before it calls `fetch`. */
+  shortcut?: Shortcut;
+};
+
+export interface HttpAppDependencies extends ClusterRoutesDependencies, MetricsDependencies {
+  /** @throws RequestError NOT_READY while there is no member */
+  readonly member: () => Pick<ClusterNode, 'entrance'> &
+    ReturnType<AccessRoutesDependencies['member']> &
+    ReturnType<BackupRoutesDependencies['member']> &
+    ReturnType<MemberRoutesDependencies['member']> &
+    ReturnType<PlanRoutesDependencies['member']>;
+  /** Is called for each request that the member refused. */
+  readonly refused?: () => void;
+  readonly nameOf: KeyRoutesDependencies['nameOf'];
+  readonly maxValueBytes: number;
+  /** Default: no backup can be made of this node. */
+  readonly copy?: BackupRoutesDependencies['copy'];
+  readonly keptLog?: KeptLog;
+  readonly founding?: () => FoundingView;
+  readonly lastBackup?: BackupRoutesDependencies['lastBackup'];
+  /** Default: everybody may do everything. */
+  readonly access?: HttpAccess | undefined;
+  /** Origins whose pages may ask from a browser, or `*`. Default: none. */
+  readonly cors?: readonly string[];
+  readonly log: Log;
+  readonly tracer?: Tracer | undefined;
+}
+
+export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
+  const app: HttpApp = new Hono<{ Bindings: HttpBindings }>({
+    // Hono's own decoding would fold an encoded slash into the path before the router sees it.
+    getPath: (_request, options) => routingPath((options?.env as HttpBindings).incoming.url ?? '/'),
+  });
+  const { cors: origins = [], access, member, copy, keptLog, lastBackup, log } = dependencies;
+  const problemOf = (error: unknown): Problem => {
+    if (error instanceof RequestError) dependencies.refused?.();
+    return asProblem(error, log);
+  };
+  if (origins.length > 0) app.use(letPagesAsk(origins, access !== undefined));
+  if (access !== undefined) app.use(onlyAdmitted(access, log));
+  // A page of any origin may ask, but not with the certificate of the user who opened it.
+  app.use(refuseForeignPages(access === undefined ? origins : origins.filter((origin) => origin !== '*')));
+  if (dependencies.tracer !== undefined) app.use(followTraces(dependencies.tracer));
+  const withEntrance = {
+    ...dependencies,
+    entrance: () => member().entrance,
+    callerOf: access === undefined ? () => undefined : authenticatedCaller,
+  };
+  addKeyRoutes(app, withEntrance);
+  // With `--cors` a middleware adds headers to every answer.
+  if (origins.length === 0) app.shortcut = keyShortcut({ handlers: keyHandlers(withEntrance), access, problemOf });
+  addKeyspaceRoutes(app, withEntrance);
+  addScanRoutes(app, withEntrance);
+  addBatchRoutes(app, { ...withEntrance, problemOf });
+  if (access !== undefined) addAccessRoutes(app, { ...dependencies, access });
+  addClusterRoutes(app, dependencies);
+  if (dependencies.founding !== undefined) addFoundingRoute(app, dependencies.founding);
+  addMemberRoutes(app, dependencies);
+  addPlanRoutes(app, dependencies);
+  if (copy !== undefined && lastBackup !== undefined) addBackupRoutes(app, { member, copy, lastBackup });
+  if (keptLog !== undefined) addLogRoutes(app, keptLog);
+  addRemovalRoute(app, dependencies);
+  addScalingRoute(app, dependencies);
+  addMetricsRoute(app, dependencies);
+  addOpenApiRoute(app);
+  app.notFound((context) => withoutRoute(app, context.req.method, context.req.path));
+  app.onError((error) => problemOf(error).toResponse());
+  return app;
+}
+
+/** Whatever went wrong, as something that may be told: a defect is logged whole and answered without a word of it. */
+export function asProblem(error: unknown, log: Log): Problem {
+  if (error instanceof Problem) return error;
+  if (error instanceof Error && 'code' in error && typeof error.code === 'string' && isProblemCode(error.code)) {
+    const outcome = outcomes[error.code];
+    return new Problem(error.code, error.message, { cause: error, ...(outcome !== undefined && withOutcome(outcome)) });
+  }
+  log.error('request-failed', { error });
+  return new Problem('INTERNAL_ERROR', 'the request failed on this node; its log says why', { cause: error });
+}
+
+/** Of what has another outcome than its status lets think: it was not begun, or is a try of what may have been made. */
+const outcomes: Partial<Record<ProblemCode, 'rejected' | 'unknown'>> = {
+  BUSY: 'rejected',
+  NOT_READY: 'rejected',
+  TOO_FEW_VOTERS: 'rejected',
+  OPERATION_FORGOTTEN: 'unknown',
+};
+
+const methods = ['GET', 'PUT', 'POST', 'PATCH', 'DELETE'];
+
+/** Of a path or a method that no route has. `OPTIONS` has none anywhere: what it asks for is what the others have. */
+function withoutRoute(app: HttpApp, method: string, path: string): Response {
+  const allowed = methods.filter((other) =>
+    app.router.match(other, path)[0].some(([[, route]]) => route.method === other),
+  );
+  if (allowed.length === 0) {
+    return new Problem('NOT_FOUND', 'there is nothing at this path; GET / names what there is').toResponse();
+  }
+  const allow = [...allowed.flatMap((other) => (other === 'GET' ? ['GET', 'HEAD'] : [other])), 'OPTIONS'].join(', ');
+  if (method === 'OPTIONS') return new Response(null, { status: 204, headers: { allow } });
+  return new Problem('METHOD_NOT_ALLOWED', `this path takes ${allow}`, { headers: { allow } }).toResponse();
+}

@@ -1,0 +1,183 @@
+/** `/v1/backups/{id}`: what `kv backup` asks of each node, in this order. */
+import { Readable } from 'node:stream';
+import type { HttpBindings } from '@hono/node-server';
+import { type ClusterNode, viewKeyspace } from '@kv/cluster-node';
+import type { Hono } from 'hono';
+import { describeRoute, type DescribeRouteOptions } from 'hono-openapi';
+import { z } from 'zod';
+import type { LastBackup } from '../../../backups/last-backup.ts';
+import { type FileRead, isBackupId, type StorageCopy } from '../../../backups/storage-copy.ts';
+import { Problem } from '../../../base/problem-details.ts';
+import { keyspaceSchema } from '../cluster/status-schema.ts';
+import { jsonAnswer, problemResponses } from '../openapi/openapi-parts.ts';
+import { readParameters } from '../request/parameters.ts';
+
+export interface BackupRoutesDependencies {
+  /** @throws RequestError NOT_READY while there is no member */
+  readonly member: () => Pick<ClusterNode, 'topology'>;
+  readonly copy: StorageCopy;
+  readonly lastBackup: LastBackup;
+}
+
+const momentSchema = z.object({
+  epoch: z
+    .number()
+    .int()
+    .meta({ description: 'If all members have the same one, no copies of keys have moved meanwhile.' }),
+  partitions: z.number().int(),
+  keyspaces: z.array(keyspaceSchema),
+  nowMs: z.number().int().meta({ description: 'Nothing in the copy has a later stamp.' }),
+});
+
+const copySchema = z.object({
+  sequence: z.number().int().meta({ description: 'Number of the last write in the copy.' }),
+  files: z.array(
+    z.object({
+      name: z.string(),
+      bytes: z.number().int(),
+      modifiedMs: z
+        .number()
+        .int()
+        .meta({ description: 'Files with the same name and time are the same file in every copy.' }),
+    }),
+  ),
+});
+
+const verificationSchema = z.object({
+  done: z.boolean().meta({ description: 'False: ask again.' }),
+  damage: z.array(z.string()).meta({ description: 'A sentence for each damaged file.' }),
+});
+
+const momentParameter = {
+  name: 'momentMs',
+  in: 'query',
+  required: true,
+  schema: { type: 'integer', minimum: 0, maximum: Number.MAX_SAFE_INTEGER },
+  description: 'The latest moment that the backup can restore, in milliseconds since 1970.',
+} as const;
+
+type Answer = NonNullable<DescribeRouteOptions['responses']>[string];
+
+export function describeBackup(
+  operationId: string,
+  summary: string,
+  answers: Record<number, Answer>,
+  more: NonNullable<DescribeRouteOptions['parameters']> = [],
+): DescribeRouteOptions {
+  const id = { name: 'id', in: 'path', required: true, schema: { type: 'string', format: 'uuid' } } as const;
+  return {
+    summary,
+    operationId,
+    tags: ['backups'],
+    parameters: [id, ...more],
+    responses: { ...answers, ...problemResponses([400, 404, 409, 503, 507]) },
+  };
+}
+
+export const fileParameter = { name: 'file', in: 'path', required: true, schema: { type: 'string' } } as const;
+
+export const fileAnswer: Record<number, Answer> = {
+  200: {
+    description: 'The file, and behind it the 32 bytes of its SHA-256.',
+    content: { 'application/octet-stream': { schema: { type: 'string', format: 'binary' } } },
+  },
+};
+
+export function answerFile({ bytes, pieces }: FileRead): Response {
+  const headers = { 'content-type': 'application/octet-stream', 'content-length': String(bytes) };
+  // The stream must not read ahead: nobody reads the body of an answer to HEAD, and its file would stay open.
+  const strategy = { highWaterMark: 0 };
+  const body = Readable.toWeb(Readable.from(pieces, { objectMode: false }), { strategy }) as ReadableStream;
+  return new Response(body, { headers });
+}
+
+export function addBackupRoutes(
+  app: Hono<{ Bindings: HttpBindings }>,
+  { member, copy, lastBackup }: BackupRoutesDependencies,
+): void {
+  const path = '/v1/backups/:id';
+  const describeHold = describeBackup('holdWrites', 'Makes writes wait for up to two seconds', {
+    204: { description: 'Writes wait.' },
+  });
+  app.put(path, describeRoute(describeHold), async (context) => {
+    await copy.hold(idOf(context.req.param('id')));
+    return context.body(null, 204);
+  });
+
+  const describeMake = describeBackup('copyStorage', 'Begins to copy the storage of this node', {
+    200: jsonAnswer('What is written from now on is not in the copy.', momentSchema),
+  });
+  app.post(`${path}/files`, describeRoute(describeMake), async (context) => {
+    const nowMs = await copy.make(idOf(context.req.param('id')));
+    const { state } = member().topology;
+    const keyspaces = state.keyspaces.map((keyspace) => viewKeyspace(state, keyspace));
+    return context.json({ epoch: state.epoch, partitions: state.partitions, keyspaces, nowMs });
+  });
+
+  const describeRelease = describeBackup('releaseWrites', 'Lets writes continue', {
+    200: jsonAnswer(
+      'Whether they have waited until now. Only then the copies of all members are of one moment.',
+      z.object({ held: z.boolean() }),
+    ),
+  });
+  app.post(`${path}/release`, describeRoute(describeRelease), (context) =>
+    context.json({ held: copy.release(idOf(context.req.param('id'))) }),
+  );
+
+  const describeList = describeBackup('listCopiedFiles', 'What the copy has, once it is complete', {
+    200: jsonAnswer('The node removes the copy if nobody asks for it for three minutes.', copySchema),
+  });
+  app.get(`${path}/files`, describeRoute(describeList), async (context) =>
+    context.json({ ...(await copy.list(idOf(context.req.param('id')))) }),
+  );
+
+  const describeFile = describeBackup('getCopiedFile', 'A file of the copy', fileAnswer, [fileParameter]);
+  app.get(`${path}/files/:file`, describeRoute(describeFile), (context) =>
+    answerFile(copy.read(idOf(context.req.param('id')), context.req.param('file'))),
+  );
+
+  const describeVerify = describeBackup('verifyCopy', 'Checks every block of the copy against its checksum', {
+    200: jsonAnswer('The node answers after five seconds at the latest.', verificationSchema),
+  });
+  app.post(`${path}/verify`, describeRoute(describeVerify), async (context) => {
+    const damage = await copy.verify(idOf(context.req.param('id')));
+    return context.json({ done: damage !== undefined, damage: damage ?? [] });
+  });
+
+  const describeStored = describeBackup(
+    'reportBackup',
+    'Reports that the backup is stored and verified',
+    { 204: { description: 'The metric kv_backup_age_seconds counts from this moment.' } },
+    [momentParameter],
+  );
+  app.post(`${path}/stored`, describeRoute(describeStored), async (context) => {
+    idOf(context.req.param('id'));
+    const { parameters } = readParameters(context.env.incoming, ['momentMs']);
+    await lastBackup.record(momentOf(parameters.get('momentMs') ?? ''));
+    return context.body(null, 204);
+  });
+
+  const describeRemove = describeBackup('removeCopy', 'Removes the copy from this node', {
+    204: { description: 'It is gone.' },
+  });
+  app.delete(path, describeRoute(describeRemove), async (context) => {
+    copy.release(idOf(context.req.param('id')));
+    await copy.remove();
+    return context.body(null, 204);
+  });
+}
+
+/** @throws Problem INVALID_PARAMETER */
+function momentOf(text: string): number {
+  if (/^\d+$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
+  throw new Problem(
+    'INVALID_PARAMETER',
+    `momentMs is a number of milliseconds since 1970, got ${JSON.stringify(text)}`,
+  );
+}
+
+/** @throws Problem INVALID_PARAMETER */
+export function idOf(id: string): string {
+  if (isBackupId(id)) return id;
+  throw new Problem('INVALID_PARAMETER', `the id of a backup is a UUID in lowercase, got ${JSON.stringify(id)}`);
+}

@@ -1,0 +1,60 @@
+/**
+ * `POST /v1/keyspaces/{keyspace}/batch`: many operations in one request, each for itself. It is no transaction: each has
+ * its own outcome, some may be done and others not, and whoever reads meanwhile may see any of them alone.
+ */
+import type { HttpBindings } from '@hono/node-server';
+import type { Hono } from 'hono';
+import { describeRoute } from 'hono-openapi';
+import { Problem } from '../../../base/problem-details.ts';
+import { checkBatchHeaders } from '../keys/key-request.ts';
+import type { KeyRoutesDependencies } from '../keys/key-routes.ts';
+import { learnKeyspace, readAdmittedBody } from '../request/admission.ts';
+import { readJsonBody } from '../request/body.ts';
+import { readParameters } from '../request/parameters.ts';
+import { keyspaceOf } from '../request/request-target.ts';
+import { traceparentOf } from '../request/traces.ts';
+import { describeBatch } from './batch-openapi.ts';
+import { BatchRun } from './batch-run.ts';
+import { type BatchOperation, batchSchema } from './batch-schema.ts';
+import { eachItem, quoteValuesAt } from './json-text.ts';
+
+export interface BatchRoutesDependencies extends KeyRoutesDependencies {
+  /** Whatever went wrong with an operation, as something that may be told. */
+  readonly problemOf: (error: unknown) => Problem;
+}
+
+export function addBatchRoutes(app: Hono<{ Bindings: HttpBindings }>, dependencies: BatchRoutesDependencies): void {
+  const { callerOf, nameOf, maxValueBytes, problemOf } = dependencies;
+
+  app.post('/v1/keyspaces/:keyspace/batch', describeRoute(describeBatch), async (context) => {
+    const { incoming } = context.env;
+    const { path, timeoutMs } = readParameters(incoming, ['timeout']);
+    checkBatchHeaders(incoming);
+    const keyspace = keyspaceOf(path);
+    const entrance = dependencies.entrance();
+    await learnKeyspace(entrance, keyspace);
+    if (!entrance.knows(keyspace)) {
+      throw new Problem('UNKNOWN_KEYSPACE', `there is no keyspace ${JSON.stringify(keyspace)}`);
+    }
+    const { bytes, share } = await readAdmittedBody(context.env, entrance, keyspace, maxValueBytes);
+    const operations = readOperations(bytes);
+    if (operations.some(({ type }) => type === 'get')) entrance.admission.scanToo(share);
+    const grow = (more: number): void => entrance.admission.grow(share, more);
+    const terms = { keyspace, timeoutMs, traceparent: traceparentOf(incoming), answerBytes: maxValueBytes, grow };
+    const run = new BatchRun({ entrance, caller: callerOf(incoming), nameOf, problemOf }, terms);
+    const headers = { 'content-type': 'application/json', 'cache-control': 'no-cache' };
+    return new Response(`{"results":[${(await run.all(operations)).join(',\n')}]}\n`, { headers });
+  });
+}
+
+/** @throws Problem MALFORMED_BODY */
+function readOperations(bytes: Uint8Array): readonly BatchOperation[] {
+  const { text } = readJsonBody(bytes);
+  const { data, error } = batchSchema.safeParse(JSON.parse(quoteValuesAt(jsonValues, text)));
+  if (data !== undefined) return data.operations;
+  const faults = error.issues.slice(0, 10).map(({ path, message }) => `${path.join('.')} ${message}`.trim());
+  throw new Problem('MALFORMED_BODY', faults.join('; '));
+}
+
+/** Stored as they are written, so they are read as text. */
+const jsonValues = ['operations', eachItem, 'value', 'json'] as const;

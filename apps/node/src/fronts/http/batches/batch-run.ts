@@ -1,0 +1,144 @@
+/** Carries out the operations of a batch, some at a time, and writes down the outcome of each as JSON text. */
+import type { Caller, Entrance, GetRequest, GetResult, KeyWrite, KeyWriteResult } from '@kv/cluster-node';
+import { Problem, withOutcome } from '../../../base/problem-details.ts';
+import { readKeyForm, readValueForm, valueForm } from '../keys/json-forms.ts';
+import { type NameOf, readAnswer, writtenHeaders } from '../keys/key-answers.ts';
+import { parseTtl, readContext } from '../keys/key-request.ts';
+import type { BatchOperation } from './batch-schema.ts';
+
+export interface BatchRunDependencies {
+  readonly entrance: Entrance;
+  readonly caller: Caller | undefined;
+  readonly nameOf: NameOf;
+  readonly problemOf: (error: unknown) => Problem;
+}
+
+export interface BatchTerms {
+  readonly keyspace: string;
+  /** From the beginning on, for all of it: what is not begun by then never is. */
+  readonly timeoutMs: number;
+  readonly traceparent: string | undefined;
+  /** Once the values that were read have so many bytes, no further get is begun. */
+  readonly answerBytes: number;
+  /** Asks for room for values beyond that, of gets that were begun before. @throws RequestError BUSY */
+  readonly grow: (bytes: number) => void;
+}
+
+/** Bounds what is held in memory at once; more would not be faster on one node. */
+const atOnce = 16;
+
+interface Success {
+  readonly status: 200 | 204 | 300;
+  /** As a request for the key alone would have them. */
+  readonly headers: Readonly<Record<string, string>>;
+  readonly value?: Uint8Array;
+}
+
+export class BatchRun {
+  readonly #dependencies: BatchRunDependencies;
+  readonly #terms: BatchTerms;
+  readonly #deadline: number;
+  #readBytes = 0;
+
+  constructor(dependencies: BatchRunDependencies, terms: BatchTerms) {
+    this.#dependencies = dependencies;
+    this.#terms = terms;
+    this.#deadline = performance.now() + terms.timeoutMs;
+  }
+
+  /** The outcomes in the order of the operations. */
+  async all(operations: readonly BatchOperation[]): Promise<string[]> {
+    const outcomes: string[] = [];
+    let next = 0;
+    const worker = async (): Promise<void> => {
+      for (let index = next++; index < operations.length; index = next++) {
+        outcomes[index] = await this.#outcomeOf(operations[index] as BatchOperation);
+      }
+    };
+    await Promise.all(Array.from({ length: Math.min(atOnce, operations.length) }, worker));
+    return outcomes;
+  }
+
+  async #outcomeOf(operation: BatchOperation): Promise<string> {
+    const { type, key, encoding } = operation;
+    const named = { type, key, ...(encoding !== undefined && { encoding }) };
+    try {
+      const { status, headers, value } = await this.#run(operation);
+      const contentType = headers['content-type'];
+      const ofValue = value && { contentType, length: value.length };
+      return outcomeText({ ...named, status, ...described(headers), ...ofValue }, headers, {
+        value: value && valueForm(String(contentType), value),
+      });
+    } catch (error) {
+      const problem = this.#dependencies.problemOf(error);
+      const { status, headers } = problem;
+      return outcomeText({ ...named, status, ...described(headers) }, headers, { problem: problem.toBody().trim() });
+    }
+  }
+
+  async #run(operation: BatchOperation): Promise<Success> {
+    const { keyspace, traceparent } = this.#terms;
+    const key = readKeyForm(operation.key, operation.encoding);
+    const { level, sloppy } = operation;
+    const placed = { keyspace, key, level, sloppy, timeoutMs: this.#remainingMs(), traceparent };
+    if (operation.type === 'get') return this.#get({ ...placed, r: operation.r });
+    const { entrance, caller, nameOf } = this.#dependencies;
+    const context = operation.context === undefined ? undefined : readContext(operation.context);
+    const request = { ...placed, w: operation.w, context };
+    const write = { request, mode: entrance.modeOf(request), to: contentIn(operation) };
+    const written = await new Promise<KeyWriteResult>((resolve, reject) =>
+      entrance.write(caller, write, resolve, reject),
+    );
+    return { status: 204, headers: writtenHeaders(written, operation.type, nameOf) };
+  }
+
+  /** @throws Problem DEADLINE_PASSED */
+  #remainingMs(): number {
+    const remaining = Math.floor(this.#deadline - performance.now());
+    if (remaining >= 1) return remaining;
+    const detail = `the ${this.#terms.timeoutMs} ms of the batch were over before this operation was begun`;
+    throw new Problem('DEADLINE_PASSED', detail, withOutcome('rejected'));
+  }
+
+  async #get(request: GetRequest): Promise<Success> {
+    const { entrance, caller, nameOf } = this.#dependencies;
+    if (this.#readBytes >= this.#terms.answerBytes) {
+      const detail = `the values read before have ${this.#readBytes} bytes together: ask for this one again`;
+      throw new Problem('ANSWER_TOO_LARGE', detail);
+    }
+    const result = await new Promise<GetResult>((resolve, reject) => entrance.get(caller, request, resolve, reject));
+    const { status, headers, value } = readAnswer(result, nameOf);
+    const { answerBytes, grow } = this.#terms;
+    const beyond = this.#readBytes + value.length - Math.max(answerBytes, this.#readBytes);
+    if (beyond > 0) grow(beyond);
+    this.#readBytes += value.length;
+    return { status, headers, value };
+  }
+}
+
+/** The value that the operation writes, or a deletion. @throws Problem INVALID_VALUE, INVALID_TTL */
+function contentIn(operation: Exclude<BatchOperation, { type: 'get' }>): KeyWrite['to'] {
+  if (operation.type === 'delete') return { type: 'delete' };
+  const { bytes: value, contentType } = readValueForm(operation.value);
+  const ttlMs = operation.ttl === undefined ? undefined : parseTtl(operation.ttl);
+  return { type: 'put', value, contentType: operation.contentType ?? contentType, ttlMs };
+}
+
+/** What the headers of an answer for the key alone say, but for the receipt. */
+function described(headers: Success['headers']): object {
+  return {
+    outcome: headers['kv-outcome'],
+    version: headers['kv-version'] ?? headers['etag']?.slice(1, -1),
+    winner: headers['kv-winner'],
+    ...(headers['kv-siblings'] !== undefined && { siblings: Number(headers['kv-siblings']) }),
+    context: headers['kv-context'],
+    deadline: headers['kv-deadline'],
+  };
+}
+
+/** @param texts JSON text by name, which gets into the outcome as it is */
+function outcomeText(outcome: object, headers: Success['headers'], texts: Record<string, string | undefined>): string {
+  const members = Object.entries({ ...texts, receipt: headers['kv-receipt'] });
+  const given = members.flatMap(([name, text]) => (text === undefined ? [] : [`,"${name}":${text}`]));
+  return `${JSON.stringify(outcome).slice(0, -1)}${given.join('')}}`;
+}

@@ -1,0 +1,117 @@
+/** What people and load balancers ask of a node: what it is, whether it lives, whether it serves, who is up. */
+import type { HttpBindings } from '@hono/node-server';
+import type { NodeStatus } from '@kv/cluster-node';
+import type { Hono } from 'hono';
+import { describeRoute } from 'hono-openapi';
+import { Problem } from '../../../base/problem-details.ts';
+import { jsonAnswer, problemResponses } from '../openapi/openapi-parts.ts';
+import { type Protection, statusSchema, viewStatus } from './status-schema.ts';
+
+export interface ClusterRoutesDependencies {
+  /** Undefined until the member is open. */
+  readonly status: () => NodeStatus | undefined;
+  /** Default: there is nothing to say. */
+  readonly protection?: () => Protection;
+  /** It serves, but will stop: nothing more should be sent to it. Default: no. */
+  readonly isDraining?: () => boolean;
+  /** A sentence that says what the node waits for before it opens its member. */
+  readonly waiting?: () => string | undefined;
+}
+
+export function addClusterRoutes(
+  app: Hono<{ Bindings: HttpBindings }>,
+  { status, protection = () => ({}), isDraining = () => false, waiting = () => undefined }: ClusterRoutesDependencies,
+): void {
+  const plain = (description: string) =>
+    ({ description, content: { 'text/plain': { schema: { type: 'string' } } } }) as const;
+
+  app.get(
+    '/',
+    describeRoute({ summary: 'This node on one screen', tags: ['cluster'], responses: { 200: plain('Text.') } }),
+    (context) => {
+      const current = status();
+      return context.text(current ? front(current, protection()) : `${waiting() ?? 'this node is starting'}\n`);
+    },
+  );
+
+  app.get(
+    '/livez',
+    describeRoute({ summary: 'The process lives', tags: ['cluster'], responses: { 200: plain('It answers.') } }),
+    (context) => context.text('alive\n'),
+  );
+
+  app.get(
+    '/readyz',
+    describeRoute({
+      summary: 'The node serves requests',
+      tags: ['cluster'],
+      parameters: [
+        {
+          name: 'caught-up',
+          in: 'query',
+          schema: { type: 'string' },
+          description:
+            'If it is given, with any value: whether it has also been compared with every other owner that was up since it ' +
+            'started. That takes about a minute. Ask so before the next node is restarted.',
+        },
+      ],
+      responses: { 200: plain('It serves.'), ...problemResponses([503]) },
+    }),
+    (context) => {
+      const current = status();
+      if (current?.ready !== true || isDraining()) {
+        throw new Problem('NOT_READY', waiting() ?? 'this node is starting or stopping');
+      }
+      const { certificateExpires: expires } = protection();
+      if (expires !== undefined && Date.parse(expires) < Date.now()) {
+        throw new Problem('NOT_READY', `the certificate of this node, or its authority, expired on ${expires}`);
+      }
+      if (context.req.query('caught-up') !== undefined && !current.caughtUp) {
+        throw new Problem('NOT_READY', 'this node serves, and is still comparing its data with the others');
+      }
+      return context.text('ready\n');
+    },
+  );
+
+  app.get(
+    '/v1/cluster/status',
+    describeRoute({
+      summary: 'The cluster as this node sees it',
+      operationId: 'getClusterStatus',
+      tags: ['cluster'],
+      responses: { 200: jsonAnswer('Members, keyspaces, storage.', statusSchema), ...problemResponses([503]) },
+    }),
+    (context) => {
+      const current = status();
+      if (current === undefined) throw new Problem('NOT_READY', waiting() ?? 'this node is starting');
+      return context.json(viewStatus(current, protection()));
+    },
+  );
+}
+
+function front(status: NodeStatus, { insecure, certificateExpires }: Protection): string {
+  const { name, id, clusterId, address, epoch, members, keyspaces, ready } = status;
+  const width = Math.max(...members.map((member) => member.name.length));
+  const rows = members.map((member) => {
+    const share = `${(member.share * 100).toFixed(1)} %`;
+    return `  ${member.name.padEnd(width)}  ${member.address.padEnd(21)}  ${member.state.padEnd(7)}  ${share}`;
+  });
+  const isEncrypted = certificateExpires !== undefined;
+  const url = `${isEncrypted ? 'https' : 'http'}://${address}`;
+  const curl = isEncrypted ? 'curl --cacert ca.pem --cert admin.pem --key admin.key' : 'curl';
+  return [
+    ...(insecure === true ? ['INSECURE: whoever reaches this node may read and change everything', ''] : []),
+    `cluster ${clusterId}, epoch ${epoch}`,
+    `node    ${name} (${id}) at ${address}, ${ready ? 'serving' : 'not serving yet'}`,
+    '',
+    ...rows,
+    '',
+    `keyspaces ${keyspaces.map((keyspace) => `${keyspace.name} (${keyspace.replicas} replicas)`).join(', ')}`,
+    '',
+    `put     ${curl} -X PUT ${url}/v1/keyspaces/${keyspaces[0]?.name ?? 'default'}/keys/hello -d world`,
+    `status  ${url}/v1/cluster/status`,
+    `metrics ${url}/metrics`,
+    `api     ${url}/openapi.json`,
+    '',
+  ].join('\n');
+}

@@ -1,0 +1,20 @@
+/** `GET /v1/cluster/founding`: founders with empty folders ask each other whether the cluster is new. */
+import type { HttpBindings } from '@hono/node-server';
+import type { Hono } from 'hono';
+import { describeRoute } from 'hono-openapi';
+import { foundingPath, type FoundingView, foundingViewSchema } from '../../../bootstrap/founding-file.ts';
+import { jsonAnswer } from '../openapi/openapi-parts.ts';
+
+export function addFoundingRoute(app: Hono<{ Bindings: HttpBindings }>, view: () => FoundingView): void {
+  app.get(
+    foundingPath,
+    describeRoute({
+      summary: 'Whether this node still waits to found the cluster',
+      description: 'A node waits if it has a ticket and no founding id. It answers this before it serves.',
+      operationId: 'getFounding',
+      tags: ['cluster'],
+      responses: { 200: jsonAnswer('The founding as this node has stored it.', foundingViewSchema) },
+    }),
+    (context) => context.json(view()),
+  );
+}

@@ -1,0 +1,196 @@
+/**
+ * `PUT /v1/cluster/members/{id}`: a server becomes a member. It asks by itself, under the id that it drew (see `--join`).
+ * `DELETE /v1/cluster/members/{name}`, or `POST …/leave`: a member is to leave. `PATCH`: it gets another part of the data.
+ */
+import type { IncomingMessage } from 'node:http';
+import { isIP } from 'node:net';
+import type { HttpBindings } from '@hono/node-server';
+import type { ClusterNode, TopologyChangeResult } from '@kv/cluster-node';
+import { encodeTopologyRecord, type TopologyState } from '@kv/wire';
+import type { Handler, Hono } from 'hono';
+import { describeRoute, type DescribeRouteOptions } from 'hono-openapi';
+import { z } from 'zod';
+import { addressForm, isAddress, parseAddress } from '../../../base/address-forms.ts';
+import { Problem } from '../../../base/problem-details.ts';
+import { weightSchema } from '../../../config/weight.ts';
+import { jsonAnswer, problemResponses, timeoutParameter } from '../openapi/openapi-parts.ts';
+import { readSettings } from '../request/body.ts';
+import { booleanOf, readParameters } from '../request/parameters.ts';
+import { planSchema, viewPlan } from './plan-schema.ts';
+import { decidedIn } from './topology-answers.ts';
+
+export interface MemberRoutesDependencies {
+  /** @throws RequestError NOT_READY while there is no member */
+  readonly member: () => Pick<ClusterNode, 'topology' | 'changeMembers' | 'plans' | 'status' | 'founding'>;
+}
+
+type MemberChange = Parameters<ClusterNode['changeMembers']>[0];
+
+const idForm = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/;
+const nameForm = /^[a-z0-9][a-z0-9._-]{0,63}$/;
+
+const joinSchema = z.strictObject({
+  name: z
+    .string()
+    .regex(nameForm)
+    .optional()
+    .meta({ description: 'Default: that of `instead`, or the next `node-N` that is free.' }),
+  address: z.string().refine(isAddress, { error: addressForm }),
+  weight: weightSchema.optional().meta({ description: 'Default: that of `instead`, or 1.' }),
+  rack: z.string().max(64).optional().meta({ description: 'Default: that of `instead`.' }),
+  dataCentre: z.string().max(64).optional(),
+  instead: z.string().optional().meta({
+    description: 'Name of a member that is down for good: it is none any more, and this one gets all that it had.',
+  }),
+  acceptDataLoss: z.boolean().optional().meta({ description: 'As `accept-data-loss` of `removeMember`.' }),
+});
+
+const joinedSchema = z.object({
+  name: z.string(),
+  topology: z.string().meta({ description: 'What the member starts with, in Base64.' }),
+  founding: z.string().optional().meta({ description: 'The founding id of the cluster, if this node knows it.' }),
+});
+
+export const dryParameter = {
+  name: 'dry',
+  in: 'query',
+  schema: { type: 'boolean' },
+  description: 'Nothing is changed: the answer is the plan that would follow.',
+} as const;
+
+const describeJoin: DescribeRouteOptions = {
+  summary: 'A server becomes a member',
+  description:
+    'Asked by the server itself, again under the same id until it is told. It may start then, and takes over its part of the data.',
+  operationId: 'joinCluster',
+  tags: ['cluster'],
+  parameters: [
+    {
+      name: 'name',
+      in: 'path',
+      required: true,
+      schema: { type: 'string', format: 'uuid' },
+      description: 'Id of the server, which may have no name yet.',
+    },
+    timeoutParameter,
+    dryParameter,
+  ],
+  requestBody: {
+    content: { 'application/json': { schema: z.toJSONSchema(joinSchema, { io: 'input' }) as object } },
+  },
+  responses: {
+    200: jsonAnswer('It is a member.', z.union([joinedSchema, planSchema])),
+    ...problemResponses([400, 409, 413, 503, 504]),
+  },
+};
+
+const describeLeave: DescribeRouteOptions = {
+  summary: 'A member leaves',
+  description: 'It gives all its data to the others first, and then stops by itself. Until then it serves.',
+  operationId: 'leaveCluster',
+  tags: ['cluster'],
+  parameters: [
+    { name: 'name', in: 'path', required: true, schema: { type: 'string' }, description: 'Of the member.' },
+    timeoutParameter,
+    dryParameter,
+  ],
+  responses: {
+    200: jsonAnswer('Of a dry run.', planSchema),
+    202: { description: 'It is decided, and takes a while.' },
+    ...problemResponses([400, 404, 409, 503, 504]),
+  },
+};
+
+const weighSchema = z.strictObject({
+  weight: weightSchema.meta({ description: 'Its capacity in relation to the other members.' }),
+});
+
+const describeWeigh: DescribeRouteOptions = {
+  summary: 'A member gets another part of the data',
+  description: 'A member of weight 2 gets twice as much as one of weight 1.',
+  operationId: 'weighMember',
+  tags: ['cluster'],
+  parameters: [
+    { name: 'name', in: 'path', required: true, schema: { type: 'string' }, description: 'Of the member.' },
+    timeoutParameter,
+    dryParameter,
+  ],
+  requestBody: {
+    content: { 'application/json': { schema: z.toJSONSchema(weighSchema, { io: 'input' }) as object } },
+  },
+  responses: {
+    200: jsonAnswer('Of a dry run.', planSchema),
+    202: { description: 'It is decided, and takes a while.' },
+    ...problemResponses([400, 404, 409, 413, 503, 504]),
+  },
+};
+
+export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member }: MemberRoutesDependencies): void {
+  // The parameter `name` holds an id here: in OpenAPI a path parameter has the same name in all methods.
+  app.put('/v1/cluster/members/:name', describeRoute(describeJoin), async (context) => {
+    const { incoming } = context.env;
+    const id = context.req.param('name');
+    if (!idForm.test(id)) throw new Problem('INVALID_PARAMETER', `an id is a UUID in lowercase, got ${id}`);
+    const { timeoutMs, parameters } = readParameters(incoming, ['timeout', 'dry']);
+    const isDry = booleanOf(parameters, 'dry');
+    const { instead, acceptDataLoss, ...asked } = await readSettings(incoming, joinSchema);
+    const here = member();
+    checkReachable(asked.address, here.status());
+    // A missing name or weight is chosen when the members agree on the change, because other servers may join at the same time.
+    const change = { kind: 'join', member: { id, ...asked }, instead, acceptDataLoss } as const;
+    if (isDry) return context.json(viewPlan(await here.plans.preview(change)));
+    const result = await new Promise<TopologyChangeResult>((done) => here.changeMembers(change, timeoutMs, done));
+    const { topology } = decidedIn(result, here.topology, 'ask again under the same id');
+    return context.json({
+      name: topology.members.find((each) => each.id === id)?.name,
+      topology: Buffer.from(encodeTopologyRecord(topology)).toString('base64'),
+      founding: here.founding,
+    });
+  });
+
+  /** Changes a present member. A dry run changes nothing. @returns the plan of a dry run, else undefined */
+  const change = async (
+    incoming: IncomingMessage,
+    read: () => Promise<MemberChange>,
+  ): Promise<ReturnType<typeof viewPlan> | undefined> => {
+    const { timeoutMs, parameters } = readParameters(incoming, ['timeout', 'dry']);
+    const isDry = booleanOf(parameters, 'dry');
+    const asked = await read();
+    const here = member();
+    if (isDry) return viewPlan(await here.plans.preview(asked));
+    const result = await new Promise<TopologyChangeResult>((done) => here.changeMembers(asked, timeoutMs, done));
+    decidedIn(result, here.topology, 'ask again');
+    return undefined;
+  };
+
+  const leave: Handler<{ Bindings: HttpBindings }, '/:name'> = async (context) => {
+    const name = context.req.param('name');
+    const plan = await change(context.env.incoming, async () => ({ kind: 'leave', name }));
+    return plan === undefined ? context.body(null, 202) : context.json(plan);
+  };
+  app.delete('/v1/cluster/members/:name', describeRoute(describeLeave), leave);
+  app.post('/v1/cluster/members/:name/leave', describeRoute({ ...describeLeave, operationId: 'leaveMember' }), leave);
+
+  app.patch('/v1/cluster/members/:name', describeRoute(describeWeigh), async (context) => {
+    const { incoming } = context.env;
+    const name = context.req.param('name');
+    const plan = await change(incoming, async () => {
+      const { weight } = await readSettings(incoming, weighSchema);
+      return { kind: 'weigh', name, weight };
+    });
+    return plan === undefined ? context.body(null, 202) : context.json(plan);
+  });
+}
+
+/** Members that listen only on their own machine reach nobody on another, and nobody there reaches them. */
+function checkReachable(address: string, { members }: Pick<TopologyState, 'members'>): void {
+  const other = members.find((member) => isLocal(member.address) !== isLocal(address));
+  if (other === undefined) return;
+  const why = `${other.name} listens at ${other.address}, and either reaches the other only if both or neither is on one machine`;
+  throw new Problem('ADDRESS_UNREACHABLE', `${why}: choose another address than ${address} with --listen`);
+}
+
+function isLocal(address: string): boolean {
+  const host = parseAddress(address)?.host ?? '';
+  return host === 'localhost' || host === '::1' || (isIP(host) === 4 && host.startsWith('127.'));
+}

@@ -1,0 +1,96 @@
+/**
+ * `POST /v1/cluster/members/{name}/remove`: a member is down for good, and the others take over what it had. `POST /v1/cluster/recover`:
+ * so many are that the others cannot agree on anything.
+ */
+import type { HttpBindings } from '@hono/node-server';
+import type { ClusterNode, TopologyChangeResult } from '@kv/cluster-node';
+import type { Hono } from 'hono';
+import { describeRoute, type DescribeRouteOptions } from 'hono-openapi';
+import { Problem } from '../../../base/problem-details.ts';
+import { jsonAnswer, problemResponses, timeoutParameter } from '../openapi/openapi-parts.ts';
+import { booleanOf, readParameters } from '../request/parameters.ts';
+import { dryParameter, type MemberRoutesDependencies } from './member-routes.ts';
+import { planSchema, viewPlan } from './plan-schema.ts';
+import { decidedIn } from './topology-answers.ts';
+
+const acceptsLoss = 'accept-data-loss';
+
+const acceptsLossParameter = {
+  name: acceptsLoss,
+  in: 'query',
+  schema: { type: 'boolean' },
+  description:
+    'Whether to remove it also where the copies that are left may lack something that was acknowledged. Without it the answer is ' +
+    '`DATA_LOSS` then, and names the partitions.',
+} as const;
+
+const describeRemoval: DescribeRouteOptions = {
+  summary: 'A member is gone for good',
+  description:
+    'The others fill its places from the copies that they have. Its data folder is of no use any more. A new server can take all of ' +
+    'its places instead: see the field `instead` of `joinCluster`.',
+  operationId: 'removeMember',
+  tags: ['cluster'],
+  parameters: [
+    { name: 'name', in: 'path', required: true, schema: { type: 'string' }, description: 'Of the member.' },
+    acceptsLossParameter,
+    timeoutParameter,
+    dryParameter,
+  ],
+  responses: {
+    200: jsonAnswer('Of a dry run.', planSchema),
+    202: { description: 'It is decided. To copy what it had takes a while.' },
+    ...problemResponses([400, 404, 409, 503, 504]),
+  },
+};
+
+const describeRecovery: DescribeRouteOptions = {
+  summary: 'Most members that decide about the topology are gone for good',
+  description:
+    'All other members go on without the lost ones. Each of them has to run. A lost member that comes back stops at once.',
+  operationId: 'recoverCluster',
+  tags: ['cluster'],
+  parameters: [
+    {
+      name: 'lost',
+      in: 'query',
+      required: true,
+      schema: { type: 'string' },
+      description: 'Names of all lost members, with commas between them.',
+    },
+    acceptsLossParameter,
+    timeoutParameter,
+  ],
+  responses: {
+    202: { description: 'It is decided. The others copy what the lost ones had, which takes a while.' },
+    ...problemResponses([400, 404, 409, 503, 504]),
+  },
+};
+
+type Change = Parameters<ClusterNode['changeMembers']>[0];
+
+export function addRemovalRoute(app: Hono<{ Bindings: HttpBindings }>, { member }: MemberRoutesDependencies): void {
+  const decide = async (change: Change, timeoutMs: number): Promise<void> => {
+    const here = member();
+    const result = await new Promise<TopologyChangeResult>((done) => here.changeMembers(change, timeoutMs, done));
+    const again = 'repeat it until it succeeds or there is no such member, and start no lost member before that';
+    decidedIn(result, here.topology, change.kind === 'recover' ? again : 'look at the members to find out');
+  };
+
+  app.post('/v1/cluster/members/:name/remove', describeRoute(describeRemoval), async (context) => {
+    const { parameters, timeoutMs } = readParameters(context.env.incoming, [acceptsLoss, 'timeout', 'dry']);
+    const acceptDataLoss = booleanOf(parameters, acceptsLoss);
+    const change = { kind: 'remove', name: context.req.param('name'), acceptDataLoss } as const;
+    if (booleanOf(parameters, 'dry')) return context.json(viewPlan(await member().plans.preview(change)));
+    await decide(change, timeoutMs);
+    return context.body(null, 202);
+  });
+
+  app.post('/v1/cluster/recover', describeRoute(describeRecovery), async (context) => {
+    const { parameters, timeoutMs } = readParameters(context.env.incoming, ['lost', acceptsLoss, 'timeout']);
+    const lost = (parameters.get('lost') ?? '').split(',').filter(Boolean);
+    if (lost.length === 0) throw new Problem('INVALID_PARAMETER', 'lost names the members that are gone for good');
+    await decide({ kind: 'recover', lost, acceptDataLoss: booleanOf(parameters, acceptsLoss) }, timeoutMs);
+    return context.body(null, 202);
+  });
+}

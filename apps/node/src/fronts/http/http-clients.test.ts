@@ -1,0 +1,182 @@
+import type { Caller } from '@kv/cluster-node';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { Problem } from '../../base/problem-details.ts';
+import { problemOf, RawConnection, type RawResponse, send } from '../../testing/raw-http.ts';
+import { eventually, TestCluster } from '../../testing/test-cluster.ts';
+import { createHttpApp, type HttpApp } from './app.ts';
+
+const keys = '/v1/keyspaces/strong/keys';
+
+let cluster: TestCluster;
+beforeAll(async () => {
+  const keyspaces = [{ id: 2, name: 'strong', replicas: 1, mode: 'strong' }] as const;
+  cluster = await TestCluster.start({ nodes: 1, keyspaces });
+});
+afterAll(() => cluster.close());
+
+function ask(method: string, path: string, headers: Record<string, string> = {}, body?: string): Promise<RawResponse> {
+  return send({ port: cluster.ports[0] ?? 0, method, path, headers, ...(body !== undefined && { body }) });
+}
+
+describe('a client that offers another protocol', () => {
+  const offer = 'Host: x\r\nConnection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAEAAEAA\r\n';
+
+  it.each([
+    ['HTTP/2', offer],
+    ['WebSocket', 'Host: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n'],
+    ['frames of a later version', 'Host: x\r\nConnection: Upgrade\r\nUpgrade: kv/2\r\n'],
+    ['frames beside a body', 'Host: x\r\nConnection: Upgrade\r\nUpgrade: kv/1\r\n'],
+  ])('%s, is served as ever, with its body, and keeps its connection', async (_, headers) => {
+    const connection = new RawConnection(cluster.ports[0] ?? 0);
+    await connection.write(`PUT ${keys}/offered HTTP/1.1\r\n${headers}Content-Length: 5\r\n\r\nhel`);
+    await connection.write('lo');
+    await eventually(() => connection.text.includes('HTTP/1.1 204 '));
+    await connection.write(`GET ${keys}/offered HTTP/1.1\r\n${offer}\r\n`);
+    await eventually(() => connection.text.endsWith('\r\n\r\nhello'));
+    await connection.write(`GET /livez HTTP/1.1\r\nHost: x\r\n\r\n`);
+    await eventually(() => connection.text.endsWith('alive\n'));
+    connection.socket.destroy();
+  });
+});
+
+describe('a request with many headers', () => {
+  const many = (count: number) => Object.fromEntries(Array.from({ length: count }, (_, n) => [`x-${n}`, '1']));
+
+  it('is refused where some of them would be dropped, and with them a condition of the write', async () => {
+    await ask('PUT', `${keys}/many`, {}, 'first');
+    const response = await ask('PUT', `${keys}/many`, { ...many(200), 'if-none-match': '*' }, 'second');
+    expect(problemOf(response)).toMatchObject({ status: 431, code: 'HEADER_TOO_LARGE' });
+    // Host, Connection, Content-Length and the condition are headers too.
+    const fitting = await ask('PUT', `${keys}/many`, { ...many(124), 'if-none-match': '*' }, 'second');
+    expect(problemOf(fitting)).toMatchObject({ status: 412 });
+    expect(problemOf(await ask('PUT', `${keys}/many`, many(126), 'second'))).toMatchObject({ status: 431 });
+    expect((await ask('GET', `${keys}/many`)).body.toString()).toBe('first');
+  });
+});
+
+describe('a cache before the node', () => {
+  it('has to ask for keys anew, also for what is not there', async () => {
+    await ask('PUT', `${keys}/cached`, {}, 'x');
+    for (const path of [`${keys}/cached`, `${keys}/none`, keys, '/v1/keyspaces/none', '/nothing']) {
+      for (const method of ['GET', 'HEAD']) {
+        expect((await ask(method, path)).headers['cache-control'], `${method} ${path}`).toBe('no-cache');
+      }
+    }
+  });
+});
+
+describe('OPTIONS', () => {
+  it('names the methods of a path, and answers for the server as a whole', async () => {
+    const { status, headers } = await ask('OPTIONS', `${keys}/a`);
+    expect([status, headers.allow]).toEqual([204, 'GET, HEAD, PUT, DELETE, OPTIONS']);
+    expect((await ask('OPTIONS', '*')).status).toBe(204);
+    expect(problemOf(await ask('OPTIONS', '/nothing'))).toMatchObject({ status: 404, code: 'NOT_FOUND' });
+  });
+});
+
+describe('a web page of another origin', () => {
+  const appFor = (cors?: readonly string[], callerOf?: () => Caller): HttpApp =>
+    createHttpApp({
+      member: () => cluster.node(0).member,
+      status: () => cluster.node(0).member.status(),
+      connections: () => 0,
+      nameOf: (id) => id,
+      maxValueBytes: 1024,
+      ...(cors !== undefined && { cors }),
+      access: callerOf && { callerOf, control: () => cluster.node(0).member.access },
+      log: { info: () => undefined, warn: () => undefined, error: () => undefined },
+    });
+  const page = 'https://page.example';
+  const fetchFrom = async (app: HttpApp, method: string, path: string, headers = {}): Promise<Response> => {
+    return app.fetch(new Request(`http://x${path}`, { method, headers: { origin: page, ...headers } }), {
+      incoming: { url: path, headers, method, socket: {} },
+    });
+  };
+  const preflight = { 'access-control-request-method': 'PUT', 'access-control-request-headers': 'if-match' };
+
+  it('is told nothing unless it is allowed to ask', async () => {
+    for (const app of [appFor(), appFor(['https://other.example'])]) {
+      for (const method of ['GET', 'OPTIONS']) {
+        const { headers } = await fetchFrom(app, method, '/livez', preflight);
+        expect(headers.get('access-control-allow-origin')).toBeNull();
+      }
+    }
+  });
+
+  it('changes nothing by what its browser sends without asking first, unless it is allowed to', async () => {
+    const headers = { origin: page, 'sec-fetch-site': 'cross-site' };
+    for (const path of [`${keys}/visits/increment`, '/v1/keyspaces/strong/batch', '/v1/cluster/plan/pause']) {
+      expect(problemOf(await ask('POST', path, headers))).toMatchObject({ status: 403, code: 'ORIGIN_REFUSED' });
+    }
+    // To a node on another machine, without TLS, browsers tell only the origin.
+    expect((await ask('POST', `${keys}/visits/increment`, { origin: page })).status).toBe(403);
+    const own = { origin: `http://127.0.0.1:${cluster.ports[0]}` };
+    expect((await ask('POST', `${keys}/own/increment`, own)).status).toBe(200);
+    expect((await ask('GET', `${keys}/visits`, headers)).status).toBe(404);
+    for (const allowed of [page, '*']) {
+      expect((await fetchFrom(appFor([allowed]), 'POST', '/livez', headers)).status).toBe(405);
+    }
+    expect((await ask('POST', `${keys}/visits/increment`)).status).toBe(200);
+  });
+
+  it.each([
+    [[page, 'https://other.example'], page],
+    [['*'], '*'],
+  ])('may ask, and read versions and outcomes, if %j may', async (allowed, told) => {
+    const app = appFor(allowed);
+    const asked = await fetchFrom(app, 'OPTIONS', `${keys}/a`, preflight);
+    expect([asked.status, asked.headers.get('access-control-allow-origin')]).toEqual([204, told]);
+    expect(asked.headers.get('access-control-allow-methods')).toContain('PUT');
+    expect(asked.headers.get('access-control-allow-headers')).toBe('if-match');
+    const missing = await fetchFrom(app, 'GET', '/nothing');
+    expect([missing.status, missing.headers.get('access-control-allow-origin')]).toEqual([404, told]);
+    expect(missing.headers.get('access-control-expose-headers')).toMatch(/^\*,/);
+    expect((await fetchFrom(app, 'POST', '/livez')).status).toBe(405);
+  });
+
+  describe('on a node that wants certificates', () => {
+    const allow = ['access-control-allow-origin', 'access-control-allow-credentials'];
+    const allowed = ({ headers }: Response): (string | null)[] => allow.map((name) => headers.get(name));
+
+    it('has the certificate of its user presented if its origin is named, and reads the same', async () => {
+      const app = appFor([page], () => ({ certificate: 'user' }));
+      const answer = await fetchFrom(app, 'GET', '/openapi.json');
+      expect(allowed(answer)).toEqual([page, 'true']);
+      const names = headersIn(await answer.json()).filter((name) => name !== 'Content-Type');
+      expect(names.length).toBeGreaterThan(8);
+      expect(answer.headers.get('access-control-expose-headers')?.split(',')).toEqual(expect.arrayContaining(names));
+    });
+
+    it('is answered whether it may ask though browsers ask that without a certificate', async () => {
+      const app = appFor([page], () => {
+        throw new Problem('UNAUTHENTICATED', 'who asks?');
+      });
+      const asked = await fetchFrom(app, 'OPTIONS', `${keys}/a`, preflight);
+      expect([asked.status, ...allowed(asked)]).toEqual([204, page, 'true']);
+      expect((await fetchFrom(app, 'GET', `${keys}/a`)).status).toBe(401);
+    });
+
+    it('gets nothing from `*` that needs a certificate', async () => {
+      const app = appFor(['*'], () => ({ certificate: 'user' }));
+      expect(allowed(await fetchFrom(app, 'GET', '/livez'))[0]).toBe('*');
+      const headers = { 'sec-fetch-site': 'cross-site' };
+      for (const path of [`${keys}/visits/increment`, '/v1/access']) {
+        expect((await fetchFrom(app, 'POST', path, headers)).status).toBe(403);
+      }
+    });
+
+    it('writes by a token of its own if `*` may ask', async () => {
+      const app = appFor(['*'], () => ({ certificate: 'user' }));
+      const headers = { 'sec-fetch-site': 'cross-site', authorization: 'Bearer kv_token' };
+      expect((await fetchFrom(app, 'POST', '/livez', headers)).status).toBe(405);
+    });
+  });
+});
+
+/** The names of all headers that a description tells of. */
+function headersIn(description: unknown): string[] {
+  if (typeof description !== 'object' || description === null) return [];
+  return Object.entries(description).flatMap(([name, part]) =>
+    name === 'headers' ? Object.keys(part as object) : headersIn(part),
+  );
+}

@@ -1,0 +1,103 @@
+/**
+ * Conditional requests (RFC 9110 §13): `If-Match` and `If-None-Match`, of a read, and of a write as compare-and-set. Conditions on dates
+ * are ignored, as they are to be where nothing has a date of modification.
+ */
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
+import type { ChangeRequest } from '@kv/cluster-node';
+import { parseVersion, QuorumError, type Version } from '@kv/quorum';
+import { Problem } from '../../../base/problem-details.ts';
+import { etag } from './key-answers.ts';
+
+export type ChangeCondition = NonNullable<ChangeRequest['condition']>;
+
+/** Entity tags as they were written, weak ones with their `W/`; `*` is that of any value. */
+type Tags = '*' | readonly string[];
+
+/** What of a key's value its `ETag` must fulfil, undefined where the key has none. */
+type Test = (current: string | undefined) => boolean;
+
+/**
+ * Whether the client has what it asks for already, and is told so instead (304).
+ * @param current the `ETag` of what is answered; where that is not a value, conditions are ignored
+ * @throws Problem CONDITION_FAILED, INVALID_CONDITION
+ */
+export function isKnownToClient({ headers }: IncomingMessage, current: string | undefined): boolean {
+  if (current === undefined) return false;
+  const matches = matchTest(headers);
+  if (matches !== undefined && !matches(current)) {
+    throw new Problem('CONDITION_FAILED', `the key has the version ${current}`, { headers: { etag: current } });
+  }
+  const text = headers['if-none-match'];
+  const known = text === undefined ? undefined : readTags(text);
+  return known !== undefined && namesWeakly(known, current);
+}
+
+/** @throws Problem INVALID_CONDITION for what is neither `*` nor a list of entity tags */
+export function readCondition({ headers }: IncomingMessage): ChangeCondition {
+  const [matches, differs] = [matchTest(headers), noneMatchTest(headers)];
+  if (matches === undefined && differs === undefined) return { type: 'none' };
+  const version = differs === undefined ? onlyVersion(headers['if-match']) : undefined;
+  if (version !== undefined) return { type: 'version', version };
+  const holds: Test = (current) => (matches?.(current) ?? true) && (differs?.(current) ?? true);
+  return { type: 'test', holds: (current) => holds(current && etag(current)) };
+}
+
+/** @throws Problem NOT_SUPPORTED where a condition is asked for that an eventual keyspace cannot hold */
+export function refuseCondition({ headers }: IncomingMessage, keyspace: string): void {
+  const name = ['if-match', 'if-none-match'].find((header) => headers[header] !== undefined);
+  if (name === undefined) return;
+  const why = `compare-and-set needs a strong keyspace, and ${keyspace} is eventual`;
+  throw new Problem('NOT_SUPPORTED', `the header ${name} is not supported here: ${why}`);
+}
+
+/** Of what has no `ETag`, as a keyspace. @throws Problem CONDITION_FAILED where one would have to match */
+export function refuseTags({ headers }: IncomingMessage): void {
+  const text = headers['if-match'];
+  if (text === undefined || text.trim() === '*') return;
+  throw new Problem(
+    'CONDITION_FAILED',
+    'what this request changes has no ETag, and If-Match names one; nothing was changed',
+  );
+}
+
+function matchTest({ 'if-match': text }: IncomingHttpHeaders): Test | undefined {
+  if (text === undefined) return undefined;
+  const tags = readTags(text) ?? refuse('If-Match', text);
+  // The strong comparison: a weak tag matches nothing.
+  return (current) => current !== undefined && (tags === '*' || tags.includes(current));
+}
+
+function noneMatchTest({ 'if-none-match': text }: IncomingHttpHeaders): Test | undefined {
+  if (text === undefined) return undefined;
+  const tags = readTags(text) ?? refuse('If-None-Match', text);
+  return (current) => current === undefined || !namesWeakly(tags, current);
+}
+
+function namesWeakly(tags: Tags, current: string): boolean {
+  return tags === '*' || tags.some((one) => one.replace(/^W\//, '') === current);
+}
+
+/** Undefined for what is neither `*` nor a list of tags. */
+function readTags(text: string): Tags | undefined {
+  if (text.trim() === '*') return '*';
+  const tags = text.match(tag);
+  return tags !== null && /^[\s,]*$/.test(text.replaceAll(tag, '')) ? tags : undefined;
+}
+
+const tag = /(?:W\/)?"[^"]*"/g;
+
+/** The version of the only tag that there is, if it is one: the condition that costs least. */
+function onlyVersion(text: string | undefined): Version | undefined {
+  const only = /^\s*"([^",]*)"\s*$/.exec(text ?? '')?.[1];
+  try {
+    return only === undefined ? undefined : parseVersion(only);
+  } catch (error) {
+    if (error instanceof QuorumError) return undefined;
+    throw error;
+  }
+}
+
+function refuse(name: string, text: string): never {
+  const needed = 'is * or a list of entity tags, each in quotes as an ETag was answered';
+  throw new Problem('INVALID_CONDITION', `${name} ${needed}, got ${JSON.stringify(text.slice(0, 80))}`);
+}

@@ -1,0 +1,262 @@
+/** Turns what a coordinator says of a read or a write into the answer over HTTP: status, headers, problem. */
+import type { ChangeResult, FoundValue, GetResult, KeyWriteResult, PutResult } from '@kv/cluster-node';
+import { formatVersion, type Receipt, type Version } from '@kv/quorum';
+import { Problem, type ProblemCode } from '../../../base/problem-details.ts';
+import { receiptHeader, receiptMembers } from './receipt-header.ts';
+
+export type NameOf = (id: string) => string;
+
+type FoundResult = Extract<GetResult, { outcome: 'found' }>;
+
+export interface FoundAnswer {
+  readonly status: 200 | 300;
+  readonly headers: Record<string, string>;
+  readonly value: Uint8Array;
+}
+
+/** @throws Problem when there is no value to answer with */
+export function readAnswer(result: GetResult, nameOf: NameOf): FoundAnswer {
+  if (result.outcome === 'found') return { status: 200, headers: valueHeaders(result, nameOf), value: result.value };
+  const headers = outcomeHeaders(result.outcome, result.receipt, nameOf);
+  switch (result.outcome) {
+    case 'siblings':
+      return {
+        status: 300,
+        headers: { ...headers, ...siblingHeaders, ...contextHeader(result.context) },
+        value: siblingsBody(result.siblings, result.context),
+      };
+    case 'absent': {
+      const version = result.version && { 'kv-version': formatVersion(result.version) };
+      throw new Problem('KEY_NOT_FOUND', 'the key was never written, or it was deleted or has expired', {
+        headers: { ...headers, ...version, ...contextHeader(result.context) },
+      });
+    }
+    case 'unavailable':
+    case 'repair-incomplete':
+    case 'timed-out':
+      throw readFailure(result.outcome, result.receipt, nameOf);
+  }
+}
+
+/** A read that could not be answered within its promise. */
+export function readFailure(outcome: keyof typeof readProblems, receipt: Receipt, nameOf: NameOf): Problem {
+  return new Problem(readProblems[outcome], readDetail(outcome, receipt), {
+    headers: outcomeHeaders(outcome, receipt, nameOf),
+    members: { outcome, ...receiptMembers(receipt, nameOf) },
+  });
+}
+
+/** Returns the headers of a write that succeeded. @throws Problem otherwise, also if the write may have been made */
+export function writtenHeaders(
+  { mode, result }: KeyWriteResult,
+  to: 'put' | 'delete',
+  nameOf: NameOf,
+): Record<string, string> {
+  return mode === 'strong' ? changeHeaders(result, to, nameOf) : writeHeaders(result, to, nameOf);
+}
+
+/**
+ * The headers of a write that is durable. It has an `ETag` where the key has now what was written, and nothing beside it: what another
+ * write left there must not be taken for it (RFC 9110 §9.3.4).
+ * @throws Problem for a write that is not, or of which nobody knows
+ */
+export function writeHeaders(result: PutResult, to: 'put' | 'delete', nameOf: NameOf): Record<string, string> {
+  const { outcome, version, winner, receipt, deadline } = result;
+  const headers = outcomeHeaders(outcome, receipt, nameOf);
+  headers['kv-version'] = formatVersion(version);
+  if (deadline !== undefined) headers['kv-deadline'] = deadlineText(deadline);
+  if (outcome === 'applied' || outcome === 'superseded') {
+    const { siblings } = result;
+    if (siblings !== undefined) headers['kv-siblings'] = String(siblings);
+    if (winner !== undefined) headers['kv-winner'] = formatVersion(winner);
+    const isAlone = siblings === undefined || (siblings === 1 && to === 'put');
+    if (outcome === 'applied' && isAlone) headers['etag'] = etag(version);
+    return headers;
+  }
+  throw new Problem(writeProblem(result.reason, receipt), writeDetail(result), {
+    headers,
+    members: { outcome, version: formatVersion(version), ...receiptMembers(receipt, nameOf) },
+  });
+}
+
+export function etag(version: Version): string {
+  return `"${formatVersion(version)}"`;
+}
+
+const readProblems = {
+  unavailable: 'TOO_FEW_REPLICAS',
+  'repair-incomplete': 'REPAIR_INCOMPLETE',
+  'timed-out': 'DEADLINE_PASSED',
+} as const satisfies Record<string, ProblemCode>;
+
+function valueHeaders(result: FoundResult, nameOf: NameOf): Record<string, string> {
+  const { contentType, version, deadline, context, receipt } = result;
+  const headers: Record<string, string> = {
+    'kv-outcome': 'found',
+    'kv-receipt': receiptHeader(receipt, nameOf),
+    'content-type': contentType,
+    etag: etag(version),
+    'cache-control': 'no-cache',
+    // A browser that is pointed at a stored page must not run it as if this node had written it.
+    'x-content-type-options': 'nosniff',
+    'content-security-policy': 'sandbox',
+  };
+  if (deadline !== undefined) headers['kv-deadline'] = deadlineText(deadline);
+  if (context !== undefined) headers['kv-context'] = contextText(context);
+  return headers;
+}
+
+const siblingHeaders = {
+  'content-type': 'application/json',
+  'cache-control': 'no-cache',
+  'x-content-type-options': 'nosniff',
+};
+
+/** All of them, for who reconciles them: values in base64, since they may be any bytes. */
+function siblingsBody(siblings: readonly FoundValue[], context: Uint8Array): Uint8Array {
+  const shown = siblings.map(({ version, contentType, deadline, value }) => ({
+    version: formatVersion(version),
+    contentType,
+    ...(deadline !== undefined && { deadline: deadlineText(deadline) }),
+    value: Buffer.from(value).toString('base64'),
+  }));
+  return Buffer.from(`${JSON.stringify({ siblings: shown, context: contextText(context) })}\n`);
+}
+
+function contextHeader(context: Uint8Array | undefined): Record<string, string> {
+  return context === undefined ? {} : { 'kv-context': contextText(context) };
+}
+
+export function contextText(context: Uint8Array): string {
+  return Buffer.from(context).toString('base64url');
+}
+
+function outcomeHeaders(outcome: string, receipt: Receipt, nameOf: NameOf): Record<string, string> {
+  return { 'kv-outcome': outcome, 'kv-receipt': receiptHeader(receipt, nameOf) };
+}
+
+function readDetail(outcome: keyof typeof readProblems, { needed, got }: Receipt): string {
+  const counted = `needed ${needed} of the key's replicas to answer, got ${got}`;
+  switch (outcome) {
+    case 'unavailable':
+      return counted;
+    case 'timed-out':
+      return `${counted} before the deadline`;
+    case 'repair-incomplete':
+      return `${counted}; but too few replicas held the newest version before the deadline`;
+  }
+}
+
+function writeProblem(reason: PutResult['reason'], { replicas }: Receipt): ProblemCode {
+  switch (reason) {
+    case 'too-few-replicas':
+    case undefined:
+      return 'TOO_FEW_REPLICAS';
+    case 'deadline':
+      return 'DEADLINE_PASSED';
+    case 'refused':
+      return diskIsFullEverywhere(replicas) ? 'DISK_FULL' : 'REFUSED';
+    case 'too-many-siblings':
+      return 'TOO_MANY_SIBLINGS';
+    case 'write-too-old':
+      return 'WRITE_TOO_OLD';
+    case 'invalid-context':
+      return 'INVALID_CONTEXT';
+  }
+}
+
+const siblingDetails: Partial<Record<NonNullable<PutResult['reason']>, string>> = {
+  'too-many-siblings':
+    'the key has as many siblings as it may: read them, reconcile them, and write with the context of the read',
+  'write-too-old':
+    'if this write was made before, it may have been replaced or deleted and forgotten since: read the key, and write anew',
+  'invalid-context': 'the context names writes that nobody can have made yet',
+};
+
+function writeDetail({ outcome, reason, receipt: { needed, got } }: PutResult): string {
+  const ofSiblings = reason === undefined ? undefined : siblingDetails[reason];
+  if (ofSiblings !== undefined) return ofSiblings;
+  const counted = `needed ${needed} of the key's replicas to store the write, got ${got}`;
+  const timed = reason === 'deadline' ? `${counted} before the deadline` : counted;
+  return outcome === 'unknown' ? `${timed}; the write may have happened` : `${timed}; nothing was written`;
+}
+
+/** Milliseconds since 1970 as RFC 3339 has them, in UTC. */
+export function deadlineText(deadlineMs: number): string {
+  return new Date(deadlineMs).toISOString();
+}
+
+type Failure = Extract<ChangeResult, { readonly outcome: 'unavailable' | 'unknown' }>;
+type Conflict = Extract<ChangeResult, { readonly outcome: 'conflict' }>;
+
+/**
+ * The headers of a change that was made. The `ETag` of a value names its version, for the next `If-Match`; a key without
+ * one has none.
+ * @throws Problem CONDITION_FAILED naming the current version, and others for a change of which nobody knows
+ */
+export function changeHeaders(result: ChangeResult, to: 'put' | 'delete', nameOf: NameOf): Record<string, string> {
+  const headers = { 'kv-outcome': result.outcome, 'kv-receipt': receiptHeader(result.receipt, nameOf) };
+  switch (result.outcome) {
+    case 'applied': {
+      const expiry = result.deadline === undefined ? {} : { 'kv-deadline': deadlineText(result.deadline) };
+      const version = { ...headers, ...expiry, 'kv-version': formatVersion(result.version) };
+      return to === 'put' ? { ...version, etag: etag(result.version) } : version;
+    }
+    case 'conflict':
+      throw conditionFailed(result, nameOf, headers);
+    case 'unavailable':
+    case 'unknown':
+      throw changeFailed(result, nameOf, headers);
+  }
+}
+
+function conditionFailed({ version, receipt }: Conflict, nameOf: NameOf, headers: Record<string, string>): Problem {
+  const current = version && formatVersion(version);
+  const detail = current === undefined ? 'the key has no value' : `the key has the version ${current}`;
+  return new Problem('CONDITION_FAILED', `${detail}; nothing was changed`, {
+    headers: { ...headers, ...(version !== undefined && { etag: etag(version) }) },
+    members: {
+      outcome: 'conflict',
+      ...(current !== undefined && { current }),
+      ...receiptMembers(receipt, nameOf),
+    },
+  });
+}
+
+function changeFailed({ outcome, reason, receipt }: Failure, nameOf: NameOf, headers: Record<string, string>): Problem {
+  const { needed, got } = receipt;
+  const meant = outcome === 'unknown' ? 'the change may have been made' : 'nothing was changed';
+  const detail = `needed ${needed} of the key's owners to agree, got ${got}: ${failureDetails[reason]}; ${meant}`;
+  const members = { outcome, ...receiptMembers(receipt, nameOf) };
+  const isFull = outcome === 'unavailable' && diskIsFullEverywhere(receipt.replicas);
+  // After BUSY nothing was done.
+  const code = outcome === 'unknown' && reason === 'busy' ? 'CHANGE_UNKNOWN' : changeProblems[reason];
+  return new Problem(isFull ? 'DISK_FULL' : code, detail, { headers, members });
+}
+
+const changeProblems = {
+  'too-few-replicas': 'TOO_FEW_REPLICAS',
+  deadline: 'DEADLINE_PASSED',
+  busy: 'BUSY',
+  outbid: 'DEADLINE_PASSED',
+  forgotten: 'OPERATION_FORGOTTEN',
+} as const satisfies Record<Failure['reason'], ProblemCode>;
+
+const failureDetails: Readonly<Record<Failure['reason'], string>> = {
+  'too-few-replicas': 'too few can answer',
+  deadline: 'the deadline passed',
+  busy: 'too many changes of the key wait here',
+  outbid: 'other changes kept overtaking it',
+  forgotten: 'too many changes came after it',
+};
+
+interface Row {
+  readonly answer: string;
+  readonly reason?: string | undefined;
+}
+
+/** Every owner that was up refused because its disk is full. */
+function diskIsFullEverywhere(replicas: readonly Row[]): boolean {
+  const isFull = ({ reason }: Row): boolean => reason === 'DISK_FULL';
+  return replicas.some(isFull) && replicas.every((row) => row.answer === 'down' || isFull(row));
+}

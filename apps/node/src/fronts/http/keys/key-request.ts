@@ -1,0 +1,154 @@
+/** Reads a request for a single key: which key of which keyspace, how many replicas, by when. */
+import type { IncomingMessage } from 'node:http';
+import { maxKeyBytes, type RequestOptions } from '@kv/cluster-node';
+import { parseDuration } from '../../../base/duration.ts';
+import { Problem } from '../../../base/problem-details.ts';
+import {
+  booleanOf,
+  checkParameterNames,
+  encodingOf,
+  levelOf,
+  quote,
+  replicasOf,
+  timeoutOf,
+} from '../request/parameters.ts';
+import { decodeKey, keyAddress, parseRequestTarget } from '../request/request-target.ts';
+import { traceparentOf } from '../request/traces.ts';
+
+export interface KeyRequest extends RequestOptions {
+  /** Undefined in a write, and for the keyspace's default. */
+  readonly r: number | undefined;
+  /** Undefined in a read, and for the keyspace's default. */
+  readonly w: number | undefined;
+  /** Of a write: what its writer had read, from the header `KV-Context`. */
+  readonly context: Uint8Array | undefined;
+}
+
+export interface PutKeyRequest {
+  readonly request: KeyRequest;
+  readonly ttlMs: number | undefined;
+}
+
+const commonParameterNames = ['level', 'sloppy', 'timeout', 'encoding'];
+const readParameterNames = ['r', ...commonParameterNames];
+const writeParameterNames = ['w', ...commonParameterNames];
+const putParameterNames = [...writeParameterNames, 'ttl'];
+
+/** @throws Problem */
+export function readKeyRequest(incoming: IncomingMessage, quorum: 'r' | 'w'): KeyRequest {
+  return readTarget(incoming, quorum, quorum === 'r' ? readParameterNames : writeParameterNames).request;
+}
+
+/** @throws Problem */
+export function readPutRequest(incoming: IncomingMessage): PutKeyRequest {
+  const { request, parameters } = readTarget(incoming, 'w', putParameterNames);
+  return { request, ttlMs: ttlOf(parameters) };
+}
+
+export interface IncrementRequest extends RequestOptions {
+  readonly by: number;
+  /** Applies only if the increment creates the counter. */
+  readonly ttlMs: number | undefined;
+}
+
+/** The path of an increment ends with this, after the key. */
+export const incrementStep = '/increment';
+
+/** @throws Problem */
+export function readIncrementRequest(incoming: IncomingMessage): IncrementRequest {
+  const { path, parameters } = parseRequestTarget(incoming.url ?? '');
+  checkParameterNames(parameters, ['by', 'ttl', 'timeout', 'encoding']);
+  const { keyspace, key } = keyAddress(path.slice(0, -incrementStep.length));
+  const text = parameters.get('by') ?? '1';
+  const by = /^-?\d+(\.\d+)?$/.test(text) ? Number(text) : Number.NaN;
+  if (!Number.isFinite(by))
+    throw new Problem('INVALID_PARAMETER', `by is a number such as 1 or -2.5, got ${quote(text)}`);
+  return {
+    keyspace,
+    key: keyIn(key, parameters),
+    timeoutMs: timeoutOf(parameters),
+    by,
+    ttlMs: ttlOf(parameters),
+    traceparent: traceparentOf(incoming),
+  };
+}
+
+function keyIn(segment: string, parameters: ReadonlyMap<string, string>): Uint8Array {
+  const key = decodeKey(segment, encodingOf(parameters));
+  if (key.length <= maxKeyBytes) return key;
+  throw new Problem('KEY_TOO_LONG', `a key has 1 to ${maxKeyBytes} bytes, got ${key.length}`);
+}
+
+function readTarget(
+  incoming: IncomingMessage,
+  quorum: 'r' | 'w',
+  parameterNames: readonly string[],
+): { request: KeyRequest; parameters: ReadonlyMap<string, string> } {
+  const { path, parameters } = parseRequestTarget(incoming.url ?? '');
+  const { keyspace, key: segment } = keyAddress(path);
+  checkParameterNames(parameters, parameterNames);
+  if (quorum === 'w') checkWriteHeaders(incoming);
+  const key = keyIn(segment, parameters);
+  const [r, w, level] = [replicasOf(parameters, 'r'), replicasOf(parameters, 'w'), levelOf(parameters)];
+  const context = quorum === 'w' ? contextOf(incoming) : undefined;
+  const sloppy = booleanOf(parameters, 'sloppy');
+  const timeoutMs = timeoutOf(parameters);
+  const request = { keyspace, key, r, w, level, context, sloppy, timeoutMs, traceparent: traceparentOf(incoming) };
+  return { request, parameters };
+}
+
+/** Whether it is a context of this key is for the member to say. */
+function contextOf({ headers }: IncomingMessage): Uint8Array | undefined {
+  const text = headers['kv-context'];
+  return text === undefined ? undefined : readContext(typeof text === 'string' ? text : '');
+}
+
+/** @throws Problem INVALID_CONTEXT */
+export function readContext(text: string): Uint8Array {
+  const bytes = Buffer.from(text, 'base64url');
+  if (bytes.length > 0 && bytes.toString('base64url') === text) return bytes;
+  throw new Problem('INVALID_CONTEXT', 'a context is what a read of this key answered with: base64url, given once');
+}
+
+const mostMs = 2 ** 48 - 1;
+
+/** The parameter `ttl`. @throws Problem INVALID_TTL */
+export function ttlOf(parameters: ReadonlyMap<string, string>): number | undefined {
+  const text = parameters.get('ttl');
+  return text === undefined ? undefined : parseTtl(text);
+}
+
+/** @throws Problem INVALID_TTL */
+export function parseTtl(text: string): number {
+  const ttlMs = parseDuration(text);
+  if (ttlMs <= mostMs) return ttlMs;
+  const needed = 'ttl is a whole number of ms, s, m, h or d, at most 2^48-1 ms together, or 0 for ever';
+  throw new Problem('INVALID_TTL', `${needed}, got ${JSON.stringify(text.slice(0, 40))}`);
+}
+
+const ofAnyWrite: Readonly<Record<string, string>> = {
+  'content-encoding': 'values are stored as they come, without an encoding',
+  'content-range': 'a value is written as a whole',
+  'idempotency-key':
+    'each request over HTTP is another write. Made once at the most, however often it is tried, is one with ' +
+    'If-Match in a strong keyspace, or one of the SDK, which stamps a write once',
+};
+
+const unconditional = 'the operations of a batch have no condition: write the key alone, in a strong keyspace';
+const ofBatch = { ...ofAnyWrite, 'if-match': unconditional, 'if-none-match': unconditional };
+
+/** Of a write of a single key. @throws Problem NOT_SUPPORTED */
+export function checkWriteHeaders(incoming: IncomingMessage): void {
+  refuse(incoming, ofAnyWrite);
+}
+
+/** @throws Problem NOT_SUPPORTED */
+export function checkBatchHeaders(incoming: IncomingMessage): void {
+  refuse(incoming, ofBatch);
+}
+
+function refuse({ headers }: IncomingMessage, refused: Readonly<Record<string, string>>): void {
+  const name = Object.keys(refused).find((header) => headers[header] !== undefined);
+  if (name === undefined) return;
+  throw new Problem('NOT_SUPPORTED', `the header ${name} is not supported here: ${refused[name]}`);
+}

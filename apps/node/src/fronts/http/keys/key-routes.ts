@@ -1,0 +1,122 @@
+/** `PUT GET HEAD DELETE /v1/keyspaces/{keyspace}/keys/{key}`: raw bytes with their content type. */
+import type { IncomingMessage } from 'node:http';
+import type { HttpBindings } from '@hono/node-server';
+import type { ChangeRequest, ChangeResult, Entrance, GetResult, KeyWrite, KeyWriteResult } from '@kv/cluster-node';
+import type { Hono } from 'hono';
+import { describeRoute } from 'hono-openapi';
+import { type Answer, toResponse } from '../../../base/http-answer.ts';
+import { admit, type EntranceDependencies, learnKeyspace, readAdmittedBody } from '../request/admission.ts';
+import { operationIn } from '../request/idempotency-key.ts';
+import { isKnownToClient, readCondition, refuseCondition } from './conditions.ts';
+import { changeHeaders, type NameOf, readAnswer, writtenHeaders } from './key-answers.ts';
+import { describeDelete, describeGet, describeIncrement, describePut } from './key-openapi.ts';
+import { type KeyRequest, readIncrementRequest, readKeyRequest, readPutRequest } from './key-request.ts';
+
+export interface KeyRoutesDependencies extends EntranceDependencies {
+  readonly nameOf: NameOf;
+  readonly maxValueBytes: number;
+}
+
+/** The braces let the key be empty or hold slashes here, so that it is refused with a reason and not as unknown. */
+export const keyPath = '/v1/keyspaces/:keyspace/keys/:key{.*}';
+
+const incrementPath = '/v1/keyspaces/:keyspace/keys/:key{.*}/increment';
+
+/** Rejects with what the application turns into a problem. */
+export type KeyHandler = (env: HttpBindings) => Promise<Answer>;
+
+export type KeyHandlers = Readonly<Record<'GET' | 'PUT' | 'DELETE', KeyHandler>>;
+
+/** These run for nearly every request, so they name each field: in Node 20 a spread followed by more fields can take microseconds. */
+export function keyHandlers(dependencies: KeyRoutesDependencies): KeyHandlers {
+  const { callerOf, nameOf, maxValueBytes } = dependencies;
+  const write = async (entrance: Entrance, incoming: IncomingMessage, keyWrite: KeyWrite): Promise<Answer> => {
+    const written = await new Promise<KeyWriteResult>((resolve, reject) =>
+      entrance.write(callerOf(incoming), keyWrite, resolve, reject),
+    );
+    return { status: 204, headers: writtenHeaders(written, keyWrite.to.type, nameOf) };
+  };
+  return {
+    async GET(env) {
+      const request = readKeyRequest(env.incoming, 'r');
+      const entrance = dependencies.entrance();
+      await learnKeyspace(entrance, request.keyspace);
+      const share = admit(env, entrance, 'read', request.keyspace);
+      const result = await new Promise<GetResult>((resolve, reject) =>
+        entrance.get(callerOf(env.incoming), request, resolve, reject),
+      );
+      const { status, headers, value } = readAnswer(result, nameOf);
+      const busy = entrance.admission.brought(share, value.length);
+      if (busy !== undefined) throw busy;
+      if (isKnownToClient(env.incoming, headers['etag'])) return { status: 304, headers };
+      headers['content-length'] = String(value.length);
+      return { status, headers, body: value };
+    },
+
+    async PUT(env) {
+      const { incoming } = env;
+      const { request, ttlMs } = readPutRequest(incoming);
+      const entrance = dependencies.entrance();
+      await learnKeyspace(entrance, request.keyspace);
+      const { mode, condition } = readWriteMode(incoming, entrance, request);
+      const { bytes: value } = await readAdmittedBody(env, entrance, request.keyspace, maxValueBytes);
+      const contentType = storedContentType(incoming.headers['content-type']);
+      const to = { type: 'put', value, contentType, ttlMs } as const;
+      return await write(entrance, incoming, { request, mode, condition, to });
+    },
+
+    async DELETE(env) {
+      const { incoming } = env;
+      const request = readKeyRequest(incoming, 'w');
+      const entrance = dependencies.entrance();
+      await learnKeyspace(entrance, request.keyspace);
+      const { mode, condition } = readWriteMode(incoming, entrance, request);
+      admit(env, entrance, 'write', request.keyspace);
+      return await write(entrance, incoming, { request, mode, condition, to: { type: 'delete' } });
+    },
+  };
+}
+
+/** Call it before the body is read. @throws Problem, RequestError if the keyspace cannot make such a write */
+function readWriteMode(
+  incoming: IncomingMessage,
+  entrance: Entrance,
+  request: KeyRequest,
+): Pick<KeyWrite, 'mode' | 'condition'> {
+  const mode = entrance.modeOf(request);
+  if (mode === 'strong') return { mode, condition: readCondition(incoming) };
+  if (entrance.knows(request.keyspace)) refuseCondition(incoming, request.keyspace);
+  return { mode, condition: undefined };
+}
+
+export function addKeyRoutes(app: Hono<{ Bindings: HttpBindings }>, dependencies: KeyRoutesDependencies): void {
+  const { callerOf, nameOf } = dependencies;
+  const handlers = keyHandlers(dependencies);
+
+  app.get(keyPath, describeRoute(describeGet), ({ env }) => handlers.GET(env).then(toResponse));
+  app.put(keyPath, describeRoute(describePut), ({ env }) => handlers.PUT(env).then(toResponse));
+  app.delete(keyPath, describeRoute(describeDelete), ({ env }) => handlers.DELETE(env).then(toResponse));
+
+  app.post(incrementPath, describeRoute(describeIncrement), async (context) => {
+    const { incoming } = context.env;
+    const { by, ttlMs, ...request } = readIncrementRequest(incoming);
+    const entrance = dependencies.entrance();
+    await learnKeyspace(entrance, request.keyspace);
+    admit(context.env, entrance, 'write', request.keyspace);
+    const [condition, operation] = [readCondition(incoming), operationIn(incoming)];
+    const to = { type: 'add', by, ...(ttlMs !== undefined && { ttlMs }) } as const;
+    const change: ChangeRequest = { ...request, to, condition, operation };
+    const result = await new Promise<ChangeResult>((resolve, reject) =>
+      entrance.change(callerOf(incoming), change, resolve, reject),
+    );
+    const headers = changeHeaders(result, 'put', nameOf);
+    // A retry of an increment whose sum is forgotten has succeeded too: an error would make its client add again.
+    return context.json(result.outcome === 'applied' ? (result.count ?? null) : null, 200, headers);
+  });
+}
+
+/** What a client that names no type sends are bytes; curl's default for `-d` names a type that nobody chose. */
+export function storedContentType(given: string | undefined): string {
+  const type = given?.trim() ?? '';
+  return type === '' || /^application\/x-www-form-urlencoded\s*(?:;|$)/i.test(type) ? 'application/octet-stream' : type;
+}

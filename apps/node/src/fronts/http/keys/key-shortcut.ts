@@ -1,0 +1,64 @@
+/**
+ * Serves ordinary requests for one key without Hono. Its router, middleware and `Request` and `Response` objects cost more than a get
+ * from memory. The shortcut calls the same handlers as the routes, and leaves every request to Hono for which a middleware has work.
+ */
+import type { IncomingMessage } from 'node:http';
+import type { HttpBindings } from '@hono/node-server';
+import type { Answer } from '../../../base/http-answer.ts';
+import type { Problem } from '../../../base/problem-details.ts';
+import { authenticate, type HttpAccess } from '../request/authentication.ts';
+import type { KeyHandler, KeyHandlers } from './key-routes.ts';
+
+/** Returns `undefined` if the request is not for the shortcut. The promise resolves when the answer is written. */
+export type Shortcut = (env: HttpBindings) => Promise<void> | undefined;
+
+export interface KeyShortcutDependencies {
+  readonly handlers: KeyHandlers;
+  readonly access: HttpAccess | undefined;
+  readonly problemOf: (error: unknown) => Problem;
+}
+
+/** Hono's adapter accepts all targets and hosts that match these. It must check the others itself. */
+const ordinaryTarget = /^\/v1\/keyspaces\/[\w.-]+\/keys\/[^\\]*$/;
+const ordinaryHost = /^[a-z0-9._-]+(?::[1-5]?\d{4})?$/;
+
+export function keyShortcut({ handlers, access, problemOf }: KeyShortcutDependencies): Shortcut {
+  const othersRead = sharedImmediate();
+  const serve = async (handler: KeyHandler, env: HttpBindings): Promise<void> => {
+    await othersRead();
+    try {
+      if (access !== undefined) authenticate(env.incoming, access, 'any');
+      send(env, await handler(env));
+    } catch (error) {
+      send(env, problemOf(error).toAnswer());
+    }
+  };
+  return (env) => {
+    const { method } = env.incoming;
+    const isServed = (method === 'GET' || method === 'PUT' || method === 'DELETE') && isOrdinary(env.incoming);
+    return isServed ? serve(handlers[method], env) : undefined;
+  };
+}
+
+/**
+ * Returns a function that waits until the event loop has read all sockets. Then the requests of this turn take each step together: all are
+ * parsed, all are looked up, all are sent. So each piece of code runs many times while it is in the caches of the processor.
+ */
+function sharedImmediate(): () => Promise<void> {
+  let next: Promise<void> | undefined;
+  return () =>
+    (next ??= new Promise((resolve) => {
+      setImmediate(() => {
+        next = undefined;
+        resolve();
+      });
+    }));
+}
+
+function isOrdinary({ url = '', headers }: IncomingMessage): boolean {
+  return ordinaryTarget.test(url) && ordinaryHost.test(headers.host ?? '') && headers['traceparent'] === undefined;
+}
+
+function send({ outgoing }: HttpBindings, { status, headers, body }: Answer): void {
+  outgoing.writeHead(status, headers).end(body);
+}

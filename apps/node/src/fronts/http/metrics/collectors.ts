@@ -1,0 +1,71 @@
+/** The metrics that do not come from the status of the member: refusals, the certificate, the last backup and request durations. */
+import { durationBoundsMs, type Durations } from '@kv/cluster-node';
+import { Counter, Gauge, type Registry } from 'prom-client';
+import type { LastBackup } from '../../../backups/last-backup.ts';
+
+export function addReasonMetric(
+  registry: Registry,
+  { name, help }: { readonly name: string; readonly help: string },
+  times: () => ReadonlyMap<string, number>,
+): void {
+  const counter: Counter<'reason'> = new Counter({
+    ...{ name, help },
+    labelNames: ['reason'],
+    registers: [registry],
+    collect: () => {
+      counter.reset();
+      for (const [reason, count] of times()) counter.inc({ reason }, count);
+    },
+  });
+}
+
+export interface MeasuredGate {
+  readonly expiresAt: Date;
+  /** By reason. */
+  readonly refusals: ReadonlyMap<string, number>;
+}
+
+export function addGateMetrics(registry: Registry, gate: MeasuredGate): void {
+  const expires: Gauge = new Gauge({
+    name: 'kv_certificate_expires_seconds',
+    help: "Seconds until this node's certificate or an authority above it expires.",
+    registers: [registry],
+    collect: () => expires.set((gate.expiresAt.getTime() - Date.now()) / 1000),
+  });
+  const help = 'Connections and requests refused because of who sent them, by reason.';
+  addReasonMetric(registry, { name: 'kv_access_refused_total', help }, () => gate.refusals);
+}
+
+export type MeasuredBackup = Pick<LastBackup, 'ageMs'>;
+
+export function addBackupMetric(registry: Registry, backup: MeasuredBackup): void {
+  const age: Gauge = new Gauge({
+    name: 'kv_backup_age_seconds',
+    help: 'Seconds since the latest moment that a verified backup can restore.',
+    registers: [registry],
+    collect: () => {
+      const { ageMs } = backup;
+      if (ageMs === undefined) age.remove();
+      else age.set(ageMs / 1000);
+    },
+  });
+}
+
+const durationName = 'kv_request_duration_seconds';
+const durationHelp = 'Time that requests coordinated here took, by operation and outcome.';
+const bounds = [...durationBoundsMs.map((ms) => String(ms / 1000)), '+Inf'];
+
+/** Written here: the histogram of prom-client takes single observations only, and makes objects for each. */
+export function describeDurations(durations: Durations): string {
+  const lines = [`# HELP ${durationName} ${durationHelp}`, `# TYPE ${durationName} histogram`];
+  for (const { operation, outcome, counts, sumMs } of Object.values(durations)) {
+    const labels = `operation="${operation}",outcome="${outcome}"`;
+    let count = 0;
+    for (const [bucket, bound] of bounds.entries()) {
+      count += counts[bucket] ?? 0;
+      lines.push(`${durationName}_bucket{${labels},le="${bound}"} ${count}`);
+    }
+    lines.push(`${durationName}_sum{${labels}} ${sumMs / 1000}`, `${durationName}_count{${labels}} ${count}`);
+  }
+  return `${lines.join('\n')}\n`;
+}

@@ -1,0 +1,121 @@
+/** Compares the texts and queries about a node's metrics with the metrics that it has. */
+import { readFileSync } from 'node:fs';
+import { countRequest, createCounters, createDurations } from '@kv/cluster-node';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { parse } from 'yaml';
+import { TestCluster } from '../../../testing/test-cluster.ts';
+import { describeDurations } from './collectors.ts';
+import { NodeMetrics } from './metrics.ts';
+
+const read = (path: string): string => readFileSync(new URL(`../../../../../../${path}`, import.meta.url), 'utf8');
+const document = read('docs/metrics.md');
+const own = /^kv_/;
+
+let cluster: TestCluster;
+/** The metrics of a node after every event that has a metric. */
+let exported: string;
+
+beforeAll(async () => {
+  cluster = await TestCluster.start({ nodes: 1 });
+  const { member } = cluster.node(0);
+  const status = member.status();
+  const { id } = status;
+  const range = { partition: 0, keyspaceId: 1, ageMs: 1000 };
+  const gate = { expiresAt: new Date(), refusals: new Map([['untrusted', 1]]) };
+  const eventful = {
+    ...status,
+    hints: [{ owner: id, count: 1, bytes: 1, oldestAgeMs: 1, replayed: 1, dropped: 1 }],
+    repairDebt: { ...range, peer: id },
+    purgeDebt: { ...range, member: id, reason: 'MEMBER_AWAY' },
+    scaling: { members: 1, wanted: 1, decision: { acts: true, members: 1, rule: 'waits', because: '' } },
+    clockOffsets: [{ member: id, offsetMs: 1, errorMs: 1, ageMs: 1 }],
+  };
+  exported = await new NodeMetrics(gate, gate.refusals, { ageMs: 1 }).render(eventful, 1, member.durations);
+});
+afterAll(() => cluster.close());
+
+/** Names of the labels that the samples of a metric have. */
+function labelsOf(name: string): string[] {
+  const [, labels = ''] = new RegExp(`^${name}(?:_count)?(?:\\{(.*)\\})? `, 'm').exec(exported) ?? [];
+  return [...labels.matchAll(/(\w+)="/g)].map(([, label = '']) => label);
+}
+
+it.skipIf(process.platform !== 'linux')('docs/metrics.md has every metric, its labels and its meaning', () => {
+  const rows = [...document.matchAll(/^\| `(\w+)(?:\{([\w,]+)\})?` \| [^|]+ \| ([^|]+) \|.*\|$/gm)];
+  const documented = rows.map(([, name = '', labels = '', meaning]) => [name, labels, meaning]);
+  const expected = [...exported.matchAll(/^# HELP (\w+) (.*)$/gm)].map(([, name = '', meaning]) => {
+    return [name, own.test(name) ? labelsOf(name).join(',') : '', meaning];
+  });
+  expect(documented.sort()).toEqual(expected.sort());
+});
+
+it('the buckets of a histogram have what lasted so long or shorter', () => {
+  const [counters, durations] = [createCounters(), createDurations()];
+  for (const ms of [0.25, 3, 3, 700, 60_000]) countRequest({ counters, durations }, 'writesApplied', ms);
+  const samples = describeDurations(durations).split('\n');
+  const labels = 'operation="write",outcome="applied"';
+  const inBuckets = ['0.0005', '0.002', '0.005', '0.5', '1', '10', '+Inf'].map((bound) => {
+    const start = `kv_request_duration_seconds_bucket{${labels},le="${bound}"} `;
+    return Number(samples.find((sample) => sample.startsWith(start))?.slice(start.length));
+  });
+  expect(inBuckets).toEqual([1, 1, 3, 3, 4, 4, 5]);
+  expect(samples).toContain(`kv_request_duration_seconds_count{${labels}} 5`);
+  expect(samples).toContain(`kv_request_duration_seconds_sum{${labels}} 60.70625`);
+});
+
+/** All queries in a file of rules or of a dashboard. */
+function queriesIn(part: unknown): string[] {
+  if (typeof part !== 'object' || part === null) return [];
+  return Object.entries(part).flatMap(([key, value]) =>
+    key === 'expr' && typeof value === 'string' ? [value] : queriesIn(value),
+  );
+}
+
+describe.each(['deploy/prometheus/rules.yaml', 'deploy/grafana/kv.json'])('%s', (path) => {
+  const file = parse(read(path)) as unknown;
+
+  it('asks only for metrics and label values that exist', () => {
+    const selectors = queriesIn(file).flatMap((query) => [
+      ...query.matchAll(/\b((?:kv|nodejs|process)_\w+)(?:\{([^}]*)\})?/g),
+    ]);
+    expect(selectors.length).toBeGreaterThan(15);
+    const unknown = selectors.flatMap(([, name = '', conditions = '']) => {
+      const wanted = [...conditions.matchAll(/(\w+)=~?"([^"$]+)"/g)].flatMap(([, label, values = '']) =>
+        label === 'job' ? [] : values.split('|').map((value) => `${label}="${value}"`),
+      );
+      const samples = exported.split('\n').filter((line) => new RegExp(`^${name}[ {]`).test(line));
+      const missing = wanted.filter((label) => !samples.some((sample) => sample.includes(label)));
+      return samples.length === 0 ? [name] : missing.map((label) => `${name}{${label}}`);
+    });
+    expect(unknown).toEqual([]);
+  });
+});
+
+describe('the alerts', () => {
+  interface Rule {
+    readonly alert: string;
+    readonly annotations: { readonly runbook: string };
+  }
+  const { groups } = parse(read('deploy/prometheus/rules.yaml')) as { groups: { rules: Rule[] }[] };
+  const rules = groups.flatMap((group) => group.rules);
+
+  it('lead to a section that says what to do', () => {
+    const headings = (path: string): string[] =>
+      [...read(path).matchAll(/^#+ (.*)$/gm)].map(([, heading = '']) =>
+        heading
+          .toLowerCase()
+          .replaceAll(/[^\w\s-]/g, '')
+          .replaceAll(' ', '-'),
+      );
+    const lost = rules.filter(({ annotations: { runbook } }) => {
+      const [path = '', anchor = ''] = runbook.split('#');
+      return !headings(path).includes(anchor);
+    });
+    expect(lost).toEqual([]);
+  });
+
+  it('are all tried', () => {
+    const tests = read('deploy/prometheus/rules.test.yaml');
+    expect(rules.filter(({ alert }) => !tests.includes(`alertname="${alert}"`))).toEqual([]);
+  });
+});

@@ -1,0 +1,258 @@
+/** What a node counts, under the names and labels of Prometheus. The numbers are the member's; they are read when asked. */
+import { countedBy, type Durations, type NodeStatus } from '@kv/cluster-node';
+import { collectDefaultMetrics, Counter, Gauge, Registry } from 'prom-client';
+import {
+  addBackupMetric,
+  addGateMetrics,
+  addReasonMetric,
+  describeDurations,
+  type MeasuredBackup,
+  type MeasuredGate,
+} from './collectors.ts';
+
+interface Place {
+  readonly name: string;
+  readonly help: string;
+  /** The value of the label `outcome`, where one metric has several fields. */
+  readonly outcome?: string;
+}
+
+/** Dropped hints are told for each owner, see {@link NodeStatus.hints}. */
+const counterPlaces = entriesOf(countedBy).flatMap(([field, [name, help, outcome]]) =>
+  field === 'hintsDropped' ? [] : [{ field, name, help, ...(outcome !== undefined && { outcome }) }],
+);
+
+type NumericField<T> = { [Field in keyof T]: T[Field] extends number ? Field : never }[keyof T];
+
+const storagePlaces: Readonly<Record<NumericField<NodeStatus['storage']>, Place & { readonly total?: true }>> = {
+  pendingEntries: { name: 'kv_storage_pending_entries', help: 'Entries decided but not yet durable.' },
+  memtableEntries: { name: 'kv_storage_memtable_entries', help: 'Entries in memtables.' },
+  memtableBytes: { name: 'kv_storage_memtable_bytes', help: 'Bytes in memtables.' },
+  runs: { name: 'kv_storage_runs', help: 'Live sorted runs.' },
+  runEntries: { name: 'kv_storage_run_entries', help: 'Entries in runs, replaced versions included.' },
+  runBytes: { name: 'kv_storage_run_bytes', help: 'Bytes of the live sorted runs.' },
+  segments: { name: 'kv_storage_segments', help: 'Segments of the commit log.' },
+  segmentBytes: { name: 'kv_storage_segment_bytes', help: 'Bytes of the commit log.' },
+  durableSequence: { name: 'kv_storage_durable_sequence', help: 'Sequence of the newest durable entry.' },
+  flushedSequence: { name: 'kv_storage_flushed_sequence', help: 'Sequence of the newest entry in a run.' },
+  groups: { name: 'kv_storage_groups_total', help: 'Group commits.', total: true },
+  flushes: { name: 'kv_storage_flushes_total', help: 'Memtables written to runs.', total: true },
+  compactions: { name: 'kv_storage_compactions_total', help: 'Compactions.', total: true },
+  memtables: { name: 'kv_storage_memtables', help: 'Memtables, those being flushed included.' },
+  valueFiles: { name: 'kv_storage_value_files', help: 'Files of values kept apart from their entries.' },
+  valueBytes: { name: 'kv_storage_value_bytes', help: 'Bytes of those files.' },
+  garbageBytes: { name: 'kv_storage_garbage_bytes', help: 'Bytes of those files that nothing points to any more.' },
+  reserveBytes: {
+    name: 'kv_storage_reserve_bytes',
+    help: 'Bytes reserved on the disk, so that a full disk accepts deletions.',
+  },
+  cacheBytes: { name: 'kv_storage_cache_bytes', help: 'Bytes in the block cache.' },
+  cacheHits: { name: 'kv_storage_cache_hits_total', help: 'Look-ups that the block cache answered.', total: true },
+  cacheMisses: { name: 'kv_storage_cache_misses_total', help: 'Look-ups that it did not.', total: true },
+  readsInFlight: { name: 'kv_storage_reads_in_flight', help: 'Reads that the disk is working on.' },
+  readsWaiting: { name: 'kv_storage_reads_waiting', help: 'Reads that wait for their turn at the disk.' },
+  diskReads: {
+    name: 'kv_storage_disk_reads_total',
+    help: 'Reads that went to the disk beside the requests.',
+    total: true,
+  },
+  diskReadMs: {
+    name: 'kv_storage_disk_read_ms_total',
+    help: 'Milliseconds from the start of these reads to their answers.',
+    total: true,
+  },
+  droppedReads: {
+    name: 'kv_storage_dropped_reads_total',
+    help: 'Reads that were not made, because they could not have ended in time.',
+    total: true,
+  },
+  syncs: { name: 'kv_storage_syncs_total', help: 'Syncs of the commit log.', total: true },
+  syncMs: { name: 'kv_storage_sync_ms_total', help: 'Milliseconds that these syncs took.', total: true },
+  givenBytes: { name: 'kv_storage_given_bytes_total', help: 'Bytes of entries that were acknowledged.', total: true },
+  loggedBytes: { name: 'kv_storage_logged_bytes_total', help: 'Bytes written to the commit log.', total: true },
+  flushedBytes: { name: 'kv_storage_flushed_bytes_total', help: 'Bytes written by flushes.', total: true },
+  compactedBytes: { name: 'kv_storage_compacted_bytes_total', help: 'Bytes written by compactions.', total: true },
+  slowdowns: { name: 'kv_storage_slowdowns_total', help: 'Groups that back-pressure delayed.', total: true },
+  stops: { name: 'kv_storage_stops_total', help: 'Groups that back-pressure stopped.', total: true },
+  stalledMs: { name: 'kv_storage_stalled_ms_total', help: 'Milliseconds of such delays and stops.', total: true },
+  writeAmplification: { name: 'kv_storage_write_amplification', help: 'Bytes written, divided by bytes acknowledged.' },
+  spaceAmplification: {
+    name: 'kv_storage_space_amplification',
+    help: 'Bytes on disk, divided by the bytes of live data, at most.',
+  },
+};
+
+export class NodeMetrics {
+  readonly contentType: string;
+  readonly #registry = new Registry();
+  readonly #metrics = new Map<string, Counter<'outcome'> | Gauge<'outcome'>>();
+  readonly #connections: Gauge;
+  readonly #ready: Gauge;
+  readonly #members: Gauge<'state'>;
+  readonly #membersWanted: Gauge<'rule'>;
+  readonly #diskFull: Gauge;
+  readonly #diskBytes: Gauge<'kind'>;
+  readonly #requestBytes: Gauge;
+  readonly #repairDebt: Gauge<'member'>;
+  readonly #purgeDebt: Gauge<'member' | 'reason'>;
+  readonly #lostRanges: Gauge;
+  readonly #clockCorrection: Gauge;
+  readonly #clockOffset: Gauge<'member'>;
+  readonly #hints: Readonly<Record<'count' | 'bytes' | 'oldestAgeMs', Gauge<'owner'>>>;
+  readonly #hintsDropped: Counter<'owner'>;
+
+  /**
+   * @param gate absent on a node without a certificate
+   * @param closings connections that were closed because of a limit, by reason
+   */
+  constructor(gate?: MeasuredGate, closings: ReadonlyMap<string, number> = new Map(), lastBackup?: MeasuredBackup) {
+    const registers = [this.#registry];
+    const closed = { name: 'kv_connections_closed_total', help: 'Connections closed because of a limit, by reason.' };
+    addReasonMetric(this.#registry, closed, () => closings);
+    if (gate !== undefined) addGateMetrics(this.#registry, gate);
+    if (lastBackup !== undefined) addBackupMetric(this.#registry, lastBackup);
+    this.contentType = this.#registry.contentType;
+    collectDefaultMetrics({ register: this.#registry });
+    this.#connections = new Gauge({
+      name: 'kv_connections',
+      help: 'Connections of members and clients that carry frames.',
+      registers,
+    });
+    this.#ready = new Gauge({ name: 'kv_ready', help: '1 while this node serves requests.', registers });
+    this.#requestBytes = new Gauge({
+      name: 'kv_request_bytes',
+      help: 'Bytes that requests coordinated here hold at the moment.',
+      registers,
+    });
+    this.#repairDebt = new Gauge({
+      name: 'kv_repair_debt_seconds',
+      help: 'How long ago a range was compared with another owner: the longest such time, by that owner.',
+      labelNames: ['member'],
+      registers,
+    });
+    this.#purgeDebt = new Gauge({
+      name: 'kv_purge_debt_seconds',
+      help: 'How long some range has kept old deletions, by the member that is the cause, and the reason.',
+      labelNames: ['member', 'reason'],
+      registers,
+    });
+    this.#diskFull = new Gauge({
+      name: 'kv_disk_full',
+      help: '1 while this node refuses writes because its disk is full.',
+      registers,
+    });
+    this.#diskBytes = new Gauge({
+      name: 'kv_disk_bytes',
+      help: 'Bytes of the disk that holds the data folder: `free` and `total`.',
+      labelNames: ['kind'],
+      registers,
+    });
+    this.#lostRanges = new Gauge({
+      name: 'kv_lost_ranges',
+      help: 'Ranges with damaged data here that are not restored from their other owners yet.',
+      registers,
+    });
+    this.#clockCorrection = new Gauge({
+      name: 'kv_clock_correction_seconds',
+      help: "How far the corrected clock is ahead of this node's wall clock.",
+      registers,
+    });
+    this.#clockOffset = new Gauge({
+      name: 'kv_clock_offset_seconds',
+      help: "How far the wall clocks of the other members are ahead of this node's.",
+      labelNames: ['member'],
+      registers,
+    });
+    const hints = (name: string, help: string) => new Gauge({ name, help, labelNames: ['owner'] as const, registers });
+    this.#hints = {
+      count: hints('kv_hints_queued', 'Hints kept here, by the owner that they are for.'),
+      bytes: hints('kv_hints_bytes', 'Bytes of these hints, uncompressed.'),
+      oldestAgeMs: hints('kv_hints_oldest_seconds', 'Age of the oldest of these hints.'),
+    };
+    this.#hintsDropped = new Counter({
+      name: 'kv_hints_dropped_total',
+      help: countedBy.hintsDropped[1],
+      labelNames: ['owner'],
+      registers,
+    });
+    const help = 'Members of the cluster by what this node believes of them.';
+    this.#members = new Gauge({ name: 'kv_members', help, labelNames: ['state'], registers });
+    this.#membersWanted = new Gauge({
+      name: 'kv_members_wanted',
+      help: 'Members that the cluster should have. The label names the rule that decided.',
+      labelNames: ['rule'],
+      registers,
+    });
+    for (const place of counterPlaces) this.#add(place, true);
+    for (const place of Object.values(storagePlaces)) this.#add(place, place.total === true);
+  }
+
+  /** @param status and `durations`: undefined while there is no member */
+  async render(status: NodeStatus | undefined, connections: number, durations?: Durations): Promise<string> {
+    this.#connections.set(connections);
+    this.#ready.set(status?.ready === true ? 1 : 0);
+    if (status !== undefined) this.#record(status);
+    const text = await this.#registry.metrics();
+    return durations === undefined ? text : `${text}\n${describeDurations(durations)}`;
+  }
+
+  #record(status: NodeStatus): void {
+    const { counters, storage, members, repairDebt, purgeDebt, diskFullForMs, hints } = status;
+    this.#recordClocks(status);
+    this.#requestBytes.set(status.requestBytes);
+    this.#diskFull.set(diskFullForMs === undefined ? 0 : 1);
+    this.#diskBytes.reset();
+    for (const [kind, bytes] of Object.entries<number>({ ...status.disk })) this.#diskBytes.set({ kind }, bytes);
+    this.#lostRanges.set(status.lostRanges);
+    const nameOf = (id: string): string => members.find((member) => member.id === id)?.name ?? id;
+    for (const metric of [...Object.values(this.#hints), this.#hintsDropped]) metric.reset();
+    for (const { owner: id, count, bytes, oldestAgeMs, dropped } of hints) {
+      const owner = nameOf(id);
+      this.#hintsDropped.inc({ owner }, dropped);
+      this.#hints.count.set({ owner }, count);
+      this.#hints.bytes.set({ owner }, bytes);
+      this.#hints.oldestAgeMs.set({ owner }, oldestAgeMs / 1000);
+    }
+    for (const gauge of [this.#repairDebt, this.#purgeDebt]) gauge.reset();
+    if (repairDebt !== undefined) this.#repairDebt.set({ member: nameOf(repairDebt.peer) }, repairDebt.ageMs / 1000);
+    if (purgeDebt !== undefined) {
+      const { member, reason, ageMs } = purgeDebt;
+      this.#purgeDebt.set({ member: nameOf(member), reason }, ageMs / 1000);
+    }
+    for (const state of ['alive', 'suspect', 'down'] as const) {
+      this.#members.set({ state }, members.filter((member) => member.state === state).length);
+    }
+    this.#membersWanted.reset();
+    const { decision } = status.scaling;
+    if (decision !== undefined) this.#membersWanted.set({ rule: decision.rule }, decision.members);
+    for (const metric of this.#metrics.values()) metric.reset();
+    for (const place of counterPlaces) this.#set(place, counters[place.field]);
+    for (const [field, place] of entriesOf(storagePlaces)) this.#set(place, storage[field]);
+  }
+
+  #recordClocks({ clockCorrectionMs, clockOffsets, members }: NodeStatus): void {
+    this.#clockCorrection.set(clockCorrectionMs / 1000);
+    this.#clockOffset.reset();
+    for (const { member: id, offsetMs } of clockOffsets) {
+      const member = members.find((other) => other.id === id)?.name ?? id;
+      this.#clockOffset.set({ member }, offsetMs / 1000);
+    }
+  }
+
+  #add({ name, help }: Place, isCounter: boolean): void {
+    if (this.#metrics.has(name)) return;
+    const options = { name, help, labelNames: ['outcome'] as const, registers: [this.#registry] };
+    this.#metrics.set(name, isCounter ? new Counter(options) : new Gauge(options));
+  }
+
+  /** The metric was reset before, so that adding is setting. */
+  #set({ name, outcome }: Place, value: number): void {
+    const metric = this.#metrics.get(name);
+    if (outcome === undefined) metric?.inc(value);
+    else metric?.inc({ outcome }, value);
+  }
+}
+
+function entriesOf<Field extends string, Value>(record: Readonly<Record<Field, Value>>): [Field, Value][] {
+  return Object.entries(record) as [Field, Value][];
+}

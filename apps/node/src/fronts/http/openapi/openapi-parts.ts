@@ -1,0 +1,44 @@
+/** The building blocks from which the routes describe themselves in OpenAPI. */
+import { type DescribeRouteOptions, resolver } from 'hono-openapi';
+import { z } from 'zod';
+import { type ProblemCode, problemMediaType, problemTypes } from '../../../base/problem-details.ts';
+
+export type Responses = NonNullable<DescribeRouteOptions['responses']>;
+export type Parameters = NonNullable<DescribeRouteOptions['parameters']>;
+
+const retryAfter = {
+  'Retry-After': { description: 'Seconds after which it is worth another try.', schema: { type: 'integer' as const } },
+};
+
+export const timeoutParameter: Parameters[number] = {
+  name: 'timeout',
+  in: 'query',
+  schema: { type: 'string', pattern: '^(([1-9][0-9]{0,3}|[1-5][0-9]{4}|60000)(ms)?|([1-9]|[1-5][0-9]|60)s|1m)$' },
+  description: 'The time for the request, 1 ms to 60 s: a whole number of `ms` (also without a unit), `s` or `m`.',
+};
+
+interface JsonAnswer {
+  readonly description: string;
+  readonly content: { readonly 'application/json': { readonly schema: ReturnType<typeof resolver> } };
+}
+
+export function jsonAnswer(description: string, schema: z.ZodType): JsonAnswer {
+  return { description, content: { 'application/json': { schema: resolver(schema) } } };
+}
+
+/** One response for each status, naming every problem that has it. */
+export function problemResponses(statuses: readonly number[]): Responses {
+  return Object.fromEntries(
+    statuses.map((status) => {
+      const codes = (Object.keys(problemTypes) as ProblemCode[]).filter((code) => problemTypes[code].status === status);
+      const content = { [problemMediaType]: { schema: { $ref: '#/components/schemas/Problem' } } };
+      const description = `Problem: ${codes.join(', ')}.`;
+      return [status, { description, content, ...(status === 503 && { headers: retryAfter }) }];
+    }),
+  );
+}
+
+/** `requestBody` takes no resolver: the schema goes in as it is written. */
+export const bodyOf = (schema: z.ZodType): NonNullable<DescribeRouteOptions['requestBody']> => ({
+  content: { 'application/json': { schema: z.toJSONSchema(schema, { io: 'input' }) as object } },
+});

@@ -1,0 +1,47 @@
+/** Requests over HTTP that belong to a trace: their header `traceparent` says so. */
+import type { IncomingMessage } from 'node:http';
+import type { HttpBindings } from '@hono/node-server';
+import type { Tracer } from '@kv/cluster-node';
+import { decodeTraceparent, encodeTraceparent, isRecorded, withTracestate } from '@kv/wire';
+import type { MiddlewareHandler } from 'hono';
+import { routePath } from 'hono/route';
+
+/** Of the spans because of which the member is asked. */
+const traceparents = new WeakMap<IncomingMessage, string>();
+
+export function followTraces(tracer: Tracer): MiddlewareHandler<{ Bindings: HttpBindings }> {
+  return async (context, next) => {
+    const { incoming } = context.env;
+    const { traceparent, tracestate } = incoming.headers;
+    const parent = typeof traceparent === 'string' ? decodeTraceparent(traceparent) : undefined;
+    if (parent === undefined || !isRecorded(parent)) return next();
+    const trace = withTracestate(encodeTraceparent(parent), tracestate?.toString());
+    const span = tracer.begin(context.req.method, trace, attributesOf(incoming));
+    if (span === undefined) return next();
+    traceparents.set(incoming, span.traceparent);
+    await next();
+    const { status } = context.res;
+    // The route that answered, without the patterns of its parameters. Middleware has the path `/*`.
+    const route = routePath(context).replace(/\{.*?\}/g, '');
+    const attributes = { 'http.response.status_code': status, 'http.route': route === '/*' ? undefined : route };
+    span.end(status < 500 ? undefined : String(status), attributes);
+  };
+}
+
+/** The attributes of an HTTP server's span, except `url.path` and `url.query`: those contain keys. */
+function attributesOf({ method, httpVersion, socket, headers }: IncomingMessage): Parameters<Tracer['begin']>[2] {
+  return {
+    'http.request.method': method,
+    'url.scheme': 'encrypted' in socket ? 'https' : 'http',
+    'network.protocol.version': httpVersion,
+    'server.address': socket.localAddress,
+    'server.port': socket.localPort,
+    'client.address': socket.remoteAddress,
+    'user_agent.original': headers['user-agent'],
+  };
+}
+
+/** Returns the span of this request, as the parent for the member's spans. Undefined if the request is not traced. */
+export function traceparentOf(incoming: IncomingMessage): string | undefined {
+  return traceparents.get(incoming);
+}

@@ -1,0 +1,126 @@
+import type { AddressInfo } from 'node:net';
+import { type Duplex, PassThrough } from 'node:stream';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import type { HttpApp } from '../fronts/http/app.ts';
+import { HttpServer } from '../fronts/http/http-server.ts';
+import { RawConnection } from '../testing/raw-http.ts';
+import { eventually, TestCluster } from '../testing/test-cluster.ts';
+import { ConnectionRoom } from './connection-limiter.ts';
+
+const log = { info: () => undefined, warn: () => undefined, error: () => undefined };
+const ask = (path: string): string => `GET ${path} HTTP/1.1\r\nHost: x\r\n\r\n`;
+
+/** Takes three connections, answers at once, or for `/late` when it is told to. */
+let http: HttpServer;
+let room: ConnectionRoom;
+let answerLate: () => void;
+let closings: number;
+let dialed: RawConnection[];
+
+beforeEach(async () => {
+  closings = 0;
+  dialed = [];
+  room = new ConnectionRoom({ most: 3, closing: () => (closings += 1) });
+  const late = new Promise<void>((resolve) => (answerLate = resolve));
+  const app = {
+    fetch: async ({ url }: Request) => {
+      if (url.endsWith('/late')) await late;
+      return new Response('answered');
+    },
+  };
+  http = new HttpServer({ app: app as unknown as HttpApp, log, room, upgrade: (socket) => room.begin(socket) });
+  http.server.setMaxListeners(0);
+  await new Promise<void>((resolve) => http.server.listen(0, '127.0.0.1', resolve));
+});
+
+afterEach(async () => {
+  for (const { socket } of dialed) socket.destroy();
+  await new Promise((resolve) => http.server.close(resolve));
+});
+
+/** A connection that the server has taken, with what was asked on it under way or answered. */
+async function dial(path?: string): Promise<RawConnection> {
+  const connection = new RawConnection((http.server.address() as AddressInfo).port);
+  dialed.push(connection);
+  const taken = new Promise((resolve) => http.server.once('connection', resolve));
+  const before = http.requests;
+  await taken;
+  if (path === undefined) return connection;
+  await connection.write(ask(path));
+  await eventually(() => (path === '/late' ? http.requests > before : connection.text.includes('answered')));
+  return connection;
+}
+
+describe('a node that has as many connections as it may', () => {
+  it('closes those on which nothing was asked, then those that are idle, the oldest first', async () => {
+    const idle = [await dial('/'), await dial('/')];
+    const silent = await dial();
+    // In this process, so that the time to ask is certainly over.
+    await new Promise((resolve) => setTimeout(resolve, 100));
+    const next = await dial('/');
+    await eventually(() => silent.closed);
+    const last = await dial('/');
+    await eventually(() => idle[0]?.closed === true);
+    expect([idle[1]?.closed, next.closed, last.closed, closings]).toEqual([false, false, false, 2]);
+    // It is used once more, so that another one is the oldest now.
+    await idle[1]?.write(ask('/'));
+    await eventually(() => idle[1]?.text.match(/answered/g)?.length === 2);
+    await dial('/');
+    await eventually(() => next.closed);
+    expect([idle[1]?.closed, last.closed]).toEqual([false, false]);
+  });
+
+  it('closes none that is in use, but whoever comes', async () => {
+    const busy = [await dial('/late'), await dial('/late'), await dial('/late')];
+    const refused = await dial();
+    await eventually(() => refused.closed);
+    answerLate();
+    await eventually(() => busy.every(({ text }) => text.includes('answered')));
+    const next = await dial('/');
+    await eventually(() => busy.some(({ closed }) => closed));
+    expect(next.closed).toBe(false);
+  });
+
+  it('keeps half of them for those that asked, however many come at once', async () => {
+    const idle = await dial('/');
+    const crowd = await Promise.all(Array.from({ length: 20 }, () => dial()));
+    await eventually(() => crowd.filter(({ closed }) => !closed).length === 2);
+    expect(idle.closed).toBe(false);
+  });
+});
+
+it('an address that has as many connections as it may loses its own, and nobody else does', () => {
+  const limits: unknown[] = [];
+  const greedy = '10.0.0.1';
+  const mostOf = (address: string): number => (address === greedy ? 2 : 10);
+  const shared = new ConnectionRoom({ most: 10, mostOf, closing: (limit) => limits.push(limit) });
+  const asking = (remoteAddress: string): Duplex => {
+    const socket = Object.assign(new PassThrough(), { remoteAddress });
+    shared.admit(socket);
+    shared.begin(socket);
+    return socket;
+  };
+  const other = asking('10.0.0.2');
+  shared.end(other);
+  const [busy, idle] = [asking(greedy), asking(greedy)];
+  shared.end(idle);
+  const next = asking(greedy);
+  const last = asking(greedy);
+  expect([other, busy, idle, next, last].map(({ destroyed }) => destroyed)).toEqual([false, false, true, false, true]);
+  expect(limits).toEqual(Array(2).fill({ most: 2, address: greedy }));
+  expect([...shared.closings]).toEqual([['address', 2]]);
+});
+
+it('a node takes the limit of an address from its options', async () => {
+  const cluster = await TestCluster.start({ nodes: 1, connectionsPerAddress: 2 });
+  const connections: RawConnection[] = [];
+  for (let number = 0; number < 3; number += 1) {
+    const connection = new RawConnection(cluster.ports[0] ?? 0);
+    connections.push(connection);
+    await connection.write(ask('/livez'));
+    await eventually(() => connection.text.includes('alive'));
+  }
+  await eventually(() => connections[0]?.closed === true);
+  expect(connections.map(({ closed }) => closed)).toEqual([true, false, false]);
+  await cluster.close();
+});

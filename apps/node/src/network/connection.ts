@@ -1,0 +1,194 @@
+/**
+ * One upgraded socket: frames each way, the first of them a hello. What is sent during one turn of the event loop
+ * leaves in one write, and nothing waits for a promise.
+ */
+import { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { zeroStamp } from '@kv/quorum';
+import {
+  decodeFrame,
+  encodeFrame,
+  FrameCutter,
+  FramePool,
+  type Hello,
+  maxFrameBytes,
+  Outbox,
+  type TakeFrame,
+  WireError,
+} from '@kv/wire';
+
+export interface ConnectionHandlers {
+  /** Throws to refuse the other end: it is then told the error's code and message. */
+  check(hello: Hello): void;
+  /** Both ends know each other: frames may be sent. */
+  opened(hello: Hello): void;
+  /** A complete frame after the hello. */
+  frame(bytes: Uint8Array): void;
+  /** Called once, whoever closed it. */
+  closed(error: Error | undefined): void;
+}
+
+/** How long the other end may take to say hello, by default. */
+export const defaultHelloTimeoutMs = 5000;
+/** How long a connection may be silent before the operating system asks whether the other end is still there. */
+export const keepAliveMs = 15_000;
+/** A longer frame is no hello. A stranger must not make this node keep megabytes. */
+const longestHello = 8192;
+/** How long a refused end may take to read why. */
+const lingerMs = 1000;
+
+/**
+ * The member encodes its frames into this memory, and the connections give it back when the frames have left. It has room for the pages
+ * of some thirty scans at once. The node clears it every few seconds, so that an idle node keeps nothing.
+ */
+export const framePool: FramePool = new FramePool(64 * 1024 * 1024);
+
+export class Connection {
+  readonly #socket: Duplex;
+  readonly #handlers: ConnectionHandlers;
+  readonly #cutter = new FrameCutter(longestHello);
+  readonly #outbox: Outbox;
+  readonly #helloTimer: NodeJS.Timeout;
+  #state: 'greeting' | 'open' | 'closed' = 'greeting';
+  #failure: Error | undefined;
+  #sentBytes = 0;
+  /** Of those, what had left when somebody last looked. */
+  #leftBytes = 0;
+  #looksInVain = 0;
+
+  /** @param hello this end's hello, sent at once */
+  constructor(
+    socket: Duplex,
+    hello: Uint8Array,
+    handlers: ConnectionHandlers,
+    helloTimeoutMs: number = defaultHelloTimeoutMs,
+  ) {
+    this.#socket = socket;
+    this.#outbox = new Outbox(socket, setImmediate, socket instanceof Socket ? framePool : undefined);
+    this.#handlers = handlers;
+    this.#helloTimer = setTimeout(() => this.#refuse(new Error(`no hello in ${helloTimeoutMs} ms`)), helloTimeoutMs);
+    socket.on('data', (chunk: Buffer) => this.#receive(chunk));
+    socket.on('error', (error) => (this.#failure ??= error));
+    socket.on('end', () => this.end());
+    socket.on('close', () => this.#closed());
+    socket.write(hello);
+  }
+
+  get isOpen(): boolean {
+    return this.#state === 'open';
+  }
+
+  /** Bytes that were sent and that the operating system has not taken over yet. */
+  get queuedBytes(): number {
+    return this.#outbox.bytes + this.#socket.writableLength;
+  }
+
+  /** @param left called once the operating system has taken it over, or it was thrown away with the connection */
+  send(frame: Uint8Array, left?: () => void): void {
+    if (this.#state === 'closed') {
+      left?.();
+      return;
+    }
+    this.#sentBytes += frame.length;
+    this.#outbox.send(frame, left);
+  }
+
+  /** How many times in a row this was called while something waited for the other end, and nothing had left since. */
+  lookForProgress(): number {
+    const { queuedBytes } = this;
+    const leftBytes = this.#sentBytes - queuedBytes;
+    const isStuck = queuedBytes > 0 && leftBytes === this.#leftBytes;
+    this.#leftBytes = leftBytes;
+    this.#looksInVain = isStuck ? this.#looksInVain + 1 : 0;
+    return this.#looksInVain;
+  }
+
+  /** Stops reading: the other end feels it once the buffers between are full. */
+  pause(): void {
+    this.#socket.pause();
+  }
+
+  resume(): void {
+    this.#socket.resume();
+  }
+
+  /** Calls back once when everything has left that the socket was given; what was sent since may still wait. */
+  onceDrained(run: () => void): void {
+    this.#socket.once('drain', run);
+  }
+
+  /** Sends what is queued, then closes. */
+  end(): void {
+    this.#outbox.flush();
+    this.#socket.end();
+  }
+
+  destroy(error?: Error): void {
+    this.#failure ??= error;
+    this.#socket.destroy();
+  }
+
+  #receive(chunk: Buffer): void {
+    if (this.#state === 'closed') return;
+    try {
+      this.#cutter.push(chunk, this.#take);
+    } catch (error) {
+      this.#refuse(error);
+    }
+  }
+
+  readonly #take: TakeFrame = (bytes, start, end) => {
+    const frame = new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
+    if (this.#state === 'open') this.#handlers.frame(frame);
+    else this.#greet(frame);
+  };
+
+  #greet(frame: Uint8Array): void {
+    const { message } = decodeFrame(frame);
+    if (message.type === 'error') {
+      this.destroy(refusedBecause(message));
+      return;
+    }
+    if (message.type !== 'hello') throw new WireError('MALFORMED', `needed a hello first, got ${message.type}`);
+    clearTimeout(this.#helloTimer);
+    this.#handlers.check(message);
+    this.#state = 'open';
+    this.#cutter.maxBytes = maxFrameBytes;
+    this.#handlers.opened(message);
+  }
+
+  /** Whoever is refused should be able to read why; nothing more is read from it. */
+  #refuse(error: unknown): void {
+    const failure = error instanceof Error ? error : new Error(String(error));
+    this.#failure ??= failure;
+    this.#state = 'closed';
+    this.#outbox.flush();
+    this.#socket.end(refusalFrame(failure));
+    this.#socket.resume();
+    const lingering = setTimeout(() => this.#socket.destroy(), lingerMs).unref();
+    this.#socket.once('close', () => clearTimeout(lingering));
+  }
+
+  #closed(): void {
+    clearTimeout(this.#helloTimer);
+    this.#state = 'closed';
+    this.#handlers.closed(this.#failure);
+  }
+}
+
+/** Of the `error` by which the other end says why it ends a connection. */
+export function refusedBecause({ code, message }: { readonly code: string; readonly message: string }): Error {
+  return new Error(`the other side refused: ${code}: ${message}`);
+}
+
+function refusalFrame(failure: Error): Uint8Array {
+  const code = 'code' in failure && typeof failure.code === 'string' ? failure.code.slice(0, 64) : 'REFUSED';
+  const epoch = 'epoch' in failure && typeof failure.epoch === 'number' ? failure.epoch : 0;
+  const header = { operationId: 0, epoch, keyspaceId: 0, deadlineMs: 0, stamp: zeroStamp };
+  return encodeFrame(header, { type: 'error', code, message: failure.message.slice(0, 500) });
+}
+
+/** Encodes a hello as the first frame of a connection. */
+export function helloFrame(hello: Hello): Uint8Array {
+  return encodeFrame({ operationId: 0, epoch: 0, keyspaceId: 0, deadlineMs: 0, stamp: zeroStamp }, hello);
+}

@@ -1,0 +1,105 @@
+/**
+ * `Upgrade: kv/1`: how an HTTP connection becomes a connection of frames, as the side that asks and as the side that
+ * answers. One port serves people, SDKs and peers.
+ */
+import { IncomingMessage, request, STATUS_CODES } from 'node:http';
+import { request as requestTls } from 'node:https';
+import type { Duplex } from 'node:stream';
+import type { ConnectionOptions } from 'node:tls';
+import { type Problem, problemMediaType } from '../base/problem-details.ts';
+
+export const upgradeProtocol = 'kv/1';
+
+const switching = `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${upgradeProtocol}\r\n\r\n`;
+
+const offering = new WeakSet<IncomingMessage>();
+
+/**
+ * A request that offers an upgrade, for Node's HTTP server. Node sets `upgrade` when it has read the headers, and reads it to decide
+ * whose the connection is from there on: of an upgrade that is not ours it hears nothing, and serves the request as ever
+ * (RFC 9110 §7.8). Java's HTTP client and `curl --http2` offer HTTP/2 with each first request.
+ */
+export class OfferingMessage extends IncomingMessage {
+  get upgrade(): boolean {
+    return offering.has(this) && (this.method === 'CONNECT' || asksForFrames(this));
+  }
+
+  set upgrade(offers: boolean | null) {
+    if (offers === true) offering.add(this);
+    else offering.delete(this);
+  }
+}
+
+function asksForFrames({ method, headers }: IncomingMessage): boolean {
+  const offered = headers.upgrade?.split(',') ?? [];
+  return method === 'GET' && offered.some((protocol) => protocol.trim().toLowerCase() === upgradeProtocol);
+}
+
+/** Answers `101`; what follows on the socket are frames. `head`: what the other end sent ahead of the answer. */
+export function acceptUpgrade(socket: Duplex, head: Buffer): void {
+  socket.write(switching);
+  if (head.length > 0) socket.unshift(head);
+}
+
+/** The whole response to a request that Node's HTTP server does not answer for us. */
+export function writeProblem(socket: Duplex, problem: Problem): void {
+  const { status } = problem;
+  const body = problem.toBody();
+  const head = [
+    `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}`,
+    'Connection: close',
+    `Content-Type: ${problemMediaType}`,
+    `Content-Length: ${Buffer.byteLength(body)}`,
+  ];
+  socket.end(`${head.join('\r\n')}\r\n\r\n${body}`);
+}
+
+export interface Dialed {
+  readonly socket: Duplex;
+  readonly head: Buffer;
+}
+
+/** The certificate that this end presents, and the check of the other end's certificate. */
+export type DialedTls = Pick<ConnectionOptions, 'secureContext' | 'checkServerIdentity' | 'rejectUnauthorized'>;
+
+export interface Dialing {
+  /** Gives up; `done` is not called any more. */
+  cancel(): void;
+}
+
+/**
+ * Connects and asks for frames.
+ *
+ * @param tls undefined: plain HTTP
+ * @param done exactly one of the callbacks is called, never synchronously
+ */
+export function dialUpgrade(
+  { host, port }: { host: string; port: number },
+  tls: DialedTls | undefined,
+  timeoutMs: number,
+  done: { upgraded(dialed: Dialed): void; failed(error: Error): void },
+): Dialing {
+  const headers = { connection: 'Upgrade', upgrade: upgradeProtocol };
+  const plain = { host, port, agent: false, headers } as const;
+  const outgoing = tls === undefined ? request(plain) : requestTls({ ...plain, ...tls });
+  const timer = setTimeout(() => outgoing.destroy(new Error(`no answer in ${timeoutMs} ms`)), timeoutMs);
+  let settled = false;
+  const settle = (run: () => void): void => {
+    clearTimeout(timer);
+    if (!settled) run();
+    settled = true;
+  };
+  outgoing.on('upgrade', (_response, socket, head) => settle(() => done.upgraded({ socket, head })));
+  outgoing.on('response', (response) => {
+    outgoing.destroy();
+    settle(() => done.failed(new Error(`the other end answered ${response.statusCode}, not a connection of frames`)));
+  });
+  outgoing.on('error', (error) => settle(() => done.failed(error)));
+  outgoing.end();
+  return {
+    cancel() {
+      settle(() => undefined);
+      outgoing.destroy();
+    },
+  };
+}

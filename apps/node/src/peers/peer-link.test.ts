@@ -1,0 +1,367 @@
+import { createServer, type Server } from 'node:http';
+import type { AddressInfo, Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { Admission, createCounters, defaultOptions } from '@kv/cluster-node';
+import { zeroStamp } from '@kv/quorum';
+import { decodeFrame, encodeFrame, type Hello } from '@kv/wire';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { FrameServer } from '../fronts/frames/frame-server.ts';
+import { helloFrame } from '../network/connection.ts';
+import { eventually, memberId } from '../testing/test-cluster.ts';
+import { PeerLinks, type PeerLinksDependencies } from './peer-links.ts';
+
+const clusterId = '11111111-1111-4111-8111-111111111111';
+
+function helloOf(nodeId: string, role: Hello['role'] = 'node'): Hello {
+  const protocol = { lowestProtocol: 1, highestProtocol: 1, features: 0, codecs: [] };
+  return { type: 'hello', ...protocol, clusterId, nodeId, role, generation: 1, authentication: new Uint8Array(0) };
+}
+
+function frameNumber(operationId: number, size = 0): Uint8Array {
+  const header = { operationId, epoch: 1, keyspaceId: 0, deadlineMs: 0, stamp: zeroStamp };
+  const value = new Uint8Array(size);
+  return encodeFrame(header, {
+    type: 'replica-write',
+    partition: 1,
+    key: new Uint8Array(1),
+    meta: new Uint8Array(1),
+    value,
+  });
+}
+
+/** A peer that takes note of the frames that it gets. */
+class Peer {
+  readonly id: string;
+  readonly operations: number[] = [];
+  readonly sockets: Duplex[] = [];
+  dials = 0;
+  /** Why it wants nobody, if it does not. */
+  refusal: Error | undefined;
+  readonly #frames: FrameServer;
+  #server: Server | undefined;
+  port = 0;
+
+  constructor(id: string) {
+    this.id = id;
+    const member = {
+      hello: () => helloOf(this.id),
+      checkHello: () => {
+        if (this.refusal !== undefined) throw this.refusal;
+      },
+      receive: (_from: string, frame: Uint8Array) => void this.operations.push(decodeFrame(frame).header.operationId),
+      serve: () => undefined,
+      admission: new Admission(defaultOptions, createCounters()),
+    };
+    const faults = { report: () => undefined };
+    this.#frames = new FrameServer({ member: () => member, heard: () => undefined, faults });
+  }
+
+  get address(): string {
+    return `127.0.0.1:${this.port}`;
+  }
+
+  async listen(answer: (socket: Duplex, head: Buffer) => void = this.serve): Promise<void> {
+    const server = createServer();
+    server.on('upgrade', (_incoming, socket, head) => {
+      this.dials += 1;
+      this.sockets.push(socket);
+      answer(socket, head);
+    });
+    await new Promise<void>((resolve) => server.listen(this.port, '127.0.0.1', resolve));
+    this.port = (server.address() as AddressInfo).port;
+    this.#server = server;
+  }
+
+  readonly serve = (socket: Duplex, head: Buffer): void => {
+    this.#frames.upgrade(socket, head);
+  };
+
+  async stop(): Promise<void> {
+    for (const socket of this.sockets.splice(0)) (socket as Socket).resetAndDestroy();
+    this.#server?.closeAllConnections();
+    await new Promise((resolve) => (this.#server === undefined ? resolve(undefined) : this.#server.close(resolve)));
+  }
+}
+
+let peer: Peer;
+let links: PeerLinks;
+/** Why the link was lost, once for each outage; and how often the member was told. */
+let reasons: string[];
+let losses: number;
+let returns: number;
+
+beforeEach(() => {
+  peer = new Peer(memberId(1));
+  reasons = [];
+  losses = 0;
+  returns = 0;
+  links = new PeerLinks(dependencies);
+});
+afterEach(async () => {
+  links.close();
+  await peer.stop();
+});
+
+const dependencies: PeerLinksDependencies = {
+  hello: () => helloFrame(helloOf(memberId(0))),
+  checkHello: () => undefined,
+  linkLost: () => (losses += 1),
+  nameOf: (id) => id,
+  log: {
+    info: () => (returns += 1),
+    warn: (_event, fields) => reasons.push(String(fields?.['reason'])),
+    error: () => undefined,
+  },
+};
+
+const send = (operationId: number, size = 0): void => links.send(peer.id, peer.address, frameNumber(operationId, size));
+const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
+describe('a link to a peer', () => {
+  it('is made on first use, once, and keeps the order of what is sent meanwhile and after', async () => {
+    await peer.listen();
+    for (let number = 1; number <= 100; number += 1) send(number);
+    await eventually(() => peer.operations.length > 0);
+    for (let number = 101; number <= 200; number += 1) send(number);
+    await eventually(() => peer.operations.length === 200);
+    expect(peer.operations).toEqual(Array.from({ length: 200 }, (_, index) => index + 1));
+    expect(peer.dials).toBe(1);
+    expect(losses).toBe(0);
+  });
+
+  it('says that it is lost when nobody listens, never during a send, and tries again later', async () => {
+    await peer.listen();
+    await peer.stop();
+    send(1);
+    expect(losses).toBe(0);
+    await eventually(() => losses === 1);
+    expect(reasons[0]).toMatch(/ECONNREFUSED/);
+    await peer.listen();
+    await eventually(() => {
+      send(2);
+      return peer.operations.length > 0;
+    });
+    expect(peer.operations).not.toContain(1);
+  });
+
+  it('rests after a failure instead of dialing for each frame', async () => {
+    await peer.listen((socket) => socket.destroy());
+    const until = performance.now() + 400;
+    while (performance.now() < until) {
+      send(1);
+      await turn();
+    }
+    expect(peer.dials).toBeGreaterThan(1);
+    expect(peer.dials).toBeLessThanOrEqual(8);
+    expect(losses).toBeGreaterThan(peer.dials);
+    expect(reasons).toHaveLength(1);
+  });
+
+  it('stops resting when the peer has connected to this end', async () => {
+    // The clock stands still, so a rest never ends by itself.
+    links = new PeerLinks(dependencies, () => 0);
+    await peer.listen();
+    await peer.stop();
+    send(1);
+    await eventually(() => losses === 1);
+    await peer.listen();
+    send(2);
+    links.connected(peer.id);
+    send(3);
+    await eventually(() => peer.operations.length > 0);
+    expect(peer.operations).toEqual([3]);
+  });
+
+  it('is one outage while the peer refuses this end, and made again once it does not', async () => {
+    peer.refusal = new Error('of another cluster');
+    await peer.listen();
+    await eventually(() => {
+      send(1);
+      return peer.dials === 4;
+    });
+    expect(reasons).toEqual(['the other side refused: REFUSED: of another cluster']);
+    expect(returns).toBe(0);
+    peer.refusal = undefined;
+    await eventually(() => {
+      send(2);
+      return returns === 1;
+    });
+    expect(peer.operations).toContain(2);
+  });
+
+  it('tells why the peer refuses this end, and by which epoch', async () => {
+    const refusals: unknown[] = [];
+    links.close();
+    links = new PeerLinks({ ...dependencies, refused: (...refusal) => refusals.push(refusal) });
+    peer.refusal = Object.assign(new Error('gone'), { code: 'NOT_A_MEMBER', epoch: 7 });
+    await peer.listen();
+    send(1);
+    await eventually(() => refusals.length > 0);
+    expect(refusals).toEqual([['NOT_A_MEMBER', 7]]);
+  });
+
+  it('says that it is lost when the peer breaks it, and is made again', async () => {
+    await peer.listen();
+    send(1);
+    await eventually(() => peer.operations.length === 1);
+    await peer.stop();
+    await eventually(() => losses === 1);
+    await peer.listen();
+    await eventually(() => {
+      send(2);
+      return peer.operations.includes(2);
+    });
+    expect(reasons).toHaveLength(1);
+    expect(returns).toBe(1);
+  });
+
+  it.each([
+    ['another member', helloOf(memberId(2))],
+    ['a client', helloOf(memberId(1), 'client')],
+  ])('is not made to %s that answers at the address', async (_name, hello) => {
+    await peer.listen((socket) => {
+      socket.on('error', () => undefined);
+      socket.write('HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: kv/1\r\n\r\n');
+      socket.write(helloFrame(hello));
+    });
+    send(1);
+    await eventually(() => losses === 1);
+    expect(reasons[0]).toMatch(/expected member/);
+  });
+
+  it('drops what waits once it is more than memory should hold', async () => {
+    await peer.listen((socket) => {
+      socket.write('HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: kv/1\r\n\r\n');
+      socket.write(helloFrame(helloOf(peer.id)));
+      socket.pause();
+    });
+    send(0);
+    await eventually(() => links.queuedBytes(peer.id) === 0);
+    // Frames that fit into the buffers of the kernel leave the queue. So the test goes by the queue, and not by what it has sent.
+    const [limit, size] = [64 * 1024 * 1024, 1_000_000];
+    let queued = 0;
+    for (let number = 1; losses === 0; number += 1) {
+      queued = links.queuedBytes(peer.id);
+      expect(queued).toBeLessThanOrEqual(limit);
+      send(number, size);
+      await turn();
+    }
+    expect(queued + frameNumber(0, size).length).toBeGreaterThan(limit);
+    expect(links.queuedBytes(peer.id)).toBe(0);
+    expect(reasons[0]).toMatch(/bytes wait for the peer/);
+  });
+
+  it('has the same limit while it connects', async () => {
+    await peer.listen();
+    for (let number = 1; number <= 64; number += 1) send(number, 1024 * 1024);
+    expect(links.queuedBytes(peer.id)).toBe(0);
+    await eventually(() => losses > 0);
+    expect(reasons[0]).toMatch(/bytes wait for the peer/);
+  });
+
+  it('follows the peer to another address', async () => {
+    await peer.listen();
+    send(1);
+    await eventually(() => peer.operations.length === 1);
+    const moved = new Peer(peer.id);
+    await moved.listen();
+    links.send(peer.id, moved.address, frameNumber(2));
+    await eventually(() => moved.operations.length === 1);
+    expect(losses).toBe(0);
+    await moved.stop();
+  });
+
+  it('sends nothing after it was closed, and reports no loss', async () => {
+    await peer.listen();
+    send(1);
+    await eventually(() => peer.operations.length === 1);
+    links.close();
+    send(2);
+    // If the closed end had sent its second frame, that would arrive before this one.
+    links = new PeerLinks(dependencies);
+    send(3);
+    await eventually(() => peer.operations.includes(3));
+    expect([peer.operations, peer.dials, losses]).toEqual([[1, 3], 2, 0]);
+  });
+});
+
+describe('a link on which nothing comes back', () => {
+  it('is not given up after a pause of this process in which the peer did answer', async () => {
+    await peer.listen();
+    let clock = 0;
+    links.close();
+    links = new PeerLinks(dependencies, () => clock);
+    send(1);
+    await eventually(() => peer.operations.length === 1);
+    clock += 60_000;
+    send(2);
+    links.heard(peer.id);
+    clock += 200;
+    send(3);
+    await eventually(() => peer.operations.length === 3);
+    expect(losses).toBe(0);
+  });
+
+  it('is kept if nothing is to come back', async () => {
+    await peer.listen();
+    let clock = 0;
+    links.close();
+    links = new PeerLinks(dependencies, () => clock);
+    for (let number = 1; number <= 4; number += 1) {
+      links.send(peer.id, peer.address, frameNumber(number), false);
+      await eventually(() => peer.operations.length === number);
+      clock += 3000;
+    }
+    expect(losses).toBe(0);
+  });
+
+  it('is one outage until something does, though the peer can be reached again and again', async () => {
+    await peer.listen();
+    let clock = 0;
+    links.close();
+    links = new PeerLinks(dependencies, () => clock);
+    await eventually(() => {
+      clock += 1000;
+      send(1);
+      return peer.dials === 4;
+    });
+    expect(reasons).toEqual(['nothing came back for 4000 ms']);
+    expect(returns).toBe(0);
+    links.heard(peer.id);
+    await eventually(() => {
+      clock += 10;
+      send(2);
+      return returns === 1;
+    });
+  });
+
+  it('is given up, unless the peer is heard', async () => {
+    await peer.listen();
+    let clock = 0;
+    const now = (): number => clock;
+    links.close();
+    links = new PeerLinks(dependencies, now);
+    send(1);
+    await eventually(() => peer.operations.length === 1);
+    clock += 3000;
+    links.heard(peer.id);
+    send(2);
+    clock += 3000;
+    send(3);
+    await eventually(() => peer.operations.length === 3);
+    expect(losses).toBe(0);
+    clock += 3000;
+    send(4);
+    await turn();
+    expect(losses).toBe(0);
+    clock += 200;
+    send(5);
+    await eventually(() => losses === 1);
+    expect(reasons[0]).toMatch(/nothing came back for 4000 ms/);
+    clock += 3000;
+    await eventually(() => {
+      send(6);
+      return peer.operations.includes(6);
+    });
+  });
+});
