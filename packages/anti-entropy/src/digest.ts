@@ -1,12 +1,12 @@
 /**
- * The hash of a key, which gives its leaf, and the digest of an entry, which is what trees add up: 64 bits each, in two
+ * The hash of a key, which selects its leaf, and the digest of an entry, which trees combine. Each has 64 bits, in two
  * lanes of 32 that multiply by different primes and are mixed at the end (the scheme of cyrb53, bryc, public domain).
  *
- * Frozen: two nodes agree only if they count alike. It finds accidents, not adversaries: whoever chooses keys and
- * versions freely could make two sets look alike.
+ * Frozen: two nodes agree only if they hash alike. It detects accidents, not attacks: an attacker who chooses keys and
+ * versions could make two sets look equal.
  */
 
-/** Two 32-bit integers, signed as the operators of the language leave them. */
+/** Two 32-bit integers, signed as JavaScript's bitwise operators return them. */
 export interface Digest {
   readonly high: number;
   readonly low: number;
@@ -17,13 +17,13 @@ const lowPrime = 0x5f356495;
 const highSeed = 0xdeadbeef | 0;
 const lowSeed = 0x41c6ce57;
 
-/** Where a key belongs, whatever its version. */
+/** Determines the leaf of a key, regardless of its version. */
 export function hashKey(key: Uint8Array): Digest {
   const absorbed = absorb({ high: highSeed, low: lowSeed }, key);
   return mixed(absorbed.high, absorbed.low);
 }
 
-/** What an entry counts for, from its key's hash and its version: a key with another version is another entry. */
+/** The digest of an entry, from its key's hash and its version. The same key with another version is another entry. */
 export function digestEntry(keyHash: Digest, version: Uint8Array): Digest {
   const absorbed = absorb(keyHash, version);
   return mixed(absorbed.high ^ version.length, absorbed.low);

@@ -1,9 +1,9 @@
-/** What waits for its time, the earliest first: a binary heap, whose items know their places, so that any of them can be taken out. */
+/** A priority queue by due time. It is a binary heap whose items know their index, so that any item can be removed. */
 
 export interface Due {
-  /** When it is due. Not to be changed while it is in a queue. */
+  /** Must not change while the item is in a queue. */
   dueAt: number;
-  /** Its place in the queue that it is in; the queue's alone to set. */
+  /** The item's index in its queue. Only the queue may set it. */
   place: number | undefined;
 }
 
@@ -14,13 +14,13 @@ export class DueQueue<Item extends Due> {
     return this.#items[0];
   }
 
-  /** The item must be in no queue. Costs the logarithm of how many there are, as `remove` does. */
+  /** The item must not be in a queue. Takes logarithmic time, as `remove` does. */
   add(item: Item): void {
     this.#items.push(item);
     this.#rise(item, this.#items.length - 1);
   }
 
-  /** Nothing, for an item that is in no queue; one of another queue must not be given. */
+  /** Does nothing for an item that is in no queue. The item must not be in another queue. */
   remove(item: Item): void {
     const { place } = item;
     const last = this.#items.at(-1);

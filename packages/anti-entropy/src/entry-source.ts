@@ -1,4 +1,4 @@
-/** Where entries come from: the one thing that an exchange needs of a store. */
+/** The listing of entries, which is all that an exchange needs from a store. */
 
 export interface Entry {
   readonly key: Uint8Array;
@@ -7,13 +7,13 @@ export interface Entry {
 }
 
 export interface Query {
-  /** Which keys are asked for. */
+  /** True for the requested keys. */
   readonly includes: (key: Uint8Array) => boolean;
-  /** Keys behind this one, in byte order; `undefined`: from the first. */
+  /** The listing starts after this key in byte order; if `undefined`, at the first key. */
   readonly after: Uint8Array | undefined;
-  /** Up to this one, included; `undefined`: to the last. */
+  /** The listing ends with this key; if `undefined`, with the last key. */
   readonly through: Uint8Array | undefined;
-  /** At most so many entries. */
+  /** The maximum number of entries. */
   readonly limit: number;
 }
 
@@ -21,15 +21,15 @@ export interface Listing {
   /** In byte order of their keys. */
   readonly entries: readonly Entry[];
   /**
-   * Every included key up to this one is listed, and there may be more behind it; `undefined`: the listing is whole. A
-   * source may end a listing wherever it likes, for instance when it has looked at too many keys that were not asked for.
+   * Every requested key up to this one is listed, and more may follow; `undefined` if the listing is complete. A source
+   * may end a listing anywhere, for example after it has skipped too many keys that were not requested.
    */
   readonly through: Uint8Array | undefined;
 }
 
 export type ListEntries = (query: Query) => Listing;
 
-/** Negative if `a` comes before `b`; a prefix comes before what it begins. */
+/** Negative if `a` sorts before `b`. A prefix sorts before its extensions. */
 export function compareKeys(a: Uint8Array, b: Uint8Array): number {
   const shared = Math.min(a.length, b.length);
   for (let i = 0; i < shared; i += 1) {
@@ -40,11 +40,11 @@ export function compareKeys(a: Uint8Array, b: Uint8Array): number {
 }
 
 export interface ListingLimits {
-  /** Keys that are looked at, asked for or not; default 10 000. */
+  /** The maximum number of keys to examine, requested or not; default 10 000. */
   readonly looks?: number;
 }
 
-/** Answers a query from entries in byte order, of which the first may be the one behind `after`. */
+/** Answers a query from entries in byte order. They may start with the first entry after `after`. */
 export function listFrom(entries: Iterable<Entry>, query: Query, { looks = 10_000 }: ListingLimits = {}): Listing {
   const found: Entry[] = [];
   let looked = 0;

@@ -1,7 +1,7 @@
-/** What a caller or a peer got wrong. */
+/** Mistakes of a caller or a peer. */
 export type AntiEntropyErrorCode = 'INVALID_OPTION' | 'INVALID_REQUEST';
 
-/** A mistake with a stable `code`. A bad answer of a peer is none: it ends the exchange as `refused`. */
+/** An error with a stable `code`. A bad response from a peer does not throw: it ends the exchange as `refused`. */
 export class AntiEntropyError extends Error {
   override readonly name = 'AntiEntropyError';
   readonly code: AntiEntropyErrorCode;

@@ -1,12 +1,12 @@
 /**
- * The asking side of an exchange: finds where another node's set differs from this one's (Dynamo §4.7). It walks both
- * trees from the top, going on only where hashes differ, and then compares what both have below the leaves it came to,
+ * The initiating side of an exchange, which finds where a peer's set differs from the local one (Dynamo §4.7). It walks
+ * both trees from the top, descending only where hashes differ. Then it compares the entries of the differing leaves,
  * page by page in key order.
  *
- * A plain synchronous object: send each `request` to the peer and hand its response to `receive`. Whoever is told of
- * `different` entries decides what to do about them, which is to send the newer version to who lacks it, and hands in the
- * next response only when it has done so: that is all the back-pressure there is. Writes may go on at both ends
- * meanwhile; what is on its way may then be among the differences, and is repaired once more than it needed.
+ * It is a synchronous state machine: send each `request` to the peer and pass its response to `receive`. The driver
+ * handles `different` entries, usually by sending the newer version to the side that lacks it, and only then passes in
+ * the next response. That is the only back-pressure. Writes may continue on both sides. A write in flight may then
+ * appear as a difference, and is repaired needlessly.
  */
 import { compareKeys, type Entry, type ListEntries, type Listing } from './entry-source.ts';
 import { AntiEntropyError } from './errors.ts';
@@ -20,7 +20,7 @@ import {
   type ListResponse,
 } from './messages.ts';
 
-/** A key whose versions differ; `undefined`: that side does not have it. */
+/** A key whose versions differ. A version is `undefined` if that side lacks the key. */
 export interface Difference {
   readonly key: Uint8Array;
   readonly ours: Uint8Array | undefined;
@@ -29,8 +29,8 @@ export interface Difference {
 
 /**
  * - `equal`: the trees were the same.
- * - `compared`: they were not, and every difference was told.
- * - `refused`: the peer's response does not answer what it was asked; nothing is known of what was not compared yet.
+ * - `compared`: they were not, and every difference was reported.
+ * - `refused`: the peer's response does not fit the request. The part that was not compared yet may differ.
  */
 export type ExchangeOutcome = 'equal' | 'compared' | 'refused';
 
@@ -58,9 +58,9 @@ export class Exchange {
   #left: readonly number[] = childrenOfRoot;
   /** Nodes of this level that differ. */
   #differing: number[] = [];
-  /** The response that is waited for is to this. */
+  /** The request whose response is awaited. */
   #asked: ExchangeRequest | undefined;
-  /** Our own entries of the page that was asked for. */
+  /** The local entries of the requested page. */
   #page: Listing | undefined;
   #done = false;
 
@@ -95,7 +95,7 @@ export class Exchange {
     return bounded;
   }
 
-  /** The peer's response to the last request. One that nobody asked for ends the exchange. */
+  /** The peer's response to the last request. A response that does not fit it ends the exchange. */
   receive(response: ExchangeResponse): ExchangeEffect[] {
     const asked = this.#asked;
     if (this.#done || asked === undefined) return [];
@@ -115,7 +115,7 @@ export class Exchange {
   }
 
   #compared({ differing, levels }: CompareResponse): ExchangeEffect[] {
-    // The peer's tree became shallower since: it compared nothing.
+    // The peer's tree has become shallower, so it compared nothing.
     if (levels < this.#level) return [this.#end('refused')];
     this.#differing.push(...differing);
     if (this.#left.length > 0) return [this.#compare()];
@@ -131,7 +131,10 @@ export class Exchange {
     return [this.#compare()];
   }
 
-  /** Where so many leaves differ, what is above them is listed instead: nearly all of it is wanted. */
+  /**
+   * If too many leaves differ for one request, their ancestors are listed instead: nearly all entries below them are
+   * needed anyway.
+   */
   #fewEnough(leaves: readonly number[]): readonly number[] {
     let nodes = leaves;
     while (nodes.length > exchangeLimits.nodes) {
@@ -141,14 +144,14 @@ export class Exchange {
     return nodes;
   }
 
-  /** Asks for the next page of the leaves that are left, as far as our own page of them goes. */
+  /** Requests the next page of the remaining leaves, up to the end of the local page. */
   #listPage(after: Uint8Array | undefined): ExchangeEffect {
     const [level, nodes, limit] = [this.#level, this.#left, this.#entriesPerPage];
     this.#page = this.#list?.({ includes: keysBelow(level, nodes), after, through: undefined, limit });
     return this.#ask({ type: 'list', level, nodes, after, through: this.#page?.through, limit });
   }
 
-  /** Compares the two pages as far as both of them go. */
+  /** Compares the two pages up to the end of the shorter one. */
   #listed(theirs: ListResponse): ExchangeEffect[] {
     if (this.#page === undefined) throw new TypeError('an exchange without a list needs withOwnPage for each page');
     const through = theirs.through ?? this.#page.through;
@@ -158,7 +161,10 @@ export class Exchange {
     return [...told, through === undefined ? this.#end('compared') : this.#listPage(through)];
   }
 
-  /** Keys that were asked for, ascending, within the bounds; and a page that is cut short must come further than it began. */
+  /**
+   * True if the keys were requested, ascend, and are within the bounds. A page that is cut short must also make
+   * progress.
+   */
   #isAnswer(after: Uint8Array | undefined, through: Uint8Array | undefined, response: ListResponse): boolean {
     const end = response.through ?? through;
     if (response.entries.length > this.#entriesPerPage) return false;
@@ -193,14 +199,14 @@ function childrenOf(nodes: readonly number[]): number[] {
   return nodes.flatMap((node) => Array.from({ length: fanOut }, (_, child) => node * fanOut + child));
 }
 
-/** Ascending, and some of those asked about. */
+/** True if the differing nodes ascend and were among the requested ones. */
 function isAnswerTo(nodes: readonly number[], { differing, levels }: CompareResponse): boolean {
   const known = new Set(nodes);
   const ascending = differing.every((node, i) => known.has(node) && (i === 0 || node > (differing[i - 1] as number)));
   return ascending && Number.isInteger(levels) && levels >= 1;
 }
 
-/** Both in key order. */
+/** Both lists must be in key order. */
 function differencesOf(ours: readonly Entry[], theirs: readonly Entry[]): Difference[] {
   const differences: Difference[] = [];
   for (let i = 0, j = 0; i < ours.length || j < theirs.length; ) {

@@ -1,6 +1,6 @@
 /**
- * A hash tree (Merkle 1987; Dynamo §4.7) over a set of keys with versions. Its shape is fixed: 16 children to a node, and
- * a key's leaf is given by its hash, so two trees over any sets can be compared node by node.
+ * A hash tree (Merkle tree: Merkle 1987; Dynamo §4.7) over a set of keys with versions. Its shape is fixed: each node has 16
+ * children, and a key's hash selects its leaf. So the trees of any two sets can be compared node by node.
  *
  *     level 0                 root
  *     level 1      0     1     …     15         the first 4 bits of the key's hash
@@ -14,14 +14,17 @@
 import { type Digest, digestEntry, hashKey } from './digest.ts';
 import { AntiEntropyError } from './errors.ts';
 
-/** A node's hash takes so many bytes. */
+/** The size of a node's hash. */
 export const hashBytes = 8;
 export const fanOut = 16;
 const bitsPerLevel = 4;
 export const mostLevels = 5;
-/** The levels and the number of entries, with which the bytes of a tree begin. */
+/** An encoded tree starts with its levels and its number of entries. */
 const headBytes = 9;
-/** Of each level, and of the one behind the last: each write of a key asks for some. */
+/**
+ * The index of the first node of each level, and of the level after the last. Precomputed, because every write needs
+ * them.
+ */
 const firstNodes = Array.from({ length: mostLevels + 2 }, (_, level) => (nodesOf(level) - 1) / (fanOut - 1));
 
 export interface HashTreeOptions {
@@ -34,7 +37,10 @@ export interface HashTreeOptions {
 
 export class HashTree {
   readonly levels: number;
-  /** Of each node its two lanes, level by level. `undefined`: all zero, for most ranges of most keyspaces are empty. */
+  /**
+   * The two lanes of each node, level by level. `undefined` means all zero, which saves memory because most ranges are
+   * empty.
+   */
   #lanes: Int32Array | undefined;
   #entries = 0;
 
@@ -96,8 +102,8 @@ export class HashTree {
   }
 
   /**
-   * A key had one version and has another now; `undefined`: it was not there, it is not there any more. What was there
-   * must be told as it was: the tree remembers no key, so a wrong `before` leaves it wrong until it is built anew.
+   * Replaces a key's version. `before` is `undefined` for a new key, and `after` for a removed one. `before` must be
+   * exact: the tree stores no keys, so a wrong one corrupts the tree until it is rebuilt.
    */
   replace(key: Uint8Array, before: Uint8Array | undefined, after: Uint8Array | undefined): void {
     const keyHash = hashKey(key);
@@ -117,7 +123,7 @@ export class HashTree {
     return hashes;
   }
 
-  /** Those of the nodes whose hashes, as {@link hashesOf} wrote them, are not this tree's. */
+  /** Returns the nodes whose hashes, in the form of {@link hashesOf}, differ from this tree's. */
   differing(level: number, nodes: readonly number[], hashes: Uint8Array): number[] {
     const ours = this.hashesOf(level, nodes);
     return nodes.filter((_, i) => {
@@ -126,7 +132,7 @@ export class HashTree {
     });
   }
 
-  /** Exclusive or: adding and removing are the same but for the count. */
+  /** With exclusive or, adding and removing differ only in the count. */
   #toggle(keyHash: Digest, version: Uint8Array, count: 1 | -1): void {
     const { high, low } = digestEntry(keyHash, version);
     this.#toggleLeaf(nodeOf(keyHash, this.levels), high, low);
@@ -153,18 +159,18 @@ export function nodesOf(level: number): number {
   return fanOut ** level;
 }
 
-/** Whether a key belongs below one of these nodes, ascending, of a level. */
+/** Returns a test that is true for keys below one of these nodes of a level. */
 export function keysBelow(level: number, nodes: readonly number[]): (key: Uint8Array) => boolean {
   const wanted = new Set(nodes);
   return (key) => wanted.has(nodeOf(hashKey(key), level));
 }
 
-/** The node of a level that a key with this hash is below. */
+/** Returns the node of a level that contains the key with this hash. */
 function nodeOf(keyHash: Digest, level: number): number {
   return level === 0 ? 0 : keyHash.high >>> (32 - bitsPerLevel * level);
 }
 
-/** Nodes of all levels above. */
+/** The index of a level's first node, which is the number of nodes above that level. */
 function firstNodeOf(level: number): number {
   return firstNodes[level] as number;
 }

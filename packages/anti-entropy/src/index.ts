@@ -1,6 +1,6 @@
 /**
- * Finds where two copies of a set of versioned keys differ, by hash trees and an exchange whose cost is in proportion to
- * the differences, and decides when to look.
+ * Finds where two copies of a set of versioned keys differ, with Merkle trees and an exchange whose cost is proportional to
+ * the differences, and schedules the comparisons.
  *
  * ```ts
  * const exchange = new Exchange(tree, listEntries);

@@ -1,7 +1,7 @@
-/** What two nodes say to each other in an exchange: each request has one response, and the responder remembers nothing. */
+/** The messages of an exchange. Each request has one response, and the responder keeps no state. */
 import type { Entry } from './entry-source.ts';
 
-/** - `compare`: which of these nodes are different with you? - `list`: what do you have below these nodes? */
+/** `compare` asks which of these nodes differ at the peer. `list` asks for the peer's entries below these nodes. */
 export type ExchangeRequest = CompareRequest | ListRequest;
 export type ExchangeResponse = CompareResponse | ListResponse;
 
@@ -17,9 +17,9 @@ export interface CompareRequest {
 
 export interface CompareResponse {
   readonly type: 'compared';
-  /** Levels of the responder's tree: below them there is nothing to compare. */
+  /** Levels of the responder's tree. Nothing below them can be compared. */
   readonly levels: number;
-  /** Those of the nodes asked about whose hashes are others there. */
+  /** The requested nodes whose hashes differ at the responder. */
   readonly differing: readonly number[];
 }
 
@@ -41,5 +41,5 @@ export interface ListResponse {
   readonly through: Uint8Array | undefined;
 }
 
-/** The most that a message may hold: what a decoder must refuse before it allocates. */
+/** The limits of a message. A decoder must check them before it allocates. */
 export const exchangeLimits: { readonly nodes: number; readonly entries: number } = { nodes: 4096, entries: 1024 };

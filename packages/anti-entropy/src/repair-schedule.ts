@@ -1,13 +1,13 @@
 /**
- * Which exchange is next, and how far repair has come. Each range that this node holds is compared with each peer that
- * holds it too, one after the other and each about once in an interval; what was marked goes first. A finished exchange
- * confirms that everything written before it began is on both sides; the age of the oldest confirmation is the repair
- * debt: how long a divergence may have gone unnoticed.
+ * Schedules exchanges and tracks the progress of repair. Each range that this node holds is compared with each peer
+ * that also holds it, about once per interval; marked pairings go first. A finished exchange confirms that everything
+ * written before it began is on both sides. The age of the oldest confirmation is the repair debt: how long a
+ * difference may have gone unnoticed.
  */
 import { type Due, DueQueue } from './due-queue.ts';
 import { AntiEntropyError } from './errors.ts';
 
-/** A range, by any name, and a peer that holds it too. */
+/** A range, by any name, and a peer that also holds it. */
 export interface Pairing {
   readonly range: string;
   readonly peer: string;
@@ -19,39 +19,39 @@ export interface Random {
 }
 
 export interface RepairScheduleOptions {
-  /** Milliseconds in which each pairing has its turn, if there is time; default 60 000. */
+  /** Milliseconds between two exchanges of a pairing, if there is time; default 60 000. */
   readonly intervalMs?: number;
-  /** Exchanges under way at once; default 1: repair is never urgent enough to be in the way. */
+  /** Concurrent exchanges; default 1, because repair should not slow down requests. */
   readonly concurrency?: number;
 }
 
 export interface RepairDebt extends Pairing {
-  /** Milliseconds since the last moment of which it is known that both sides had everything. */
+  /** Milliseconds since both sides were last known to be equal. */
   readonly ageMs: number;
 }
 
-/** The turns with one peer that are not under way, by when they are due. */
+/** One peer's pairings that are not in progress, by due time. */
 interface PeerTurns {
   readonly marked: DueQueue<Turn>;
   readonly others: DueQueue<Turn>;
 }
 
-/** Due when its next exchange is. */
+/** A pairing with its schedule. `dueAt` is the time of its next exchange. */
 interface Turn extends Pairing, Due {
   confirmedAt: number;
-  /** When the exchange under way began. */
+  /** When the exchange in progress began. */
   startedAt: number | undefined;
-  /** Something is known to be missing there. */
+  /** True if the two sides are known to differ. */
   marked: boolean;
-  /** It was when the exchange under way began. */
+  /** True if the pairing was marked when the exchange in progress began. */
   startedMarked: boolean;
-  /** Exchanges in a row that were marked and not confirmed. */
+  /** Consecutive marked exchanges that were not confirmed. */
   failures: number;
 }
 
-/** Milliseconds until an exchange that was marked and not confirmed is tried again: each time twice as many. */
+/** Milliseconds until a marked exchange that was not confirmed is retried. It doubles with each failure. */
 const retryMs = 1000;
-/** What a peer cannot make good may stay so for days: it must not keep both sides busy. */
+/** A difference that a peer cannot repair may last for days, and must not keep both sides busy. */
 const longestRetryMs = 32_000;
 
 export class RepairSchedule {
@@ -73,8 +73,8 @@ export class RepairSchedule {
   }
 
   /**
-   * What is to be kept in step from now on. What was known before keeps its place; what is new is due at a random moment
-   * of the next interval and counts as confirmed then, if nobody knows better: now.
+   * Replaces all pairings. Known ones keep their schedule. A new one is due at a random time within the next interval,
+   * and counts as confirmed at `confirmedAt`, by default now.
    */
   setPairings(pairings: Iterable<Pairing>, now: number, confirmedAt: number = now): void {
     const peersOf = new Map(Array.from(this.#turns.keys(), (range): [string, string[]] => [range, []]));
@@ -86,7 +86,7 @@ export class RepairSchedule {
     for (const [range, peers] of peersOf) this.setPeers(range, peers, now, confirmedAt);
   }
 
-  /** As {@link setPairings}, for one range: the others stay as they are, and cost nothing. */
+  /** Like {@link setPairings}, for one range. The other ranges are not touched. */
   setPeers(range: string, peers: readonly string[], now: number, confirmedAt: number = now): void {
     const turns = this.#turns.get(range) ?? new Map<string, Turn>();
     for (const [peer, turn] of turns) {
@@ -94,7 +94,7 @@ export class RepairSchedule {
       turns.delete(peer);
       if (turn.startedAt !== undefined) this.#underWay -= 1;
       else this.#queueOf(turn).remove(turn);
-      // A peer that has gone may never come back.
+      // A removed peer may never come back, so its empty queues are dropped.
       const waiting = this.#waiting.get(peer);
       if (waiting?.marked.first === undefined && waiting?.others.first === undefined) this.#waiting.delete(peer);
     }
@@ -113,8 +113,8 @@ export class RepairSchedule {
   }
 
   /**
-   * Something is known to be missing there: its exchange comes before all that are not marked, again and again until one
-   * is confirmed.
+   * Records that the two sides differ. The pairing goes before all unmarked ones, and is retried until an exchange is
+   * confirmed.
    */
   mark({ range, peer }: Pairing): void {
     const turn = this.#turns.get(range)?.get(peer);
@@ -125,7 +125,7 @@ export class RepairSchedule {
     if (turn.startedAt === undefined) this.#queueOf(turn).add(turn);
   }
 
-  /** Begins the exchange that is due the longest with a peer of whom `reachable` is true; it must be {@link finished}. */
+  /** Begins the most overdue exchange with a `reachable` peer. The caller must call {@link finished} for it. */
   begin(now: number, reachable: (peer: string) => boolean): Pairing | undefined {
     if (this.#underWay >= this.#concurrency) return undefined;
     const there = [...this.#waiting].flatMap(([peer, turns]) => (reachable(peer) ? [turns] : []));
@@ -139,7 +139,7 @@ export class RepairSchedule {
     return { range: due.range, peer: due.peer };
   }
 
-  /** `confirmed`: the exchange came to its end, and all that differed was made the same. */
+  /** `confirmed`: the exchange completed, and all differences were repaired. */
   finished({ range, peer }: Pairing, confirmed: boolean, now: number): void {
     const turn = this.#turns.get(range)?.get(peer);
     if (turn?.startedAt === undefined) return;
@@ -161,7 +161,10 @@ export class RepairSchedule {
     this.#queueOf(turn).add(turn);
   }
 
-  /** Of the pairings with peers of whom `isMeant` is true, the one that was confirmed the longest ago; `undefined`: there is none. */
+  /**
+   * Returns the pairing with the oldest confirmation, among the peers for which `isMeant` is true; `undefined` if there
+   * is none.
+   */
   debt(now: number, isMeant: (peer: string) => boolean = () => true): RepairDebt | undefined {
     let oldest: Turn | undefined;
     for (const turns of this.#turns.values()) {
@@ -172,8 +175,8 @@ export class RepairSchedule {
   }
 
   /**
-   * Up to when everything that was written to a range is known to be with each of these peers; `undefined`: with one of
-   * them the range is not compared.
+   * Returns the time up to which all writes to a range are known to be at each of these peers; `undefined` if one of
+   * them is not paired for the range.
    */
   confirmedUpTo(range: string, peers: readonly string[]): number | undefined {
     const turns = this.#turns.get(range);

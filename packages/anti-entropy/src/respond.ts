@@ -1,4 +1,4 @@
-/** The answering side of an exchange: a function of the request, the tree and the entries as they are now. */
+/** The responding side of an exchange: a function of the request, the tree and the current entries. */
 import type { ListEntries, Query } from './entry-source.ts';
 import { AntiEntropyError } from './errors.ts';
 import { hashBytes, type HashTree, keysBelow, nodesOf } from './hash-tree.ts';
@@ -12,14 +12,14 @@ import {
 } from './messages.ts';
 
 /**
- * A level that the tree does not have is answered with `levels` and no differences, which ends the exchange as `refused`.
- * @throws AntiEntropyError INVALID_REQUEST for what no well-behaved peer asks
+ * A request for a level that the tree lacks gets `levels` and no differences, which ends the exchange as `refused`.
+ * @throws AntiEntropyError INVALID_REQUEST for a request that no correct peer sends
  */
 export function respond(request: ExchangeRequest, tree: HashTree, list: ListEntries): ExchangeResponse {
   return request.type === 'compare' ? compareWith(request, tree) : { type: 'listed', ...list(queryOf(request, tree)) };
 }
 
-/** As {@link respond}, for a request that needs no entries. */
+/** Like {@link respond}, for a request that needs no entries. */
 export function compareWith(request: CompareRequest, tree: HashTree): CompareResponse {
   checkNodes(request, tree.levels);
   const { level, nodes, hashes } = request;

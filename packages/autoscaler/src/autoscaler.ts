@@ -1,26 +1,29 @@
 /**
- * Adds members when a measure was above its target for a while, as many as the load needs; removes one at a time when the others would
- * stay well below every target, and later than it adds. After each change it measures anew.
+ * Adds as many members as the load needs once a measure has been above its target for a while. Removes one member at a
+ * time, after a longer delay, if the others would stay well below every target. Each change restarts the measurement.
  */
 import { type AutoscalerOptions, type Measure, measures, settle, type Settled } from './options.ts';
 import type { Decision, MemberLoad, Situation } from './situation.ts';
 
-/** Averages over a part of the time: how full the members were, 1 being the target. */
+/** The average utilisation during one time slot, where 1 is the target. */
 interface Slot {
   readonly until: number;
   readonly samples: number;
   readonly full: Readonly<Record<Measure, number>>;
 }
 
-/** The time before members are added has so many slots: what is shorter than one is noise. */
+/** `outAfterMs` is divided into this many slots. Anything shorter than a slot is noise. */
 const slotsToAdd = 6;
-/** Something lasts if it is so in so much of the time. */
+/** A condition is lasting if it holds in this fraction of the slots. */
 const lasting = 0.9;
-/** A member that is not needed is needed again only if that is clear: else the answer would go to and fro. */
+/** Once a member is spare, this lower fraction keeps it so. Without this hysteresis the decision would oscillate. */
 const stillLasting = 0.8;
-/** Of its targets, so much may be left to the members that stay: else the next noise would call the one that left back. */
+/**
+ * The remaining members may reach this fraction of their targets. With less headroom, noise would bring the removed
+ * member back.
+ */
 const mostAfterwards = 0.8;
-/** Nobody is added for less than a hundredth of what a member can do. */
+/** A shortage below a hundredth of one member's capacity does not count. */
 const leastShortage = 0.01;
 
 export class Autoscaler {
@@ -41,7 +44,7 @@ export class Autoscaler {
     this.#slotsToRemove = Math.ceil(this.#options.inAfterMs / this.#slotMs);
   }
 
-  /** To be asked every second or so. */
+  /** Call this about once a second. */
   decide({ nowMs, loads, copies = 1, waitingFor }: Situation): Decision {
     const { length: members } = loads;
     if (waitingFor !== undefined || members !== this.#members) this.#slots = [];
@@ -63,7 +66,7 @@ export class Autoscaler {
 
   #measure(nowMs: number, loads: readonly MemberLoad[]): void {
     const last = this.#slots.at(-1);
-    // Nobody asked for a while.
+    // There was a gap in the calls, so the old slots are stale.
     if (last !== undefined && nowMs >= last.until + this.#slotMs) this.#slots = [];
     const isWithin = last !== undefined && nowMs < last.until;
     const { until, samples, full } = isWithin ? last : { until: nowMs + this.#slotMs, samples: 0, full: undefined };
@@ -76,11 +79,11 @@ export class Autoscaler {
     if (isWithin) this.#slots.pop();
     this.#slots.push({ until, samples: samples + 1, full: averages });
     const needed = Number.isFinite(this.#slotsToRemove) ? this.#slotsToRemove : slotsToAdd;
-    // The one that is not over yet does not count.
+    // One more is kept, because the current slot does not count yet.
     this.#slots = this.#slots.slice(-(needed + 1));
   }
 
-  /** Whether it was so for most of the latest slots. */
+  /** True if the condition held in most of the latest slots. */
   #lasted(slots: number, isSo: (full: Slot['full']) => boolean, part = lasting): boolean {
     const latest = this.#slots.slice(0, -1).slice(-slots);
     return latest.length === slots && latest.filter(({ full }) => isSo(full)).length >= part * slots;
@@ -97,7 +100,9 @@ export class Autoscaler {
     return { members: Math.min(most, first.needed), rule: first.measure, because };
   }
 
-  /** Of the load and of the data each member has its part. That reads become faster with more members is only a hope. */
+  /**
+   * Load and data divide evenly among members. Latency need not fall with more members, so it adds only one at a time.
+   */
   #neededFor(measure: Measure): number {
     const needed = Math.ceil(this.#recently(measure) * this.#members - leastShortage);
     return measure === 'latencyMs' ? this.#members + 1 : Math.max(this.#members + 1, needed);
@@ -119,7 +124,7 @@ export class Autoscaler {
     return { members: this.#members, rule: 'steady', because: this.#describe(fullest) };
   }
 
-  /** On average over the time before members are added, or as long as is known. */
+  /** The average over the last `outAfterMs`, or over the time measured so far. */
   #recently(measure: Measure): number {
     const latest = this.#slots.slice(0, -1).slice(-slotsToAdd);
     const slots = latest.length === 0 ? this.#slots : latest;

@@ -1,5 +1,5 @@
 /**
- * How many members a cluster needs: a pure policy over what its members have to do.
+ * Decides how many members a cluster needs: a pure policy over the load of its members.
  * @packageDocumentation
  */
 export { Autoscaler } from './autoscaler.ts';

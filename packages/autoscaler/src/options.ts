@@ -1,4 +1,4 @@
-/** What is measured of each member, and what it may come to. */
+/** The measures of a member's load. Each can have a target. */
 export const measures = ['operations', 'loop', 'disk', 'latencyMs'] as const;
 export type Measure = (typeof measures)[number];
 

@@ -1,26 +1,29 @@
-/** What the policy is told, and what it answers. */
+/** The input and output of the policy. */
 import type { Measure } from './options.ts';
 
-/** What one member has to do, and how full it is, at the moment. */
+/** The current load and disk usage of one member. */
 export interface MemberLoad {
   /** Operations a second that clients sent to it. */
   readonly operations: number;
-  /** The part of the time that its event loop works, 0 to 1. */
+  /** The utilisation of its event loop, 0 to 1. */
   readonly loop: number;
-  /** The part of its disk that its data takes, 0 to 1. */
+  /** The fraction of its disk that its data takes, 0 to 1. */
   readonly disk: number;
-  /** Only about one read of a hundred takes longer. */
+  /** The 99th percentile of read latency. */
   readonly latencyMs: number;
 }
 
 export interface Situation {
-  /** By a clock that never goes back. */
+  /** From a monotonic clock. */
   readonly nowMs: number;
   /** One for each member. */
   readonly loads: readonly MemberLoad[];
-  /** The most copies that any key has: there are never fewer members. Default 1. */
+  /** The highest number of copies of any key. There are never fewer members than this. Default 1. */
   readonly copies?: number | undefined;
-  /** Why nothing may change now: a member is down, or data moves. What was measured meanwhile says nothing about later. */
+  /**
+   * Why nothing may change now, for example because a member is down or a rebalance runs. Measurements so far are
+   * discarded.
+   */
   readonly waitingFor?: string | undefined;
 }
 
@@ -28,10 +31,10 @@ export interface Decision {
   /** How many members there should be. */
   readonly members: number;
   /**
-   * Why: a measure was above its target for long; fewer members would do (`spare`); `least`, `most` or `copies` decide (`bounds`);
-   * all is well (`steady`); or it is no time to judge (`waits`).
+   * The reason: the name of a measure that stayed above its target; `spare` if fewer members would do; `bounds` if
+   * `minMembers`, `maxMembers` or `copies` decide; `steady` if all is well; `waits` if `waitingFor` is set.
    */
   readonly rule: Measure | 'spare' | 'bounds' | 'steady' | 'waits';
-  /** The same in words, with the figures. */
+  /** The reason in words, with the figures. */
   readonly because: string;
 }

@@ -1,4 +1,4 @@
-/** What a caller did wrong: a peer never causes an exception, its bad messages end in a `refused` effect. */
+/** Mistakes of a caller. A peer never causes an exception: its bad messages result in a `refused` effect. */
 export type GossipErrorCode = 'INVALID_OPTION' | 'INVALID_ARGUMENT';
 
 /** A mistake of the calling program, with a stable `code`. */

@@ -1,13 +1,13 @@
 /**
- * The three steps of an exchange as plain questions to the table (van Renesse, Minsky, Hayden 1998; the message names are
- * Cassandra's): which versions to show, what a peer's versions ask for, and what it asked for.
+ * The three steps of an exchange, as queries of the member table (van Renesse, Minsky, Hayden 1998; the message names
+ * are Cassandra's): the digests to send, the reply to a peer's digests, and the states that a peer requested.
  */
 import { ageAgainst, type Digest, type MemberState } from './members/member-state.ts';
 import type { Membership, Version } from './members/membership.ts';
 import { gossipLimits } from './messages/gossip-limits.ts';
 import { type Random, sample } from './random.ts';
 
-/** The versions to open an exchange with: the own one first, then all others, or as many drawn at random as fit. */
+/** The digests that open an exchange: this member's first, then all others, or a random sample that fits. */
 export function digestsToShow(membership: Membership, random: Random): Digest[] {
   const room = gossipLimits.digests - 1;
   const { others } = membership;
@@ -15,7 +15,10 @@ export function digestsToShow(membership: Membership, random: Random): Digest[] 
   return [membership.self, ...shown.map(({ state }) => state)].map((state) => toDigest(state.id, state));
 }
 
-/** What the peer lacks and what this member lacks, after the digests that the peer opened with. */
+/**
+ * Compares a peer's digests with the table. Returns the digests that this member wants, and the states that the peer
+ * lacks.
+ */
 export function answerDigests(
   membership: Membership,
   digests: readonly Digest[],
@@ -30,12 +33,12 @@ export function answerDigests(
     else if (age === 'older' && wants(membership, digest))
       wanted.push(toDigest(digest.id, membership.versionOf(digest.id)));
   }
-  // A full list may be a part of the peer's table, and its silence about a member says nothing.
+  // A full list may be only a sample of the peer's table, so a missing member means nothing.
   if (digests.length < gossipLimits.digests) lacking.push(...unmentioned(membership, digests));
   return { wanted, states: fitting(membership, lacking, random) };
 }
 
-/** The states newer than the versions that a peer asked to have exceeded. */
+/** Returns the states that are newer than the digests which a peer requested. */
 export function statesWanted(membership: Membership, wanted: readonly Digest[]): MemberState[] {
   const states: MemberState[] = [];
   for (const digest of wanted) {
@@ -49,7 +52,7 @@ function wants(membership: Membership, digest: Digest): boolean {
   return membership.record(digest.id) !== undefined || membership.welcomes(digest.id, digest.generation);
 }
 
-/** Members that the peer has not heard of at all. Those that left are none of its business then. */
+/** Members that the peer does not know at all, except those that have left. */
 function unmentioned(membership: Membership, digests: readonly Digest[]): MemberState[] {
   const mentioned = new Set(digests.map((digest) => digest.id));
   const states = mentioned.has(membership.self.id) ? [] : [membership.self];
@@ -59,7 +62,10 @@ function unmentioned(membership: Membership, digests: readonly Digest[]): Member
   return states;
 }
 
-/** At most as many states as a message holds: the own one, which nobody has fresher, and others at random. */
+/**
+ * Limits the states to what a message holds: this member's own, of which no peer has a newer one, and a random sample
+ * of the others.
+ */
 function fitting(membership: Membership, states: MemberState[], random: Random): MemberState[] {
   if (states.length <= gossipLimits.states) return states;
   const own = states.filter((state) => state.id === membership.self.id);

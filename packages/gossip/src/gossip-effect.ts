@@ -1,44 +1,45 @@
 import type { GossipMessage } from './messages/gossip-message.ts';
 import type { MemberState, MemberStatus } from './members/member-state.ts';
 
-/** What one member thinks of another; an opinion, never gossiped as a fact. */
+/** One member's opinion of another. It is never gossiped as a fact. */
 export type Liveness = 'alive' | 'suspect' | 'down';
 
 /** A member as seen from here: a snapshot that later events do not change. */
 export interface MemberView extends MemberState {
   /**
-   * `alive`: its heartbeat rises. `suspect`: it does not, or the member is known by hearsay and was not yet seen to live.
-   * `down`: it was suspect for too long, or has left.
+   * - `alive`: its heartbeat rises.
+   * - `suspect`: its heartbeat does not rise, or it is known only by hearsay and has not been seen alive yet.
+   * - `down`: it was suspect for too long, or has left.
    */
   readonly liveness: Liveness;
-  /** Monotonic milliseconds when its state was last seen to rise; for a member known by hearsay, when it was learned of. */
+  /** When its state last advanced, in monotonic milliseconds; for a member known by hearsay, when it became known. */
   readonly lastHeardAt: number;
 }
 
-/** Why a message, or a part of it, was not taken in. */
+/** Why a message, or a part of it, was refused. */
 export type RefusalReason =
-  /** Not of the agreed shape. */
+  /** It does not have the shape of a gossip message. */
   | 'malformed'
-  /** More entries than a message may hold. */
+  /** It has more entries than a message may hold. */
   | 'oversized'
-  /** Of another cluster. */
+  /** It belongs to another cluster. */
   | 'foreign-cluster'
-  /** A generation further ahead than restarts explain. */
+  /** A generation is further ahead than restarts can explain. */
   | 'generation-jump'
-  /** A heartbeat further ahead than time explains. */
+  /** A heartbeat is further ahead than time can explain. */
   | 'heartbeat-jump'
-  /** Its sender bears the id of this member. */
+  /** Its sender has the id of this member. */
   | 'own-id'
   /** Its sender was forgotten and shows no higher generation. */
   | 'forgotten-sender'
-  /** The table is full: the members known here were merged, the unknown ones were not taken in. */
+  /** The table is full. Known members were merged, and unknown ones were ignored. */
   | 'table-full';
 
-/** What the driver has to do or may want to know, in the order in which it happened. */
+/** Actions and events for the driver, in the order in which they occurred. */
 export type GossipEffect =
   /**
-   * Hand the message to the transport, which may lose it. `to` is null for a seed whose id is not known yet, `address` is null
-   * for a sender not yet known (answer on the connection that it used); never both.
+   * Pass the message to the transport, which may lose it. `to` is null for a seed whose id is not known yet. `address`
+   * is null for a sender that is not known yet: reply on its connection. They are never both null.
    */
   | {
       readonly type: 'send';
@@ -46,7 +47,7 @@ export type GossipEffect =
       readonly address: string | null;
       readonly message: GossipMessage;
     }
-  /** First heard of. It is `alive` if it spoke for itself, else `suspect` until its heartbeat is seen to rise. */
+  /** A new member. It is `alive` if it sent the message itself, else `suspect` until its heartbeat is seen to rise. */
   | { readonly type: 'member-joined'; readonly member: MemberView }
   /** It was suspect or down and is heard of again. */
   | { readonly type: 'member-alive'; readonly member: MemberView }
@@ -61,12 +62,15 @@ export type GossipEffect =
   /** It is gone from the table, by `forget` or some time after it left; only a higher generation brings it back. */
   | { readonly type: 'member-forgotten'; readonly id: string; readonly generation: number }
   /**
-   * A peer knows a state of this very member that it never made: `seen` is that state's generation, higher than the own one, or
-   * equal when another process runs under the same id and generation. The disk was wiped, rolled back or copied: stop. The
-   * gossiper is silent from now on.
+   * A peer knows a state of this member that this member never produced. `seen` is that state's generation: higher than
+   * this member's, or equal if another process runs with the same id and generation. The disk was wiped, rolled back or
+   * copied, so stop the process. The gossiper is silent from now on.
    */
   | { readonly type: 'generation-conflict'; readonly seen: number }
-  /** The leave was spread for as many rounds as it takes; the process may stop, and the gossiper is silent from now on. */
+  /** The leave has been announced for enough rounds. The process may stop, and the gossiper is silent from now on. */
   | { readonly type: 'leave-spread' }
-  /** A message was not taken in. `from` is empty if it was no id; `detail` names the field, in at most 80 characters. */
+  /**
+   * A message was refused. `from` is empty if it was not a valid id. `detail` names the field, in at most 80
+   * characters.
+   */
   | { readonly type: 'refused'; readonly from: string; readonly reason: RefusalReason; readonly detail: string };

@@ -1,19 +1,19 @@
 import type { RefusalReason } from './gossip-effect.ts';
 
-/** What a gossiper has counted since its construction. */
+/** A gossiper's counters since its construction. */
 export interface GossipStatistics {
   readonly rounds: number;
   readonly messagesSent: number;
   readonly messagesReceived: number;
   /** Messages refused, by reason. */
   readonly refusals: Readonly<Record<RefusalReason, number>>;
-  /** Own pauses that nobody was convicted for. */
+  /** Pauses of this process, which did not count as silence of the others. */
   readonly pauses: number;
   /** Ticks that came more than one and a half heartbeat intervals after the one before. */
   readonly lateTicks: number;
 }
 
-/** The same while counting; snapshots are what callers get. */
+/** The mutable counters. Callers get snapshots. */
 export class GossipCounters implements GossipStatistics {
   rounds = 0;
   messagesSent = 0;

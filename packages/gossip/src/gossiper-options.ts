@@ -9,9 +9,9 @@ export interface ForgottenMember {
   readonly generation: number;
 }
 
-/** Who a gossiper is and how patient it is. Units and formulas are below; the README weighs both directions of each. */
+/** A gossiper's identity and timeouts. The README describes the effect of raising and lowering each option. */
 export interface GossiperOptions {
-  /** This member, 1 to 64 bytes; never given to another one. */
+  /** This member's id, 1 to 64 bytes. It must never be given to another member. */
   readonly id: string;
   /** Messages of any other cluster are refused; 1 to 64 bytes. */
   readonly clusterId: string;
@@ -21,7 +21,7 @@ export interface GossiperOptions {
   readonly generation: number;
   /** Default `joining`. */
   readonly status?: Exclude<MemberStatus, 'left'> | undefined;
-  /** Addresses to begin with and to come back to when nobody is reachable. Default none. */
+  /** Addresses to contact at the start, and whenever no member is reachable. Default none. */
   readonly seeds?: readonly string[] | undefined;
   /** Milliseconds between two rounds. Default 1000. */
   readonly heartbeatIntervalMs?: number | undefined;
@@ -29,19 +29,22 @@ export interface GossiperOptions {
   readonly fanout?: number | undefined;
   /** Phi at which silence becomes suspicion. Default 8. */
   readonly phiThreshold?: number | undefined;
-  /** The least deviation of arrivals, in milliseconds. Default half a heartbeat interval. */
+  /** The minimum deviation of arrivals, in milliseconds. Default half a heartbeat interval. */
   readonly minDeviationMs?: number | undefined;
   /** Arrival intervals remembered per member. Default 128. */
   readonly arrivalWindow?: number | undefined;
-  /** Peers whose suspicion brings conviction to its earliest. Default 3. */
+  /** How many peers must confirm a suspicion to bring conviction to its earliest. Default 3. */
   readonly confirmations?: number | undefined;
   /** Earliest conviction after suspicion, in milliseconds, times max(1, log10(members)). Default 2 heartbeat intervals. */
   readonly suspicionMinMs?: number | undefined;
   /** Latest conviction after suspicion, likewise scaled. Default 6 times the earliest. */
   readonly suspicionMaxMs?: number | undefined;
-  /** A longer time between two ticks is this process's own pause. Default 2 heartbeat intervals. */
+  /** A longer gap between two ticks counts as a pause of this process. Default 2 heartbeat intervals. */
   readonly maxLocalPauseMs?: number | undefined;
-  /** Worst score of the own health; the silence allowed to others is multiplied by 1 + score. Default 4; 0 switches it off. */
+  /**
+   * The worst local health score. The silence allowed to others is multiplied by 1 + score. Default 4; 0 switches it
+   * off.
+   */
   readonly maxLocalHealth?: number | undefined;
   /** Milliseconds that a member that left is still shown and spread. Default 60 heartbeat intervals. */
   readonly leftRetentionMs?: number | undefined;
@@ -49,11 +52,11 @@ export interface GossiperOptions {
   readonly maxMembers?: number | undefined;
   /** How far a generation may rise at once; unknown members count as 0. Default 1,000,000. */
   readonly maxGenerationJump?: number | undefined;
-  /** What an earlier run had forgotten ({@link Gossiper.forgotten}). Default none. */
+  /** The members that an earlier run had forgotten ({@link Gossiper.forgotten}). Default none. */
   readonly forgotten?: readonly ForgottenMember[] | undefined;
 }
 
-/** {@link GossiperOptions} with every default in its place. */
+/** {@link GossiperOptions} with all defaults filled in. */
 export type ResolvedOptions = { readonly [Name in keyof GossiperOptions]-?: Exclude<GossiperOptions[Name], undefined> };
 
 /** Fills in the defaults. @throws GossipError `INVALID_OPTION`, naming the option, what it needs and what it got. */

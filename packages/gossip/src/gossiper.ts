@@ -1,4 +1,7 @@
-/** One member's side of the gossip: rounds, exchanges, judgement of the silent. Plain and synchronous; the driver owns the rest. */
+/**
+ * One member's side of the gossip protocol: rounds, exchanges and failure detection. It is synchronous; the driver does
+ * all I/O.
+ */
 import { judgeMembers } from './detection/failure-judgement.ts';
 import { LocalHealth } from './detection/local-health.ts';
 import { type Passage, TickClock } from './detection/tick-clock.ts';
@@ -22,14 +25,16 @@ import { type Refusal, refused, validateMessage } from './messages/message-valid
 import { choosePeers } from './peer-selection.ts';
 import { type Random, sample } from './random.ts';
 
-/** What a gossiper takes from outside. */
 export interface GossiperDependencies {
   readonly random: Random;
-  /** Which unknown ids may become members, for clusters that keep a list; must answer alike for as long. Default: all. */
+  /**
+   * True for unknown ids that may become members, for clusters that keep a list. It must follow that list. Default:
+   * all.
+   */
   readonly admits?: ((id: string) => boolean) | undefined;
 }
 
-/** `spreading-leave`: this member has left and still tells so. `silent`: every call returns no effects any more. */
+/** `spreading-leave`: this member has left and is still announcing it. `silent`: calls no longer return effects. */
 export type GossipActivity = 'gossiping' | 'spreading-leave' | 'silent';
 
 /**
@@ -46,13 +51,13 @@ export class Gossiper {
   readonly #clock: TickClock;
   #activity: GossipActivity = 'gossiping';
   #nextRoundAt = Number.NEGATIVE_INFINITY;
-  /** When the own state last rose. */
+  /** When this member's state last advanced. */
   #renewedAt = 0;
-  /** Members held alive that the running round asked. */
+  /** Live members that the current round asked. */
   #asked = 0;
-  /** Answers since the running round began. */
+  /** Replies since the current round began. */
   #answers = 0;
-  /** Rounds of telling that this member left; meaningful while `spreading-leave`. */
+  /** Remaining rounds that announce the leave; meaningful while `spreading-leave`. */
   #leaveRoundsToGo = 0;
   readonly #counters = new GossipCounters();
   #seeds: readonly string[];
@@ -75,12 +80,12 @@ export class Gossiper {
     return this.#activity;
   }
 
-  /** 0 = well; the silence that this member allows to the others is multiplied by 1 + localHealth. */
+  /** 0 means healthy. The silence that this member allows the others is multiplied by 1 + localHealth. */
   get localHealth(): number {
     return this.#health.score;
   }
 
-  /** What must not come back. Keep it and give it to the next run as the option `forgotten`. */
+  /** The members that must not come back. Store them, and pass them to the next run as the option `forgotten`. */
   get forgotten(): readonly ForgottenMember[] {
     return this.#membership.forgotten;
   }
@@ -107,7 +112,10 @@ export class Gossiper {
     return this.#membership.record(id)?.liveness.phi(now) ?? 0;
   }
 
-  /** When {@link tick} has something to do at the latest; never more than a heartbeat interval away. Infinity when silent. */
+  /**
+   * The latest time at which {@link tick} must be called; never more than a heartbeat interval away. Infinity when
+   * silent.
+   */
   get nextTickAt(): number {
     if (this.#activity === 'silent') return Number.POSITIVE_INFINITY;
     const { patience } = this.#health;
@@ -118,12 +126,12 @@ export class Gossiper {
     return Math.max(0, earliest);
   }
 
-  /** Other addresses to begin at from now on, as the option `seeds`: members moved, came or left. @throws GossipError `INVALID_OPTION` */
+  /** Replaces the option `seeds`, after members have moved, joined or left. @throws GossipError `INVALID_OPTION` */
   setSeeds(seeds: readonly string[]): void {
     this.#seeds = resolveOptions({ ...this.#options, seeds }).seeds;
   }
 
-  /** Passes the time: judges who was silent for too long and starts a round if one is due. */
+  /** Advances the time: judges silent members, and starts a round if one is due. */
   tick(now: number): GossipEffect[] {
     if (this.#activity === 'silent') return [];
     const passage = this.#clock.tick(now);
@@ -139,8 +147,8 @@ export class Gossiper {
   }
 
   /**
-   * Takes in a message that the transport says is `from` that member; who may speak is for the transport to prove. A message that
-   * does not hold what it should is refused whole: an effect, a count, no change and no exception.
+   * Processes a message from the member `from`; the transport must authenticate the sender. An invalid message is
+   * refused as a whole: it is counted and gives a `refused` effect, but changes nothing and never throws.
    */
   receive(from: string, message: GossipMessage, now: number): GossipEffect[] {
     if (this.#activity === 'silent') return [];
@@ -159,7 +167,7 @@ export class Gossiper {
     return this.#takeIn(from, validation.message, passage.now);
   }
 
-  /** Changes what this member says of itself; spreads from the next round on. Nothing once it has left or is silent. */
+  /** Sets this member's status, which spreads from the next round on. Does nothing once it has left or is silent. */
   setStatus(status: Exclude<MemberStatus, 'left'>): void {
     if (!isMemberStatus(status) || (status as MemberStatus) === 'left') {
       throw new GossipError('INVALID_ARGUMENT', `status needs joining, normal or leaving, got ${String(status)}`);
@@ -169,7 +177,7 @@ export class Gossiper {
     }
   }
 
-  /** Changes where this member says it is reached; spreads from the next round on. Nothing once it has left or is silent. */
+  /** Sets this member's address, which spreads from the next round on. Does nothing once it has left or is silent. */
   setAddress(address: string): void {
     if (!isBoundedText(address, gossipLimits.addressBytes)) {
       throw new GossipError('INVALID_ARGUMENT', `address needs text of 1 to ${gossipLimits.addressBytes} bytes`);
@@ -180,8 +188,8 @@ export class Gossiper {
   }
 
   /**
-   * Leaves for good: the status becomes `left`, is told at once to a few members and for 2 + log2(members) rounds more. Keep
-   * ticking until `leave-spread`. To come back, start with a higher generation.
+   * Leaves the cluster. The status becomes `left`, and is sent to a few members at once and for 2 + log2(members) more
+   * rounds. Keep ticking until `leave-spread`. To come back, start with a higher generation.
    */
   leave(now: number): GossipEffect[] {
     if (this.#activity !== 'gossiping') return [];
@@ -195,9 +203,9 @@ export class Gossiper {
   }
 
   /**
-   * Takes a member out, for one that will not come back by itself: gossip of it is ignored from now on, up to `throughGeneration`
-   * (default: the generation known here). Only this table changes; an operator's decision is to be told to each member.
-   * @throws GossipError `INVALID_ARGUMENT` for this member itself or what is no id or generation
+   * Removes a member that will not come back. Gossip about it is ignored from now on, up to `throughGeneration`
+   * (default: the generation known here). Only this table changes, so call it on every member.
+   * @throws GossipError `INVALID_ARGUMENT` for this member itself, or for an invalid id or generation
    */
   forget(id: string, throughGeneration?: number): GossipEffect[] {
     const generation = throughGeneration ?? 0;
@@ -229,7 +237,7 @@ export class Gossiper {
     for (const { liveness } of this.#membership.others) liveness.excuse(pausedMs, now);
   }
 
-  /** Members whose silence this one judges: none once it leaves, because it asks nobody any more. */
+  /** The members whose silence is judged. There are none once this member leaves, because it no longer asks any. */
   get #judged(): readonly MemberRecord[] {
     return this.#activity === 'gossiping' ? this.#membership.others : [];
   }
@@ -240,7 +248,7 @@ export class Gossiper {
 
   #startRound(now: number): GossipEffect[] {
     this.#closeRound();
-    // A round that is overdue by more than an interval is skipped and not made up for.
+    // A round that is overdue by more than an interval is skipped.
     const scheduled = this.#nextRoundAt + this.#options.heartbeatIntervalMs;
     this.#nextRoundAt = scheduled > now ? scheduled : now + this.#options.heartbeatIntervalMs;
     if (this.#activity === 'spreading-leave') return this.#spreadLeave();
@@ -259,7 +267,7 @@ export class Gossiper {
     this.#asked = 0;
   }
 
-  /** Pushes the own state without being asked: the one who leaves cannot wait to be. */
+  /** Pushes this member's state unasked, because a leaving member cannot wait for the others to ask. */
   #spreadLeave(): GossipEffect[] {
     if (this.#leaveRoundsToGo === 0) {
       this.#activity = 'silent';
@@ -281,7 +289,7 @@ export class Gossiper {
     return this.#membership.bars(from, generation) ? refused('forgotten-sender', 'from') : null;
   }
 
-  /** Counted, so that a flood of refusals shows, and bounded in what it says of the message. */
+  /** Refusals are counted, so that a flood of them is visible. The effect quotes only a bounded part of the message. */
   #refuse(from: string, { reason, detail }: Refusal): GossipEffect {
     this.#counters.refusals[reason] += 1;
     return { type: 'refused', from: isBoundedText(from, gossipLimits.idBytes) ? from : '', reason, detail };
@@ -290,7 +298,7 @@ export class Gossiper {
   #heedSuspects(from: string, suspects: readonly string[]): void {
     if (this.#membership.record(from) === undefined) return;
     for (const id of suspects) {
-      // Peers do not hear this member: its own voice or ears may be at fault.
+      // A peer suspects this member, so the fault may be local.
       if (id === this.id) this.#health.noteTrouble();
       else if (id !== from) this.#membership.record(id)?.liveness.confirm(from);
     }
@@ -339,7 +347,7 @@ export class Gossiper {
     return effects;
   }
 
-  /** Somebody else is, or was, this member with a later state: to go on would be to speak for two. */
+  /** Another process has, or had, this member's id with a later state. Continuing would give one id two sources. */
   #surrender(seen: number): GossipEffect[] {
     this.#activity = 'silent';
     return [{ type: 'generation-conflict', seen }];

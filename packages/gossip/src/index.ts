@@ -1,5 +1,5 @@
 /**
- * Cluster membership by gossip: who is a member, where it is reached and whether it is alive, without a leader, a clock or a
+ * Cluster membership by gossip: the members, their addresses and their liveness. It has no leader, and no clock or
  * socket of its own.
  *
  * ```ts

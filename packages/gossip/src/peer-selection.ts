@@ -1,14 +1,14 @@
 /**
- * Whom to gossip with in a round (as Cassandra does, with a suspected member added, which has the most to say against it):
+ * Chooses the peers of a round as Cassandra does, plus one suspected member, which can best refute the suspicion:
  *
  *     fanout members that are alive or suspect,
  *     one suspected member,
  *     one member that is down, with probability down / (reachable + 1),
- *     one seed if none is among these, with probability seeds / (reachable + down), always if nobody is reachable.
+ *     one seed if none is among these, with probability seeds / (reachable + down), always if no member is reachable.
  *
- * The last two are what joins the parts of a cluster again that have lost sight of each other. Seeds at which nobody is known
- * go first, and as if there were no others: a part that was never heard is not among those that are down, and where every
- * member is a seed, one that is reachable must not make up for it.
+ * The last two reunite the parts of a partitioned cluster. If some seeds have no known member at their address, only those seeds
+ * are considered. A part that was never heard from is not listed as down, and if every member is a seed, contacting a reachable
+ * one would never find it.
  */
 import type { MemberRecord } from './members/member-record.ts';
 import { pickOne, type Random, sample } from './random.ts';
@@ -22,11 +22,11 @@ export interface Peer {
 /** The peers of one round, each once. */
 export interface RoundPeers {
   readonly peers: readonly Peer[];
-  /** How many of them are held alive, so that their answers are to be expected. */
+  /** How many of them are believed alive, so that their replies are expected. */
   readonly alive: number;
 }
 
-/** Draws the peers of a round from `others`, whose order must not depend on chance, and the seeds. */
+/** Draws the peers of a round from `others` and the seeds. The order of `others` must be deterministic. */
 export function choosePeers(
   others: readonly MemberRecord[],
   seeds: readonly string[],

@@ -1,10 +1,10 @@
-/** Where randomness comes from: a seeded generator in tests, any good one in production. */
+/** A source of randomness: a seeded generator in tests, any good one in production. */
 export interface Random {
   /** A number in [0, 1). */
   next(): number;
 }
 
-/** One item drawn uniformly, or `undefined` of none. */
+/** Draws one item uniformly; `undefined` if there is none. */
 export function pickOne<T>(random: Random, items: readonly T[]): T | undefined {
   return items[indexBelow(random, items.length)];
 }
@@ -21,7 +21,7 @@ export function sample<T>(random: Random, items: readonly T[], count: number): T
   return pool;
 }
 
-/** A generator that errs into returning 1 must not reach past the end. */
+/** The index stays in range even if a faulty generator returns 1. */
 function indexBelow(random: Random, length: number): number {
   return Math.max(0, Math.min(length - 1, Math.floor(random.next() * length)));
 }

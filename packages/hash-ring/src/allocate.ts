@@ -1,8 +1,8 @@
 /**
- * The allocator of equal partitions (Dynamo §6.2, strategy 3): partitions are fixed, each is one virtual node, and a
- * server owns as many as its weight says. Which ones decides about balance, since a server also holds copies of the
- * partitions before its own, as far back as the walks reach it; so the owner table is arranged until copies follow the
- * weights too.
+ * The allocator of equal partitions (Dynamo §6.2, strategy 3). Partitions are fixed, each is one virtual node, and a
+ * server owns a number in proportion to its weight. Balance depends on which ones it owns, because a server also holds
+ * copies of the partitions just before its own. So the owner table is rearranged until the copies follow the weights
+ * too.
  */
 import { changedOwners } from './allocation/changed-owners.ts';
 import { balanceFresh, strewn } from './allocation/fresh-owners.ts';
@@ -19,13 +19,14 @@ import { type SpreadRule, spreadRule } from './spread-rule.ts';
 export interface AllocateOptions {
   readonly servers: readonly Server[];
   /**
-   * Equal partitions of the ring, a power of two up to 65,536; default 256, or those of `previous`. Fixed for the life
-   * of a cluster. Many per server balance better; each costs an entry in every table that is kept by partition.
+   * Equal partitions of the ring, a power of two up to 65,536; default 256, or those of `previous`. Fixed for the
+   * lifetime of a cluster. Many per server balance better, but each costs an entry in every table that is kept by
+   * partition.
    */
   readonly partitions?: number;
-  /** The copies that are to be balanced, default 3. Lists for other counts can be had, and are balanced less well. */
+  /** The number of copies to balance for, default 3. Lists for other counts are available, but less well balanced. */
   readonly copies?: Copies;
-  /** The ring now: the new one keeps what it can of it. It may have other servers, weights, racks. */
+  /** The current ring, of which the new one keeps as much as it can. It may have other servers, weights and racks. */
   readonly previous?: Ring;
 }
 
@@ -39,7 +40,7 @@ export function allocate(options: AllocateOptions): Ring {
 }
 
 /**
- * As {@link allocate}, in short steps, for callers that have other things to do meanwhile: to change a ring can take some hundred
+ * Like {@link allocate}, in short steps, for callers that must not block: changing a ring can take some hundred
  * milliseconds.
  */
 export function* allocateInSteps(options: AllocateOptions): Generator<void, Ring, void> {
@@ -84,7 +85,10 @@ function* changed(servers: readonly Server[], previous: Ring, copies: Copies): G
   return yield* changedOwners(goals, ruleOf(servers, copies, quotas), new RandomSequence(99));
 }
 
-/** Copies that a joiner gets beyond its ideal are movement too: it is held closer to it than the others. */
+/**
+ * Copies that a joining server gets beyond its ideal are extra movement, so its tolerance is tighter than that of the
+ * others.
+ */
 function gainTolerance(ideal: number, copies: Copies): number {
   const count = zoneCounts(copies).reduce((sum, zone) => sum + zone.copies, 0);
   return Math.max(0.03 * ideal, Math.min(2, (count + 1) / 2));

@@ -4,7 +4,7 @@ import type { SpreadRule } from './spread-rule.ts';
 /** Server indices by partition, or anything else indexed by partition. */
 export type Owners = ArrayLike<number>;
 
-/** Every server met, once each, in the order of first sight. */
+/** Yields each server once, in the order in which the walk first meets it. */
 export function* distinctClockwise(owners: Owners, start: number): Generator<number, void, undefined> {
   const met = new Set<number>();
   for (let step = 0; step < owners.length; step++) {
@@ -15,14 +15,17 @@ export function* distinctClockwise(owners: Owners, start: number): Generator<num
   }
 }
 
-/** The servers that hold the partition, the owner first: rack by rack in rounds, in each round as they are met. */
+/**
+ * The servers that hold the partition, the owner first. Racks contribute in rounds; within a round, servers are in walk
+ * order.
+ */
 export function holdersOf(owners: Owners, start: number, rule: SpreadRule): number[] {
   const rounds: number[][] = [];
   for (const { server, round } of holdersAsMet(owners, start, rule)) (rounds[round] ??= []).push(server);
   return rounds.flat();
 }
 
-/** The same in the order in which the walk meets them, each with the round in which its rack gives it. */
+/** The same servers in walk order, each with the round in which its rack contributes it. */
 export function* holdersAsMet(
   owners: Owners,
   start: number,

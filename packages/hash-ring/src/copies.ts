@@ -13,7 +13,7 @@ export interface ZoneCount {
   readonly copies: number;
 }
 
-/** The counts in an order of their own, so that the order of the record's keys means nothing. */
+/** Returns the counts sorted by data centre, so that the order of the record's keys does not matter. */
 export function zoneCounts(copies: Copies): readonly ZoneCount[] {
   if (typeof copies === 'number') return [{ dataCentre: undefined, copies: checked(copies, 'copies') }];
   const zones = Object.keys(copies)
@@ -23,7 +23,7 @@ export function zoneCounts(copies: Copies): readonly ZoneCount[] {
   return zones;
 }
 
-/** The same for equal counts. */
+/** Returns the same text for equal counts. */
 export function copiesKey(copies: Copies): string {
   return JSON.stringify(zoneCounts(copies).map((zone) => [zone.dataCentre ?? null, zone.copies]));
 }

@@ -1,4 +1,4 @@
-/** What a caller can do wrong. A ring that was made never throws afterwards, except for an argument out of range. */
+/** Mistakes of a caller. Once a ring is made, it throws only for an argument out of range. */
 export type RingErrorCode =
   | 'NO_SERVERS'
   | 'INVALID_SERVER'

@@ -1,7 +1,7 @@
 /**
- * The classical allocator (Karger 1997, Dynamo §4.2): each server puts `weight × vnodesPerWeight` hashed tokens on the
- * ring and owns the range that ends at each. A server's tokens depend on nothing but its id and weight, so joins and
- * leaves need no plan; the price is uneven ranges. For clusters, `allocate` balances better with less to remember.
+ * The classical allocator (Karger 1997, Dynamo §4.2). Each server puts `weight × vnodesPerWeight` hashed tokens on the
+ * ring, and owns the range that ends at each. A server's tokens depend only on its id and weight, so joins and leaves
+ * need no plan, but the ranges are uneven. For clusters, `allocate` balances better with a smaller table.
  */
 import { RingError } from './errors.ts';
 import { type HashFunction, murmur3 } from './hash.ts';
@@ -16,10 +16,10 @@ export interface HashedRingOptions {
 }
 
 const utf8 = new TextEncoder();
-/** A `Map` holds no more entries. */
+/** The maximum size of a `Map`. */
 const mostVnodes = 2 ** 24;
 
-/** The same for the same servers in any order. Where two servers hash to one token, the lower id has it. */
+/** The order of the servers does not matter. If two servers hash to the same token, the lower id gets it. */
 export function hashedRing({ servers, vnodesPerWeight = 100, hash = murmur3 }: HashedRingOptions): Ring {
   if (!(Number.isFinite(vnodesPerWeight) && vnodesPerWeight > 0)) {
     throw new RingError('INVALID_PARTITIONS', `vnodesPerWeight must be a number > 0, got ${vnodesPerWeight}`);

@@ -1,7 +1,7 @@
 /**
- * How many copies each server should hold: its weight share of all copies, as far as the rules allow. A server holds
- * at most one copy of a partition, and a rack as many as the spread rule says (at most one while there are as many
- * racks as copies). What a bounded server or rack cannot take, or must take beyond its weight, the others share by
+ * How many copies each server should hold: its share of all copies by weight, as far as the rules allow. A server holds
+ * at most one copy of a partition, and a rack as many as the spread rule says (at most one if there are as many racks
+ * as copies). If these bounds give a server or rack more or less than its share, the others divide the difference by
  * weight.
  */
 import type { Copies } from './copies.ts';
@@ -22,7 +22,7 @@ export function idealCopies(
   return new Map(ordered.map((server, index) => [server.id, ideals[index] ?? 0]));
 }
 
-/** The same by index of the ordered servers. */
+/** Like {@link idealCopies}, by the index of the ordered servers. */
 export function idealsOf(servers: readonly Server[], partitions: number, copies: Copies): Float64Array {
   const rule = spreadRule(servers, copies, () => true);
   const ideals = new Float64Array(servers.length);
@@ -30,7 +30,7 @@ export function idealsOf(servers: readonly Server[], partitions: number, copies:
   return ideals;
 }
 
-/** Ideals are told to a millionth of a copy, so that those which are whole come out whole. */
+/** Ideals are rounded to a millionth of a copy, so that whole numbers come out whole. */
 const precision = 1e6;
 
 function fillZone(
@@ -66,7 +66,7 @@ function fillZone(
 /** Slack for rounding in sums, so that a goal equal to the most that can be held is reached. */
 const nearly = 1 - 1e-12;
 
-/** The lowest level at which the amount, which never falls with it, reaches the goal. Bisected to the last bit. */
+/** Returns the lowest level at which the non-decreasing `amount` reaches the goal, by bisection to the last bit. */
 function waterLevel(amount: (level: number) => number, goal: number): number {
   let low = 0;
   let high = 1;

@@ -1,8 +1,9 @@
 /**
- * Consistent hashing with virtual nodes: who holds a key, how evenly, and what moves when servers come and go.
+ * Consistent hashing with virtual nodes: which servers hold a key, how evenly they are loaded, and what moves when
+ * servers join or leave.
  *
  * `allocate` makes a `Ring` of equal partitions, whose copies follow the servers' weights; `hashedRing` makes one of
- * hashed tokens. Both tell the preference list of a token. Everything is a pure function of its arguments.
+ * hashed tokens. Both give the preference list of a token. Everything is a pure function of its arguments.
  * @packageDocumentation
  */
 export { allocate, allocateInSteps, type AllocateOptions } from './allocate.ts';

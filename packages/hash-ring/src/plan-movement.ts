@@ -1,4 +1,7 @@
-/** Which copies have to be made so that one ring becomes another: to be seen before anything moves. */
+/**
+ * Plans the copies that must be made to turn one ring into another, so that the plan can be reviewed before anything
+ * moves.
+ */
 import type { Copies } from './copies.ts';
 import { RingError } from './errors.ts';
 import type { Ring } from './ring.ts';
@@ -9,9 +12,9 @@ export interface CopyMove {
   readonly range: TokenRange;
   /** The partition of the new ring in which the range lies. */
   readonly partition: number;
-  /** Who gets the copy. */
+  /** The server that receives the copy. */
   readonly target: Server;
-  /** Everyone who holds one now, best first. */
+  /** All servers that hold a copy now, best first. */
   readonly sources: readonly Server[];
   /** The source whose copy this replaces, if possible of the same rack or else data centre; undefined when a copy is added. */
   readonly relieved: Server | undefined;
@@ -21,12 +24,13 @@ export interface MovementPlan {
   readonly moves: readonly CopyMove[];
   /** The moves as a fraction of one copy of all data. */
   readonly share: number;
-  /** By server id: copies that it gets and copies that it may drop, of both rings' servers. */
+  /** The copies that each server of either ring receives and may drop, by server id. */
   readonly perServer: ReadonlyMap<string, { readonly incoming: number; readonly outgoing: number }>;
 }
 
 /**
- * Rings of equal partitions must have equally many; hashed rings are compared range by range, cut where either cuts.
+ * Rings of equal partitions must have the same number of them. Hashed rings are compared range by range, split at the
+ * tokens of both.
  */
 export function planMovement(from: Ring, to: Ring, copies: Copies): MovementPlan {
   if (from.equal !== to.equal || (from.equal && from.partitions !== to.partitions)) {
@@ -62,7 +66,10 @@ function without(servers: readonly Server[], others: readonly Server[]): Server[
   return servers.filter(({ id }) => !others.some((each) => each.id === id));
 }
 
-/** The server that each target relieves. The nearest pairs come first: so copies stay spread while only some of the moves are made. */
+/**
+ * Pairs each target with the server that it relieves. The nearest pairs come first, so that copies stay spread while
+ * only some moves are done.
+ */
 function relievedBy(targets: readonly Server[], leaving: readonly Server[]): ReadonlyMap<Server, Server> {
   const relieved = new Map<Server, Server>();
   const left = new Set(leaving);
@@ -77,7 +84,9 @@ function relievedBy(targets: readonly Server[], leaving: readonly Server[]): Rea
   return relieved;
 }
 
-/** The ranges in which neither ring changes its owner: the partitions themselves where both are cut alike. */
+/**
+ * The ranges in which neither ring changes its owner. If both rings have the same partitions, these are the partitions.
+ */
 function commonRanges(from: Ring, to: Ring): TokenRange[] {
   const lasts = new Set<number>();
   for (const ring of [from, to]) {

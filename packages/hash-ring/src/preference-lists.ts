@@ -29,9 +29,7 @@ export class PreferenceLists {
     return list;
   }
 
-  /**
-   * All other servers in the order of the walk: who stands in when one of the list is down. Computed while iterated.
-   */
+  /** All other servers in walk order. They replace a server of the list that is down. Computed lazily. */
   *fallbacks(partition: number): Generator<Server, void, undefined> {
     const list = this.of(partition);
     for (const index of distinctClockwise(this.#owners, partition)) {

@@ -1,7 +1,7 @@
 /**
- * A ring: token ranges and who owns them. Immutable, without an epoch and without knowledge of who is up. The two
- * allocators make it: `allocate` with equal partitions, `hashedRing` with one range per hashed token. Both answer
- * alike.
+ * A ring: token ranges and their owners. It is immutable, has no epoch, and does not know which servers are up.
+ * `allocate` makes one with equal partitions, and `hashedRing` one with a range per hashed token. Both have the same
+ * interface.
  */
 import { type Copies, copiesKey } from './copies.ts';
 import { RingError } from './errors.ts';
@@ -19,11 +19,11 @@ export class Ring {
   /** How many token ranges there are, each one virtual node. */
   readonly partitions: number;
   readonly #owners: Uint16Array;
-  /** Of each partition its last token, ascending; undefined where all are equally wide. */
+  /** The last token of each partition, ascending; undefined if all are equally wide. */
   readonly #lasts: Uint32Array | undefined;
   readonly #lists = new Map<string, PreferenceLists>();
 
-  /** Use `allocate`, `ringOf` or `hashedRing`. Takes the arrays over; the servers must be ordered. */
+  /** Use `allocate`, `ringOf` or `hashedRing` instead. Takes ownership of the arrays; the servers must be ordered. */
   constructor(servers: readonly Server[], owners: Uint16Array, lasts?: Uint32Array) {
     this.servers = servers;
     this.partitions = owners.length;
@@ -31,7 +31,7 @@ export class Ring {
     this.#lasts = lasts;
   }
 
-  /** Whether all partitions are equally wide. */
+  /** True if all partitions are equally wide. */
   get equal(): boolean {
     return this.#lasts === undefined;
   }
@@ -57,12 +57,12 @@ export class Ring {
     return serverAt(this.servers, this.#owners[partition] ?? 0);
   }
 
-  /** The owner table: by partition an index into `servers`. A copy; `ringOf` makes the ring of it again. */
+  /** A copy of the owner table: for each partition an index into `servers`. `ringOf` turns it back into the ring. */
   owners(): Uint16Array {
     return this.#owners.slice();
   }
 
-  /** Computed when first asked for, then kept: hold on to it, or ask again, at no cost. */
+  /** Computed on the first call, and cached. */
   preferenceLists(copies: Copies): PreferenceLists {
     const key = copiesKey(copies);
     const known = this.#lists.get(key);
@@ -90,8 +90,8 @@ export class Ring {
 }
 
 /**
- * The ring of equal partitions with this owner table: by partition an index into `servers`, in the order given. So a
- * ring that was agreed and stored comes back as it was, whatever allocator made it.
+ * Makes the ring of equal partitions with this owner table: for each partition an index into `servers`, in the order
+ * given. This restores a stored ring exactly, whichever allocator made it.
  */
 export function ringOf(servers: readonly Server[], owners: ArrayLike<number>): Ring {
   checkPartitions(owners.length);

@@ -1,4 +1,4 @@
-/** The servers of a ring: who they are, how much they carry, and what fails together with them. */
+/** The servers of a ring: their ids, capacities and failure domains. */
 import { RingError } from './errors.ts';
 
 export interface Server {
@@ -6,8 +6,8 @@ export interface Server {
   /** Capacity relative to the others, > 0: a server of weight 2 gets twice the share of one of weight 1. */
   readonly weight: number;
   /**
-   * What fails together; copies avoid sharing it. Names are read within the data centre. Without one, a rack of its
-   * own.
+   * The failure domain, which copies avoid sharing. Names are local to the data centre. A server without one is a rack
+   * of its own.
    */
   readonly rack?: string;
   readonly dataCentre?: string;
@@ -16,7 +16,7 @@ export interface Server {
 /** Owner tables hold 16-bit server indices. */
 const maxServers = 65_535;
 
-/** A frozen copy in the order of ids, so that the order in which a caller lists the servers means nothing. */
+/** Returns a frozen copy sorted by id, so that the order in which a caller lists the servers does not matter. */
 export function orderedServers(servers: readonly Server[]): readonly Server[] {
   if (servers.length === 0) throw new RingError('NO_SERVERS', 'a ring needs at least one server, got none');
   if (servers.length > maxServers) {

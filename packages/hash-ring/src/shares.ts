@@ -1,4 +1,4 @@
-/** What each server of a ring carries, in primaries and in stored copies. */
+/** The load of each server of a ring, in primaries and in stored copies. */
 import type { Copies } from './copies.ts';
 import type { Ring } from './ring.ts';
 import type { Server } from './server.ts';

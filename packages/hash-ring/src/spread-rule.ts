@@ -1,29 +1,29 @@
 /**
- * How the copies of a partition spread: distinct servers, and racks used evenly. Racks are used in rounds: a rack that
- * already holds a copy is skipped while another rack of the zone, with a server left, holds fewer. With at least as
- * many racks as copies no two copies share a rack; with R racks and N copies none holds more than ceil(N / R), while
- * it can.
+ * How the copies of a partition are spread: over distinct servers, and evenly over racks. Racks are used in rounds. A
+ * rack that already holds a copy is skipped while another rack of the zone holds fewer and has a server left. With at
+ * least as many racks as copies, no two copies share a rack. With R racks and N copies, no rack holds more than ceil(N
+ * / R) if the others have enough servers.
  *
- * In the sets of servers this means: each rack gives its first `least` distinct servers of the walk, and the zone's
- * `extra` copies go to the racks whose next distinct server comes first. That holds in any order of arrival, so one
- * pass over the ring is enough.
+ * So each rack contributes its first `least` distinct servers of the walk, and the zone's `extra` copies go to the
+ * racks whose next distinct server comes first. This holds in any order of arrival, so one pass over the ring is
+ * enough.
  */
 import { type Copies, zoneCounts } from './copies.ts';
 import type { Server } from './server.ts';
 
 export interface SpreadRule {
-  /** Of each server: its rack; -1 if it takes no part. */
+  /** The rack of each server; -1 if the server takes no part. */
   readonly rackOf: Int32Array;
-  /** Of each rack: how many copies of each partition it holds at least. It holds at most one more. */
+  /** The minimum number of copies of a partition in each rack. A rack holds at most one more. */
   readonly least: Int32Array;
   readonly rackZone: Int32Array;
-  /** Of each zone: how many copies go beyond what its racks hold at least. */
+  /** For each zone, the number of copies beyond the minimums of its racks. */
   readonly extra: Int32Array;
-  /** Copies of a partition, over all zones: fewer than asked for where there are fewer servers. */
+  /** Copies of a partition over all zones. It is less than requested if there are too few servers. */
   readonly length: number;
 }
 
-/** @param takesPart whether a server can be met on a walk: false for one that owns no virtual node. */
+/** @param takesPart false for a server that owns no virtual node, so that no walk can meet it */
 export function spreadRule(
   servers: readonly Server[],
   copies: Copies,

@@ -1,4 +1,4 @@
-/** Tokens: where keys lie on the ring of uint32 positions. */
+/** Tokens are the positions of keys on the ring of uint32 values. */
 import { type HashFunction, murmur3 } from './hash.ts';
 import { hashTag } from './hash-tag.ts';
 

@@ -1,4 +1,4 @@
-/** What a caller of this package can do wrong. Outcomes of reads and writes are values, never errors. */
+/** Mistakes of a caller. Outcomes of reads and writes are values, never errors. */
 export type QuorumErrorCode = 'INVALID_VERSION' | 'INVALID_QUORUM' | 'STAMP_TOO_FAR_AHEAD';
 
 export class QuorumError extends Error {
@@ -11,7 +11,7 @@ export class QuorumError extends Error {
   }
 }
 
-/** Why a set of siblings does not take a write. */
+/** Why a set of siblings refuses a write. */
 export type SiblingErrorCode = 'TOO_MANY_SIBLINGS' | 'WRITE_TOO_OLD' | 'INVALID_CONTEXT';
 
 export class SiblingError extends Error {

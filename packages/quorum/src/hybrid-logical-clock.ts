@@ -1,30 +1,33 @@
 /**
- * A hybrid logical clock (Kulkarni et al. 2014): stamps that follow the wall clock as long as it behaves, never go
- * backwards when it does not, and order a write after everything that its writer had heard of before.
+ * A hybrid logical clock (Kulkarni et al. 2014). Its stamps follow the wall clock, never go backwards if the wall clock
+ * does, and order a write after everything that its writer had seen.
  */
 import { compareStamps, nextStamp, zeroStamp, type Stamp } from './stamp.ts';
 import { QuorumError } from './errors.ts';
 
-/** How far a stamp from outside may be ahead of the clock that judges it, in milliseconds. */
+/** How far an incoming stamp may be ahead of the local clock, in milliseconds. */
 export const defaultMaxAheadMs = 500;
 
 export class HybridLogicalClock {
   #latest: Stamp;
 
   /**
-   * @param floor a stamp at least as high as every one issued by earlier lives of this clock: the persisted high-water
-   *   mark. Without it, a wall clock set back across a restart would issue the same stamp twice.
+   * @param floor the persisted high-water mark: a stamp at least as high as all that this clock issued before a
+   *   restart. Without it, a wall clock that was set back could issue the same stamp twice.
    */
   constructor(floor: Stamp = zeroStamp) {
     this.#latest = floor;
   }
 
-  /** The highest stamp issued, told or heard of. */
+  /** The highest stamp that was issued, read or merged. */
   get latest(): Stamp {
     return this.#latest;
   }
 
-  /** The time to tell others: not before the wall clock, nor before anything issued or merged. Names no write. */
+  /**
+   * Returns the time to send to others: at least the wall clock and every stamp issued or merged. It does not identify
+   * a write.
+   */
   read(wallMs: number): Stamp {
     const ms = Math.trunc(wallMs);
     if (ms > this.#latest.ms) this.#latest = { ms, counter: 0 };
@@ -38,15 +41,18 @@ export class HybridLogicalClock {
     return this.#latest;
   }
 
-  /** Hears of a stamp. Never refuses one for being ahead: what is stored somewhere must stay orderable here. */
+  /**
+   * Merges a received stamp. It never refuses one for being ahead, because later writes here must sort after anything
+   * stored elsewhere.
+   */
   merge(stamp: Stamp): void {
     if (compareStamps(stamp, this.#latest) > 0) this.#latest = stamp;
   }
 
   /**
-   * Judges a stamp where it enters the cluster, before it is merged: it may be at most `maxAheadMs` ahead of the wall
-   * clock, or at most one millisecond ahead of the latest stamp known here. Whoever heard of that stamp issues the ones
-   * right after it, and one millisecond is 2^16 of them: so one fast clock, once merged, locks nobody out.
+   * Checks a stamp where it enters the cluster, before it is merged. It may be at most `maxAheadMs` ahead of the wall
+   * clock, or one millisecond ahead of the latest stamp known here. Clocks that merged that stamp issue the ones right
+   * after it, and a millisecond holds 2^16 of them, so one fast clock does not lock the others out.
    * @throws QuorumError STAMP_TOO_FAR_AHEAD
    */
   judge(stamp: Stamp, wallMs: number, maxAheadMs: number = defaultMaxAheadMs): void {

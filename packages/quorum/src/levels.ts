@@ -2,7 +2,7 @@
 import { QuorumError } from './errors.ts';
 
 /**
- * The names that Cassandra gave them. In a keyspace without copies by data centre, `local-one` is `one`, and `local-quorum` and
+ * The names are Cassandra's. In a keyspace without copies by data centre, `local-one` is `one`, and `local-quorum` and
  * `each-quorum` are `quorum`.
  */
 export const consistencyLevels = [
@@ -18,9 +18,9 @@ export const consistencyLevels = [
 
 export type ConsistencyLevel = (typeof consistencyLevels)[number];
 
-/** What a request asked for: a number, or a level, or neither and so a majority. */
+/** The quorum of a request: a number or a level. With neither, it is a majority. */
 export interface AskedQuorum {
-  /** What the number is called in error messages. */
+  /** The name of the number in error messages. */
   readonly name: 'r' | 'w';
   readonly number?: number | undefined;
   readonly level?: ConsistencyLevel | undefined;

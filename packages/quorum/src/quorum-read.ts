@@ -1,9 +1,9 @@
 /**
- * What the reads of a value and of a set of siblings have in common. Each asks R replicas, the nearest for the content and the
- * others for what names theirs; where they differ it fetches what is missing, repairs who is behind, and answers only once
- * N−R+1 owners hold what it returns: with 2R > N every later read then meets one of them, so reads never go backwards (the
- * write-back of Attiya, Bar-Noy and Dolev 1995; Cassandra calls it blocking read repair). Who fails is replaced by the next
- * owner in the plan, as reader and as holder.
+ * The common part of reading a value and reading a set of siblings. A read asks R replicas: the nearest for the
+ * content, and the others for their version or digest. If they differ, it fetches what is missing and repairs the stale
+ * owners. It answers only once N−R+1 owners hold the result. With 2R > N every later read then meets one of them, so
+ * reads never go backwards (the write-back of Attiya, Bar-Noy and Dolev 1995; Cassandra calls it blocking read repair).
+ * The next owner in the plan replaces one that fails, both for reading and for repair.
  */
 import type { Receipt } from './receipt.ts';
 import { countedFallbacks, reachableServers, type ReplicaPlan } from './replica-plan.ts';
@@ -12,14 +12,14 @@ import type { Version } from './version.ts';
 
 export type ReadFailure = 'unavailable' | 'repair-incomplete' | 'timed-out';
 
-/** `Found`: what is answered, and what goes to who lacks it. */
+/** `Found` is the content that the read returns, and that it sends to stale owners. */
 export type QuorumReadResult<Found> =
   | ({ readonly outcome: 'found'; readonly receipt: Receipt } & Found)
   | { readonly outcome: 'absent' | ReadFailure; readonly receipt: Receipt };
 
 type Want = 'value' | 'version';
 
-/** `Hint`: what else a read may ask for. */
+/** `Hint` is any further effect of a subclass. */
 export type QuorumReadEffect<Found, Hint = never> =
   | { readonly type: 'fetch'; readonly from: string; readonly want: Want }
   | ({ readonly type: 'repair'; readonly to: string } & Found)
@@ -31,13 +31,19 @@ export interface Owner<Mark> {
   readonly name: string;
   readonly isDown: boolean;
   isAsked: boolean;
-  /** `told`: its answer counts. */
+  /** `told`: the owner has replied, and its reply counts. */
   state: 'silent' | 'told' | 'failed';
-  /** Of an owner that told: names what it holds, confirmed repairs included; `undefined`: nothing. */
+  /**
+   * Once the owner has replied: the version or digest that it holds, including confirmed repairs; `undefined` for
+   * nothing.
+   */
   mark: Mark | undefined;
-  /** Whether its content was asked for and has not come yet. */
+  /** True while a request for its content is outstanding. */
   isAwaited: boolean;
-  /** Of what was found so far. `refused`: what it told stays true, but it will not hold that. */
+  /**
+   * The state of its repair with the content found so far. `refused`: its reply still counts, but it will not store the
+   * repair.
+   */
   repair: 'none' | 'sent' | 'acknowledged' | 'failed' | 'refused';
 }
 
@@ -45,7 +51,7 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
   protected readonly plan: ReplicaPlan;
   protected readonly ledger: RequestLedger;
   protected readonly owners: readonly Owner<Mark>[];
-  /** All that came, in one; kept even when the replica that sent it has failed since. */
+  /** All content received so far, merged. It is kept even if the replica that sent it has failed since. */
   protected found: Found | undefined;
   /** How many fallbacks answered or failed. */
   protected readonly others: { told: number; failed: number } = { told: 0, failed: 0 };
@@ -72,7 +78,7 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     return this.#answered;
   }
 
-  /** When too few servers are up the read is `unavailable`, and nobody is asked. */
+  /** If too few servers are up, the read is `unavailable` and sends nothing. */
   start(): QuorumReadEffect<Found, Hint>[] {
     if (this.#answered) return [];
     const { needed } = this.plan;
@@ -82,7 +88,7 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     return asked.length < needed ? [...asked, ...this.askOthers(needed - asked.length)] : asked;
   }
 
-  /** An owner refused a fetch, or could not be reached: whatever it said before no longer counts. */
+  /** An owner refused a fetch or could not be reached. Its earlier replies no longer count. */
   fail(replica: string, answer: Failure, reason: string, now: number): QuorumReadEffect<Found, Hint>[] {
     const owner = this.ownerThat(replica);
     if (owner === undefined || owner.state === 'failed') return [];
@@ -94,7 +100,10 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     return this.goOnWithout();
   }
 
-  /** Someone is slow: asks one more owner, or one more holder of what is missing. The driver decides when. */
+  /**
+   * Hedges against a slow owner: asks one more owner, or one more holder of the missing content. The driver decides
+   * when.
+   */
   standIn(): QuorumReadEffect<Found, Hint>[] {
     if (this.#answered) return [];
     const asked = this.#askOwners(1, this.plan.sloppy !== true);
@@ -113,18 +122,18 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     return [this.#answer(isRepairing ? 'repair-incomplete' : 'timed-out')];
   }
 
-  /** Of each content that the answer needs and that has not come, the owners that hold it. */
+  /** For each content that the answer needs and that has not arrived, the owners that hold it. */
   protected abstract missing(): readonly (readonly Owner<Mark>[])[];
 
-  /** Whether who holds what has this mark holds all that was found. */
+  /** True if an owner with this mark holds everything that was found. */
   protected abstract isFound(mark: Mark | undefined): boolean;
 
-  /** Asks up to so many servers that stand in for owners. */
+  /** Asks up to this many fallbacks. */
   protected askOthers(_count: number): QuorumReadEffect<Found, Hint>[] {
     return [];
   }
 
-  /** `undefined`: there is no such owner, or nothing matters any more. */
+  /** Returns `undefined` if there is no such owner, or if the read is already answered. */
   protected ownerThat(name: string): Owner<Mark> | undefined {
     return this.#answered ? undefined : this.owners.find((owner) => owner.name === name);
   }
@@ -135,13 +144,13 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     this.ledger.answered(primary(owner.name), answerIn(version), now);
   }
 
-  /** More was found: what was sent to anyone before is not enough. */
+  /** Records newer content. Earlier repairs no longer suffice. */
   protected foundMore(found: Found): void {
     this.found = found;
     for (const owner of this.owners) owner.repair = 'none';
   }
 
-  /** A repair is durable at an owner, which now holds what has this mark. */
+  /** A repair is durable at an owner, which now holds the content with this mark. */
   protected confirmed(owner: Owner<Mark>, mark: Mark): QuorumReadEffect<Found, Hint>[] {
     owner.repair = 'acknowledged';
     owner.state = 'told';
@@ -149,7 +158,10 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     return this.advance();
   }
 
-  /** Somebody failed: the next owner is asked, or another server if answers are missing, or else an owner believed down. */
+  /**
+   * After a failure, asks the next owner; or else a fallback, if replies are missing; or else an owner that is believed
+   * down.
+   */
   protected goOnWithout(): QuorumReadEffect<Found, Hint>[] {
     let asked = this.#askOwners(1);
     if (asked.length === 0 && this.got < this.plan.needed) asked = this.askOthers(1);
@@ -180,7 +192,7 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     return this.#count(({ state }) => state === 'told') + this.others.told;
   }
 
-  /** Owners that must hold the answer before it is given; with 2R ≤ N reads promise no order and wait for nobody. */
+  /** How many owners must hold the result before the read answers. With 2R ≤ N reads promise no order, so none must. */
   get #holdersNeeded(): number {
     const { replicas, needed } = this.plan;
     return 2 * needed > replicas.length ? replicas.length - needed + 1 : 0;
@@ -191,7 +203,10 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     return this.#count(({ state, mark }) => state === 'told' && this.isFound(mark));
   }
 
-  /** A sloppy read waits for none that are late or down. */
+  /**
+   * True if the owner holds the result or may still get it. A sloppy read does not wait for owners that are late or
+   * down.
+   */
   #mayHold(owner: Owner<Mark>): boolean {
     if (owner.state === 'told') return owner.repair !== 'refused' || this.isFound(owner.mark);
     return owner.state === 'silent' && !(this.plan.sloppy === true && (this.isLate || owner.isDown));
@@ -203,7 +218,7 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     return count;
   }
 
-  /** Unless such an answer is already on its way. */
+  /** Fetches the content from one holder, unless a fetch is already outstanding. */
   #fetchFromOne(holders: readonly Owner<Mark>[]): QuorumReadEffect<Found, Hint>[] {
     const [holder] = holders;
     return holder === undefined || holders.some(({ isAwaited }) => isAwaited) ? [] : [this.#fetch(holder, 'value')];
@@ -221,7 +236,7 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     return repairs;
   }
 
-  /** Asks up to `count` owners that were not asked yet: the first for its content, the others for what they `want`. */
+  /** Asks up to `count` owners that were not asked yet: the first for its content, the others for `want`. */
   #askOwners(count: number, evenDown = false, want: Want = 'value'): QuorumReadEffect<Found, Hint>[] {
     const asked: QuorumReadEffect<Found, Hint>[] = [];
     for (const owner of this.owners) {

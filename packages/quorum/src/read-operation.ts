@@ -1,9 +1,10 @@
 /**
- * One read at its coordinator: of R replicas, the newest value, as {@link QuorumRead} tells. When fewer than R owners are up or
- * answer, a sloppy read counts fallbacks, which answer from the hints that they keep; and where too few owners are left to
- * hold the answer, it is given all the same and the receipt says so.
+ * One read at its coordinator: it returns the newest value among R replicas, as {@link QuorumRead} describes. If fewer
+ * than R owners are up or reply, a sloppy read counts fallbacks, which reply from their hints. If too few owners are
+ * left to hold the result, a sloppy read still answers, and the receipt says so.
  *
- * A plain synchronous object: the driver carries out the effects, in order, and feeds back what comes in. `Value` is opaque.
+ * It is a synchronous state machine: the driver carries out the effects in order, and passes the replies in. `Value` is
+ * opaque.
  */
 import { answerIn, type Owner, QuorumRead, type QuorumReadEffect, type QuorumReadResult } from './quorum-read.ts';
 import { countedFallbacks } from './replica-plan.ts';
@@ -13,15 +14,16 @@ import { compareVersions, type Version } from './version.ts';
 export type { ReadFailure } from './quorum-read.ts';
 
 /**
- * What an owner holds of a write. Two coordinators may have given one write two deadlines, counted from when each took it;
- * then the record with the earlier one is the newer, for reads as for replicas.
+ * The version of a write that an owner holds. Two coordinators may have given one write two deadlines, each counted
+ * from when it received the write. The record with the earlier deadline is then the newer one, for reads as for
+ * replicas.
  */
 export interface HeldVersion extends Version {
-  /** Milliseconds since 1970 until when the value lives; for ever if absent. */
+  /** When the value expires, in milliseconds since 1970; never if absent. */
   readonly deadline?: number | undefined;
 }
 
-/** What a replica holds: nothing (no version), a version, or a version with its value. */
+/** A replica's state: nothing (no version), a version, or a version with its value. */
 export interface Held<Value> {
   readonly version: HeldVersion | undefined;
   readonly value?: Value;
@@ -41,7 +43,7 @@ interface Found<Value> {
  */
 export type ReadResult<Value> = QuorumReadResult<{ readonly version: Version; readonly value: Value }>;
 
-/** Asks a fallback for the newest of the hints that it keeps for the key, value and all. */
+/** Asks a fallback for its newest hint for the key, with the value. */
 interface FetchHint {
   readonly type: 'fetch-hint';
   readonly from: string;
@@ -50,7 +52,7 @@ interface FetchHint {
 export type ReadEffect<Value> = QuorumReadEffect<{ readonly version: Version; readonly value: Value }, FetchHint>;
 
 export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, FetchHint> {
-  /** What an owner said it holds. A delayed duplicate does not take back what the same replica confirmed since. */
+  /** An owner's reply. A delayed duplicate does not undo a repair that the same owner has confirmed since. */
   receive(replica: string, { version, value }: Held<Value>, now: number): ReadEffect<Value>[] {
     const owner = this.ownerThat(replica);
     if (owner === undefined) return [];
@@ -61,7 +63,7 @@ export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, 
     return this.advance();
   }
 
-  /** What a fallback keeps for the key, in the place of any owner: the newest of its hints, or nothing. */
+  /** A fallback's reply: its newest hint for the key, for any owner, or nothing. */
   receiveHint(from: string, { version, value }: Held<Value>, now: number): ReadEffect<Value>[] {
     const known = this.#hintOf(from);
     if (known === undefined) return [];
@@ -73,9 +75,9 @@ export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, 
   }
 
   /**
-   * A repair is durable at `replica`, which now holds `held`: the repaired version or a newer one. Something newer
-   * counts as holding the answer and is not chased: it came after R replicas had reported, so a stream of writes
-   * cannot keep a read from ending.
+   * A repair is durable at `replica`, which now holds `held`: the repaired version or a newer one. A newer one counts
+   * as holding the result, and is not fetched. It arrived after R replicas had replied, and fetching it would let a
+   * stream of writes keep the read from ending.
    */
   repaired(replica: string, held: Version): ReadEffect<Value>[] {
     const { found } = this;
@@ -84,7 +86,9 @@ export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, 
     return compareVersions(held, found.version) < 0 ? [] : this.confirmed(owner, found.version);
   }
 
-  /** An owner refused a repair, or could not be reached: what it answered stays true, but it will not hold the newest. */
+  /**
+   * An owner refused a repair or could not be reached. Its reply still counts, but it will not hold the newest version.
+   */
   repairFailed(replica: string): ReadEffect<Value>[] {
     const owner = this.ownerThat(replica);
     if (owner?.repair !== 'sent') return [];
@@ -92,7 +96,7 @@ export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, 
     return this.goOnWithout();
   }
 
-  /** As `fail`, of a fallback. */
+  /** Like `fail`, for a fallback. */
   hintFailed(from: string, answer: Failure, reason: string, now: number): ReadEffect<Value>[] {
     if (this.#hintOf(from) !== 'pending') return [];
     this.ledger.answered(fallback(from), { answer, reason }, now);
@@ -101,8 +105,8 @@ export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, 
   }
 
   /**
-   * Owners that have not answered by now are late: a sloppy read asks as many fallbacks as answers are missing, and waits
-   * for none of the late to hold the answer.
+   * Marks the owners that have not replied as late. A sloppy read then asks one fallback for each missing reply, and no
+   * longer waits for late owners to hold the result.
    */
   late(): ReadEffect<Value>[] {
     if (this.answered || this.plan.sloppy !== true) return [];
@@ -118,7 +122,7 @@ export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, 
     });
   }
 
-  /** The newest version may be known by name only. */
+  /** The newest version may be known without its value. */
   protected override missing(): readonly (readonly Owner<HeldVersion>[])[] {
     let newest = this.found?.version;
     for (const { mark } of this.owners) if (compareHeld(mark, newest) > 0) newest = mark;
@@ -139,7 +143,7 @@ export class ReadOperation<Value> extends QuorumRead<HeldVersion, Found<Value>, 
   }
 }
 
-/** As `compareVersions`; `undefined` is for nothing, and before every version. */
+/** Like `compareVersions`. `undefined` sorts before every version. */
 function compareHeld(a: HeldVersion | undefined, b: HeldVersion | undefined): number {
   if (a === undefined || b === undefined) return Number(a !== undefined) - Number(b !== undefined);
   return compareVersions(a, b) || (b.deadline ?? forEver) - (a.deadline ?? forEver);

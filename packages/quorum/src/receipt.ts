@@ -1,14 +1,17 @@
-/** What happened to a request, replica by replica: the answer to "did my write happen?" and "who told me this?". */
+/**
+ * A receipt reports what each replica did with a request. It shows whether a write happened, and where a value came
+ * from.
+ */
 import type { Version } from './version.ts';
 
 /**
  * - `applied`: the replica holds the version of this request, durably.
  * - `superseded`: it holds a newer one, durably.
- * - `held`, `absent`: what a read found there.
- * - `refused`: it did not do it and never will for this request.
- * - `unreachable`: the request could not be delivered, or the link broke: it may have been done.
- * - `pending`: no answer by the time of the receipt: it may have been done.
- * - `down`: an owner that was not asked, for it was believed down.
+ * - `held`, `absent`: a read found a record there, or none.
+ * - `refused`: it did not carry out this request, and never will.
+ * - `unreachable`: the request could not be delivered, or the link broke. It may have been carried out.
+ * - `pending`: there was no reply by the time of the receipt. It may have been carried out.
+ * - `down`: the owner was not asked, because it was believed down.
  */
 export type ReplicaAnswerKind =
   | 'applied'
@@ -22,7 +25,7 @@ export type ReplicaAnswerKind =
 
 export interface ReplicaAnswer {
   readonly replica: string;
-  /** An owner of the key, or a server that stands in for one. */
+  /** `primary` means an owner of the key. */
   readonly role: 'primary' | 'fallback';
   /** The owner for whom a fallback keeps the write as a hint. */
   readonly hintFor?: string;
@@ -41,8 +44,8 @@ export interface Receipt {
   readonly epoch: number;
   readonly needed: number;
   /**
-   * Distinct servers whose answer counted towards `needed`; of a request that was refused before anything was sent,
-   * those that could have been asked.
+   * Distinct servers whose reply counted towards `needed`. If the request was refused before anything was sent: the
+   * servers that could have been asked.
    */
   readonly got: number;
   /** Every replica that was asked or believed down: the owners in the order of the plan, then the fallbacks. */
@@ -50,14 +53,17 @@ export interface Receipt {
   readonly repairs: Repairs;
 }
 
-/** What a read did so that no later one goes behind it. */
+/** The read repair that keeps later reads from returning an older version. */
 export interface Repairs {
   /** Replicas that were sent the winning version by this read, and those that confirmed it before the answer. */
   readonly sent: number;
   readonly acknowledged: number;
-  /** Owners that had to hold the answer before it was given; 0 where nothing has to be waited for. */
+  /** Owners that had to hold the result before the read answered; 0 if it had to wait for none. */
   readonly needed: number;
-  /** Owners known to hold it. Below `needed` in a sloppy read that could not wait: a later read may go behind it. */
+  /**
+   * Owners known to hold the result. Below `needed` if a sloppy read could not wait; a later read may then return an
+   * older version.
+   */
   readonly held: number;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Who is asked, decided once per request and carried through it (Cassandra's ReplicaPlan): a request never sees two
- * views of the cluster.
+ * The servers that a request may ask (Cassandra's ReplicaPlan). It is made once per request, so that a request never
+ * sees two views of the cluster.
  */
 export interface ReplicaPlan {
   /** The owners of the key, distinct. A read asks them in this order: put the nearest first. */
@@ -11,11 +11,11 @@ export interface ReplicaPlan {
   readonly epoch: number;
   /** Owners believed down when the plan was made: a write is not sent to them. Default: none. */
   readonly down?: readonly string[] | undefined;
-  /** Whether other servers may be counted in the place of owners that are down (Dynamo §4.6). Default: false. */
+  /** True if fallbacks may count instead of owners that are down (Dynamo §4.6). Default: false. */
   readonly sloppy?: boolean;
-  /** Healthy servers that own nothing of the key, in the order in which they stand in for owners. Default: none. */
+  /** Healthy servers that do not own the key, in the order in which they replace owners. Default: none. */
   readonly fallbacks?: readonly string[] | undefined;
-  /** The server that coordinates: it keeps the hints for which there is no fallback. Default: nobody keeps them. */
+  /** The coordinator keeps the hints for which there is no fallback. Default: such hints are not kept. */
   readonly coordinator?: string | undefined;
 }
 

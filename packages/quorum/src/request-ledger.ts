@@ -1,9 +1,9 @@
-/** Keeps what each server answered to one request, and writes the receipt from it. */
+/** Records each server's reply to one request, and builds the receipt from them. */
 import { noRepairs, type Receipt, type Repairs, type ReplicaAnswer } from './receipt.ts';
 import type { ReplicaPlan } from './replica-plan.ts';
 import { sameVersion } from './version.ts';
 
-/** What a server is asked to do: as an owner, or in the place of one. */
+/** The role in which a server is asked: as an owner, or as a fallback. */
 export type Part = Pick<ReplicaAnswer, 'replica' | 'role' | 'hintFor'>;
 
 /** `refused`: the server did not do its part, and never will. `unreachable`: it may have done its part. */
@@ -12,7 +12,9 @@ export type Failure = 'refused' | 'unreachable';
 export class RequestLedger {
   readonly #plan: ReplicaPlan;
   readonly #startedAt: number;
-  /** Of each owner, in the order of the plan; then of the fallbacks, as they were asked. */
+  /**
+   * One for each owner, in the order of the plan; then one for each fallback, in the order in which they were asked.
+   */
   readonly #answers: (ReplicaAnswer | undefined)[];
 
   constructor(plan: ReplicaPlan, startedAt: number) {
@@ -24,7 +26,7 @@ export class RequestLedger {
     );
   }
 
-  /** Owners are asked for themselves; what comes from anyone who was never asked is ignored. */
+  /** Replies from servers that are not owners count only if they were asked as fallbacks. */
   isOwner(replica: string): boolean {
     return this.#plan.replicas.includes(replica);
   }
@@ -45,7 +47,7 @@ export class RequestLedger {
     return this.#answers[this.#placeOf(part)];
   }
 
-  /** Replaces what the server said before; an answer that only repeats it keeps the first latency. */
+  /** Replaces the server's earlier reply. A repeated reply keeps the first latency. */
   answered(
     part: Part,
     { answer, version, reason }: Pick<ReplicaAnswer, 'answer' | 'version' | 'reason'>,
@@ -63,12 +65,12 @@ export class RequestLedger {
     this.#answers[place] = next;
   }
 
-  /** Whether nothing was stored: everyone who was asked refused. */
+  /** True if every server that was asked refused, so that nothing was stored. */
   everyoneRefused(): boolean {
     return this.#answers.every((its) => its === undefined || its.answer === 'refused' || its.answer === 'down');
   }
 
-  /** Whether somebody who was asked has not answered yet. */
+  /** True if some server that was asked has not replied yet. */
   hasPending(): boolean {
     return this.#answers.some((its) => its?.answer === 'pending');
   }
@@ -79,8 +81,8 @@ export class RequestLedger {
   }
 
   /**
-   * Negative for a stranger. A server may be asked for itself and as a fallback: the coordinator, where it owns the key and
-   * keeps a hint beside.
+   * Negative for an owner that is not in the plan. One server can have both roles: a coordinator may own the key and
+   * also keep a hint.
    */
   #placeOf({ replica, role, hintFor }: Part): number {
     const { replicas } = this.#plan;

@@ -1,6 +1,6 @@
 /**
- * Counts who answered. Each server counts once, however often its answer arrives (a retried or duplicated message must
- * not make a quorum), and the result is one of three: a quorum that can still be met is not a failed one.
+ * Counts replies towards a quorum. Each server counts once, so that a retried or duplicated message cannot make a
+ * quorum. A quorum that can still be met is `pending`, not failed.
  */
 export type TallyOutcome = 'pending' | 'met' | 'unreachable';
 

@@ -1,13 +1,13 @@
 /**
- * A version names one write for ever: when (the stamp of a hybrid logical clock) and by whom (the actor, 16 bytes).
- * Versions are totally ordered, so every replica that has seen the same writes holds the same one, in whatever order
- * they arrived. A retried write carries the version of its first try and is therefore the same write.
+ * A version identifies one write for ever, by the stamp of a hybrid logical clock and an actor of 16 bytes. Versions
+ * are totally ordered, so replicas that have seen the same writes hold the same one, in whatever order they arrived. A
+ * retried write carries the version of its first try, and is therefore the same write.
  */
 import { compareStamps, isStamp, type Stamp } from './stamp.ts';
 import { QuorumError } from './errors.ts';
 
 export interface Version extends Stamp {
-  /** Who stamped the write: 16 bytes as 32 lowercase hexadecimal digits. Breaks ties between equal stamps. */
+  /** The issuer of the stamp: 16 bytes as 32 lowercase hexadecimal digits. It breaks ties between equal stamps. */
   readonly actor: string;
 }
 
@@ -42,7 +42,10 @@ export function formatVersion({ ms, counter, actor }: Version): string {
   return `${lastDigits}${hexOf16(ms % 2 ** 16)}${hexOf16(counter)}-${actor}`;
 }
 
-/** The text of a number costs more than all else of a version, and most versions in a row are of the same minute. */
+/**
+ * Caches the leading digits. Formatting a number is the main cost, and consecutive versions are usually from the same
+ * minute.
+ */
 let lastMinutes = 0;
 let lastDigits = hex(0, 8);
 const byteDigits = Array.from({ length: 256 }, (_, byte) => hex(byte, 2));

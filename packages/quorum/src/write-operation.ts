@@ -1,12 +1,13 @@
 /**
- * One write at its coordinator: send to every owner at once, answer when W distinct servers are durable (Dynamo §4.5).
- * For an owner that is down, fails or is late, another server keeps the write as a hint until the owner is back (§4.6):
- * in a sloppy write a healthy server that owns nothing of the key, which then counts like any other; where there is none,
- * and in a strict write, the coordinator itself, which never counts for it.
+ * One write at its coordinator. It is sent to every owner at once, and answered when W distinct servers have stored it
+ * durably (Dynamo §4.5). If an owner is down, fails or is late, another server keeps the write as a hint until the
+ * owner is back (§4.6). In a sloppy write this is a fallback, which counts towards W. If there is none, and in a strict
+ * write, the coordinator keeps the hint, which does not count.
  *
- * A plain synchronous object: the driver carries out its effects and feeds back what comes in. After the `answer` effect
- * further acknowledgements are neither awaited nor cancelled; the operation goes on only to place hints for owners that
- * then still fail or stay late, until all owners are provided for or it expires: see {@link WriteOperation.over}.
+ * It is a synchronous state machine: the driver carries out its effects and passes the replies in. After the `answer`
+ * effect, further acknowledgements are neither awaited nor cancelled. The operation continues only to place hints for
+ * owners that fail or stay late, until every owner has the write or a hint, or until it expires: see
+ * {@link WriteOperation.over}.
  */
 import type { Receipt, ReplicaAnswer } from './receipt.ts';
 import { countedFallbacks, reachableServers, type ReplicaPlan } from './replica-plan.ts';
@@ -14,10 +15,10 @@ import { type Failure, fallback, type Part, primary, RequestLedger } from './req
 import { compareVersions, newerOf, type Version } from './version.ts';
 
 /**
- * - `applied`: W distinct servers are durable and none that answered holds a newer version.
- * - `superseded`: durable likewise, and a newer version, the `winner`, won.
- * - `rejected`: nothing was stored: nothing was sent, or everyone refused.
- * - `unknown`: it may have been stored, now or later; the receipt names who holds it.
+ * - `applied`: W distinct servers have stored it durably, and none that replied holds a newer version.
+ * - `superseded`: W servers replied likewise, but a newer version, the `winner`, won.
+ * - `rejected`: nothing was stored, because nothing was sent or every server refused.
+ * - `unknown`: it may have been stored, or may be stored later. The receipt names the servers known to hold it.
  */
 export type WriteOutcome = 'applied' | 'superseded' | 'rejected' | 'unknown';
 
@@ -27,9 +28,9 @@ export interface WriteResult {
   /** The newer version that won, when the outcome is `superseded`. */
   readonly winner?: Version;
   /**
-   * False for a `superseded` write that was sloppy or has 2W ≤ N: two write quorums need not meet then, so the `winner`
-   * may itself have lost to an acknowledged version that no server which answered holds. In either case the loser may be
-   * read until the winner has been repaired.
+   * False for a `superseded` write that was sloppy or has 2W ≤ N. Two write quorums need not overlap then, so the
+   * `winner` may itself have lost to an acknowledged version that none of the replying servers holds. In either case
+   * reads may return the loser until repair has spread the winner.
    */
   readonly certain: boolean;
   /** Why a write is `rejected` or `unknown`. */
@@ -38,9 +39,12 @@ export interface WriteResult {
 }
 
 /**
- * `too-few-replicas`: fewer than W can still answer. `deadline`: time ran out first. `refused`: everyone refused. The
- * others are of writes into a set of siblings, which refused it as the `SiblingErrorCode` of that name says; a write of any kind
- * is `write-too-old` where nobody can know any more whether it was made before.
+ * - `too-few-replicas`: fewer than W servers can still reply.
+ * - `deadline`: time ran out first.
+ * - `refused`: every server refused.
+ *
+ * The others apply to sets of siblings: see the `SiblingErrorCode` of the same name. A write of any kind is
+ * `write-too-old` if it is no longer known whether it was applied before.
  */
 export type WriteFailure =
   | 'too-few-replicas'
@@ -52,18 +56,18 @@ export type WriteFailure =
 
 export type WriteEffect =
   | { readonly type: 'send'; readonly to: string }
-  /** `to` is to keep the write until `intendedOwner` has it. */
+  /** `to` must keep the write until `intendedOwner` has it. */
   | { readonly type: 'hint'; readonly to: string; readonly intendedOwner: string }
   | { readonly type: 'answer'; readonly result: WriteResult };
 
-/** An owner of the key, and who else has the write for it. */
+/** An owner of the key, and the server that keeps its hint. */
 interface Owner {
   readonly name: string;
-  /** Whether it is durable, or a hint for it is. */
+  /** True once the write, or a hint for it, is durable. */
   isProvided: boolean;
   /**
-   * The server that was asked to keep the hint for this owner, and has not failed to. If no fallback is left, or the write has expired,
-   * this is the coordinator. It gets the hint when the write can no longer be `rejected`.
+   * The server that was asked to keep this owner's hint, and has not failed. If no fallback is left or the write has
+   * expired, this is the coordinator. It gets the hint once the write can no longer be `rejected`.
    */
   keeper: string | undefined;
 }
@@ -75,7 +79,7 @@ export class WriteOperation {
   readonly #owners: readonly Owner[];
   readonly #fallbacks: readonly string[];
   #usedFallbacks = 0;
-  /** Until the answer a server is asked for one thing, so each counts once: durable owners and fallbacks, and those that failed. */
+  /** Counts of durable and failed servers. Until the answer each server gets only one request, so each counts once. */
   readonly #durable = { owners: 0, fallbacks: 0 };
   #failed = 0;
   #winner: Version | undefined;
@@ -95,7 +99,9 @@ export class WriteOperation {
     return this.#answered;
   }
 
-  /** True once there will be no more effects: every owner, or a hint for it, is durable, or the write has expired. */
+  /**
+   * True once there will be no more effects: the write or a hint is durable for every owner, or the write has expired.
+   */
   get over(): boolean {
     return this.#over || (this.#answered && this.#owners.every(({ isProvided }) => isProvided));
   }
@@ -118,37 +124,39 @@ export class WriteOperation {
   }
 
   /**
-   * An owner is durable; `held` is the version that it holds now: this one or a newer one. An older one would mean
-   * that it did not store the write, and is ignored, as is what it said before it held something newer.
+   * An owner has durably stored `held`: this version or a newer one. An older version would mean that it did not store
+   * the write, and is ignored. So is a reply that is older than the owner's previous one.
    */
   acknowledge(owner: string, held: Version, now: number): WriteEffect[] {
     return this.#stored(primary(owner), held, now);
   }
 
-  /** As `acknowledge`, of the hint for `intendedOwner` that a server was to keep. */
+  /** Like `acknowledge`, for the hint that `keeper` keeps for `intendedOwner`. */
   hinted(keeper: string, intendedOwner: string, held: Version, now: number): WriteEffect[] {
     const part = fallback(keeper, intendedOwner);
     return this.#ledger.hasAsked(part) ? this.#stored(part, held, now) : [];
   }
 
   /**
-   * An owner refused (it did nothing), or could not be reached (it may have done it). What may have been done is not
-   * undone by the refusal of a second try, nor what is durable by a failure.
+   * An owner refused (it did nothing), or could not be reached (it may have stored the write). The refusal of a retry
+   * does not override an earlier `unreachable`, and no failure overrides an acknowledgement.
    */
   fail(owner: string, answer: Failure, reason: string, now: number): WriteEffect[] {
     return this.#lost(primary(owner), { answer, reason }, now);
   }
 
-  /** As `fail`, of the hint for `intendedOwner` that a server was to keep: the next fallback is asked to. */
+  /**
+   * Like `fail`, for the hint that `keeper` was asked to keep for `intendedOwner`. The next fallback is asked instead.
+   */
   hintFailed(keeper: string, intendedOwner: string, answer: Failure, reason: string, now: number): WriteEffect[] {
     const part = fallback(keeper, intendedOwner);
     return this.#ledger.hasAsked(part) ? this.#lost(part, { answer, reason }, now) : [];
   }
 
   /**
-   * Owners that have not answered by now are late, and may still answer. If the write needs more answers, other servers keep hints for
-   * these owners, and the hints count. Further hints wait until the write expires: owners are late when they have much to do, and hints
-   * would give them more work.
+   * Marks the owners that have not replied as late; they may still reply. If the write needs more replies, fallbacks
+   * keep hints for these owners, and the hints count. Other hints wait until the write expires: owners are late when
+   * they are busy, and hints would give them more work.
    */
   late(): WriteEffect[] {
     if (this.#answered) return [];
@@ -159,8 +167,8 @@ export class WriteOperation {
   }
 
   /**
-   * The deadline passed, or the write is answered and late owners get no more time. The coordinator keeps a hint for every owner that is
-   * not provided for.
+   * The deadline passed, or the write is answered and late owners get no more time. The coordinator keeps a hint for
+   * every owner that has neither the write nor a hint.
    */
   expire(): WriteEffect[] {
     if (this.#over) return [];
@@ -171,7 +179,7 @@ export class WriteOperation {
     return effects;
   }
 
-  /** The owner that was asked, or for which a server was asked to keep a hint. */
+  /** Returns the owner that was asked, or the one that a hint is for. */
   #ownerOf({ replica, hintFor = replica }: Part): Owner | undefined {
     return this.#owners.find(({ name }) => name === hintFor);
   }
@@ -202,7 +210,7 @@ export class WriteOperation {
     return this.#answered ? hints : [...hints, ...this.#settle()];
   }
 
-  /** Finds a server that keeps the write for an owner, unless one does. */
+  /** Finds a server to keep a hint for the owner, unless it has one. */
   #provideFor(owner: Owner): WriteEffect[] {
     if (owner.isProvided || owner.keeper !== undefined) return [];
     const to = this.#fallbacks[this.#usedFallbacks];
@@ -212,7 +220,7 @@ export class WriteOperation {
     return this.#answered ? this.#askCoordinator() : [];
   }
 
-  /** The coordinator is asked once for each owner: when it cannot keep a hint, nobody is left who could. */
+  /** The coordinator is asked once for each owner. If it cannot keep the hint, no other server is left. */
   #askCoordinator(): WriteEffect[] {
     const { coordinator } = this.#plan;
     const hints: WriteEffect[] = [];
@@ -238,8 +246,8 @@ export class WriteOperation {
   }
 
   /**
-   * A write that cannot succeed any more still waits for who has not answered: the receipt should name every holder,
-   * and that nothing was stored is known only when the last one has refused.
+   * A write that can no longer succeed still waits for the outstanding replies. The receipt should name every holder,
+   * and only the last refusal proves that nothing was stored.
    */
   #settle(): WriteEffect[] {
     if (this.#got >= this.#plan.needed) return this.#answer(this.#winner === undefined ? 'applied' : 'superseded');

@@ -1,10 +1,10 @@
-/** Wakes requests that wait for too long, by one timer for all of them: nearly all are answered before. */
+/** Wakes requests that have waited too long. One timer serves all of them, because nearly all are answered in time. */
 import { OpenRequests } from './open-requests.ts';
 
 export interface Sleeper {
-  /** Given by {@link Alarm.add}. */
+  /** Assigned by {@link Alarm.add}. */
   operationId: number;
-  /** When to wake it, in monotonic milliseconds. After an earlier time was set, call {@link Alarm.heed}. */
+  /** When to wake the request, in monotonic milliseconds. Call {@link Alarm.heed} after setting an earlier time. */
   readonly wakesAt: number;
   wake(now: number): void;
 }
@@ -15,9 +15,12 @@ export interface AlarmPorts {
 }
 
 const never = Number.POSITIVE_INFINITY;
-/** The least pause between two looks at all sleepers. A sleeper may be woken so much too late. */
+/** The minimum pause between two passes over all sleepers. A sleeper may be woken this much too late. */
 const pauseMs = 5;
-/** The pause is at least so long for each sleeper: then the looks take a small part of the time, however many sleepers there are. */
+/**
+ * The pause also grows by this much per sleeper, so that the passes take a small part of the time however many sleepers
+ * there are.
+ */
 const pauseForEachMs = 0.001;
 
 export class Alarm {
@@ -53,7 +56,7 @@ export class Alarm {
   }
 
   #ring(): void {
-    // A timer may come a fraction of a millisecond early.
+    // A timer may fire a fraction of a millisecond early.
     const now = Math.max(this.#ringsAt, this.#ports.clock.monotonicMs());
     const isThere = (sleeper: Sleeper): boolean => this.#sleepers.get(sleeper.operationId) === sleeper;
     for (const sleeper of this.#sleepers.all()) if (isThere(sleeper) && sleeper.wakesAt <= now) sleeper.wake(now);

@@ -1,8 +1,8 @@
 /**
- * Ids of changes of the topology: UUIDs of version 7 (RFC 9562 §5.7), so that the order of ids is that of the times at which
- * they were drawn, and a change that is older than all that is remembered shows as such.
+ * Ids of topology changes. They are UUIDs of version 7 (RFC 9562 §5.7), so they sort by creation time, and a change
+ * that is older than all remembered ones can be recognised.
  *
- *   u48 ms since 1970 · 7 (4 bits) · 12 bits random · 2 (2 bits) · 62 bits random
+ * `u48 ms since 1970 · 7 (4 bits) · 12 bits random · 2 (2 bits) · 62 bits random`
  */
 
 const form = /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/;
@@ -18,7 +18,7 @@ export function changeIdAt(ms: number, digits: string): string {
   return [time.slice(0, 8), time.slice(8), ...random].join('-');
 }
 
-/** Milliseconds since 1970, or undefined where it is no UUID of version 7 in lowercase. */
+/** Returns the id's time in milliseconds since 1970, or undefined if it is not a lowercase UUID of version 7. */
 export function changeIdMs(id: string): number | undefined {
   return form.test(id) ? Number.parseInt(id.slice(0, 8) + id.slice(9, 13), 16) : undefined;
 }

@@ -1,6 +1,4 @@
-/**
- * The one error of this package: bytes from outside, or a value about to become bytes, do not fit a format.
- */
+/** The only error of this package: received bytes, or a value to be encoded, do not fit a format. */
 
 /**
  * - `MALFORMED`: bytes or a value break a rule of the format.
@@ -13,7 +11,7 @@ export type WireErrorCode = 'MALFORMED' | 'FRAME_TOO_LARGE' | 'UNKNOWN_MESSAGE' 
 export class WireError extends Error {
   override readonly name = 'WireError';
   readonly code: WireErrorCode;
-  /** Where in the value, as in `topology.members[3].name`; empty where no field is to blame. */
+  /** The field at fault, as in `topology.members[3].name`; empty if there is none. */
   readonly path: string;
   readonly #problem: string;
 
@@ -25,7 +23,7 @@ export class WireError extends Error {
     this.#problem = problem;
   }
 
-  /** The same error, seen from the field `step` that contains the place of this one. */
+  /** Returns the same error with the enclosing field `step` prepended to its path. */
   within(step: string): WireError {
     const separator = this.path === '' || this.path.startsWith('[') ? '' : '.';
     const path = step + separator + this.path;
@@ -33,12 +31,12 @@ export class WireError extends Error {
   }
 }
 
-/** A value or bytes that break a rule; `problem` says what was needed and what was got. */
+/** The error for a value or bytes that break a rule. `problem` says what was expected and what was found. */
 export function malformed(problem: string, cause?: unknown): WireError {
   return new WireError('MALFORMED', problem, cause === undefined ? {} : { cause });
 }
 
-/** Adds `step` to the path of a WireError on its way out; leaves every other error as it is. */
+/** Prepends `step` to the path of a WireError. Returns any other error unchanged. */
 export function locate(error: unknown, step: string): unknown {
   return error instanceof WireError ? error.within(step) : error;
 }

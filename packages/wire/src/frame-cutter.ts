@@ -1,19 +1,25 @@
 /**
- * Cuts a stream into frames, wherever its chunks begin and end, without reading more than their lengths. Only a frame that
- * chunks cut apart is collected, in a buffer that grows with what has arrived, never with what a length field promises.
+ * Splits a stream into frames, wherever its chunks begin and end. It reads only their lengths. Only a frame that spans
+ * chunks is buffered, and the buffer grows with the bytes that have arrived, never with the announced length.
  */
 import { lengthFieldBytes, maxFrameBytes, readLength } from './frame.ts';
 
-/** Told of a frame, its length field included: it lies in `bytes` from `start` to `end`. */
+/** Receives one frame, including its length field: the part of `bytes` from `start` to `end`. */
 export type TakeFrame = (bytes: Uint8Array, start: number, end: number) => void;
 
-/** A higher factor copies less of a frame that comes in many chunks, and lets a peer pin more memory per byte sent. */
+/** A higher factor copies less of a frame that comes in many chunks, but lets a peer pin more memory per byte sent. */
 const growth = 4;
 
 export class FrameCutter {
-  /** The longest frame after its length field. Counts for frames whose length has not come yet. */
+  /**
+   * The maximum length of a frame without its length field. A change applies to frames whose length has not arrived
+   * yet.
+   */
   maxBytes: number;
-  /** The begun frame: `#held` of its `#size` bytes, in a buffer never longer than that. Before its length is known, the length field alone. */
+  /**
+   * The partial frame: `#held` of its `#size` bytes. The buffer is never longer than `#size`, which covers only the
+   * length field until the length is known.
+   */
   #buffer = new Uint8Array(lengthFieldBytes);
   #held = 0;
   #size = lengthFieldBytes;
@@ -22,14 +28,16 @@ export class FrameCutter {
     this.maxBytes = maxBytes;
   }
 
-  /** Memory held for the begun frame, in bytes; at most {@link growth} times what arrived of it. */
+  /** Bytes of memory held for the partial frame: at most {@link growth} times the bytes that have arrived. */
   get bufferedBytes(): number {
     return this.#buffer.length;
   }
 
   /**
-   * Tells `take` of the frames that `chunk` completes, in order. Those that lie in it are not copied, so it must not change.
-   * @throws WireError for a length that no frame has, before anything is kept for it; the stream cannot be followed then
+   * Calls `take` for each frame that `chunk` completes, in order. Frames within `chunk` are not copied, so it must not
+   * change.
+   * @throws WireError for an invalid length, before anything is allocated for it. The rest of the stream is then
+   *   unreadable
    */
   push(chunk: Uint8Array, take: TakeFrame): void {
     let at = this.#held > 0 ? this.#collect(chunk, 0, take) : 0;
@@ -42,7 +50,7 @@ export class FrameCutter {
     this.#collect(chunk, at, take);
   }
 
-  /** Adds to the begun frame until it is whole or the chunk ends; returns how far it came. */
+  /** Appends to the partial frame until it is complete or the chunk ends. Returns the offset that it reached. */
   #collect(chunk: Uint8Array, start: number, take: TakeFrame): number {
     let at = start;
     while (at < chunk.length) {
@@ -73,7 +81,7 @@ export class FrameCutter {
     this.#held = held;
   }
 
-  /** Forgets the begun frame. */
+  /** Discards the partial frame. */
   reset(): void {
     this.#buffer = new Uint8Array(lengthFieldBytes);
     this.#held = 0;

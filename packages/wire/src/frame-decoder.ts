@@ -1,4 +1,4 @@
-/** The frames of a stream, decoded as they arrive. */
+/** Decodes the frames of a stream as they arrive. */
 import { WireError } from './errors.ts';
 import { decodeFrameIn, type Frame, maxFrameBytes } from './frame.ts';
 import { FrameCutter } from './frame-cutter.ts';
@@ -8,20 +8,20 @@ export class FrameDecoder {
   readonly #cutter: FrameCutter;
   #failure: WireError | undefined;
 
-  /** @param maxBytes the longest frame after its length field */
+  /** @param maxBytes the maximum length of a frame without its length field */
   constructor(maxBytes: number = maxFrameBytes) {
     this.#maxBytes = maxBytes;
     this.#cutter = new FrameCutter(maxBytes);
   }
 
-  /** Memory held for the frame that has only partly arrived, in bytes; at most four times what arrived of it. */
+  /** Bytes of memory held for the partial frame: at most four times the bytes that have arrived. */
   get bufferedBytes(): number {
     return this.#cutter.bufferedBytes;
   }
 
   /**
-   * The frames that `chunk` completes, in order. They refer to `chunk`, which must not change any more.
-   * @throws WireError at the first bad frame; frames before it in this chunk are lost with it. Nothing after it can be
+   * Returns the frames that `chunk` completes, in order. They refer to `chunk`, which must not change any more.
+   * @throws WireError at the first bad frame; earlier frames of this chunk are dropped with it. Nothing after it can be
    *   trusted, so every later push throws the same error: close the connection.
    */
   push(chunk: Uint8Array): Frame[] {

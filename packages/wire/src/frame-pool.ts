@@ -1,17 +1,17 @@
 /**
- * Memory for frames and values on their way out, which is used again once they have left. V8 starts a full garbage collection whenever
- * some tens of megabytes of new buffers have piled up, so with large values new memory for each frame costs more than the frame.
+ * Reusable memory for outgoing frames and values. V8 starts a full garbage collection whenever some tens of megabytes
+ * of new buffers have piled up, so with large values, allocating memory for each frame costs more than encoding it.
  */
 
 const minBytes = 256;
 
-/** A class of its own tells the pool's memory from all other memory. */
+/** A separate class distinguishes the pool's memory from all other memory. */
 class PooledBuffer extends ArrayBuffer {
   isTaken = false;
 }
 
 export class FramePool {
-  /** By their size. */
+  /** Free buffers, by size. */
   readonly #spares = new Map<number, PooledBuffer[]>();
   readonly #maxSpareBytes: number;
   #spareBytes = 0;
@@ -21,7 +21,10 @@ export class FramePool {
     this.#maxSpareBytes = maxSpareBytes;
   }
 
-  /** `length` bytes, which still hold what their last use wrote. Memory that is never given back is collected as garbage. */
+  /**
+   * Returns `length` bytes that still hold their previous content. Memory that is never given back is collected as
+   * garbage.
+   */
   take(length: number): Uint8Array<ArrayBuffer> {
     const size = sizeFor(length);
     const spare = this.#spares.get(size)?.pop();
@@ -31,12 +34,14 @@ export class FramePool {
     return new Uint8Array(buffer, 0, length);
   }
 
-  /** Nobody may read these bytes afterwards. Does nothing for bytes that are not from {@link take}. */
+  /**
+   * Returns bytes to the pool. They must not be read afterwards. Does nothing for bytes that are not from {@link take}.
+   */
   give({ buffer }: Uint8Array): void {
     if (!(buffer instanceof PooledBuffer) || !buffer.isTaken) return;
     buffer.isTaken = false;
     const size = buffer.byteLength;
-    // This also drops the sizes that are no longer asked for.
+    // This also drops the sizes that are no longer in use.
     if (this.#spareBytes + size > this.#maxSpareBytes) this.clear();
     this.#spareBytes += size;
     const spares = this.#spares.get(size);

@@ -1,9 +1,9 @@
 /**
- * One message on its way: a header of fixed size, the same for every message, and the body that its type says.
+ * A frame carries one message: a header of fixed size, which is the same for all messages, and a body that depends on the type.
  *
  *   u32 length · u8 type · u32 operationId · u64 epoch · u32 keyspaceId · u32 deadlineMs · u48 ms · u16 counter · body
  *
- * `length` counts what follows it. Drawn in docs/formats/frame.md.
+ * `length` counts the bytes after it. See docs/formats/frame.md.
  */
 import type { Stamp } from '@kv/quorum';
 import { ByteReader } from './bytes/byte-reader.ts';
@@ -20,13 +20,19 @@ import { formatOfCode, formatOfType, type Message } from './messages/message.ts'
 import { splitTrace, withTracestate } from './traceparent.ts';
 
 export interface FrameHeader {
-  /** Chosen by the asker, repeated in the answer: answers may come in any order. 32 bits; 0 where none is expected. */
+  /**
+   * Chosen by the sender of a request and repeated in the reply, since replies may come in any order. 32 bits; 0 if no
+   * reply is expected.
+   */
   readonly operationId: number;
   /** Epoch of the topology that the sender planned with, an integer in [0, 2^53). */
   readonly epoch: number;
   /** 32 bits; 0 for messages about no keyspace. */
   readonly keyspaceId: number;
-  /** Milliseconds that remain until nobody waits for the answer any more, 32 bits; 0 for no deadline. In an answer to a client: see `clockIn`. */
+  /**
+   * Milliseconds until the sender stops waiting for the reply, 32 bits; 0 for no deadline. For a reply to a client, see
+   * `clockIn`.
+   */
   readonly deadlineMs: number;
   /** The sender's hybrid logical clock when it sent the frame; the receiver merges it. */
   readonly stamp: Stamp;
@@ -38,8 +44,8 @@ export interface Frame {
 }
 
 /**
- * The longest frame, in bytes after the length field. Higher would let a peer ask for more memory per connection; lower
- * must still hold the largest value, 1 MiB by default, beside its key and meta.
+ * The maximum length of a frame in bytes, without its length field. A higher limit lets a peer claim more memory per
+ * connection. A lower one must still hold the largest value, 1 MiB by default, with its key and meta.
  */
 export const maxFrameBytes: number = 4 * 1024 * 1024;
 
@@ -68,8 +74,8 @@ const header = straight<FrameHeader>(
 const fixedBytes = 1 + header.minSize;
 
 /**
- * A whole frame in a buffer of its exact size.
- * @param maxBytes the longest frame after its length field
+ * Encodes a frame into a buffer of its exact size.
+ * @param maxBytes the maximum length of a frame without its length field
  * @throws WireError MALFORMED for a field that the format cannot hold, FRAME_TOO_LARGE
  */
 export function encodeFrame(
@@ -88,7 +94,7 @@ function writeFrame(to: ByteWriter, frameHeader: FrameHeader, message: Message, 
     codec.write(to, message);
     end(to, maxBytes);
   } catch {
-    // A codec that is written out says that something is wrong, its layout what and where.
+    // A straight codec only detects that something is wrong. The layout reports what and where.
     try {
       begin(to, code, maxBytes);
       header.write(to, frameHeader);
@@ -111,20 +117,21 @@ function end(to: ByteWriter, maxBytes: number): void {
   to.setFirst(checkedLength(to.length - lengthFieldBytes, maxBytes));
 }
 
-/** Keeps the last chunk in memory, so that its frames need no readers of their own. */
+/** Shared by all frames to save allocations. It keeps the last chunk in memory. */
 const reader = new ByteReader(new Uint8Array(0));
 
 /**
- * The frame that all of `bytes` are. Byte fields of the message (keys, metas, values) share the memory of `bytes`: they keep
- * all of it and change with it, so copy what is kept for long. They are plain, even if `bytes` are a `Buffer` of Node.
- * @param maxBytes the longest frame after its length field
+ * Decodes the one frame that fills `bytes`. Byte fields of the message (keys, metas, values) are views of `bytes`: they
+ * keep all of it in memory and change with it, so copy what you keep for long. They are plain `Uint8Array`s, even if
+ * `bytes` is a Node `Buffer`.
+ * @param maxBytes the maximum length of a frame without its length field
  * @throws WireError
  */
 export function decodeFrame(bytes: Uint8Array, maxBytes: number = maxFrameBytes): Frame {
   return decodeFrameIn(bytes, 0, bytes.length, maxBytes);
 }
 
-/** As {@link decodeFrame}, of the bytes from `start` to `end`. @throws WireError */
+/** Like {@link decodeFrame}, for the bytes from `start` to `end`. @throws WireError */
 export function decodeFrameIn(bytes: Uint8Array, start: number, end: number, maxBytes: number): Frame {
   reader.open(bytes, start, end);
   const length = checkedLength(reader.u32(), maxBytes);
@@ -138,7 +145,7 @@ export function decodeFrameIn(bytes: Uint8Array, start: number, end: number, max
     checkEnd(reader);
     return frame;
   } catch {
-    // As in writing.
+    // As in `writeFrame`, the layout reports what is wrong and where.
     reader.backTo(remaining);
     try {
       const frame = { header: header.read(reader), message: specification.read(reader) };
@@ -151,13 +158,13 @@ export function decodeFrameIn(bytes: Uint8Array, start: number, end: number, max
 }
 
 export interface TracedFrame extends Frame {
-  /** With its `tracestate`, as `withTracestate` joins them. Undefined: the frame belongs to no trace. */
+  /** Includes the `tracestate`, as `withTracestate` joins them. Undefined if the frame belongs to no trace. */
   readonly traceparent?: string;
 }
 
 /**
- * @param traceparent undefined: the frame is as `encodeFrame` makes it
- * @param pool gives the frame's memory. Default: the frame has a buffer of its exact size
+ * @param traceparent if undefined, the result is that of `encodeFrame`
+ * @param pool provides the frame's memory. By default the frame gets a buffer of its exact size
  * @throws WireError
  */
 export function encodeTraced(
@@ -173,7 +180,7 @@ export function encodeTraced(
   return written((to) => writeFrame(to, frameHeader, whole, maxFrameBytes), pool);
 }
 
-/** As `decodeFrame`, which says what becomes of the bytes. @throws WireError */
+/** Like `decodeFrame`, and unwraps a traced request. Byte fields are views of `bytes`. @throws WireError */
 export function decodeTraced(bytes: Uint8Array): TracedFrame {
   const frame = decodeFrame(bytes);
   const { message } = frame;
@@ -181,7 +188,10 @@ export function decodeTraced(bytes: Uint8Array): TracedFrame {
   return { traceparent: withTracestate(message.traceparent, message.tracestate), ...decodeFrame(message.frame) };
 }
 
-/** The length field at `at`, judged before anything that it announces is waited for. @throws WireError */
+/**
+ * Reads and checks the length field at `at`, so that a bad length is refused before its bytes are awaited. @throws
+ * WireError
+ */
 export function readLength(bytes: Uint8Array, at: number, maxBytes: number): number {
   return checkedLength(wordAt(bytes, at) >>> 0, maxBytes);
 }

@@ -1,6 +1,6 @@
 /**
- * The file that makes a data directory one member of one cluster. A format that lasts: one JSON object and a newline,
- * for people to read too; drawn in docs/formats/identity.md.
+ * The file that ties a data directory to one member of one cluster. It is a persistent format that people can read too:
+ * one JSON object and a newline. See docs/formats/identity.md.
  */
 import { malformed, WireError } from './errors.ts';
 import { uuidToBytes } from './uuid.ts';
@@ -8,11 +8,11 @@ import { uuidToBytes } from './uuid.ts';
 export interface Identity {
   readonly clusterId: string;
   readonly nodeId: string;
-  /** Raised and made durable at every start, before the first word to a peer; an integer in [0, 2^53). */
+  /** Raised and made durable at every start, before the first message to a peer; an integer in [0, 2^53). */
   readonly generation: number;
 }
 
-/** The founding id of every cluster that drew none: it was made with `--create`, or by release 0.2.0 or earlier. */
+/** The founding id of a cluster that has no random one: it was made with `--create`, or by release 0.2.0 or earlier. */
 export const defaultFounding = '00000000-0000-0000-0000-000000000000';
 
 const format = 'kv-identity';

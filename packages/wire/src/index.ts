@@ -1,9 +1,9 @@
 /**
  * The frames and messages that nodes and clients exchange, and the records and keys that replicas store.
  *
- * Everything here is a pure function of bytes and values, but for what a connection keeps: {@link FrameDecoder} the frame that
- * has only partly arrived, {@link Outbox} those that leave together, {@link OpenRequests} those without an answer, which an
- * {@link Alarm} wakes. Whatever the bytes, the result is a value or a {@link WireError}.
+ * Everything here is a pure function of bytes and values, except for the state of a connection: {@link FrameDecoder} holds a
+ * partial frame, {@link Outbox} the frames to be written together, and {@link OpenRequests} the unanswered requests, which an
+ * {@link Alarm} wakes. Any bytes decode to a value or throw a {@link WireError}.
  * @packageDocumentation
  */
 export * from './alarm.ts';

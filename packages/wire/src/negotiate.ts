@@ -1,4 +1,7 @@
-/** What two ends that said hello to each other will speak. Both reach the same answer without another message. */
+/**
+ * Derives the protocol version, features and codecs of a connection from its two hellos. Both ends reach the same
+ * result without another message.
+ */
 import { WireError } from './errors.ts';
 import type { Hello } from './messages/hello.ts';
 
@@ -7,23 +10,24 @@ export const lowestProtocol = 1;
 export const highestProtocol = 1;
 
 /**
- * Bits of a hello's `features`. Frozen: never change or reuse one.
- * `deadlines`: a node takes the deadline of a value in a put or a change, and tells clients its clock (`clockIn`).
- * `mortalSiblings`: a node stores siblings with a time to live, and lists the keys of a keyspace with siblings.
- * `lives`: a node takes the message `lives`.
- * `increments`: a node adds to numbers in strong keyspaces, and makes changes that other nodes hand on to it.
- * `sparseScans`: a node takes `deadBy` in a `replica-scan`, and says that its tree differs where it has lost something of a range.
- * `elastic`: a node reads a topology with parts, and takes the messages by which copies move.
- * `shortRegisters`: a node reads registers in their short form.
- * `spreads`: a node takes `spread` in a `topology-request`.
- * `traceStates`: a node takes `tracestate` in a `traced`.
- * `sums`: a node reads registers that remember the sums of additions, and takes an addition with a time to live.
- * `traces`: a node takes requests that belong to a trace.
- * `centres`: a node knows levels and copies by data centre, and hands a write on to other members.
- * `allSparseScans`: a node takes `deadBy` also in strong keyspaces and in those with siblings.
- * `siblingRetries`: a node takes `retry` in a `put-sibling`.
- * `backgroundRequests`: a node takes `background` in `replica-write`, `replica-read` and `register-query`.
- * `founding`: a node names the founding id of its cluster in the `authentication` of its hello, if it knows it.
+ * Bits of a hello's `features`. Frozen: never change or reuse one. A node with the feature:
+ * - `deadlines` accepts the deadline of a value in a put or a change, and sends clients its clock (`clockIn`).
+ * - `mortalSiblings` stores siblings with a time to live, and lists the keys of a keyspace with siblings.
+ * - `lives` accepts the message `lives`, which reports incarnations.
+ * - `increments` adds to numbers in strong keyspaces, and makes changes that other nodes forward to it.
+ * - `sparseScans` accepts `deadBy` in a `replica-scan`, and reports its tree as different if it has lost keys of a
+ *   range.
+ * - `elastic` reads a topology with parts, and accepts the messages of a rebalance.
+ * - `shortRegisters` reads registers in their short form.
+ * - `spreads` accepts `spread` in a `topology-request`.
+ * - `traceStates` accepts `tracestate` in a `traced`.
+ * - `sums` reads registers that remember the sums of additions, and accepts an addition with a time to live.
+ * - `traces` accepts requests that belong to a trace.
+ * - `centres` knows levels and copies by data centre, and forwards a write to other members.
+ * - `allSparseScans` accepts `deadBy` also in strong keyspaces and in those with siblings.
+ * - `siblingRetries` accepts `retry` in a `put-sibling`.
+ * - `backgroundRequests` accepts `background` in `replica-write`, `replica-read` and `register-query`.
+ * - `founding` puts the founding id of its cluster, if it knows it, in the `authentication` of its hello.
  */
 export const features = {
   deadlines: 1,
@@ -44,7 +48,7 @@ export const features = {
   founding: 1_048_576,
 } as const;
 
-/** What of a hello is negotiated. */
+/** The negotiated fields of a hello. */
 export type Offer = Pick<Hello, 'lowestProtocol' | 'highestProtocol' | 'features' | 'codecs'>;
 
 export interface Agreement {
@@ -56,7 +60,7 @@ export interface Agreement {
   readonly codecs: readonly number[];
 }
 
-/** @throws WireError UNSUPPORTED_VERSION, naming both ranges, where no protocol version is in both */
+/** @throws WireError UNSUPPORTED_VERSION, naming both ranges, if they have no protocol version in common */
 export function negotiate(mine: Offer, theirs: Offer): Agreement {
   const protocol = Math.min(mine.highestProtocol, theirs.highestProtocol);
   const needed = Math.max(mine.lowestProtocol, theirs.lowestProtocol);

@@ -1,6 +1,7 @@
 /**
- * What a node keeps for itself beside the entries: formats that last, each drawn in docs/formats/. All decoders throw a WireError:
- * UNSUPPORTED_VERSION for a later layout, MALFORMED for bytes that are no such record. A range is one keyspace in one partition.
+ * The persistent records that a node keeps for itself. Each format has a page in docs/formats/. All decoders throw a
+ * WireError: UNSUPPORTED_VERSION for a later layout, MALFORMED for other bytes. A range is one keyspace in one
+ * partition.
  */
 import type { AcceptorState, Stamp } from '@kv/quorum';
 import { text } from './layout/byte-strings.ts';
@@ -21,9 +22,11 @@ export interface KnownLife extends Life {
   readonly id: string;
 }
 
-/** How far a node and the other members had come, as it remembers over restarts: lives.md. */
+/**
+ * The node's write mark and the incarnations of the other members, which it remembers across restarts. See lives.md.
+ */
 export interface LivesRecord {
-  /** The node's own. */
+  /** The node's own write mark. */
   readonly writeMark: number;
   /** At most 1024. */
   readonly others: readonly KnownLife[];
@@ -40,7 +43,7 @@ export const decodeLivesRecord: Decode<LivesRecord> = lives.decode;
 
 export interface KnownAddress {
   readonly id: string;
-  /** In which the member told this address. */
+  /** The generation in which the member announced this address. */
   readonly generation: number;
   readonly address: string;
 }
@@ -50,7 +53,7 @@ export interface StoredAddress extends KnownAddress {
   readonly configured: string;
 }
 
-/** The addresses of the members that have moved, as a node remembers them over restarts: addresses.md. */
+/** The addresses of the members that have moved, which a node remembers across restarts. See addresses.md. */
 export interface AddressesRecord {
   /** At most 1024. */
   readonly members: readonly StoredAddress[];
@@ -65,11 +68,11 @@ const addresses = versionedRecord(
 export const encodeAddresses: Encode<AddressesRecord> = addresses.encode;
 export const decodeAddresses: Decode<AddressesRecord> = addresses.decode;
 
-/** How far a range was purged, and up to where this node takes nothing any more from outside: purge.md. */
+/** How far a range was purged, and up to which stamps this node refuses writes and hints. See purge.md. */
 export interface PurgeRecord {
-  /** The purge watermark: deletions up to it may be forgotten. Never above `sealed`. */
+  /** The purge watermark: tombstones up to it may be purged. Never above `sealed`. */
   readonly watermark: Stamp;
-  /** Writes up to it are refused unless they come from the owners' own repair. Never above `hintsSealed`. */
+  /** Writes up to it are refused, except for repairs between owners. Never above `hintsSealed`. */
   readonly sealed: Stamp;
   /** Hints up to it are refused. */
   readonly hintsSealed: Stamp;
@@ -83,7 +86,9 @@ const purge = versionedRecord(
 export const encodePurgeRecord: Encode<PurgeRecord> = purge.encode;
 export const decodePurgeRecord: Decode<PurgeRecord> = purge.decode;
 
-/** What a node has lost of a range, because the bytes rotted, and has not got back yet from the other owners: loss.md. */
+/**
+ * The keys of a range that a node has lost to corruption, and has not yet recovered from the other owners. See loss.md.
+ */
 export interface LossRecord {
   /** Storage keys of the range, ascending and not overlapping. */
   readonly lost: readonly KeyRange[];
@@ -95,13 +100,13 @@ export const encodeLossRecord: Encode<LossRecord> = loss.encode;
 export const decodeLossRecord: Decode<LossRecord> = loss.decode;
 
 /**
- * How far a node has come with the copy of a range that it takes over from another, and by which step it got a range that it has:
- * taking.md.
+ * The progress of a range that a node receives in a rebalance. Afterwards it records the step that brought the range.
+ * See taking.md.
  */
 export interface TakingRecord {
   /** The epoch in which the step began. */
   readonly since: number;
-  /** `taken`: the range is this node's, for as long as the record is there. */
+  /** `taken`: this node owns the range for as long as the record exists. */
   readonly state: 'copying' | 'copied' | 'taken';
 }
 
@@ -110,17 +115,17 @@ const taking = versionedRecord('a taking record', 1, struct<TakingRecord>({ sinc
 export const encodeTakingRecord: Encode<TakingRecord> = taking.encode;
 export const decodeTakingRecord: Decode<TakingRecord> = taking.decode;
 
-/** Every version reads the first layout of a topology, which has no parts: topology.md. */
+/** Every version reads the first layout of a topology, which has no parts. See topology.md. */
 function topologyLayout(state: TopologyState | undefined): number {
   return state !== undefined && hasParts(state) ? 2 : 1;
 }
 
-/** What a member remembers. */
+/** The topology that a member has adopted. */
 const topology = versionedRecord<TopologyState>('a topology', 2, topologyState, topologyLayout);
 export const encodeTopologyRecord: Encode<TopologyState> = topology.encode;
 export const decodeTopologyRecord: Decode<TopologyState> = topology.decode;
 
-/** What a voter's acceptor is. */
+/** The state of a voter's acceptor. */
 const acceptor = versionedRecord(
   'a topology',
   2,

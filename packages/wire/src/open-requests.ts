@@ -1,35 +1,38 @@
 /**
- * Requests that are under way, by their numbers, in one array that stays. A Map is slow for what lives so shortly: whenever
- * it makes room, it leaves its old table behind, which names the next one; once one of them is old, none of what was in any
- * later one is collected with the young objects.
+ * Open requests by operation id, in one long-lived array. A Map is slow for such short-lived entries. Each time it
+ * rehashes, its old table points to the next one. Once one table reaches V8's old generation, minor collections can no
+ * longer free anything that was in a later table.
  */
 interface Numbered {
   readonly operationId: number;
 }
 
 const fewestSlots = 64;
-/** Frames can say higher numbers, but to V8 those are no small integers. 0 means that no answer is expected. */
+/** Frames can hold higher ids, but V8 does not store those as small integers. 0 means that no reply is expected. */
 export const highestOperationId = 0x7fff_ffff;
 
 export class OpenRequests<Request extends Numbered> {
-  /** A power of two of them, at most half full; each request is in the one that its lowest bits name. */
+  /**
+   * The length is a power of two, and at most half of the slots are used. The lowest bits of a request's id select its
+   * slot.
+   */
   #slots: (Request | undefined)[] = emptySlots(fewestSlots);
   size = 0;
   #lastId: number;
 
-  /** @param lastId the numbers begin behind it */
+  /** @param lastId ids start after this one */
   constructor(lastId = 0) {
     this.#lastId = lastId;
   }
 
-  /** A number that no open request has. */
+  /** Returns an id that no open request has. */
   nextId(): number {
     do this.#lastId = this.#lastId >= highestOperationId ? 1 : this.#lastId + 1;
     while (this.#slots[this.#slotOf(this.#lastId)] !== undefined);
     return this.#lastId;
   }
 
-  /** @param request under the number that was drawn last */
+  /** @param request must have the id that {@link nextId} returned last */
   add(request: Request): void {
     this.#slots[this.#slotOf(request.operationId)] = request;
     this.size += 1;

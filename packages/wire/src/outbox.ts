@@ -1,10 +1,10 @@
 /**
- * Frames on their way to one connection: those of one turn of the event loop leave together. Short ones are copied side by side
- * into one buffer, which costs less than a write for each.
+ * The outgoing frames of one connection. Frames from one turn of the event loop are written together. Short ones are
+ * copied into one buffer, which costs less than a write for each.
  */
 import type { FramePool } from './frame-pool.ts';
 
-/** What a socket of Node can do. */
+/** The methods of a Node socket that an outbox uses. */
 export interface OutboxSocket {
   cork(): void;
   uncork(): void;
@@ -23,8 +23,8 @@ export class Outbox {
   #bytes = 0;
 
   /**
-   * @param atEndOfTurn `setImmediate` of Node
-   * @param pool gets its frames back when they have left. The socket must not keep what it has written
+   * @param atEndOfTurn Node's `setImmediate`
+   * @param pool gets its frames back once they are written. The socket must not keep them afterwards
    */
   constructor(socket: OutboxSocket, atEndOfTurn: (run: () => void) => unknown, pool?: FramePool) {
     this.#socket = socket;
@@ -32,12 +32,12 @@ export class Outbox {
     this.#atEndOfTurn = atEndOfTurn;
   }
 
-  /** Bytes that the socket does not know of yet. */
+  /** Bytes that have not been passed to the socket yet. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** @param left called when the socket says that the frame has left, or never will */
+  /** @param left called when the socket has written the frame, or has failed to */
   send(frame: Uint8Array, left?: () => void): void {
     if (this.#frames.length === 0) this.#atEndOfTurn(this.flush);
     this.#frames.push(frame);
@@ -45,7 +45,7 @@ export class Outbox {
     if (left !== undefined) this.#lefts.push(left);
   }
 
-  /** Hands everything to the socket now: call it before the socket is ended. */
+  /** Passes everything to the socket now. Call it before ending the socket. */
   readonly flush = (): void => {
     const lefts = this.#lefts;
     const pool = this.#pool;
@@ -66,7 +66,7 @@ export class Outbox {
   };
 }
 
-/** The same bytes, with short frames that follow each other in one piece. */
+/** Joins each run of short frames into one piece. */
 function joinShort(frames: readonly Uint8Array[], pool: FramePool | undefined): Uint8Array[] {
   const pieces: Uint8Array[] = [];
   let start = 0;

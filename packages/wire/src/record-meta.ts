@@ -1,9 +1,9 @@
 /**
- * What a replica keeps beside a value, readable without it; at most 255 bytes. A format that lasts:
+ * The metadata that a replica stores with a value. It can be read without the value, and has at most 255 bytes. A persistent format:
  *
  *   u8 layout (1) · u8 kind · version (u48 ms · u16 counter · 16 bytes actor) · fields of the kind
  *
- * Every kind has its version at the same place, so replicas compare records without decoding them. Drawn in
+ * Every kind has its version at the same offset, so replicas compare records without decoding them. See
  * docs/formats/record.md.
  */
 import type { Version } from '@kv/quorum';
@@ -31,11 +31,11 @@ export const valueCodecs = { plain: 0, zstd: 1 } as const;
 export interface ValueMeta {
   readonly kind: 'value';
   readonly version: Version;
-  /** Time to live, as milliseconds since 1970: from then on the record is a tombstone of the same version. */
+  /** When the value expires, in milliseconds since 1970. From then on the record is a tombstone of the same version. */
   readonly deadline?: number | undefined;
-  /** What the stored value is compressed with, one of {@link valueCodecs}. */
+  /** The compression of the stored value, one of {@link valueCodecs}. */
   readonly codec: number;
-  /** Bytes of the value once decompressed: to be checked before that many are allocated. */
+  /** Bytes of the value once decompressed. Check it before allocating that many. */
   readonly rawLength: number;
   /** Printable ASCII, at most 128 bytes. */
   readonly contentType: string;
@@ -46,16 +46,16 @@ export interface TombstoneMeta {
   readonly version: Version;
 }
 
-/** Of a set of siblings; what is in it is the record's value, drawn in docs/formats/sibling-set.md. */
+/** The meta of a set of siblings. The siblings are in the record's value: see docs/formats/sibling-set.md. */
 export interface SiblingSetMeta {
   readonly kind: 'sibling-set';
   /** The highest write id in the set. */
   readonly version: Version;
-  /** 32 hexadecimal digits, equal for equal sets: two different sets may well have one version. */
+  /** 32 hexadecimal digits, equal for equal sets. Two different sets may have the same version. */
   readonly digest: string;
-  /** How many there are; 0: the key is deleted. */
+  /** The number of siblings; 0 if the key is deleted. */
   readonly siblings: number;
-  /** Where each of them has a time to live: from then on the key is deleted. */
+  /** Present if every sibling has a time to live. From this time on the key is deleted. */
   readonly deadline?: number;
 }
 
@@ -68,16 +68,16 @@ const versionEnd: number = versionAt + version.minSize;
 const valueKind = 1;
 const tombstoneKind = 2;
 const siblingSetKind = 3;
-/** Behind the version of a sibling set: its digest. */
+/** The digest of a sibling set follows its version. */
 const digestEnd: number = versionEnd + digest.minSize;
 
-/** Frozen: never change or reuse one. They are kinds of `register-record.ts`, not records of a key's value. */
+/** The kinds of `register-record.ts`, which are not records of a value. Frozen: never change or reuse one. */
 const registerKinds = [4, 5];
 
 const deadline = optional(u64);
 const mortalSet = trailing(u48);
 const setEnd: number = digestEnd + u16.minSize;
-/** Of a version with a deadline behind it. */
+/** The size of a version followed by a deadline. */
 const mortalVersionBytes: number = version.minSize + u64.minSize;
 
 const kind = choice<RecordMeta['kind']>({ value: valueKind, tombstone: tombstoneKind, 'sibling-set': siblingSetKind });
@@ -137,7 +137,7 @@ export function decodeRecordMeta(meta: Uint8Array): RecordMeta {
   if (registerKinds.includes(meta[1] ?? 0)) {
     throw new WireError('UNSUPPORTED_VERSION', 'needed a value, a tombstone or a sibling set, got a register');
   }
-  // Scans pass many of them.
+  // A fast path, because scans pass many tombstones.
   if (meta[1] === tombstoneKind && meta.length === versionEnd)
     return { kind: 'tombstone', version: versionOfMeta(meta) };
   try {
@@ -150,9 +150,9 @@ export function decodeRecordMeta(meta: Uint8Array): RecordMeta {
   }
 }
 
-/** Whether {@link decodeRecordMeta} understands these bytes. */
+/** True if {@link decodeRecordMeta} accepts these bytes. */
 export function isRecordMeta(meta: Uint8Array): boolean {
-  // Most metas are of values without a deadline, and only their content types may be wrong.
+  // Most metas belong to values without a deadline, where only the content type can be invalid.
   if (meta[0] === layoutVersion && meta[1] === valueKind && meta[versionEnd] === 0) return hasContentType(meta);
   try {
     decodeRecordMeta(meta);
@@ -162,7 +162,7 @@ export function isRecordMeta(meta: Uint8Array): boolean {
   }
 }
 
-/** Of a value without a deadline. */
+/** `meta` must belong to a value without a deadline. */
 function hasContentType(meta: Uint8Array): boolean {
   const at = versionEnd + 1 + u8.minSize + u32.minSize;
   const length = ((meta[at] ?? 0) << 8) | (meta[at + 1] ?? 0);
@@ -174,16 +174,16 @@ function hasContentType(meta: Uint8Array): boolean {
   return true;
 }
 
-/** Spares one for each meta: scans read many, side by side in one buffer. */
+/** Shared to save an allocation per meta: scans read many from one buffer. */
 const reader = new ByteReader(new Uint8Array(0));
 
-/** Whether the record is a tombstone, without decoding the rest. @throws WireError */
+/** True if the record is a tombstone. Does not decode the rest. @throws WireError */
 export function isTombstoneMeta(meta: Uint8Array): boolean {
   checkLayout(meta);
   return meta[1] === tombstoneKind;
 }
 
-/** The deadline of a value or of a set, `undefined` where there is none, without decoding the rest. @throws WireError */
+/** Returns the deadline of a value or a set, if it has one. Does not decode the rest. @throws WireError */
 export function deadlineOfMeta(meta: Uint8Array): number | undefined {
   checkLayout(meta);
   if (meta[1] === siblingSetKind) return mortalSet.read(new ByteReader(meta, Math.min(setEnd, meta.length)));
@@ -192,7 +192,7 @@ export function deadlineOfMeta(meta: Uint8Array): number | undefined {
   return deadline.read(reader);
 }
 
-/** The meta that a value has once it is decompressed: the very same where it is plain. @throws WireError */
+/** Returns the meta of the decompressed value: the same object if the value is not compressed. @throws WireError */
 export function plainMeta(meta: Uint8Array): Uint8Array {
   checkLayout(meta);
   const codecAt = codecPositionIn(meta);
@@ -202,7 +202,7 @@ export function plainMeta(meta: Uint8Array): Uint8Array {
   return plain;
 }
 
-/** How the bytes of a value are stored, without decoding the rest. The meta must be that of a value. @throws WireError */
+/** Returns the compression of a value. `meta` must belong to a value. Does not decode the rest. @throws WireError */
 export function packingOfMeta(meta: Uint8Array): Pick<ValueMeta, 'codec' | 'rawLength'> {
   checkLayout(meta);
   const codecAt = codecPositionIn(meta);
@@ -213,13 +213,16 @@ function codecPositionIn(meta: Uint8Array): number {
   return versionEnd + (meta[versionEnd] === 1 ? 1 + u64.minSize : 1);
 }
 
-/** Whether the record is a set of siblings, without decoding the rest. @throws WireError */
+/** True if the record is a set of siblings. Does not decode the rest. @throws WireError */
 export function isSiblingSetMeta(meta: Uint8Array): boolean {
   checkLayout(meta);
   return meta[1] === siblingSetKind;
 }
 
-/** Whether the record is a set of no siblings, which says that its key is deleted, without decoding the rest. @throws WireError */
+/**
+ * True if the record is an empty set of siblings, so that its key is deleted. Does not decode the rest. @throws
+ * WireError
+ */
 export function isEmptySetMeta(meta: Uint8Array): boolean {
   return isSiblingSetMeta(meta) && meta[digestEnd] === 0 && meta[digestEnd + 1] === 0;
 }
@@ -241,9 +244,9 @@ export function versionOfMeta(meta: Uint8Array): Version {
 }
 
 /**
- * What hash trees count of a record: bytes that are equal for the same record only, and whose order says which is newer. The
- * version, and behind it of a sibling set its digest, of a value with a deadline that deadline, each byte inverted: of two
- * deadlines for one write the earlier is the newer record. A copy.
+ * Returns a copy of the bytes that represent a record in a hash tree. They are equal only for the same record, and sort
+ * from older to newer. They hold the version, followed by the digest of a sibling set or by the deadline of a value.
+ * The bytes of a deadline are inverted: if one write has two deadlines, the earlier one is the newer record.
  * @throws WireError
  */
 export function versionBytesOfMeta(meta: Uint8Array): Uint8Array {
@@ -258,7 +261,7 @@ export function versionBytesOfMeta(meta: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** The version in what {@link versionBytesOfMeta} made. @throws WireError MALFORMED */
+/** Extracts the version from a result of {@link versionBytesOfMeta}. @throws WireError MALFORMED */
 export function versionOfBytes(bytes: Uint8Array): Version {
   if (![version.minSize, mortalVersionBytes, version.minSize + digest.minSize].includes(bytes.length)) {
     throw malformed(
@@ -269,8 +272,8 @@ export function versionOfBytes(bytes: Uint8Array): Version {
 }
 
 /**
- * Whether two results of {@link versionBytesOfMeta} are of one write, and only one of them counts its deadline: members of
- * version 0.1.0 count none.
+ * True if two results of {@link versionBytesOfMeta} belong to one write, and only one of them includes its deadline.
+ * Members of version 0.1.0 never include it.
  */
 export function differInCountingDeadlines(a: Uint8Array, b: Uint8Array): boolean {
   if (Math.min(a.length, b.length) !== version.minSize || Math.max(a.length, b.length) !== mortalVersionBytes) {
@@ -280,8 +283,8 @@ export function differInCountingDeadlines(a: Uint8Array, b: Uint8Array): boolean
 }
 
 /**
- * Negative when the write of `a` loses against that of `b`, zero when they are the same write, positive when it wins:
- * `compareVersions` of their versions, on the bytes and without an allocation.
+ * Negative if the write of `a` loses against that of `b`, zero if they are the same write, positive if it wins. This is
+ * `compareVersions` on the bytes, without an allocation.
  * @throws WireError
  */
 export function compareMetaVersions(a: Uint8Array, b: Uint8Array): number {
@@ -295,8 +298,8 @@ export function compareMetaVersions(a: Uint8Array, b: Uint8Array): number {
 }
 
 /**
- * As {@link compareMetaVersions}, of records, zero for equal ones only: where one write was given two deadlines, by two coordinators,
- * the record with the earlier one wins. Which of two sibling sets of one version comes first means nothing.
+ * Like {@link compareMetaVersions}, but zero only for equal records. If two coordinators gave one write two deadlines,
+ * the record with the earlier one wins. The order of two sibling sets with the same version is arbitrary.
  * @throws WireError
  */
 export function compareMetas(a: Uint8Array, b: Uint8Array): number {

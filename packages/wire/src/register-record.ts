@@ -1,10 +1,11 @@
 /**
- * What an acceptor of a strong keyspace stores under a key: a format that lasts, drawn in docs/formats/record.md.
+ * The record that an acceptor of a strong keyspace stores under a key. It is a persistent format: see
+ * docs/formats/record.md.
  *
- * The meta holds what tells one state from another, so that queries and hash trees need not read values: the version of
- * the value (of zeros while nothing was accepted), the ballot promised and the ballot accepted, and whether it is a deletion. The value of the entry is
- * what was accepted, empty while nothing was. Both have a long form, which earlier releases wrote and members without the feature
- * `shortRegisters` read.
+ * The meta identifies the state, so that queries and hash trees need not read values. It holds the value's version
+ * (zeros until something is accepted), the promised and the accepted ballot, and a flag for deletions. The entry's
+ * value is the accepted register, and is empty until there is one. Both also have a long form, which earlier releases
+ * wrote and which members without the feature `shortRegisters` read.
  */
 import type { Ballot, Version } from '@kv/quorum';
 import { ByteReader } from './bytes/byte-reader.ts';
@@ -23,7 +24,7 @@ export interface RegisterMeta {
   readonly version: Version;
   readonly promised?: Ballot | undefined;
   readonly accepted?: Ballot | undefined;
-  /** Whether what was accepted is a deletion. */
+  /** True if the accepted value is a deletion. */
   readonly deleted: boolean;
 }
 
@@ -31,7 +32,10 @@ const layoutVersion = 1;
 const longKind = 4;
 const shortKind = 5;
 
-/** Frozen: which ballots follow. `one`: what was accepted is what was promised last; `two`: the accepted one, then the promised one. */
+/**
+ * Frozen codes for the ballots that follow. `one`: the accepted ballot is also the promised one. `two`: the accepted,
+ * then the promised.
+ */
 const ballots = { none: 0, promised: 1, accepted: 2, one: 3, two: 4 } as const;
 const deletedAt: number = 2 * u8.minSize + version.minSize;
 const ballotsAt: number = deletedAt + boolean.minSize;
@@ -46,7 +50,7 @@ const longForm = struct<RegisterMeta & { readonly layout: number; readonly kind:
   deleted: boolean,
 });
 
-/** Spares one for each entry: scans read many, side by side in one buffer. */
+/** Shared to save an allocation per entry: scans read many from one buffer. */
 const reader = new ByteReader(new Uint8Array(0));
 
 /** @throws WireError MALFORMED for a ballot that the format cannot hold */
@@ -106,7 +110,7 @@ function ballotsOf(promised: Ballot | undefined, accepted: Ballot | undefined): 
   return promised.counter === accepted.counter && promised.proposer === accepted.proposer ? ballots.one : ballots.two;
 }
 
-/** A length, then the ballot as trees count it. */
+/** Writes a length, then the bytes of {@link bytesOfBallot}. */
 function writeBallot(to: ByteWriter, { counter, proposer }: Ballot): void {
   to.u8(checkedLength(u64.minSize + proposer.length));
   to.u64(counter);
@@ -124,7 +128,7 @@ function checkedLength(length: number): number {
   throw malformed(`needed a ballot of ${u64.minSize} to ${most} bytes, got ${length}`);
 }
 
-/** A ballot as hash trees count it: bytes whose order is the order of ballots, `u64 counter · bytes proposer`. */
+/** The bytes that represent a ballot in a hash tree: `u64 counter · bytes proposer`. They sort as ballots do. */
 export function bytesOfBallot({ counter, proposer }: Ballot): Uint8Array<ArrayBuffer> {
   return written((writer) => {
     writer.u64(counter);
@@ -132,7 +136,10 @@ export function bytesOfBallot({ counter, proposer }: Ballot): Uint8Array<ArrayBu
   });
 }
 
-/** The ballot accepted, as {@link bytesOfBallot} gives it, without decoding the rest. @param meta that `decodeRegisterMeta` takes */
+/**
+ * Returns the accepted ballot as {@link bytesOfBallot} encodes it, without decoding the rest. `meta` must be a valid
+ * register meta.
+ */
 export function acceptedBytesIn(meta: Uint8Array): Uint8Array | undefined {
   if (meta[0] !== layoutVersion || meta[1] !== shortKind) {
     const { accepted } = decodeRegisterMeta(meta);
@@ -143,7 +150,7 @@ export function acceptedBytesIn(meta: Uint8Array): Uint8Array | undefined {
   return copyFew(meta, begin, Math.min(meta.length, begin + (meta[firstBallotAt] ?? 0)));
 }
 
-/** What was accepted, without decoding the rest. @param meta that `decodeRegisterMeta` takes */
+/** Returns the kind of the accepted value, without decoding the rest. `meta` must be a valid register meta. */
 export function acceptedKindIn(meta: Uint8Array): 'nothing' | 'deletion' | 'value' {
   if (meta[0] !== layoutVersion || meta[1] !== shortKind) {
     const { accepted, deleted } = decodeRegisterMeta(meta);
@@ -165,12 +172,15 @@ export function decodeRegisterValue(bytes: Uint8Array): RegisterValue {
   return readShortRegister(reader);
 }
 
-/** The record meta in a register: a view. @param register also as {@link encodeRegisterValue} gives it */
+/** Returns a view of the record meta in a register, which may be decoded or a result of {@link encodeRegisterValue}. */
 export function recordMetaIn(register: RegisterValue | Uint8Array): Uint8Array {
   return register instanceof Uint8Array ? metaInShort(register) : register.meta;
 }
 
-/** An entry of a storage as members without the feature `shortRegisters` read it: of all others than registers the very same. */
+/**
+ * Converts a stored entry for members without the feature `shortRegisters`. Returns the same object unless it is a
+ * short register.
+ */
 export function longEntry<Entry extends { readonly meta: Uint8Array; readonly value?: Uint8Array }>(
   entry: Entry,
 ): Entry {
@@ -181,7 +191,7 @@ export function longEntry<Entry extends { readonly meta: Uint8Array; readonly va
   return { ...entry, meta: long, value: encode(registerValue, decodeRegisterValue(value)) };
 }
 
-/** The register as members without the feature `sums` read it: the same object if it remembers no sum. */
+/** Converts a register for members without the feature `sums`. Returns the same object if it remembers no sum. */
 export function withoutSums(register: RegisterValue): RegisterValue {
   const { memory } = register;
   if (memory.recent.every(({ result }) => sumIn(result) === undefined)) return register;
@@ -192,7 +202,10 @@ export function withoutSums(register: RegisterValue): RegisterValue {
   return { ...register, memory: { ...memory, recent } };
 }
 
-/** An entry of a storage as members without the feature `sums` read it: the same object unless it is a register with sums. */
+/**
+ * Converts a stored entry for members without the feature `sums`. Returns the same object unless it is a register with
+ * sums.
+ */
 export function entryWithoutSums<Entry extends { readonly meta: Uint8Array; readonly value?: Uint8Array }>(
   entry: Entry,
 ): Entry {

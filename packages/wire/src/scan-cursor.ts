@@ -1,10 +1,10 @@
 /**
- * Where a scan goes on: bytes that any member understands, in whatever epoch, and that clients pass back as they are. A
- * format that lasts:
+ * The position at which a scan continues. Any member understands it in any epoch, and clients pass it back unchanged. A
+ * persistent format:
  *
  *   u8 layout (1) · u32 keyspace id · u32 filter · u16 partition · u8 has after · after · u32 CRC-32 of all before
  *
- * The filter is a checksum of the bounds: the cursor of one scan is of no use to another. Drawn in
+ * The filter is a checksum of the bounds: the cursor of one scan is of no use to another. See
  * docs/formats/scan-cursor.md.
  */
 import { ByteReader } from './bytes/byte-reader.ts';
@@ -22,9 +22,9 @@ export interface ScanCursor {
   readonly keyspaceId: number;
   /** See {@link scanFilter}. */
   readonly filter: number;
-  /** The partition to go on with. */
+  /** The partition in which the scan continues. */
   readonly partition: number;
-  /** The last key of it that the scan has passed; absent at its beginning. */
+  /** The last key that the scan has passed in that partition; absent at its start. */
   readonly after?: Uint8Array;
 }
 
@@ -36,7 +36,7 @@ export const maxScanCursorBytes: number = 1 + 4 + 4 + 2 + 1 + 2 + maxKeyBytes + 
 
 const bounds = struct<ScanBounds>({ prefix: shortBytes(0, maxKeyBytes), gte: optional(key), lt: optional(key) });
 
-/** A checksum of what a scan looks for, 32 bits. @throws WireError MALFORMED for bounds that cannot be */
+/** A 32-bit checksum of a scan's bounds. @throws WireError MALFORMED for invalid bounds */
 export function scanFilter({ prefix, gte, lt }: ScanBounds): number {
   return crc32(encode(bounds, { prefix, ...(gte !== undefined && { gte }), ...(lt !== undefined && { lt }) }));
 }

@@ -1,6 +1,7 @@
 /**
- * A register in few bytes: as acceptors store it, and are asked to accept it. Drawn in docs/formats/record.md. Most of what a register
- * has beside its value are operations of the same few clients, so each of these is written once.
+ * The short form of a register, which acceptors store and receive in `accept`. See docs/formats/record.md. Apart from
+ * its value, a register consists mostly of operations of the same few clients, so each client's actor is written only
+ * once.
  */
 import type { Version } from '@kv/quorum';
 import type { ByteReader } from './bytes/byte-reader.ts';
@@ -14,9 +15,12 @@ import type { ChangeMemory, RegisterValue } from './messages/register.ts';
 
 export const maxRemembered = 64;
 
-/** Frozen. The long form begins with a length of two bytes that is below 256. */
+/** Frozen. The long form starts with 0, the high byte of a length below 256. */
 const layout = 2;
-/** Frozen: how an operation ended. `As` and `With`: another version than its id follows. `added`: a sum follows. */
+/**
+ * Frozen codes for the outcome of an operation. With `As` and `With`, a version other than its id follows. With
+ * `added`, a sum follows.
+ */
 const ends = { applied: 1, appliedAs: 2, conflict: 3, conflictWith: 4, added: 5, addedAs: 6 } as const;
 const actorAt = 10;
 const actorBytes = 16;
@@ -65,7 +69,7 @@ function readOperations(from: ByteReader, meta: Uint8Array): RegisterValue['memo
   return operations;
 }
 
-/** Refuses what {@link readShortRegister} does, but makes nothing of the rest. @throws WireError MALFORMED */
+/** Validates like {@link readShortRegister}, without building the result. @throws WireError MALFORMED */
 export function checkShortRegister(from: ByteReader): void {
   checkLayout(from.u8());
   from.skip(from.u8());
@@ -86,12 +90,12 @@ export function checkShortRegister(from: ByteReader): void {
   if (has(from)) from.skip(stamp.minSize);
 }
 
-/** The record meta in a register that was checked: a view. */
+/** Returns a view of the record meta in a validated register. */
 export function metaInShort(register: Uint8Array): Uint8Array {
   return register.subarray(2, 2 + (register[1] ?? 0));
 }
 
-/** The sum that an operation made; undefined if it was no addition, or if the register does not remember it. */
+/** Returns the result of an addition; undefined for other operations, or if the register does not remember it. */
 export function sumIn(result: ChangeMemory): number | undefined {
   return result.outcome === 'applied' ? result.sum : undefined;
 }
@@ -118,7 +122,7 @@ function hasSum(end: number): boolean {
   return end >= ends.added;
 }
 
-/** An actor that came before is told by its number. */
+/** An actor that appeared before is written as its index. */
 function writeVersion(to: ByteWriter, { ms, counter, actor }: Version, known: string[]): void {
   const number = known.indexOf(actor);
   to.u8(number < 0 ? known.length : number);
@@ -138,7 +142,10 @@ function readVersion(from: ByteReader, known: string[]): Version {
   return { ms: from.u48(), counter: from.u16(), actor };
 }
 
-/** Of the version in a record meta: who made the last change. Of any other bytes it means nothing, and is the same for the same bytes. */
+/**
+ * Returns the actor of the version in a record meta, which made the last change. For other bytes the result is
+ * meaningless but deterministic.
+ */
 function actorIn(meta: Uint8Array): string {
   return actors.read(
     wordAt(meta, actorAt),

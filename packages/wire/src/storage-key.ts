@@ -1,6 +1,6 @@
 /**
  * The keys of a node's storage engine. Byte order puts all records of one keyspace in one partition side by side, so
- * that streaming, hashing and dropping them are range operations. A format that lasts, drawn in
+ * that streaming, hashing and dropping them are range operations. A persistent format, drawn in
  * docs/formats/storage-key.md:
  *
  *   u8 kind · u16 partition · u32 keyspace id · [in hints: 16 bytes intended owner] · user key (1 to 4096 bytes)
@@ -16,7 +16,7 @@ import { struct } from './layout/composites.ts';
 import { u16, u32, u8 } from './layout/scalars.ts';
 import { straight } from './layout/straight.ts';
 
-/** What a storage key leads to. Frozen: never change or reuse a number. */
+/** The kinds of storage keys. `taking` is the record of an incoming range. Frozen: never change or reuse a number. */
 export const storageKinds = { data: 1, acceptor: 2, hint: 3, system: 4, purge: 5, loss: 6, taking: 7 } as const;
 
 export interface DataKey {
@@ -73,23 +73,23 @@ export function dataRange(partition: number, keyspaceId: number): KeyRange {
   return rangeOf(storageKinds.data, partition, keyspaceId);
 }
 
-/** Where an acceptor keeps its state of a key of a strong keyspace. @throws WireError MALFORMED */
+/** The key of an acceptor's state for a key of a strong keyspace. @throws WireError MALFORMED */
 export function encodeAcceptorKey(partition: number, keyspaceId: number, key: Uint8Array): Uint8Array<ArrayBuffer> {
   return encodeKey(storageKinds.acceptor, partition, keyspaceId, key);
 }
 
-/** As `decodeDataKey`. @throws WireError MALFORMED for anything but an acceptor key */
+/** Like `decodeDataKey`. @throws WireError MALFORMED for anything but an acceptor key */
 export function decodeAcceptorKey(storageKey: Uint8Array): DataKey {
   return decodeKey(storageKinds.acceptor, storageKey);
 }
 
-/** As `dataRange`. @throws WireError MALFORMED */
+/** Like `dataRange`. @throws WireError MALFORMED */
 export function acceptorRange(partition: number, keyspaceId: number): KeyRange {
   return rangeOf(storageKinds.acceptor, partition, keyspaceId);
 }
 
 /**
- * Everything that is stored of one keyspace, whatever its kind: what a node erases when the keyspace is dropped.
+ * The keys of all kinds that belong to one keyspace. A node erases them when the keyspace is dropped.
  * @throws WireError MALFORMED
  */
 export function keyspaceRanges(partitions: number, keyspaceId: number): KeyRange[] {
@@ -98,15 +98,20 @@ export function keyspaceRanges(partitions: number, keyspaceId: number): KeyRange
   return kinds.flatMap((kind) => all.map((partition) => rangeOf(kind, partition, keyspaceId)));
 }
 
-/** What belongs to a copy of a range. Hints are kept for others, and what was purged once stays refused. */
+/**
+ * The kinds that belong to a copy of a range. Hints do not, as they are for other members; nor do purge records, which
+ * must keep refusing old writes.
+ */
 const kindsOfCopy = [storageKinds.data, storageKinds.acceptor, storageKinds.loss, storageKinds.taking];
 
-/** What a node erases when it gives up its copy of one keyspace in one partition. @throws WireError MALFORMED */
+/**
+ * The keys that a node erases when it gives up its copy of one keyspace in one partition. @throws WireError MALFORMED
+ */
 export function copyRanges(partition: number, keyspaceId: number): KeyRange[] {
   return kindsOfCopy.map((kind) => rangeOf(kind, partition, keyspaceId));
 }
 
-/** The key of the record that is kept for an owner that was away. @throws WireError MALFORMED */
+/** The key of a hint. @throws WireError MALFORMED */
 export function encodeHintKey({ partition, keyspaceId, intendedOwner, key }: HintKey): Uint8Array<ArrayBuffer> {
   checkedLength(key.length);
   return written((writer) => {
@@ -129,7 +134,7 @@ export function hintRange({ partition, keyspaceId, intendedOwner }: Omit<HintKey
   return { gte, lt: successor(gte) };
 }
 
-/** The keys of all hints of one keyspace in one partition, whoever they are for. @throws WireError MALFORMED */
+/** The keys of all hints of one keyspace in one partition, for any owner. @throws WireError MALFORMED */
 export function hintsOfRange(partition: number, keyspaceId: number): KeyRange {
   return rangeOf(storageKinds.hint, partition, keyspaceId);
 }
@@ -137,35 +142,35 @@ export function hintsOfRange(partition: number, keyspaceId: number): KeyRange {
 /** The keys of all hints. */
 export const hintsOfAll: KeyRange = allOf(storageKinds.hint);
 
-/** Of these the keys from one partition on. */
+/** The keys of all hints of this and all later partitions. */
 export function hintsFrom(partition: number): KeyRange {
   return { gte: rangeOf(storageKinds.hint, partition, 0).gte, lt: hintsOfAll.lt };
 }
 
-/** Makes the key of the one record that a node keeps of a range: of one keyspace in one partition. @throws WireError MALFORMED */
+/** Makes the key of a record that exists once for each keyspace and partition. @throws WireError MALFORMED */
 type EncodeRangeKey = (partition: number, keyspaceId: number) => Uint8Array<ArrayBuffer>;
 /** @throws WireError MALFORMED for a key of another kind */
 type DecodeRangeKey = (storageKey: Uint8Array) => Omit<DataKey, 'key'>;
 
-/** Where a node keeps how far a range was purged. */
+/** The key of a range's purge record. */
 export const encodePurgeKey: EncodeRangeKey = encoderOf(storageKinds.purge);
 export const decodePurgeKey: DecodeRangeKey = decoderOf(storageKinds.purge);
 export const purgeRecords: KeyRange = allOf(storageKinds.purge);
 
-/** Where a node keeps what it has lost of a range. */
+/** The key of a range's loss record. */
 export const encodeLossKey: EncodeRangeKey = encoderOf(storageKinds.loss);
 export const decodeLossKey: DecodeRangeKey = decoderOf(storageKinds.loss);
 export const lossRecords: KeyRange = allOf(storageKinds.loss);
 
-/** Where a node keeps how it got its copy of a range. */
+/** The key of an incoming range's record. */
 export const encodeTakingKey: EncodeRangeKey = encoderOf(storageKinds.taking);
 export const decodeTakingKey: DecodeRangeKey = decoderOf(storageKinds.taking);
 export const takingRecords: KeyRange = allOf(storageKinds.taking);
 
-/** The keys of all that a node keeps for itself alone. */
+/** The keys of all system records, which a node keeps for itself. */
 export const systemRecords: KeyRange = allOf(storageKinds.system);
 
-/** The key of something that the node keeps for itself, by a name of 1 to 4096 bytes. @throws WireError MALFORMED */
+/** The key of a system record, by a name of 1 to 4096 bytes. @throws WireError MALFORMED */
 export function systemKey(name: string): Uint8Array<ArrayBuffer> {
   const length = checkedLength(utf8Length(name));
   return written((writer) => {
@@ -175,7 +180,7 @@ export function systemKey(name: string): Uint8Array<ArrayBuffer> {
 }
 
 function encoderOf(kind: number): EncodeRangeKey {
-  // The range alone names its only record, but the key behind it must not be empty.
+  // The prefix alone identifies the record, but the key after it must not be empty.
   return (partition, keyspaceId) => encodeKey(kind, partition, keyspaceId, Uint8Array.of(0));
 }
 
@@ -214,7 +219,7 @@ function rangeOf(kind: number, partition: number, keyspaceId: number): KeyRange 
   return { gte, lt: successor(gte) };
 }
 
-/** The prefix right after `bytes` among those of its length. The kind is never 255, so the carry ends. */
+/** The next prefix of the same length. The kind is never 255, so the carry ends. */
 function successor(bytes: Uint8Array): Uint8Array {
   const next = copyBytes(bytes);
   for (let index = next.length - 1; index >= 0; index -= 1) {

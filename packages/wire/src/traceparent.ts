@@ -11,7 +11,7 @@ export interface SpanContext {
   readonly traceState?: { serialize(): string } | undefined;
 }
 
-/** The length of a `tracestate` that W3C Trace Context asks everybody to pass on. */
+/** The length of a `tracestate` that W3C Trace Context asks every system to propagate. */
 export const maxTracestateBytes = 512;
 
 /**
@@ -27,7 +27,7 @@ export function withTracestate(traceparent: string, tracestate: string | undefin
   return kept === '' ? traceparent : `${traceparent} ${kept}`;
 }
 
-/** Takes the text of {@link withTracestate} apart. */
+/** Splits a result of {@link withTracestate}. */
 export function splitTrace(trace: string): { readonly traceparent: string; readonly tracestate?: string } {
   const space = trace.indexOf(' ');
   return space < 0
@@ -35,12 +35,12 @@ export function splitTrace(trace: string): { readonly traceparent: string; reado
     : { traceparent: trace.slice(0, space), tracestate: trace.slice(space + 1) };
 }
 
-/** With the `tracestate` of the context, as {@link withTracestate} joins them. */
+/** Includes the `tracestate` of the context, as {@link withTracestate} joins them. */
 export function encodeTraceparent({ traceId, spanId, traceFlags, traceState }: SpanContext): string {
   return withTracestate(`00-${traceId}-${spanId}-${traceFlags.toString(16).padStart(2, '0')}`, traceState?.serialize());
 }
 
-/** Undefined: the text is none. Later versions of the header may have more behind the flags. */
+/** Returns undefined for an invalid header. Later versions of the header may have more fields after the flags. */
 export function decodeTraceparent(text: string): SpanContext | undefined {
   const [, version, traceId = '', spanId = '', flags = ''] =
     /^([\da-f]{2})-([\da-f]{32})-([\da-f]{16})-([\da-f]{2})(?:-.*)?$/.exec(text) ?? [];

@@ -1,6 +1,6 @@
 /**
- * The records of the file in which a stopped node keeps its hash trees: a header, then one record for each range. Each record is
- * `u32 length · body · u32 CRC-32 of the body`. Drawn in docs/formats/hash-trees.md.
+ * The records of the file in which a stopped node keeps its hash trees: a header, then one record for each range. Each
+ * record is `u32 length · body · u32 CRC-32 of the body`. See docs/formats/hash-trees.md.
  */
 import { crc32 } from './bytes/crc32.ts';
 import { malformed } from './errors.ts';
@@ -11,7 +11,7 @@ import { decode, encode } from './layout/layout.ts';
 import { boolean, u16, u32, u64 } from './layout/scalars.ts';
 import { versionedRecord } from './layout/versioned.ts';
 
-/** The life of a node that saved the trees, and the state in which it left its storage engine. */
+/** The incarnation of the node that saved the trees, and the state in which it left its storage engine. */
 export interface TreesOrigin {
   readonly nodeId: string;
   readonly generation: number;
@@ -37,7 +37,7 @@ export interface TreeRecord {
   readonly hashes: Uint8Array;
 }
 
-/** The length before a body and the checksum behind it have so many bytes each. */
+/** The size of a record's length field, and of its checksum. */
 export const treesFieldBytes = 4;
 
 const origin = struct<TreesOrigin>({

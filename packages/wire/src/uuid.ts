@@ -1,4 +1,4 @@
-/** UUIDs between their text and their 16 bytes, for formats that are not messages (and for actors, made of one). */
+/** Converts UUIDs between text and 16 bytes, for formats other than messages, and for actors made from a UUID. */
 import { uuid } from './layout/fields.ts';
 import { decode, encode } from './layout/layout.ts';
 

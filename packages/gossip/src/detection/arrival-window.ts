@@ -1,8 +1,8 @@
 /**
- * The last intervals between arrivals, with their mean and deviation.
+ * The latest intervals between arrivals, with their mean and deviation.
  *
- * It starts with two made-up intervals, half and one and a half of what is expected, so that it has the expected mean and a
- * wide deviation before it has learned anything; they leave as real ones come in.
+ * It starts with two artificial intervals, 0.5 and 1.5 times the expected one. So it has the expected mean and a wide
+ * deviation before the first arrival. Real intervals push them out.
  */
 export class ArrivalWindow {
   readonly #capacity: number;
@@ -13,7 +13,7 @@ export class ArrivalWindow {
     this.#intervals = [expectedIntervalMs / 2, (expectedIntervalMs * 3) / 2];
   }
 
-  /** Intervals held, the two of the start included. */
+  /** The number of intervals, including the two artificial ones. */
   get size(): number {
     return this.#intervals.length;
   }
@@ -22,13 +22,13 @@ export class ArrivalWindow {
     return this.#intervals.reduce((sum, interval) => sum + interval, 0) / this.size;
   }
 
-  /** Standard deviation of the intervals held, as of a whole population. */
+  /** The population standard deviation of the intervals. */
   get deviationMs(): number {
     const mean = this.meanMs;
     return Math.sqrt(this.#intervals.reduce((sum, interval) => sum + (interval - mean) ** 2, 0) / this.size);
   }
 
-  /** Takes in one interval, in milliseconds; the oldest leaves when the window is full. */
+  /** Adds an interval, in milliseconds. A full window drops its oldest one. */
   add(intervalMs: number): void {
     if (this.size >= this.#capacity) this.#intervals.shift();
     this.#intervals.push(intervalMs);

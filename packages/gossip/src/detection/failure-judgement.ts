@@ -3,7 +3,10 @@ import type { ResolvedOptions } from '../gossiper-options.ts';
 import { type MemberRecord, viewOf } from '../members/member-record.ts';
 import type { SuspicionBounds } from './suspicion.ts';
 
-/** Judges each member's silence at `now`, one step each; `patience` multiplies the silence allowed. */
+/**
+ * Judges each member's silence at `now`, and advances its liveness by at most one step. `timeoutFactor` multiplies the
+ * allowed silence.
+ */
 export function judgeMembers(
   others: readonly MemberRecord[],
   options: ResolvedOptions,
@@ -23,7 +26,7 @@ export function judgeMembers(
   return effects;
 }
 
-/** News needs more rounds in a larger cluster, so a refutation does too; and only members not down can confirm. */
+/** News needs more rounds in a larger cluster, and so does a refutation. Only members that are not down can confirm. */
 function suspicionBounds(
   others: readonly MemberRecord[],
   suspect: MemberRecord,

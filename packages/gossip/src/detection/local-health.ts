@@ -1,35 +1,35 @@
 /**
- * How far this member can trust its own ears (Lifeguard, section IV-A): whoever lags hears late and would blame the others, so
- * each sign of own trouble makes it more patient with everybody, and each good round less.
+ * Measures the health of this member (Lifeguard, section IV-A). A member that lags receives heartbeats late and would
+ * blame the others. So each sign of local trouble lengthens its timeouts, and each good round shortens them.
  */
 export class LocalHealth {
   readonly #worst: number;
   #score = 0;
   #troubles = 0;
 
-  /** `worst` bounds the score, and with it the patience at `worst + 1`. */
+  /** `worst` is the maximum score, so the timeout factor is at most `worst + 1`. */
   constructor(worst: number) {
     this.#worst = worst;
   }
 
-  /** 0 = well, up to the worst. */
+  /** From 0 (healthy) to `worst`. */
   get score(): number {
     return this.#score;
   }
 
-  /** What the silence allowed to others is multiplied by. */
+  /** Multiplies the silence that this member allows the others. */
   get patience(): number {
     return this.#score + 1;
   }
 
-  /** A sign of own trouble since the last round: ticks come late, or peers say that they suspect this member. */
+  /** Records a sign of local trouble in this round: a tick came late, or a peer suspects this member. */
   noteTrouble(): void {
     this.#troubles += 1;
   }
 
   /**
-   * Closes a round. `unanswered`: at least two members held alive were asked and none answered, so the fault is more likely
-   * here than with all of them; `idle`: too few were asked to tell.
+   * Closes a round. `unanswered`: at least two live members were asked and none replied, so the fault is more likely
+   * local. `idle`: too few were asked to know.
    */
   closeRound(outcome: 'answered' | 'unanswered' | 'idle'): void {
     const troubles = this.#troubles + (outcome === 'unanswered' ? 1 : 0);

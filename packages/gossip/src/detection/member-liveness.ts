@@ -2,29 +2,29 @@ import type { Liveness } from '../gossip-effect.ts';
 import { PhiAccrualDetector, type PhiAccrualOptions } from './phi-accrual-detector.ts';
 import { Suspicion, type SuspicionBounds } from './suspicion.ts';
 
-/** How a member came to be known: by a message of its own, or only by what others tell. */
+/** How a member became known: from its own message, or only from other members. */
 export type Acquaintance = 'spoke' | 'hearsay';
 
-/** What judging a member found; the state is passed through one step at a time. */
+/** The result of judging a member. Its liveness advances one step at a time. */
 export type Judgement = 'unchanged' | 'suspected' | 'down';
 
 /**
- * The opinion held of one member:
+ * This observer's opinion of one member:
  *
  *            silence                time without refutation
  *     alive ---------> suspect ---------------------------> down
  *       ^                 |                                  |
  *       +-----------------+------------- heard of -----------+
  *
- * A member known by hearsay begins as suspect: whoever tells of it may be telling of the dead. One rise of its heartbeat proves
- * it alive.
+ * A member known by hearsay starts as suspect, because the peer that reported it may not know that it is dead. One rise of its
+ * heartbeat proves it alive.
  */
 export class MemberLiveness {
   readonly #detector: PhiAccrualDetector;
   #liveness: Liveness;
   /** Null while alive; kept when down, for its confirmations. */
   #suspicion: Suspicion | null;
-  /** Suspect without ever having been silent: no accusation to tell others. */
+  /** True if the member is suspect only because it is known by hearsay. That suspicion is not gossiped. */
   #unproven: boolean;
 
   constructor(options: PhiAccrualOptions, acquaintance: Acquaintance, bounds: SuspicionBounds, now: number) {
@@ -55,7 +55,7 @@ export class MemberLiveness {
     return this.#detector.phi(now);
   }
 
-  /** Its state rose. */
+  /** The member's state has advanced. */
   heard(now: number): void {
     this.#detector.arrived(now);
     this.#liveness = 'alive';
@@ -63,12 +63,15 @@ export class MemberLiveness {
     this.#unproven = false;
   }
 
-  /** A peer suspects it too; no news unless it is suspect here. */
+  /** A peer suspects the member too. Ignored unless it is suspect here. */
   confirm(peer: string): void {
     this.#suspicion?.confirm(peer);
   }
 
-  /** Judges the silence at `now`. `bounds` is asked only when suspicion begins; `patience` multiplies the silence allowed. */
+  /**
+   * Judges the silence at `now`. `bounds` is called only when a suspicion begins. `timeoutFactor` multiplies the
+   * allowed silence.
+   */
   judge(now: number, patience: number, bounds: () => SuspicionBounds): Judgement {
     if (now < this.deadline(patience)) return 'unchanged';
     if (this.#suspicion === null) {
@@ -80,20 +83,20 @@ export class MemberLiveness {
     return 'down';
   }
 
-  /** When the opinion changes if nothing is heard; never, if down. */
+  /** When the liveness changes if nothing is heard; never, if the member is down. */
   deadline(patience: number): number {
     if (this.#liveness === 'down') return Number.POSITIVE_INFINITY;
     return this.#suspicion?.deadline ?? this.#detector.lastArrivalAt + patience * this.#detector.patienceMs;
   }
 
-  /** It said good-bye: down, without anybody's suspicion. */
+  /** The member has left: it is down without a suspicion. */
   leave(): void {
     this.#liveness = 'down';
     this.#suspicion = null;
     this.#unproven = false;
   }
 
-  /** The observer itself paused for `pausedMs` until `now`: the silence of that time is nobody's. */
+  /** The observer itself paused for `pausedMs` until `now`. That time does not count as silence. */
   excuse(pausedMs: number, now: number): void {
     this.#detector.excuse(pausedMs, now);
     this.#suspicion?.excuse(pausedMs, now);

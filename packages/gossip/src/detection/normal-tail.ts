@@ -1,17 +1,17 @@
 /**
- * Phi of a silence, for arrivals that are normally distributed: phi = -log10(P(Z > z)), z being the silence in standard
- * deviations beyond the mean (Hayashibara et al. 2004, section 4.3). Computed in logarithms, so that it stays exact where the
- * probability itself is below the smallest number: phi 8 is where conviction begins, not where arithmetic ends.
+ * Phi of a silence, for normally distributed arrivals: phi = -log10(P(Z > z)), where z is the silence in standard
+ * deviations beyond the mean (Hayashibara et al. 2004, section 4.3). It is computed in logarithms, so it stays exact
+ * even if the probability itself would underflow.
  */
 const logSqrtTwoPi = 0.5 * Math.log(2 * Math.PI);
 
-/** The deviations where the power series, exact but cancelling, hands over to the continued fraction. */
+/** From this many deviations on, the continued fraction replaces the power series, which suffers from cancellation. */
 const seriesLimit = 3;
 
 /** Enough levels for full precision from {@link seriesLimit} upwards; larger z converges faster. */
 const fractionDepth = 80;
 
-/** Each step doubles the digits that are right; a handful is enough. */
+/** Each step doubles the correct digits, so a handful is enough. */
 const mostIterations = 30;
 
 /** Phi after a silence of `deviations` standard deviations beyond the mean. Never negative, rises without bound. */

@@ -1,17 +1,20 @@
 import { ArrivalWindow } from './arrival-window.ts';
 import { deviationsOfPhi, phiOfDeviations } from './normal-tail.ts';
 
-/** The rhythm that a {@link PhiAccrualDetector} expects, and how much certainty it asks for. */
+/** The intervals that a {@link PhiAccrualDetector} expects, and the certainty that it requires. */
 export interface PhiAccrualOptions {
-  /** Milliseconds between two arrivals as far as anybody knows before the first. */
+  /** The expected milliseconds between two arrivals, used until real intervals are known. */
   readonly expectedIntervalMs: number;
   /** Phi from which the silence counts as suspicious: at 8, one in 10^8 of such silences is a late arrival. */
   readonly threshold: number;
-  /** The least standard deviation, in milliseconds: a perfectly regular past must not make the detector nervous. */
+  /**
+   * The minimum standard deviation, in milliseconds. Without it, perfectly regular arrivals would make the detector
+   * oversensitive.
+   */
   readonly minDeviationMs: number;
   /** Intervals remembered, at least 2. */
   readonly windowSize: number;
-  /** A longer interval counts as this long, in milliseconds: one outage must not teach hours of patience. */
+  /** A longer interval counts as this long, in milliseconds, so that one outage does not raise the timeout to hours. */
   readonly maxIntervalMs: number;
 }
 
@@ -28,7 +31,7 @@ export class PhiAccrualDetector {
   /** Phi reaches the threshold exactly this many deviations beyond the mean. */
   readonly #thresholdDeviations: number;
   #lastArrivalAt: number;
-  /** What {@link patienceMs} tells, kept because it is asked far more often than it changes. */
+  /** Caches {@link timeoutMs}, which is read far more often than it changes. */
   #patienceMs: number;
 
   /** Starts as if the first arrival were at `now`. */
@@ -44,7 +47,7 @@ export class PhiAccrualDetector {
     return this.#lastArrivalAt;
   }
 
-  /** Something new of the observed one came in at `now`. */
+  /** Records an arrival at `now`. */
   arrived(now: number): void {
     const arrivalAt = Math.max(now, this.#lastArrivalAt);
     this.#window.add(Math.min(arrivalAt - this.#lastArrivalAt, this.#options.maxIntervalMs));
@@ -58,12 +61,12 @@ export class PhiAccrualDetector {
     return phiOfDeviations((silence - this.#window.meanMs) / this.#deviationMs);
   }
 
-  /** The silence, in milliseconds, at which phi reaches the threshold: the same judgement as {@link phi}, as a time. */
+  /** The silence, in milliseconds, at which {@link phi} reaches the threshold. */
   get patienceMs(): number {
     return this.#patienceMs;
   }
 
-  /** Takes `pausedMs` of the observer's own pause out of the silence, as far as `now`. */
+  /** Subtracts the observer's own pause from the silence. The last arrival never moves past `now`. */
   excuse(pausedMs: number, now: number): void {
     this.#lastArrivalAt = Math.min(now, this.#lastArrivalAt + pausedMs);
   }

@@ -7,7 +7,7 @@
 export interface SuspicionBounds {
   readonly minMs: number;
   readonly maxMs: number;
-  /** 0 where no peer is left that could confirm: then the lower bound holds at once. */
+  /** 0 if no peer is left that could confirm. The lower bound then applies at once. */
   readonly expectedConfirmations: number;
 }
 
@@ -33,7 +33,7 @@ export class Suspicion {
     return this.#confirmedBy.size;
   }
 
-  /** The peer says that it suspects the member too; its word counts once. */
+  /** The peer suspects the member too. Each peer counts once. */
   confirm(peer: string): void {
     if (this.#confirmedBy.size < this.#bounds.expectedConfirmations) this.#confirmedBy.add(peer);
   }
@@ -43,7 +43,7 @@ export class Suspicion {
     return this.#startedAt + suspicionTimeoutMs(this.#bounds, this.#confirmedBy.size);
   }
 
-  /** Takes the observer's own pause out of the time that has run, as far as `now`. */
+  /** Subtracts the observer's own pause from the elapsed time. The start never moves past `now`. */
   excuse(pausedMs: number, now: number): void {
     this.#startedAt = Math.min(now, this.#startedAt + pausedMs);
   }

@@ -1,16 +1,17 @@
-/** What the time since the last tick says about this process. */
+/** The state of this process, derived from the time since the last tick. */
 export interface Passage {
-  /** The time, never earlier than it was. */
+  /** The current time. It never goes backwards. */
   readonly now: number;
-  /** Milliseconds that the process itself stood still and in which it can have heard nobody; 0 when it ran. */
+  /** Milliseconds for which this process was paused and could receive nothing; 0 if it ran. */
   readonly pausedMs: number;
-  /** The tick came so late that this member's own rounds suffered. */
+  /** True if the tick came so late that it delayed this member's rounds. */
   readonly late: boolean;
 }
 
 /**
- * Watches the rhythm of ticks for pauses of the own process: a stalled event loop, a stopped process or a frozen machine looks
- * from inside like the silence of everybody else (Cassandra's failure detector refuses to convict after such a pause too).
+ * Detects pauses of this process from the gaps between ticks. From inside, a stalled event loop, a stopped process or a
+ * frozen machine looks as if all other members were silent (Cassandra's failure detector also refuses to convict after
+ * such a pause).
  */
 export class TickClock {
   readonly #maxPauseMs: number;
@@ -23,7 +24,7 @@ export class TickClock {
     this.#lateMs = heartbeatIntervalMs * 1.5;
   }
 
-  /** The latest time told so far. */
+  /** The latest time that was passed in. */
   get now(): number {
     return this.#now;
   }
@@ -34,7 +35,7 @@ export class TickClock {
     return passage;
   }
 
-  /** A message at `now`: after a pause the queued messages may come in before the first tick. */
+  /** A message arrived at `now`. After a pause, queued messages may arrive before the first tick. */
   receive(now: number): Passage {
     const passage = this.#pass(now);
     if (passage.pausedMs > 0) this.#lastTickAt = passage.now;

@@ -5,13 +5,16 @@ import type { MemberState } from './member-state.ts';
 export interface MemberRecord {
   /** Replaced by newer ones, never changed in place. */
   state: MemberState;
-  /** Replaced when the member starts again: a new process has a new rhythm. */
+  /** Replaced when the member restarts, because a new process has new arrival intervals. */
   liveness: MemberLiveness;
   /** When it was seen to have left; null exactly while its status is not `left`. */
   leftAt: number | null;
 }
 
-/** A snapshot of the record for callers. Field by field: drivers ask for it with every request, and a spread is slow. */
+/**
+ * A snapshot of the record for callers. It is copied field by field: drivers call this for every request, and a spread
+ * is slow.
+ */
 export function viewOf({ state, liveness }: MemberRecord): MemberView {
   return {
     id: state.id,

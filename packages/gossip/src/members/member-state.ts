@@ -1,10 +1,10 @@
 /**
- * What a member says of itself, versioned by (generation, heartbeat) that only it raises. Two states of one member are merged by
- * taking the greater in one total order, so merging is commutative, associative and idempotent: however gossip travels, is
- * repeated or reordered, everybody ends with the same state.
+ * The state that a member announces about itself. Its version is (generation, heartbeat), which only that member
+ * raises. Merging takes the greater of two states in a total order, so it is commutative, associative and idempotent.
+ * All members therefore reach the same state, however gossip is routed, repeated or reordered.
  */
 
-/** Where a member stands in its life; `left` is final within its generation. */
+/** `left` is final within a generation. */
 export type MemberStatus = 'joining' | 'normal' | 'leaving' | 'left';
 
 /** The version of one member's state. Both numbers are integers from 0 to 2^53 - 1. */
@@ -12,7 +12,7 @@ export interface Digest {
   readonly id: string;
   /** Raised by the member at every start: a restart counter that begins at 1. */
   readonly generation: number;
-  /** Raised by the member every round and at every change of its own; begins at 0 in each generation. */
+  /** Raised by the member in every round and whenever its state changes. It starts at 0 in each generation. */
   readonly heartbeat: number;
 }
 
@@ -25,14 +25,15 @@ export interface MemberState extends Digest {
 
 const statusRanks: Readonly<Record<MemberStatus, number>> = { joining: 0, normal: 1, leaving: 2, left: 3 };
 
-/** True for one of the four statuses, and for nothing that merely looks like one. */
+/** True only for the four statuses. */
 export function isMemberStatus(value: unknown): value is MemberStatus {
   return value === 'joining' || value === 'normal' || value === 'leaving' || value === 'left';
 }
 
 /**
- * Positive when `left` is the newer state. In order: generation; having left, which nothing in the same generation undoes;
- * heartbeat. A member never gives one version to two states; should damage do it, status and address decide alike everywhere.
+ * Positive if `left` is the newer state. It compares the generation, then having left (which is final within a
+ * generation), then the heartbeat. A member never gives two states one version. If corruption does, status and address
+ * break the tie in the same way everywhere.
  */
 export function compareStates(left: MemberState, right: MemberState): number {
   return (
@@ -49,7 +50,7 @@ export function mergeStates(left: MemberState, right: MemberState): MemberState 
   return compareStates(left, right) >= 0 ? left : right;
 }
 
-/** How a state held here relates to the version that a peer shows. */
+/** How a local state compares with a peer's digest. */
 export type StateAge = 'newer' | 'same' | 'older';
 
 /** `newer`: the peer lacks the state. A state that has left is never `older` within its generation: nothing follows it. */

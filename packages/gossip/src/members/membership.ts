@@ -1,6 +1,6 @@
 /**
- * The table of members: this one, which alone changes itself, the others as heard, and the tombstones of those gone. It takes in
- * states and says what changed; who is silent is judged elsewhere.
+ * The table of members: this member, the others as gossip reports them, and the tombstones of removed ones. It merges
+ * states and reports what changed. It does not detect failures.
  */
 import { type Acquaintance, MemberLiveness } from '../detection/member-liveness.ts';
 import type { PhiAccrualOptions } from '../detection/phi-accrual-detector.ts';
@@ -11,7 +11,7 @@ import { type MemberRecord, viewOf } from './member-record.ts';
 import { compareStates, type MemberState, type MemberStatus } from './member-state.ts';
 import { Tombstones } from './tombstones.ts';
 
-/** An interval between arrivals counts as at most so many heartbeat intervals. */
+/** An interval between arrivals counts as at most this many heartbeat intervals. */
 const longestInterval = 5;
 
 export interface Version {
@@ -26,7 +26,7 @@ export class Membership {
   readonly #admits: (id: string) => boolean;
   readonly #rhythm: PhiAccrualOptions;
   readonly #records = new Map<string, MemberRecord>();
-  /** See {@link others}; `undefined`: to be sorted anew. */
+  /** Caches {@link others}; `undefined` if it must be sorted again. */
   #sorted: readonly MemberRecord[] | undefined;
   readonly #tombstones: Tombstones;
   #self: MemberState;
@@ -50,7 +50,10 @@ export class Membership {
     return this.#self;
   }
 
-  /** The other members, also those that left a short while ago. By id, so that no choice depends on the order of arrival. */
+  /**
+   * The other members, including those that left recently. Sorted by id, so that no choice depends on the order of
+   * arrival.
+   */
   get others(): readonly MemberRecord[] {
     return (this.#sorted ??= [...this.#records.values()].sort((a, b) => (a.state.id < b.state.id ? -1 : 1)));
   }
@@ -63,13 +66,13 @@ export class Membership {
     return this.#records.get(id);
   }
 
-  /** The newest state known of a member, this one included, and of one that left long ago. */
+  /** The newest known state of a member, including this member and those that left long ago. */
   state(id: string): MemberState | undefined {
     if (id === this.#self.id) return this.#self;
     return this.#records.get(id)?.state ?? this.#tombstones.get(id)?.leftState ?? undefined;
   }
 
-  /** The version from which news of the member is counted: (0, 0) when nothing is known. */
+  /** The known version of a member, from which jumps are measured: (0, 0) if nothing is known. */
   versionOf(id: string): Version {
     const state = this.state(id);
     if (state !== undefined) return state;
@@ -77,33 +80,33 @@ export class Membership {
     return tombstone === undefined ? unknownVersion : { generation: tombstone.generation, heartbeat: 0 };
   }
 
-  /** True if a member not in the table would be taken in with this generation. */
+  /** True if a member that is not in the table would be admitted with this generation. */
   welcomes(id: string, generation: number): boolean {
     return this.#records.size < this.#options.maxMembers && !this.bars(id, generation) && this.#admits(id);
   }
 
-  /** True if the generation is one that was forgotten. */
+  /** True if this generation of the member was forgotten. */
   bars(id: string, generation: number): boolean {
     const tombstone = this.#tombstones.get(id);
     return tombstone !== undefined && tombstone.generation >= generation;
   }
 
-  /** True if the member was forgotten by order: it is spoken to no more, unlike one that left. */
+  /** True if the member was removed by `forget`. Unlike one that left, it gets no more replies. */
   banned(id: string): boolean {
     return this.#tombstones.get(id)?.leftState === null;
   }
 
-  /** Raises this member's heartbeat, and changes what is given. */
+  /** Applies the change to this member's state, and raises its heartbeat. */
   renewSelf(change: { readonly status?: MemberStatus; readonly address?: string } = {}): void {
     this.#self = { ...this.#self, ...change, heartbeat: this.#self.heartbeat + 1 };
   }
 
-  /** True for a state of this member that it never had: somebody else is, or was, this member. */
+  /** True for a state of this member that is later than its own: another process has, or had, this member's id. */
   isLaterSelf(state: MemberState): boolean {
     return state.id === this.#self.id && compareStates(state, this.#self) > 0;
   }
 
-  /** Takes in a state that `from` sent, and tells what it meant. `undefined`: the table is full. */
+  /** Merges a state that `from` sent, and returns the resulting events; `undefined` if the table is full. */
   merge(state: MemberState, from: string, now: number): GossipEffect[] | undefined {
     if (state.id === this.#self.id) return [];
     const record = this.#records.get(state.id);
@@ -111,7 +114,7 @@ export class Membership {
     return compareStates(state, record.state) <= 0 ? [] : this.#update(record, state, now);
   }
 
-  /** Takes the member out of the table for good, up to the generation given. */
+  /** Removes the member permanently, up to the given generation. */
   forget(id: string, generation: number): GossipEffect[] {
     const record = this.#records.get(id);
     const through = Math.max(generation, record?.state.generation ?? 0);
@@ -121,7 +124,7 @@ export class Membership {
     return [{ type: 'member-forgotten', id, generation: inForce }];
   }
 
-  /** Buries those that left longer ago than they have to be shown. */
+  /** Replaces members with tombstones once `leftRetentionMs` has passed since they left. */
   buryLeft(now: number): GossipEffect[] {
     const due = this.others.filter(({ leftAt }) => leftAt !== null && now - leftAt >= this.#options.leftRetentionMs);
     return due.map(({ state }) => {
@@ -132,7 +135,7 @@ export class Membership {
   }
 
   #meet(state: MemberState, acquaintance: Acquaintance, now: number): GossipEffect[] | undefined {
-    // Who was never known here need not be known to have left: keeping it would pass it on to newcomers for ever.
+    // An unknown member that has already left is ignored. Keeping it would pass it on to new members for ever.
     if (state.status === 'left' || this.bars(state.id, state.generation) || !this.#admits(state.id)) return [];
     if (this.#records.size >= this.#options.maxMembers) return undefined;
     this.#tombstones.raise(state.id);
@@ -160,7 +163,10 @@ export class Membership {
     return describeChange(record, previous, wasAlive);
   }
 
-  /** Whoever is known by hearsay has the longest time to prove itself: how many could confirm is not known yet either. */
+  /**
+   * A member known by hearsay gets the longest time to prove itself alive. The number of peers that could confirm is
+   * not known yet either.
+   */
   #newLiveness(acquaintance: Acquaintance, now: number): MemberLiveness {
     const { suspicionMinMs, suspicionMaxMs, confirmations } = this.#options;
     const bounds = { minMs: suspicionMinMs, maxMs: suspicionMaxMs, expectedConfirmations: confirmations };
@@ -172,7 +178,10 @@ export class Membership {
   }
 }
 
-/** What turned `previous` into the record's state; a heartbeat that merely rose is no news, and by far the most common. */
+/**
+ * Returns the events between `previous` and the record's state. A higher heartbeat alone, by far the most common
+ * change, gives none.
+ */
 function describeChange(record: MemberRecord, previous: MemberState, wasAlive: boolean): GossipEffect[] {
   const { generation, status, address } = record.state;
   const effects: GossipEffect[] = [];

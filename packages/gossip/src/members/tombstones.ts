@@ -2,17 +2,17 @@ import type { ForgottenMember } from '../gossiper-options.ts';
 import type { MemberState } from './member-state.ts';
 
 export interface MemberTombstone extends ForgottenMember {
-  /** How it left, to tell those who missed it; null for one that was forgotten by order. */
+  /** The state with which it left, for peers that missed it; null if it was removed by `forget`. */
   readonly leftState: MemberState | null;
 }
 
 /**
- * Who must not come back, and up to which generation: gossip repeats what it knows, so a member taken out of the table would be
- * learned again from the next peer that still has it. Bounded; beyond the capacity the oldest goes.
+ * The members that must not come back, and up to which generation. Without a tombstone, a removed member would be
+ * learned again from the next peer that still has it. Beyond the capacity the oldest tombstone is dropped.
  */
 export class Tombstones {
   readonly #capacity: number;
-  /** In order of burial. */
+  /** In order of insertion. */
   readonly #byId = new Map<string, MemberTombstone>();
 
   constructor(capacity: number, forgotten: readonly ForgottenMember[]) {
@@ -24,7 +24,7 @@ export class Tombstones {
     return this.#byId.get(id);
   }
 
-  /** Remembers; a tombstone of a higher generation is never replaced by one of a lower. */
+  /** A tombstone never replaces one of a higher generation. */
   bury(tombstone: MemberTombstone): void {
     const earlier = this.#byId.get(tombstone.id);
     if (earlier !== undefined && earlier.generation > tombstone.generation) return;
@@ -34,7 +34,7 @@ export class Tombstones {
     if (oldest !== undefined && this.#byId.size > this.#capacity) this.#byId.delete(oldest);
   }
 
-  /** The member is back with a higher generation. */
+  /** Call this when the member is back with a higher generation. */
   raise(id: string): void {
     this.#byId.delete(id);
   }

@@ -1,5 +1,5 @@
 /**
- * The bytes of a text in UTF-8 without encoding it, or -1 when it holds half a surrogate pair: such a text has no UTF-8
+ * Returns the UTF-8 length of a text without encoding it, or -1 if it has a lone surrogate. Such a text has no UTF-8
  * form, and two different ones would arrive as the same id.
  */
 export function utf8Length(text: string): number {
@@ -19,7 +19,10 @@ export function utf8Length(text: string): number {
   return bytes;
 }
 
-/** True for a well-formed text of 1 to `limit` bytes. The length in units is looked at first, so a huge text costs nothing. */
+/**
+ * True for a well-formed text of 1 to `limit` bytes. The length in code units is checked first, so a huge text costs
+ * nothing.
+ */
 export function isBoundedText(value: unknown, limit: number): value is string {
   if (typeof value !== 'string' || value.length === 0 || value.length > limit) return false;
   const bytes = utf8Length(value);

@@ -1,13 +1,13 @@
 /**
- * The bounds of a gossip message, fixed for the protocol and not an option: a member with a lower bound would refuse the
- * honest messages of one with a higher. Codecs check the same numbers before they allocate.
+ * The limits of a gossip message. They belong to the protocol and are not options: a member with a lower limit would
+ * refuse valid messages from one with a higher limit. Codecs check the same numbers before they allocate.
  */
 export const gossipLimits = {
   /** Bytes of UTF-8 in a member id or a cluster id. */
   idBytes: 64,
   /** Bytes of UTF-8 in an address. */
   addressBytes: 255,
-  /** Digests in one message; a larger table is shown in random parts. */
+  /** Digests in one message. A larger table is sent in random samples. */
   digests: 256,
   /** States in one message. */
   states: 256,

@@ -3,17 +3,17 @@ import type { Digest, MemberState } from '../members/member-state.ts';
 /**
  * One exchange, as in Cassandra: three messages after which both sides hold the newer of every state they compared.
  *
- *     syn   what I know, as versions
- *     ack   what you lack, as states, and the versions of what I lack
- *     ack2  what you lacked, as states
+ *     syn   the versions that the initiator knows
+ *     ack   the states that the initiator lacks, and the versions for which the responder wants newer states
+ *     ack2  those states
  *
- * Each message also names the members that its sender suspects or holds down.
+ * Each message also names the members that its sender considers suspect or down.
  */
 export type GossipMessage = GossipSyn | GossipAck | GossipAck2;
 
 interface MessageHead {
   readonly clusterId: string;
-  /** Ids of members that the sender holds suspect or down: its confirmation of the receiver's own suspicion. */
+  /** Ids of members that the sender considers suspect or down. They confirm the receiver's own suspicions. */
   readonly suspects: readonly string[];
 }
 
@@ -26,7 +26,7 @@ export interface GossipSyn extends MessageHead {
 /** Answers a {@link GossipSyn}. */
 export interface GossipAck extends MessageHead {
   readonly type: 'gossip-ack';
-  /** Wanted: the sender asks for states newer than these. */
+  /** The sender requests states that are newer than these. */
   readonly digests: readonly Digest[];
   readonly states: readonly MemberState[];
 }

@@ -1,7 +1,7 @@
 /**
- * The gate of everything that comes from outside. A message passes whole, as a copy made of checked fields, or it is refused
- * whole and changes nothing. Counts are compared with their bounds before anything is read by them, so a lie about a length
- * allocates nothing, and each field is read exactly once, so an object cannot answer the check and the use differently.
+ * Validates every incoming message. A message passes as a whole, as a copy made of checked fields, or it is refused as
+ * a whole and changes nothing. Counts are checked before any entry is read, so a false length allocates nothing. Each
+ * field is read exactly once, so a getter cannot return one value to the check and another to the use.
  */
 import type { RefusalReason } from '../gossip-effect.ts';
 import { type Digest, isMemberStatus, type MemberState } from '../members/member-state.ts';
@@ -9,30 +9,30 @@ import { isBoundedText } from './bounded-text.ts';
 import { gossipLimits } from './gossip-limits.ts';
 import type { GossipMessage } from './gossip-message.ts';
 
-/** What the receiver knows and the message is held against. */
+/** The receiver's knowledge, against which a message is checked. */
 export interface ValidationContext {
   readonly clusterId: string;
   readonly maxGenerationJump: number;
-  /** The version known of a member, (0, 0) of an unknown one: what a jump is measured from. */
+  /** The known version of a member, from which jumps are measured; (0, 0) for an unknown member. */
   versionOf(id: string): { readonly generation: number; readonly heartbeat: number };
 }
 
 export interface Refusal {
   readonly outcome: 'refused';
   readonly reason: RefusalReason;
-  /** The field at fault; short whatever the message held. */
+  /** The field at fault. It is short, whatever the message contains. */
   readonly detail: string;
 }
 
 export type Validation = { readonly outcome: 'valid'; readonly message: GossipMessage } | Refusal;
 
-/** Checks and copies `input`. Never throws, even where reading the input does. */
+/** Checks and copies `input`. Never throws, even if reading the input does. */
 export function validateMessage(input: unknown, context: ValidationContext): Validation {
   const reader = new MessageReader(context);
   try {
     return { outcome: 'valid', message: reader.read(input) };
   } catch {
-    // What was thrown is not looked at: a hostile input may throw something that throws again.
+    // The thrown value is not inspected: a hostile input may throw something that throws again.
     return reader.refusal ?? refused('malformed', 'reading the message failed');
   }
 }
@@ -44,10 +44,10 @@ export function refused(reason: RefusalReason, detail: string): Refusal {
 type Fields = Readonly<Record<string, unknown>>;
 type ListName = 'digests' | 'states' | 'suspects';
 
-/** Reads one message, up to the first field that does not hold. */
+/** Reads one message, up to the first invalid field. */
 class MessageReader {
   readonly #context: ValidationContext;
-  /** Why reading ended before the end; null as long as nothing was found wrong. */
+  /** Why reading stopped early; null while nothing is wrong. */
   refusal: Refusal | null = null;
 
   constructor(context: ValidationContext) {
@@ -95,7 +95,7 @@ class MessageReader {
     });
   }
 
-  /** Each id once: a repeated one could climb in small steps past the bounds on jumps. */
+  /** Each id may appear once. A repeated id could pass the limits on jumps in small steps. */
   #version(item: unknown, at: string, seen: Set<string>): Digest {
     if (!isObject(item)) return this.#refuse('malformed', at);
     const { id, generation, heartbeat } = item;

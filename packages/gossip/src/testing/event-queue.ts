@@ -3,7 +3,7 @@ interface QueuedEvent {
   readonly run: () => void;
 }
 
-/** Virtual time: what happens when. Nothing waits; time jumps from event to event. */
+/** A queue of events in virtual time, which jumps from one event to the next. */
 export class EventQueue {
   /** The latest first. */
   readonly #events: QueuedEvent[] = [];
@@ -20,7 +20,7 @@ export class EventQueue {
     this.#events.splice(later + 1, 0, event);
   }
 
-  /** Runs the next event that is due by `until`; false, and the time is `until`, if there is none. */
+  /** Runs the next event that is due by `until`. If there is none, sets the time to `until` and returns false. */
   runNext(until: number): boolean {
     const next = this.#events.at(-1);
     if (next === undefined || next.at > until) {

@@ -16,7 +16,7 @@ export class SeededRandom implements Random {
     return ((mixed ^ (mixed >>> 14)) >>> 0) / 4_294_967_296;
   }
 
-  /** A number in [least, most). */
+  /** A number in [min, max). */
   between(least: number, most: number): number {
     return least + this.next() * (most - least);
   }

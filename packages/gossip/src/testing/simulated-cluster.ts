@@ -1,6 +1,6 @@
 /**
- * A cluster of real gossipers in one process, in virtual time: one seed gives one run, to the last message. Made for testing what
- * is built on gossip as much as gossip itself.
+ * A cluster of real gossipers in one process, in virtual time. The same seed gives the same run, message by message. It
+ * serves tests of gossip, and of code that is built on it.
  */
 import type { GossipEffect } from '../gossip-effect.ts';
 import { Gossiper } from '../gossiper.ts';
@@ -9,16 +9,16 @@ import type { GossipMessage } from '../messages/gossip-message.ts';
 import { EventQueue } from './event-queue.ts';
 import { SeededRandom } from './seeded-random.ts';
 
-/** The shape of a simulated cluster and the weather on its network. */
+/** The shape of a simulated cluster and the behaviour of its network. */
 export interface SimulatedClusterOptions {
   readonly seed: number;
   /** Members, named m001, m002 and so on. */
   readonly members: number;
-  /** How many of the first members all others are told of as seeds. Default 1. */
+  /** How many of the first members serve as seeds. Default 1. */
   readonly seedMembers?: number;
   /** Probability that a message is lost. Default 0. */
   readonly loss?: number;
-  /** Least and most milliseconds that a message travels, drawn uniformly. Default 1 to 20. */
+  /** The minimum and maximum delay of a message in milliseconds, drawn uniformly. Default 1 to 20. */
   readonly delayMs?: readonly [number, number];
   /** Milliseconds between two ticks of a member. Default 250. */
   readonly tickMs?: number;
@@ -26,7 +26,7 @@ export interface SimulatedClusterOptions {
   readonly gossip?: Partial<GossiperOptions>;
 }
 
-/** Something that a member told its driver. */
+/** An event that a member reported to its driver. */
 export interface ObservedEffect {
   readonly at: number;
   readonly observer: string;
@@ -46,7 +46,7 @@ interface SimulatedMember {
   generation: number;
   gossiper: Gossiper | null;
   paused: boolean;
-  /** What arrives while paused is handled, in order, on resuming. */
+  /** Messages that arrived during a pause. They are handled in order when it ends. */
   readonly waiting: (() => void)[];
 }
 
@@ -63,7 +63,7 @@ export class SimulatedCluster {
   /** Called with each message that is sent. */
   onSend: (sent: SentMessage) => void = () => undefined;
 
-  /** Nobody runs until started. */
+  /** No member runs until it is started. */
   constructor(options: SimulatedClusterOptions) {
     this.#options = options;
     this.#random = new SeededRandom(options.seed);
@@ -85,7 +85,7 @@ export class SimulatedCluster {
     return [...this.#members.keys()];
   }
 
-  /** Those that are neither crashed, nor paused, nor silent. */
+  /** The gossipers that are not crashed, paused or silent. */
   get running(): readonly Gossiper[] {
     return [...this.#members.values()].flatMap(({ gossiper, paused }) =>
       gossiper === null || paused || gossiper.activity !== 'gossiping' ? [] : [gossiper],
@@ -117,19 +117,19 @@ export class SimulatedCluster {
     for (const id of this.#members.keys()) this.start(id);
   }
 
-  /** Stops it without a word. */
+  /** Stops a member without notifying the others. */
   crash(id: string): void {
     const member = this.#member(id);
     member.gossiper = null;
     member.waiting.length = 0;
   }
 
-  /** Freezes the process: it neither ticks nor hears, and what is sent to it waits. */
+  /** Freezes a member. It gets no ticks, and messages to it are queued. */
   pause(id: string): void {
     this.#member(id).paused = true;
   }
 
-  /** Thaws it: the waiting messages come in first, then the tick. */
+  /** Resumes a member. The queued messages arrive before its next tick. */
   resume(id: string): void {
     const member = this.#member(id);
     member.paused = false;
@@ -144,7 +144,7 @@ export class SimulatedCluster {
     this.#carryOut(this.#member(observer), this.gossiper(observer).forget(id));
   }
 
-  /** From now on messages from one to the other are lost; the way back stays open. */
+  /** Drops all further messages from `from` to `to`. The other direction stays open. */
   cut(from: string, to: string): void {
     this.#cuts.add(`${from} ${to}`);
   }
@@ -165,7 +165,10 @@ export class SimulatedCluster {
     while (this.#queue.runNext(until));
   }
 
-  /** Runs until the condition holds, looking every `stepMs`; the milliseconds it took, or null after `limitMs`. */
+  /**
+   * Runs until the condition holds, checking every `stepMs`. Returns the milliseconds that it took, or null after
+   * `limitMs`.
+   */
   runUntil(condition: () => boolean, limitMs: number, stepMs = 250): number | null {
     const start = this.now;
     while (!condition()) {

@@ -1,7 +1,7 @@
 /**
- * From one owner table to the next: what a change of servers leaves open is filled, and a bounded local search trades
- * balance against movement. A leaver's partitions first go to whoever owns the next one, which moves nothing but the
- * leaver's copies; a joiner's are drawn from those who own too many.
+ * Derives the next owner table after a change of servers. It fills the gaps, and then a bounded local search trades
+ * balance against movement. A leaving server's partitions first go to the owner of the next partition, which moves only
+ * that server's copies. A joining server's partitions come from servers that own too many.
  */
 import type { SpreadRule } from '../spread-rule.ts';
 import type { Before, Goals } from './goals.ts';
@@ -9,19 +9,19 @@ import { OwnerSearch } from './owner-search.ts';
 import { Placement } from './placement.ts';
 import type { RandomSequence } from './random-sequence.ts';
 
-/** Where copies cannot be balanced within what may move, more may move. */
+/** The cost of movement falls step by step while the copies cannot be balanced. */
 const movementWeights = [1, 0.5, 0.25, 0.1, 0.02];
 
-/** Searches, each with other random numbers, after which a join is as good as it gets. */
+/** The maximum number of searches for a join, each with different random numbers. */
 const joinSearches = 4;
-/** Of the copies that move on a join, the part that may end at those who were there before. */
+/** The fraction of a join's moved copies that may go to existing servers. */
 const toOthersAtMost = 0.05;
-/** A larger part is no bad luck: the weights are very unequal, and further searches find the same. */
+/** A larger fraction is not bad luck: the weights are very unequal, and further searches find the same. */
 const toOthersByChance = 0.2;
 
 /**
- * One search does, but for a join after which too many copies moved to servers that were there before: which of them
- * the search finds is chance then, so it tries again and keeps the best.
+ * One search is enough, except for a join that moved too many copies to existing servers. That result depends on
+ * chance, so the search is repeated and the best result kept.
  */
 export function* changedOwners(
   goals: Goals,
@@ -41,7 +41,7 @@ export function* changedOwners(
   return best.lists.owners;
 }
 
-/** The part of the moved copies that went to servers which should not gain. */
+/** The fraction of the moved copies that went to servers which should not gain. */
 function toOthers(placement: Placement): number {
   const { extraMoves, moves } = placement;
   return moves === 0 ? 0 : extraMoves / moves;
@@ -64,7 +64,7 @@ function* searched(
   return placement;
 }
 
-/** Partitions without an owner go to the owner of the next one that has one, if anyone has. */
+/** Each partition without an owner goes to the owner of the next owned partition, if there is one. */
 function inherited(before: Int32Array): Int32Array {
   const owners = before.slice();
   let next = owners.find((owner) => owner >= 0) ?? -1;
@@ -77,8 +77,9 @@ function inherited(before: Int32Array): Int32Array {
 }
 
 /**
- * Servers that own too few get partitions of those that own too many, so that everyone who should be there is. After
- * a leave only the missing ones: the search finds better places for the rest.
+ * Moves partitions from servers that own too many to servers that own too few, so that every server appears on the
+ * ring. Only servers that gain get their full quota here; the others get at most one partition, and the search places
+ * the rest better.
  */
 function drawn(owners: Int32Array, goals: Goals, random: RandomSequence): Int32Array {
   const quota = goals.quotas.quota;
@@ -116,7 +117,7 @@ function shuffled(numbers: number[], random: RandomSequence): number[] {
   return numbers;
 }
 
-/** What the search left unmet is met at the least cost, one partition after the other. */
+/** Meets the quotas that the search left unmet, one partition at a time, at the lowest cost. */
 function settleQuotas(placement: Placement): void {
   while (placement.quotasMissed() > 0) {
     const { partitions, servers } = placement;

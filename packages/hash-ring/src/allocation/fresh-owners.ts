@@ -1,4 +1,7 @@
-/** A first owner table: every server's virtual nodes in short runs, strewn evenly around the ring, then balanced. */
+/**
+ * Builds a first owner table: each server's virtual nodes are spread evenly around the ring in short runs, and then
+ * balanced.
+ */
 import type { Goals } from './goals.ts';
 import { Placement } from './placement.ts';
 import type { RandomSequence } from './random-sequence.ts';
@@ -20,7 +23,7 @@ export function strewn(quota: Int32Array, random: RandomSequence): Int32Array {
   return Int32Array.from(runs.flatMap(({ server, length }) => Array<number>(length).fill(server)));
 }
 
-/** Good enough for a start, in tolerances: what is left is room for joins and leaves. */
+/** Balanced enough for a first ring, in tolerances. The rest is room for joins and leaves. */
 const closeEnough = 0.35;
 
 /** Swaps partitions, near ones and far ones, until the copies are balanced. Swapping leaves the quotas met. */

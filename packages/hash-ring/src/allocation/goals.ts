@@ -1,29 +1,29 @@
-/** What the search strives for, as costs that add up. The weights were found by measuring; only their order matters. */
+/** The goals of the search, as costs that add up. The weights were found by measuring; only their order matters. */
 import type { PrimaryQuotas } from './primary-quotas.ts';
 
 export interface Goals {
   readonly quotas: PrimaryQuotas;
-  /** Copies that each server should hold, and how far from that is still good. */
+  /** The copies that each server should hold, and the deviation that is tolerated. */
   readonly ideals: Float64Array;
   readonly tolerances: Float64Array;
-  /** What was before, when there is something to keep. */
+  /** The previous ring, if there is one. */
   readonly before: Before | undefined;
-  /** Raised while the search goes on: what a partition owned beyond the quotas costs. */
+  /** The cost of each partition by which a quota is missed. It rises during the search. */
   quotaWeight: number;
-  /** 1; lowered where balance cannot be had within the budget, since balance comes first. */
+  /** Starts at 1. It is lowered if the copies cannot be balanced within the budget, since balance comes first. */
   movementWeight: number;
 }
 
 export interface Before {
-  /** The owner before, by partition; -1 where that server has left. */
+  /** The previous owner of each partition; -1 if that server has left. */
   readonly owners: Int32Array;
   /** Entry `partition * servers + server`: 1 if the server held a copy. */
   readonly held: Uint8Array;
   /** Copies that have to move in any case: those of the servers that left. */
   readonly forced: number;
-  /** Of each server: 1 if copies may move to it freely, because it joined or weighs more than before. */
+  /** For each server: 1 if copies may move to it freely, because it joined or its weight rose. */
   readonly gains: Uint8Array;
-  /** Copies that may move beyond these at little cost. */
+  /** How many further copies may move at little cost. */
   readonly budget: number;
 }
 
@@ -33,8 +33,8 @@ export function tolerance(ideal: number): number {
 }
 
 /**
- * The share of a server's virtual nodes that should be followed, before their copies are pushed out, by another one of
- * the same server. Such a virtual node can go without taking a copy along: the slack from which joins and leaves live.
+ * The fraction of a server's virtual nodes that should be slack. A virtual node is slack if its server also holds the
+ * next partition, so it can be given away without moving a copy. Joins and leaves use up this slack.
  */
 export const wantedSlack = 0.4;
 const slackWeight = 0.4;
@@ -46,7 +46,7 @@ function deviationCost(copies: number, ideal: number, within: number): number {
   return 0.5 * deviation * deviation + 40 * beyond * beyond + (deviation > 1 ? 5 : 0);
 }
 
-/** What one server costs with so many copies, partitions owned, and virtual nodes that can go without a copy moving. */
+/** The cost of one server with this many copies, owned partitions and slack virtual nodes. */
 export function serverCost(goals: Goals, server: number, copies: number, owned: number, slack: number): number {
   const missingSlack = Math.max(0, wantedSlack * owned - slack);
   return (
@@ -56,7 +56,7 @@ export function serverCost(goals: Goals, server: number, copies: number, owned: 
   );
 }
 
-/** What copies cost that move beyond those that must. */
+/** The cost of the copies that move beyond the required ones. */
 export function movementCost(goals: Goals, extra: number): number {
   const budget = goals.before?.budget ?? 0;
   if (extra <= 0) return 0;

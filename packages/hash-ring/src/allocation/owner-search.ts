@@ -1,7 +1,7 @@
 /**
- * The search: threshold accepting (Dueck and Scheuer 1990), simulated annealing without exponentials, whose results
- * could differ between machines. Each step draws one of six small changes; it stays if it is better, or worse by less
- * than a threshold that sinks to nothing.
+ * The local search. It uses threshold accepting (Dueck and Scheuer 1990): simulated annealing without exponentials,
+ * which could give different results on different machines. Each step draws one of six small changes. The change stays
+ * if it is better, or worse by less than a threshold that falls to zero.
  */
 import type { Before, Goals } from './goals.ts';
 import type { Placement } from './placement.ts';
@@ -10,23 +10,23 @@ import type { RandomSequence } from './random-sequence.ts';
 type Changes = readonly (readonly [partition: number, server: number])[];
 
 /**
- * Of a hundred draws, how many are of each kind. The rest swap two partitions anywhere on the ring. Joins look for places of the joiner,
- * leaves for heirs.
+ * The percentage of draws of each kind. The rest swap two partitions anywhere on the ring. A join mostly looks for
+ * positions for the new server, and a leave for servers to inherit partitions.
  */
 const joinMix = { relocate: 45, handOver: 15, swapNear: 15, swapChanged: 5, reassign: 10 };
 const leaveMix: typeof joinMix = { relocate: 10, handOver: 35, swapNear: 20, swapChanged: 20, reassign: 10 };
 
-/** Trials per change of servers: these for 256 partitions, more for more. */
+/** Trials per change of servers, for 256 partitions. Larger rings get more. */
 const trials = 60_000;
 const fewestTrials = 20_000;
-/** Draws without a trial, per trial, after which the search gives up: there is nothing left to change. */
+/** The search gives up after this many draws per planned trial, because there is nothing left to change. */
 const drawsPerTrial = 20;
 /** Balanced enough to stop early, in tolerances. */
 const closeEnough = 0.6;
 const firstThreshold = 0.4;
-/** A search that goes on from the result of another must not undo it. */
+/** A search that continues from the result of another must not undo it. */
 const laterThreshold = 0.1;
-/** A change is not even tried if it misses quotas by more than this costs. */
+/** A change is not tried if the quotas that it misses cost more than this. */
 const quotaBarrier = 1.5;
 
 export class OwnerSearch {
@@ -35,7 +35,7 @@ export class OwnerSearch {
   readonly #before: Before;
   readonly #random: RandomSequence;
   readonly #mix: typeof joinMix;
-  /** Partitions whose owner is another than before, and partitions with a copy that need not have moved. */
+  /** Partitions whose owner has changed, and partitions with a copy that moved needlessly. */
   #changed: number[] = [];
   #unwanted: number[] = [];
 
@@ -94,7 +94,7 @@ export class OwnerSearch {
     return placement.isBalanced(closeEnough);
   }
 
-  /** Later searches only mend what the first left unbalanced, and stop as soon as they have. */
+  /** Later searches only fix what the first left unbalanced, and stop as soon as they have. */
   #isFirst(): boolean {
     return this.#goals.movementWeight === 1;
   }
@@ -111,13 +111,13 @@ export class OwnerSearch {
     return this.#swap(partition, this.#random.below(this.#placement.partitions));
   }
 
-  /** A changed partition, or one near a copy that need not have moved. */
+  /** Picks a changed partition, or one near a copy that moved needlessly. */
   #pick(): number {
     if (this.#unwanted.length === 0 || this.#random.below(10) >= 4) return this.#oneOf(this.#changed);
     return this.#near(this.#oneOf(this.#unwanted), 0, this.#placement.lists.length + 2);
   }
 
-  /** The partition goes back to its owner before; its owner now takes another one, anywhere or near. */
+  /** Returns the partition to its previous owner. Its current owner takes another one, nearby or anywhere. */
   #relocate(partition: number): Changes | undefined {
     const placement = this.#placement;
     const owner = placement.owner(partition);
@@ -132,7 +132,9 @@ export class OwnerSearch {
     ];
   }
 
-  /** A partition anywhere goes to one that holds a copy of it anyway; maybe that one passes on another in turn. */
+  /**
+   * Gives a random partition to a server that already holds a copy of it. That server may pass on another partition.
+   */
   #handOver(): Changes | undefined {
     const placement = this.#placement;
     const partition = this.#random.below(placement.partitions);
@@ -165,7 +167,7 @@ export class OwnerSearch {
     ];
   }
 
-  /** The partition goes to its owner before, to anybody, or to an owner near by. */
+  /** Gives the partition to its previous owner, to a random server, or to a nearby owner. */
   #reassign(partition: number): Changes | undefined {
     const placement = this.#placement;
     const owner = placement.owner(partition);
@@ -196,7 +198,7 @@ export class OwnerSearch {
     return partition;
   }
 
-  /** A partition so far from this one, clockwise. */
+  /** Returns a random partition `min` to `max` steps clockwise from this one. */
   #near(partition: number, least: number, most: number): number {
     const { partitions } = this.#placement;
     const distance = least + this.#random.below(most - least + 1);

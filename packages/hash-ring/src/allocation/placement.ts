@@ -1,7 +1,7 @@
 /**
- * An owner table under change, with everything that its cost needs: copies, partitions owned and slack by server, and
- * copies moved. A trial changes a few owners; it is kept if the cost falls (or rises by less than the caller allows)
- * and taken back otherwise. Its price is that of the few lists that change, not of the ring.
+ * A mutable owner table with everything that its cost depends on: each server's copies, owned partitions and slack, and
+ * the moved copies. A trial changes a few owners. It is kept if the cost falls, or rises by less than the caller
+ * allows, and is undone otherwise. A trial takes time only for the few lists that change, not for the whole ring.
  */
 import type { SpreadRule } from '../spread-rule.ts';
 import { type Goals, movementCost, quotaExcess, serverCost, wantedSlack } from './goals.ts';
@@ -18,10 +18,10 @@ export class Placement {
   readonly #slack: Int32Array;
   /** By partition: 1 if its owner holds the next partition too. */
   readonly #slackAt: Int32Array;
-  /** Copies moved to servers that should not gain, less those that had to move. */
+  /** Copies moved to servers that should not gain, minus those that had to move. */
   #extra: number;
 
-  /** To take the trial back: how many entries it has changed, and of each change in order the array, the entry and the value before. */
+  /** The undo log of the trial: the number of changes, and for each one the array, the index and the previous value. */
   #changes = 0;
   readonly #arrays: Int32Array[] = [];
   readonly #entries: number[] = [];
@@ -30,13 +30,13 @@ export class Placement {
   /** Servers whose cost the trial changes, and their costs before it. */
   readonly #touched: number[] = [];
   readonly #costs: number[] = [];
-  /** By server: the number of the last trial that touched it. So no mark has to be cleared. */
+  /** By server: the number of the last trial that touched it, so that no mark has to be cleared. */
   readonly #mark: Int32Array;
   #trial = 0;
-  /** Partitions of which {@link #slackAt} is to be computed anew, for their lists have changed. */
+  /** Partitions whose lists have changed, so that {@link #slackAt} must be recomputed. */
   readonly #unsettled: number[] = [];
 
-  /** Takes the owners over. Every server that takes part must own a partition, and nobody else. */
+  /** Takes ownership of `owners`. Exactly the servers that take part must own partitions. */
   constructor(owners: Int32Array, rule: SpreadRule, goals: Goals) {
     this.lists = new RecencyLists(owners, rule);
     this.servers = rule.rackOf.length;
@@ -55,7 +55,7 @@ export class Placement {
     return this.#extra;
   }
 
-  /** Copies that are where they were not before. Counted anew each time. */
+  /** The number of copies that have moved. Each call counts them again. */
   get moves(): number {
     let count = 0;
     for (let partition = 0; partition < this.partitions; partition++) {
@@ -71,7 +71,7 @@ export class Placement {
     return this.lists.owners[partition] ?? 0;
   }
 
-  /** The holder at this place of the partition's list, most recent first. */
+  /** The holder at this position of the partition's list, most recent first. */
   holder(partition: number, place: number): number {
     return this.lists.holders[partition * this.lists.length + place] ?? 0;
   }
@@ -90,25 +90,25 @@ export class Placement {
     return distance / (this.#goals.tolerances[server] ?? 1);
   }
 
-  /** Whether the copies of every server are so many tolerances, or fewer, from its ideal. */
+  /** True if every server's copies are within this many tolerances of its ideal. */
   isBalanced(tolerances: number): boolean {
     for (let server = 0; server < this.servers; server++) if (this.#deviation(server) > tolerances) return false;
     return true;
   }
 
-  /** Whether the copy is one that moved, to a server that should not gain. */
+  /** True if the copy has moved to a server that should not gain. */
   isUnwanted(partition: number, server: number): boolean {
     const before = this.#goals.before;
     return before !== undefined && before.gains[server] !== 1 && before.held[partition * this.servers + server] !== 1;
   }
 
-  /** How much farther from its quota the server would be with this many partitions more. */
+  /** How much farther from its quota the server would be with `more` further partitions. */
   quotaChange(server: number, more: number): number {
     const { quotas } = this.#goals;
     return quotaExcess(quotas, server, this.owned(server) + more) - quotaExcess(quotas, server, this.owned(server));
   }
 
-  /** Whether the server can give up a partition without vanishing from the ring, or is to vanish. */
+  /** True if the server can give up a partition without vanishing from the ring, or if it should vanish. */
   canGive(server: number): boolean {
     return this.owned(server) > 1 || this.#goals.quotas.most[server] === 0;
   }
@@ -121,7 +121,10 @@ export class Placement {
     return missed;
   }
 
-  /** Gives each partition to its server, in turn. Kept, and true, if the cost rises by at most `allowed`. */
+  /**
+   * Gives each partition to its server, in order. Keeps the changes, and returns true, if the cost rises by at most
+   * `allowed`.
+   */
   try(changes: readonly (readonly [partition: number, server: number])[], allowed: number): boolean {
     this.#begin();
     for (const [partition, server] of changes) this.#give(partition, server);
@@ -156,7 +159,7 @@ export class Placement {
     if (owner === server) return;
     this.#add(this.#owned, owner, -1);
     this.#add(this.#owned, server, 1);
-    // What slack it was to the old owner is gone.
+    // The partition no longer counts as slack of its old owner.
     this.#setSlack(partition, 0);
     this.#unsettled.push(partition);
     this.#set(this.lists.owners, partition, server);
@@ -167,7 +170,9 @@ export class Placement {
     }
   }
 
-  /** Makes the list again from the next one; false if it comes out as it was, and so do all before it. */
+  /**
+   * Recomputes the list from the next one. Returns false if it is unchanged, in which case all earlier lists are too.
+   */
   #renew(partition: number): boolean {
     const { length, holders, computed } = this.lists;
     this.lists.compute(partition);

@@ -4,9 +4,12 @@
 import type { Server } from '../server.ts';
 
 export interface PrimaryQuotas {
-  /** A choice that adds up to the partitions and stays as near as it can to what was owned before. */
+  /** A choice that adds up to the number of partitions, and stays as close as possible to the previous counts. */
   readonly quota: Int32Array;
-  /** Between which the search may trade: both are 0 or both are above 0, so that nobody appears or vanishes. */
+  /**
+   * The bounds within which the search may trade. Both are 0 or both are above 0, so that no server appears or
+   * vanishes.
+   */
   readonly least: Int32Array;
   readonly most: Int32Array;
 }
@@ -54,7 +57,7 @@ export function primaryQuotas(share: Float64Array, partitions: number, before: I
   return { quota, least, most };
 }
 
-/** Who deserves the next step up (or down) most; owning at least one partition comes before everything. */
+/** Returns the server that most deserves the next step up (or down). Owning at least one partition takes priority. */
 function farthestBelow(share: Float64Array, quota: Int32Array, step: number, limit: Int32Array): number {
   let chosen = -1;
   let greatest = -Infinity;

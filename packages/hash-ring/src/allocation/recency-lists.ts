@@ -1,9 +1,9 @@
 /**
- * The holders of every partition, kept while owners change. The idea: read counter-clockwise, a preference list is a
- * least-recently-used list. The holders of a partition are those of the next one, with its own owner moved to the front
- * and, if that was not among them, one pushed out: of the same rack if that rack has its due, else the least recent of
- * those that the spread rule does not guarantee. So a change of owner runs counter-clockwise only until the lists agree
- * again, a few partitions later, instead of needing new walks.
+ * Maintains the holders of every partition while owners change. Read counter-clockwise, a preference list is a
+ * least-recently-used list. The holders of a partition are those of the next one, with its own owner moved to the
+ * front. If that owner was not among them, it evicts one: from its own rack if that rack has its share, else the least
+ * recent one that the spread rule does not guarantee. So a change of owner propagates counter-clockwise only until the
+ * lists agree again, a few partitions later, and needs no new walks.
  */
 import { holdersAsMet } from '../clockwise-walk.ts';
 import type { SpreadRule } from '../spread-rule.ts';
@@ -16,10 +16,10 @@ export class RecencyLists {
   /** The list that `compute` made. */
   readonly computed: Int32Array;
   readonly #rule: SpreadRule;
-  /** Whether no rack is guaranteed a copy: then the one pushed out is simply the least recent. */
+  /** True if no rack is guaranteed a copy. The evicted holder is then simply the least recent. */
   readonly #plain: boolean;
 
-  /** Takes the owners over: whoever changes one must `compute` and store the lists that follow from it. */
+  /** Takes ownership of `owners`. After changing one, the caller must `compute` and store the affected lists. */
   constructor(owners: Int32Array, rule: SpreadRule) {
     this.owners = owners;
     this.length = rule.length;
@@ -47,7 +47,7 @@ export class RecencyLists {
     return false;
   }
 
-  /** The place in the list that the server takes over: its own, or that of the one that it pushes out. */
+  /** Returns the position that the server vacates in the list: its own, or that of the holder that it evicts. */
   #pushedOut(base: number, server: number): number {
     const { length, holders } = this;
     const { rackOf, least } = this.#rule;
@@ -79,7 +79,7 @@ export class RecencyLists {
     return this.length - 1;
   }
 
-  /** How many of the rack there are, if the one at `place` is the last of them; else 0. */
+  /** Returns the number of holders in the rack, if the one at `place` is the last of them; else 0. */
   #countUpTo(base: number, place: number, rack: number): number {
     const { rackOf } = this.#rule;
     let count = 0;
@@ -95,7 +95,7 @@ export class RecencyLists {
     return this.length > 0 && (this.#rule.rackOf[server] ?? -1) >= 0;
   }
 
-  /** The first list by a walk, the others each from the next one. */
+  /** Computes the first list by a walk, and each other list from the next one. */
   #fill(): void {
     const first = [...holdersAsMet(this.owners, 0, this.#rule)].map((met) => met.server);
     this.holders.set(first, 0);

@@ -1,17 +1,17 @@
 /**
- * What a server keeps for owners that are away, counted: per owner and range, with the bounds that keep a long absence
- * from filling the disk (Cassandra and Scylla learned it: hints without bounds take a cluster down). What the bounds refuse
- * is not lost from sight: whoever keeps hints marks the range for repair.
+ * Counts the hints that a server keeps, by owner and range, and limits them so that a long outage cannot fill the disk
+ * (Cassandra and Scylla learned that unbounded hints take a cluster down). If a hint is refused, the caller marks its
+ * range for repair.
  */
 
 export interface HintLimits {
-  /** Bytes that are kept for one owner. Higher rides out longer absences, lower takes less disk. */
+  /** The maximum bytes for one owner. A higher limit covers longer outages; a lower one takes less disk. */
   readonly bytesPerOwner: number;
-  /** Milliseconds since its write after which a hint is not kept any more: anti-entropy is cheaper then. */
+  /** A hint is dropped this many milliseconds after its write. By then anti-entropy is cheaper. */
   readonly maxAgeMs: number;
 }
 
-/** Hints for one owner in one range, a range being whatever the caller names so. */
+/** The hints for one owner in one range. The caller chooses the names of ranges. */
 export interface HintGroup {
   readonly owner: string;
   readonly range: string;
@@ -21,7 +21,7 @@ export interface HintTotals {
   readonly owner: string;
   readonly count: number;
   readonly bytes: number;
-  /** When the oldest was written, in milliseconds since 1970, or somewhat before. */
+  /** When the oldest hint was written, in milliseconds since 1970, or somewhat earlier. */
   readonly oldestMs: number;
 }
 
@@ -30,9 +30,9 @@ export type HintAdmission = 'admitted' | 'full' | 'too-old';
 interface Counted {
   count: number;
   bytes: number;
-  /** Never after the oldest hint's time: what was removed may have been the oldest. */
+  /** A lower bound: the oldest hint may have been removed since. */
   oldestMs: number;
-  /** The same of those that were added since somebody began to look. */
+  /** The same bound for the hints added since {@link HintLedger.beginLook}. */
   newcomersMs: number;
 }
 
@@ -46,7 +46,7 @@ export class HintLedger {
     this.#limits = limits;
   }
 
-  /** Whether one more hint may be kept. `wallMs`: now, in milliseconds since 1970 like the time of the write. */
+  /** Decides if one more hint may be kept. `writtenMs` and `wallMs` (now) are milliseconds since 1970. */
   admit(owner: string, bytes: number, writtenMs: number, wallMs: number): HintAdmission {
     if (this.isTooOld(writtenMs, wallMs)) return 'too-old';
     const kept = this.#owners.get(owner)?.bytes ?? 0;
@@ -61,25 +61,25 @@ export class HintLedger {
     this.#change(group, 1, bytes, writtenMs);
   }
 
-  /** May come before its `added`, where what was counted comes to nothing and is taken back in another order. */
+  /** May be called before the matching `added`, if a hint is counted and taken back out of order. */
   removed(group: HintGroup, bytes: number): void {
     this.#change(group, -1, -bytes, never);
   }
 
-  /** All hints of a group are gone. Returns how many there were. */
+  /** Records that all hints of a group are gone. Returns how many there were. */
   cleared(group: HintGroup): number {
     const { count = 0, bytes = 0 } = this.#owners.get(group.owner)?.ranges.get(group.range) ?? {};
     this.#change(group, -count, -bytes, never);
     return count;
   }
 
-  /** Somebody begins to look when the hints of the group were written, one after the other. */
+  /** Call this before scanning the hints of a group for their write times. */
   beginLook({ owner, range }: HintGroup): void {
     const group = this.#owners.get(owner)?.ranges.get(range);
     if (group !== undefined) group.newcomersMs = never;
   }
 
-  /** The oldest that was met was written then; what was added meanwhile may have been missed. */
+  /** Ends that scan with the oldest write time that it found. It may have missed hints that were added meanwhile. */
   endLook({ owner, range }: HintGroup, oldestMs: number): void {
     const group = this.#owners.get(owner)?.ranges.get(range);
     if (group !== undefined) group.oldestMs = Math.min(oldestMs, group.newcomersMs);
@@ -98,7 +98,7 @@ export class HintLedger {
     return (this.#owners.get(owner)?.ranges.get(range)?.count ?? 0) > 0;
   }
 
-  /** Groups that may hold hints past their age. */
+  /** Returns the groups that may hold expired hints. */
   aged(wallMs: number): HintGroup[] {
     return [...this.#owners].flatMap(([owner, { ranges }]) =>
       [...ranges].filter(([, { oldestMs }]) => this.isTooOld(oldestMs, wallMs)).map(([range]) => ({ owner, range })),

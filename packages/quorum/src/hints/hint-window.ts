@@ -1,23 +1,23 @@
 /**
- * How fast hints go to an owner that is back: as fast as it takes them without getting slower. A window of hints in flight
- * grows by one a round while the owner answers about as quickly as it usually does, and halves when it takes notably longer
- * or fails (additive increase, multiplicative decrease: Jacobson 1988; delay as the sign of congestion: TCP Vegas).
+ * Paces hinted handoff to the highest rate that does not slow the owner down. The window of hints in flight grows by
+ * one per round while the owner's latency is normal, and halves when it is clearly higher or a hint fails (additive
+ * increase, multiplicative decrease: Jacobson 1988; delay as the sign of congestion: TCP Vegas).
  */
 
 export interface HintWindowOptions {
-  /** Hints in flight at most; default 64. */
+  /** The maximum number of hints in flight; default 64. */
   readonly maxInFlight?: number;
-  /** Bytes in flight at most, but always one hint; default 1 MiB. */
+  /** The maximum bytes in flight; default 1 MiB. One hint is always allowed. */
   readonly maxBytes?: number;
 }
 
-/** Slower than this many times the usual latency, and this many milliseconds more, is notably slower. */
+/** A reply is slow if it takes longer than `toleratedFactor` times the usual latency plus `toleratedMs`. */
 const toleratedFactor = 2;
 const toleratedMs = 5;
-/** How quickly the usual latency follows a shorter and a longer one. */
+/** How quickly the usual latency follows shorter and longer samples. */
 const fallRate = 0.5;
 const riseRate = 0.02;
-/** Milliseconds that are waited after a failure: the first time, and at most. */
+/** The first and the maximum pause after a failure, in milliseconds. */
 const shortestPauseMs = 250;
 const longestPauseMs = 4000;
 
@@ -27,7 +27,7 @@ export class HintWindow {
   #inFlight = 0;
   #bytesInFlight = 0;
   #usualMs: number | undefined;
-  /** Answers to hints that were sent before the last halving: they tell of the window as it was. */
+  /** Outstanding replies to hints that were sent before the last halving. They describe the old window. */
   #stale = 0;
   #pauseMs = shortestPauseMs;
   #resumesAt = Number.NEGATIVE_INFINITY;
@@ -37,7 +37,7 @@ export class HintWindow {
     this.#size = Math.min(4, maxInFlight);
   }
 
-  /** Hints that may be in flight. */
+  /** The number of hints that may be in flight. */
   get size(): number {
     return Math.floor(this.#size);
   }
@@ -46,7 +46,7 @@ export class HintWindow {
     return this.#inFlight;
   }
 
-  /** Whether a hint of so many bytes may go now. `now`: monotonic milliseconds, as everywhere here. */
+  /** True if a hint of this size may be sent now. `now` is always in monotonic milliseconds. */
   mayStart(bytes: number, now: number): boolean {
     if (now < this.#resumesAt || this.#inFlight >= this.size) return false;
     return this.#inFlight === 0 || this.#bytesInFlight + bytes <= this.#limits.maxBytes;
@@ -69,7 +69,7 @@ export class HintWindow {
     }
   }
 
-  /** The owner refused the hint or could not be reached: nothing goes for a while. */
+  /** The owner refused the hint or could not be reached. Sending pauses for a while. */
   failed(bytes: number, now: number): void {
     if (!this.#ended(bytes)) return;
     this.#halve();
@@ -82,7 +82,10 @@ export class HintWindow {
     this.#stale = this.#inFlight;
   }
 
-  /** False: the hint was sent before the last halving, so its answer says nothing about the present window. */
+  /**
+   * Returns false if the hint was sent before the last halving, so that its reply says nothing about the present
+   * window.
+   */
   #ended(bytes: number): boolean {
     this.#inFlight -= 1;
     this.#bytesInFlight -= bytes;

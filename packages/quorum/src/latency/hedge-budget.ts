@@ -1,32 +1,35 @@
 /**
- * How many reads may ask one replica more than they need (a token bucket): a share of all reads, so that replicas which are
- * slow because they have too much to do do not get still more (Dean, Barroso 2013).
+ * A token bucket that limits hedges (extra reads for a slow replica) to a share of all reads, so that overloaded
+ * replicas do not get even more work (Dean, Barroso 2013).
  */
 export class HedgeBudget {
   readonly #share: number;
   readonly #burst: number;
   #tokens: number;
 
-  /** @param share of the reads, 0 to 1 @param burst hedges that may come at once after a quiet time */
+  /**
+   * @param share the fraction of reads that may be hedged, 0 to 1
+   * @param burst the hedges that may come at once after a quiet time
+   */
   constructor(share: number, burst = 10) {
     this.#share = share;
     this.#burst = burst;
     this.#tokens = burst;
   }
 
-  /** A read has begun. */
+  /** Call this when a read starts. */
   earn(): void {
     this.#tokens = Math.min(this.#burst, this.#tokens + this.#share);
   }
 
-  /** Whether a read may be hedged now; it then counts. */
+  /** Takes a token, and returns true, if a read may be hedged now. */
   take(): boolean {
     if (this.#tokens < 1) return false;
     this.#tokens -= 1;
     return true;
   }
 
-  /** What was taken was not needed. */
+  /** Returns a token that was not used. */
   giveBack(): void {
     this.#tokens = Math.min(this.#burst, this.#tokens + 1);
   }

@@ -1,17 +1,20 @@
 /**
- * How quickly each replica answers: its usual latency, by which the nearest is known, and its 99th percentile, after which
- * waiting any longer is unusual. Two numbers a replica, whatever it answers.
+ * Tracks two latencies for each replica, in constant memory: the usual one, which identifies the nearest replica, and
+ * the 99th percentile, after which a reply is unusually late.
  */
 
-/** How much of the usual latency is the last one. */
+/** The weight of the latest sample in the moving average. */
 const weight = 0.1;
 const quantile = 0.99;
-/** Milliseconds in which the usual latency of a replica that is not asked any more counts half: what was slow is tried again. */
+/**
+ * The half-life of the usual latency of a replica that gets no requests, in milliseconds. So a slow replica is tried
+ * again.
+ */
 const forgottenMs = 10_000;
 
 interface Tracked {
   usualMs: number;
-  /** Mean distance from the usual latency: the step by which the percentile moves. */
+  /** The mean deviation from the usual latency, which is the step by which the percentile moves. */
   deviationMs: number;
   percentileMs: number;
   heardAt: number;
@@ -20,7 +23,9 @@ interface Tracked {
 export class LatencyTracker {
   readonly #replicas = new Map<string, Tracked>();
 
-  /** An answer took so long; or none had come after so long, which says as much. `now`: monotonic milliseconds. */
+  /**
+   * Records the latency of a reply, or the time waited for one that has not come. `now` is in monotonic milliseconds.
+   */
   record(replica: string, latencyMs: number, now: number): void {
     const known = this.#replicas.get(replica);
     if (known === undefined) {
@@ -30,24 +35,24 @@ export class LatencyTracker {
     }
     known.deviationMs += weight * (Math.abs(latencyMs - known.usualMs) - known.deviationMs);
     known.usualMs += weight * (latencyMs - known.usualMs);
-    // Stochastic approximation (Robbins, Monro 1951): at rest where one answer of a hundred is above.
+    // Stochastic approximation (Robbins, Monro 1951): the estimate settles where one reply in a hundred is slower.
     const step = known.deviationMs * (latencyMs > known.percentileMs ? quantile : quantile - 1);
     known.percentileMs = Math.max(known.usualMs, known.percentileMs + step);
     known.heardAt = now;
   }
 
-  /** For comparison with other replicas; 0 where nothing is known, so that everybody is tried. */
+  /** For comparing replicas. It is 0 for an unknown replica, so that each one is tried. */
   usualMs(replica: string, now: number): number {
     const known = this.#replicas.get(replica);
     return known === undefined ? 0 : known.usualMs * 2 ** (-(now - known.heardAt) / forgottenMs);
   }
 
-  /** About one answer of a hundred takes longer; `undefined` where nothing is known. */
+  /** The estimated 99th percentile; `undefined` for an unknown replica. */
   percentileMs(replica: string): number | undefined {
     return this.#replicas.get(replica)?.percentileMs;
   }
 
-  /** The replica is no more. */
+  /** Drops a replica that has left. */
   forget(replica: string): void {
     this.#replicas.delete(replica);
   }

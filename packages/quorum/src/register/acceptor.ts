@@ -1,10 +1,10 @@
 /**
- * One acceptor of a CASPaxos register (Rystsov 2018, "CASPaxos: Replicated State Machines without logs"), as functions of
- * its state. It promises to take nothing from lower ballots, and accepts values; a majority that accepted one value under
- * one ballot has chosen it.
+ * One acceptor of a CASPaxos register (Rystsov 2018, "CASPaxos: Replicated State Machines without logs"), as functions
+ * of its state. It promises to refuse lower ballots, and accepts values. A value is chosen once a majority has accepted
+ * it under one ballot.
  *
- * The state returned must be durable before the reply is sent: a promise that a crash makes forgotten is a lie. Nothing
- * but these two functions may change it.
+ * The returned state must be durable before the reply is sent, or a crash could break a promise. Only these two
+ * functions may change the state.
  */
 import { type Ballot, compareBallots, higherBallot } from './ballot.ts';
 
@@ -13,29 +13,29 @@ export interface Accepted<Value> {
   readonly value: Value;
 }
 
-/** Invariant: what was accepted was accepted under a ballot not above the promised one. */
+/** Invariant: the accepted ballot is not above the promised one. */
 export interface AcceptorState<Value> {
   readonly promised: Ballot | undefined;
   readonly accepted: Accepted<Value> | undefined;
 }
 
 export type AcceptorReply<Value> =
-  /** Nothing below the ballot asked for will be taken any more; `accepted` is what was, last. */
+  /** The acceptor refuses lower ballots from now on. `accepted` is the value that it accepted last. */
   | { readonly type: 'promised'; readonly accepted: Accepted<Value> | undefined }
   | { readonly type: 'accepted' }
-  /** Nothing was done: a ballot at least as high as `promised` is needed. */
+  /** The request was refused: its ballot must be at least as high as `promised`. */
   | { readonly type: 'outbid'; readonly promised: Ballot };
 
 export interface AcceptorStep<Value> {
-  /** The same object if nothing changed: then nothing has to be written. */
+  /** The same object if nothing changed, so that nothing has to be written. */
   readonly state: AcceptorState<Value>;
   readonly reply: AcceptorReply<Value>;
 }
 
-/** Of an acceptor that was never asked. */
+/** The state of an acceptor that has had no request yet. */
 export const emptyAcceptor: AcceptorState<never> = { promised: undefined, accepted: undefined };
 
-/** A repeated request of the same proposer is answered as it was the first time. */
+/** A repeated request gets the same reply as the first one. */
 export function prepare<Value>(state: AcceptorState<Value>, ballot: Ballot): AcceptorStep<Value> {
   const { promised, accepted } = state;
   const order = promised === undefined ? 1 : compareBallots(ballot, promised);
@@ -44,7 +44,10 @@ export function prepare<Value>(state: AcceptorState<Value>, ballot: Ballot): Acc
   return order === 0 ? { state, reply } : { state: { promised: ballot, accepted }, reply };
 }
 
-/** Also taken without a promise, from a ballot that is high enough: that is how a value reaches who missed the first round. */
+/**
+ * A ballot that is high enough needs no earlier promise. This is how a value reaches an acceptor that missed the first
+ * round.
+ */
 export function accept<Value>(state: AcceptorState<Value>, ballot: Ballot, value: Value): AcceptorStep<Value> {
   const { promised, accepted } = state;
   if (promised !== undefined && compareBallots(ballot, promised) < 0) {

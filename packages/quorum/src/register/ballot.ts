@@ -1,33 +1,33 @@
 /**
- * The number of an attempt to change a register. Ballots are totally ordered and no two proposers ever have the same one,
- * so of two attempts there is always one that the acceptors prefer.
+ * The number of an attempt to change a register. Ballots are totally ordered and no two proposers ever use the same
+ * one, so the acceptors always prefer one of any two attempts.
  */
 export interface Ballot {
   /** An integer from 1 to 2^53 − 1. */
   readonly counter: number;
-  /** Who proposes: any name that is unique for the life of the register. Breaks ties. */
+  /** A name that is unique for the lifetime of the register. It breaks ties. */
   readonly proposer: string;
 }
 
-/** Negative when `a` gives way to `b`, zero when they are the same attempt, positive when it is preferred. */
+/** Negative if `a` is lower than `b`, zero if they are the same attempt, positive if it is higher. */
 export function compareBallots(a: Ballot, b: Ballot): number {
   return a.counter - b.counter || (a.proposer < b.proposer ? -1 : a.proposer > b.proposer ? 1 : 0);
 }
 
-/** `undefined`, no ballot yet, gives way to all. */
+/** `undefined` (no ballot yet) is lower than every ballot. */
 export function higherBallot(a: Ballot | undefined, b: Ballot | undefined): Ballot | undefined {
   if (a === undefined || b === undefined) return a ?? b;
   return compareBallots(a, b) >= 0 ? a : b;
 }
 
-/** A proposer's own next ballot, above all that it has seen. */
+/** Returns a proposer's next ballot, above the highest that it has seen. */
 export function ballotAbove(seen: Ballot | undefined, proposer: string): Ballot {
   return { counter: (seen?.counter ?? 0) + 1, proposer };
 }
 
 /**
- * The ballot right behind this one, of the same proposer: no other can have one between the two, since all that sorts there
- * begins with this one's name and this mark. `undefined`: it has none left.
+ * Returns the same proposer's ballot right after this one, or `undefined` if there is none left. No other proposer has
+ * a ballot between the two, because every name that sorts there starts with this proposer's name and `roundMark`.
  */
 export function ballotAfter({ counter, proposer }: Ballot): Ballot | undefined {
   const mark = proposer.indexOf(roundMark);
@@ -37,6 +37,6 @@ export function ballotAfter({ counter, proposer }: Ballot): Ballot | undefined {
   return next.length > roundDigits ? undefined : { counter, proposer: `${name}${roundMark}${next}` };
 }
 
-/** Sorts before all that names of proposers are made of. Behind it there are three digits, so that a name has room for them. */
+/** Sorts before every character of a proposer's name. Three digits follow it, so names must leave room for them. */
 const roundMark = '!';
 const roundDigits = 3;

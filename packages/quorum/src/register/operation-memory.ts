@@ -1,7 +1,8 @@
 /**
- * The last operations that changed a register, kept in its value: an operation that is tried again, by its proposer or by
- * a client through another one, finds its id there and is not done twice. Ids are versions, so that what was forgotten
- * has an end: an operation stamped behind it was certainly not done yet, one stamped before it may have been.
+ * The latest operations that changed a register, stored in its value. An operation that is retried, by its proposer or
+ * by a client through another proposer, finds its id there and is not applied twice. Ids are versions, so one stamp
+ * bounds the forgotten ones: an operation with a higher stamp that is not listed was certainly not applied, and one
+ * with a lower stamp may have been.
  */
 import { compareStamps, type Stamp } from '../stamp.ts';
 import { sameVersion, type Version } from '../version.ts';
@@ -9,13 +10,13 @@ import { sameVersion, type Version } from '../version.ts';
 export interface OperationMemory<Result> {
   /** The newest last. */
   readonly recent: readonly { readonly id: Version; readonly result: Result }[];
-  /** The highest stamp among those that were forgotten. */
+  /** The highest stamp among the forgotten operations. */
   readonly forgotten: Stamp | undefined;
 }
 
 export const noOperations: OperationMemory<never> = { recent: [], forgotten: undefined };
 
-/** How many operations {@link rememberLast} keeps: `few`, and up to `many` of the last `crowdedMs`. */
+/** {@link rememberLast} keeps `few` operations, or up to `many` if they are from the last `crowdedMs`. */
 export interface MemoryLimits {
   readonly few: number;
   readonly many: number;
@@ -23,13 +24,14 @@ export interface MemoryLimits {
 }
 
 /**
- * Stands first, as an operation that nobody ever stamped, in a memory that has kept the highest operation of each client for as
- * long as any of that client. It goes with the first that {@link remember} drops, who keeps to no such order.
+ * The id of a marker entry that no real operation has. As the first entry, it says that the memory has kept each
+ * client's highest operation for as long as any operation of that client. {@link remember} does not keep that order,
+ * and drops the marker first.
  */
 const nobodys: Version = { ms: 0, counter: 0, actor: '0'.repeat(32) };
 const isByClient = ({ recent: [first] }: OperationMemory<unknown>): boolean => first?.id.ms === nobodys.ms;
 
-/** `new`: it was never done. `forgotten`: nobody knows any more whether it was. */
+/** `new`: the operation was never applied. `forgotten`: the register no longer knows whether it was. */
 export type Recollection<Result> =
   | { readonly kind: 'done'; readonly result: Result }
   | { readonly kind: 'new' | 'forgotten' };
@@ -38,15 +40,15 @@ export function recall<Result>(memory: OperationMemory<Result>, id: Version): Re
   const known = memory.recent.find((operation) => sameVersion(operation.id, id));
   if (known !== undefined) return { kind: 'done', result: known.result };
   if (memory.forgotten === undefined || compareStamps(id, memory.forgotten) > 0) return { kind: 'new' };
-  // What a client has done is not above the highest that is remembered of it.
+  // A client has no applied operation above the highest one that is remembered for it.
   const its = isByClient(memory) ? memory.recent.slice(1).filter(({ id: { actor } }) => actor === id.actor) : [];
   const isNew = its.length > 0 && its.every((operation) => compareStamps(operation.id, id) < 0);
   return { kind: isNew ? 'new' : 'forgotten' };
 }
 
 /**
- * As `remember`, but forgets first what its client has done something after: the next operation of a client that is remembered
- * is known to be new, however many others came before it.
+ * Like `remember`, but first drops operations that the same client has followed with a later one. So the next operation
+ * of a remembered client is known to be new, however many other clients came in between.
  */
 export function rememberLast<Result>(
   memory: OperationMemory<Result>,
@@ -62,7 +64,7 @@ export function rememberLast<Result>(
   const isCrowded = (): boolean => kept.length < many && (kept[0]?.id.ms ?? 0) > id.ms - crowdedMs;
   while (kept.length > few && !isCrowded()) {
     const [lowest] = kept;
-    // Where all that was forgotten is below the rest, no client can have done more than what is remembered of it.
+    // If all forgotten operations are below the kept ones, each client's highest operation is among the kept ones.
     byClient ||= lowest === undefined || forgotten === undefined || compareStamps(lowest.id, forgotten) > 0;
     const hasMore = ({ id: { actor } }: (typeof kept)[number], place: number): boolean =>
       kept.some((later, at) => at > place && later.id.actor === actor);
@@ -72,7 +74,7 @@ export function rememberLast<Result>(
   return { recent: byClient ? [{ id: nobodys, result }, ...kept] : kept, forgotten };
 }
 
-/** With one operation more, of which `recall` said `new`; at most `most` of them are kept. */
+/** Adds an operation that `recall` reported as `new`, and keeps at most `max` operations. */
 export function remember<Result>(
   memory: OperationMemory<Result>,
   id: Version,

@@ -1,22 +1,25 @@
 /**
- * One change of a CASPaxos register, or one read of it, at its proposer (Rystsov 2018): prepare at all voters, apply the
- * change to the newest value that a majority knows, have a majority accept the outcome. An attempt that is outbid is made
- * again with a higher ballot, after a pause that grows and is drawn at random, so that two proposers do not outbid each
- * other for ever. Who changed the register last needs no promises for its next change, see {@link RegisterOptions.last}.
+ * One change or read of a CASPaxos register at its proposer (Rystsov 2018). It prepares at all voters, applies the
+ * change to the newest value that a majority knows, and has a majority accept the result. An attempt that is outbid is
+ * retried with a higher ballot after a random, growing pause, so that two proposers do not outbid each other for ever.
+ * The proposer that changed the register last skips the prepare round: see {@link RegisterOptions.last}.
  *
- * A plain synchronous object: send what it says, hand in what comes back, wake it when its pause is over, and tell it when
- * the deadline has passed. After the `answer` effect there are no more.
+ * It is a synchronous state machine. The driver sends its requests, passes the replies in, wakes it after a pause, and
+ * expires it at the deadline. The `answer` effect is the last one.
  */
 import type { Accepted, AcceptorReply } from './acceptor.ts';
 import { type Ballot, ballotAbove, ballotAfter, compareBallots, higherBallot } from './ballot.ts';
 import type { Voters } from './voters.ts';
 
-/** What is to become of a register: another value, or the same one. The result is for whoever asked. */
+/** The register's next value, and the result for the caller. */
 export interface Change<Value, Result> {
-  /** `undefined`: the value stays; it is confirmed by a majority all the same, so that no later read sees an older one. */
+  /** If `undefined`, the value stays. A majority still confirms it, so that no later read sees an older one. */
   readonly next?: Value | undefined;
   readonly result: Result;
-  /** The value is none to build upon with these voters: nothing is proposed, and the operation gives up as `outbid`. Default false. */
+  /**
+   * True if these voters must not build on the current value. Nothing is proposed, and the operation ends as `outbid`.
+   * Default false.
+   */
   readonly leave?: boolean;
 }
 
@@ -39,45 +42,47 @@ export type RegisterResult<Value, Result> =
   | { readonly outcome: 'unavailable' | 'unknown'; readonly reason: RegisterFailure };
 
 /**
- * `too-few-voters`: no majority can answer any more. `deadline`: time ran out first. `outbid`: a value that this operation
- * had proposed was overtaken, and nothing is there with which a majority could rule it out.
+ * - `too-few-voters`: a majority can no longer reply.
+ * - `deadline`: time ran out first.
+ * - `outbid`: a value that this operation had proposed was overtaken, and there is no value with which a majority could
+ *   rule it out.
  */
 export type RegisterFailure = 'too-few-voters' | 'deadline' | 'outbid';
 
 export type RegisterEffect<Value, Result> =
   | { readonly type: 'send'; readonly to: string; readonly request: RegisterRequest<Value> }
-  /** Call `wake` with the same `attempt` when so many milliseconds have passed. */
+  /** Call `wake` with the same `attempt` after this many milliseconds. */
   | { readonly type: 'pause'; readonly milliseconds: number; readonly attempt: number }
   | { readonly type: 'answer'; readonly result: RegisterResult<Value, Result> };
 
 export interface RegisterOptions<Value = unknown> {
   /**
-   * A name that nobody has ever proposed to this register under, this process in an earlier life and an operation that
-   * runs beside this one included: a node's id, its generation and a number will do. Of characters above `!`.
+   * A name that has never been used to propose to this register, not even by an earlier incarnation of this process or
+   * by a concurrent operation. A node's id, its generation and a number will do. All characters must be above `!`.
    */
   readonly proposer: string;
   /**
-   * What the operation before came to, if that was this process's, and none was begun since with the same. A majority accepted
-   * this value, and no ballot lies between its own and the next one of its proposer; so whatever that majority may accept
-   * before the next ballot, it has, and the first attempt proposes under it at once. Where somebody else has been promised more,
-   * it is outbid, and prepares.
+   * The result of the previous operation, if this process ran it and has not started another operation from it. A
+   * majority accepted this value, and no ballot lies between its ballot and its proposer's next one. So that majority
+   * can have accepted nothing else below the next ballot, and the first attempt proposes under it at once. If another
+   * proposer holds a higher promise, the attempt is outbid and falls back to preparing.
    */
   readonly last?: Accepted<Value> | undefined;
   /**
-   * What each attempt's ballot is above, beside all that was heard of: by a clock, say. So an operation that was outbid comes back
-   * not behind those that came meanwhile, who would outbid it once more.
+   * Returns a further lower bound for each attempt's ballot, for example from a clock. An operation that was outbid
+   * then retries above the operations that started meanwhile, which would otherwise outbid it again.
    */
   readonly above?: (() => Ballot | undefined) | undefined;
   /** Randomness in [0, 1). */
   readonly random: { next(): number };
   /**
-   * Longest first pause after being outbid, doubled up to three times with further ones; default 8. Best about as long as
-   * an operation takes: shorter, and proposers outbid each other; longer, and nobody makes use of the register meanwhile.
+   * The longest first pause after being outbid; default 8. It doubles up to three times. It should be about as long as
+   * an operation takes: with a shorter one proposers outbid each other, and with a longer one the register is idle.
    */
   readonly pauseMs?: number;
 }
 
-/** Without an end to it, whoever was outbid often would wait ever longer than those who come anew. */
+/** Without a limit, an operation that was often outbid would wait ever longer than new ones. */
 const mostDoublings = 3;
 
 export class RegisterOperation<Value, Result> {
@@ -88,20 +93,20 @@ export class RegisterOperation<Value, Result> {
   #ballot: Ballot | undefined;
   #phase: 'idle' | 'preparing' | 'accepting' | 'pausing' | 'answered' = 'idle';
   #attempt = 0;
-  /** Voters that gave what the phase asks for, and those that cannot any more. */
+  /** Voters that have agreed in this phase, and those that no longer can. */
   #agreed: string[] = [];
   #lost: string[] = [];
-  /** Of the promises of this attempt. */
+  /** The newest accepted value in the promises of this attempt. */
   #newest: Accepted<Value> | undefined;
   /** The value and the result of the change in this attempt. */
   #outcome!: { readonly value: Value | undefined; readonly result: Result };
-  /** Whether any voter was ever asked to accept something new. */
+  /** True once any voter was asked to accept a new value. */
   #proposed = false;
 
   /**
-   * `change` is called once in each attempt, and must depend on the current value alone. An attempt that was outbid may
-   * have been accepted nevertheless, and then the next one sees a value that this very change made: to change it twice
-   * would be wrong. See `recall`.
+   * `change` is called once in each attempt, and must depend only on the current value. An attempt that was outbid may
+   * still have been accepted. The next attempt then sees the value that this change made, and must not apply it twice:
+   * see `recall`.
    */
   constructor(
     voters: Voters,
@@ -127,7 +132,7 @@ export class RegisterOperation<Value, Result> {
     return this.#propose(next);
   }
 
-  /** A voter's reply to a request under this ballot; one to an earlier attempt changes nothing. */
+  /** A voter's reply to a request under this ballot. Replies to earlier attempts are ignored. */
   receive(voter: string, ballot: Ballot, reply: AcceptorReply<Value>): RegisterEffect<Value, Result>[] {
     if (!this.#waitsFor(voter, ballot)) return [];
     if (reply.type === 'outbid') return this.#outbid(reply.promised);
@@ -142,7 +147,7 @@ export class RegisterOperation<Value, Result> {
     return isPromise ? this.#propose(ballot) : this.#answer(ballot);
   }
 
-  /** A voter could not be reached, or refused: in this attempt it counts no more. */
+  /** A voter refused or could not be reached. It no longer counts in this attempt. */
   fail(voter: string, ballot: Ballot): RegisterEffect<Value, Result>[] {
     if (!this.#waitsFor(voter, ballot) || this.#agreed.includes(voter)) return [];
     this.#lost.push(voter);
@@ -180,14 +185,14 @@ export class RegisterOperation<Value, Result> {
     const { next, result, leave = false } = this.#change(current);
     if (leave) return this.#giveUp('outbid');
     this.#outcome = { value: next ?? current, result };
-    // Nothing was ever accepted, by a majority's word, and nothing is to be: there is nothing to confirm. But what an
-    // earlier attempt of this very operation proposed may rest with a voter of the minority, and be found there later.
+    // A majority has accepted nothing, and there is nothing to propose or confirm. But a voter of the minority may hold
+    // a proposal from an earlier attempt of this operation, and a later operation may find it there.
     if (this.#outcome.value === undefined) return this.#proposed ? this.#giveUp('outbid') : this.#answer(undefined);
     if (next !== undefined) this.#proposed = true;
     return this.#ask('accepting', { type: 'accept', ballot, value: this.#outcome.value });
   }
 
-  /** One higher promise is enough to know that this attempt is unlikely to succeed; another one costs less than to wait. */
+  /** One higher promise makes this attempt unlikely to succeed, and a new attempt costs less than waiting. */
   #outbid(promised: Ballot): RegisterEffect<Value, Result>[] {
     this.#ballot = higherBallot(this.#ballot, promised);
     if (this.#attempt === 0) return this.#prepare();

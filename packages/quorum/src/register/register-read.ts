@@ -1,8 +1,8 @@
 /**
- * Reads a CASPaxos register in one round: when a majority has accepted the same value under the same ballot, that value is
- * chosen, and no newer one was when the read began, for it too would have a majority, and one of this majority would have
- * told of it. When they do not agree, a change is under way or was abandoned half-way; then only an operation that
- * confirms a value can tell, and the driver runs one.
+ * Reads a CASPaxos register in one round. If a majority has accepted the same value under the same ballot, that value
+ * is chosen. No newer value was chosen when the read began, because its majority would overlap this one, and a voter
+ * would have reported it. If the voters disagree, a change is in progress or was abandoned. The driver must then run an
+ * operation that confirms a value.
  */
 import type { Accepted } from './acceptor.ts';
 import { type Ballot, compareBallots } from './ballot.ts';
@@ -16,13 +16,13 @@ export type RegisterReadResult<Value> =
   | { readonly outcome: 'unavailable'; readonly reason: RegisterFailure };
 
 export type RegisterReadEffect<Value> =
-  /** `ballot`: the state is wanted without the value. One that comes with it does no harm. */
+  /** `ballot` requests the state without the value. A reply that includes the value does no harm. */
   | { readonly type: 'query'; readonly to: string; readonly want: 'value' | 'ballot' }
   | { readonly type: 'answer'; readonly result: RegisterReadResult<Value> };
 
-/** The state of an acceptor as a reader is told it: an `AcceptorState`, if need be without the value. */
+/** An acceptor's state as a reader receives it: an `AcceptorState` that may lack the value. */
 export interface RegisterView<Value> {
-  /** Of no account for a read. */
+  /** Reads ignore it. */
   readonly promised?: Ballot | undefined;
   readonly accepted: { readonly ballot: Ballot; readonly value?: Value | undefined } | undefined;
 }
@@ -30,17 +30,17 @@ export interface RegisterView<Value> {
 export class RegisterRead<Value> {
   readonly #voters: Voters;
   readonly #views = new Map<string, RegisterView<Value>>();
-  /** Every value that came, with its ballot: what was accepted under one ballot is the same everywhere, for ever. */
+  /** Every value received, with its ballot. One ballot always stands for the same value, at every voter. */
   readonly #values: Accepted<Value>[] = [];
-  /** Whom the value was asked from and has not come yet. */
+  /** Voters with an outstanding request for the value. */
   readonly #awaited = new Set<string>();
-  /** Whom the value was ever asked from: each once. */
+  /** Voters that were asked for the value. Each is asked once. */
   readonly #asked = new Set<string>();
   readonly #lost = new Set<string>();
   #isLate = false;
   #answered = false;
 
-  /** The value is asked from the first of the voters. */
+  /** The first voter is asked for the value. */
   constructor(voters: Voters) {
     this.#voters = voters;
   }
@@ -73,13 +73,18 @@ export class RegisterRead<Value> {
     return [this.#answer({ outcome: 'unavailable', reason: 'too-few-voters' })];
   }
 
-  /** Who was asked for the value is slow: asks another holder of what a majority agreed on. The driver decides when. */
+  /**
+   * Hedges against a slow voter: asks another holder for the value that a majority agreed on. The driver decides when.
+   */
   standIn(): RegisterReadEffect<Value>[] {
     const agreed = this.#answered ? undefined : this.#agreed();
     return agreed?.accepted === undefined ? [] : this.#askHolder(agreed);
   }
 
-  /** From now on a majority that does not agree is enough to know it: who has not answered is not waited for. */
+  /**
+   * From now on the read ends as `undecided` once a majority has replied and disagrees. It does not wait for the other
+   * voters.
+   */
   late(): RegisterReadEffect<Value>[] {
     if (this.#answered) return [];
     this.#isLate = true;
@@ -100,8 +105,8 @@ export class RegisterRead<Value> {
   }
 
   /**
-   * The state that a majority of the voters told, or `undefined` if no majority told the same state.
-   * @param isOpen tells which voters count as if they had told the same
+   * Returns the state that a majority of the voters reported, or `undefined` if there is none.
+   * @param isOpen true for voters that count as agreeing with any state
    */
   #agreed(isOpen: (voter: string) => boolean = isNever): RegisterView<Value> | undefined {
     return [...this.#views.values()].find((view) =>
@@ -109,14 +114,16 @@ export class RegisterRead<Value> {
     );
   }
 
-  /** Whether something may have a majority yet, whatever those say who have not answered and are waited for. */
+  /** True if the replies that are still awaited could give some state a majority. */
   #mayAgree(): boolean {
     if (this.#isLate && this.#voters.majorityOf((voter) => this.#views.has(voter))) return false;
     const isOpen = (voter: string): boolean => !this.#views.has(voter) && !this.#lost.has(voter);
     return this.#views.size === 0 || this.#agreed(isOpen) !== undefined;
   }
 
-  /** Each is asked once; when all have been and the value has not come, an operation finds it. */
+  /**
+   * Each holder is asked once. If none of them delivers the value, the read is `undecided`, and an operation finds it.
+   */
   #askHolder(agreed: RegisterView<Value>): RegisterReadEffect<Value>[] {
     const holder = this.#voters.all.find(
       (voter) => !this.#asked.has(voter) && sameAccepted(this.#views.get(voter), agreed),

@@ -1,12 +1,12 @@
 /**
- * Whose word counts: one set of acceptors, or two while one takes over from another (joint consensus). Something holds
- * when a majority of every set says so, so two things that hold always have a witness in common.
+ * The acceptors whose votes count: one set, or two while one replaces the other (joint consensus). A decision needs a
+ * majority of every set, so any two decisions have a voter in common.
  */
 import { majority } from '../levels.ts';
 
 export class Voters {
   readonly #sets: readonly (readonly string[])[];
-  /** Everyone, once. */
+  /** All voters, without duplicates. */
   readonly all: readonly string[];
 
   /** At least one set, none of them empty. */
@@ -22,7 +22,7 @@ export class Voters {
     return this.all.includes(voter);
   }
 
-  /** Whether a majority of every set satisfies this. */
+  /** True if `holds` is true for a majority of every set. */
   majorityOf(holds: (voter: string) => boolean): boolean {
     for (const set of this.#sets) {
       let held = 0;
@@ -33,7 +33,7 @@ export class Voters {
   }
 }
 
-/** A copy, for whoever made the list may change it. */
+/** Returns a copy, because the caller may change its list. */
 function distinct(voters: readonly string[]): readonly string[] {
   return voters.every((voter, index) => voters.indexOf(voter) === index) ? [...voters] : [...new Set(voters)];
 }

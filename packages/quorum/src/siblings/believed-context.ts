@@ -1,25 +1,28 @@
 /**
- * What of a context that a stranger hands in may be believed. A context says "I have seen these writes", and what it names is
- * replaced, so one that names writes which do not exist would replace writes to come.
+ * Validates a context from an untrusted client. A context lists the writes that the client has seen, and the new write
+ * replaces them. A context that names writes which do not exist yet would therefore replace future writes.
  */
 import { SiblingError } from '../errors.ts';
 import type { Context, SiblingSet } from './sibling-set.ts';
 
 export interface Believer {
-  /** Who judges: an owner of the key, which knows every write that it gave a dot. */
+  /** The actor that validates: an owner of the key, which knows all dots that it issued. */
   readonly actor: string;
-  /** Whether there is, or was, such an actor. */
+  /** True if this actor exists or has existed. */
   readonly isActor: (actor: string) => boolean;
-  /** About as far as counters of any actor have come by themselves, beside those that follow from the set; default 0. */
+  /** Roughly the highest counter that any actor can have reached independently of the set; default 0. */
   readonly above?: number;
 }
 
-/** How far an actor may be ahead of what is known of it here: far more than is ever under way, far less than there is. */
+/**
+ * How far an actor may be ahead of its counter known here. This is far more than is ever in flight, and far less than
+ * the range of counters.
+ */
 const mostAhead = 2 ** 22;
 
 /**
- * The context without actors that there are not, and without writes of the judge itself that it never made.
- * @throws SiblingError INVALID_CONTEXT when it names writes of another actor that cannot have been made yet
+ * Returns the context without unknown actors, and without writes that the validating actor never made.
+ * @throws SiblingError INVALID_CONTEXT if it names writes of another actor that cannot have been made yet
  */
 export function believedContext(
   context: Context,

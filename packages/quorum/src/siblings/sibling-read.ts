@@ -1,9 +1,9 @@
 /**
- * One read of a set of siblings at its coordinator: the sets of R replicas, merged, as {@link QuorumRead} tells. Nobody has to
- * send a set of which another has sent one with the same digest.
+ * One read of a set of siblings at its coordinator: it merges the sets of R replicas, as {@link QuorumRead} describes.
+ * A replica need not send its set if another has sent one with the same digest.
  *
- * A plain synchronous object: the driver carries out the effects, in order, and feeds back what comes in. `Content` is opaque
- * but for how two are merged and told apart.
+ * It is a synchronous state machine: the driver carries out the effects in order, and passes the replies in. `Content`
+ * is opaque; the read only merges sets and compares their digests.
  */
 import { type Owner, QuorumRead, type QuorumReadEffect, type QuorumReadResult } from '../quorum-read.ts';
 import type { ReplicaPlan } from '../replica-plan.ts';
@@ -15,28 +15,28 @@ export interface KnownSet<Content> {
   readonly digest: string;
   /** For the receipt: the highest write id in the set. */
   readonly version: Version;
-  /** Absent where only the digest was asked for. */
+  /** Absent if only the digest was requested. */
   readonly content?: Content;
 }
 
-/** A set with what is in it. */
+/** A set with its content. */
 export type FullSet<Content> = KnownSet<Content> & { readonly content: Content };
 
-/** Both sets together: commutative, associative, idempotent. */
+/** Merges two sets. Must be commutative, associative and idempotent. */
 export type MergeSets<Content> = (a: FullSet<Content>, b: FullSet<Content>) => FullSet<Content>;
 
 interface Found<Content> {
   readonly set: FullSet<Content>;
 }
 
-/** As the outcomes of `ReadResult`; `found` also for a set without siblings: what was there was deleted. */
+/** The outcomes are those of `ReadResult`. A set whose siblings were all deleted is also `found`. */
 export type SiblingReadResult<Content> = QuorumReadResult<Found<Content>>;
 
 export type SiblingReadEffect<Content> = QuorumReadEffect<Found<Content>>;
 
 export class SiblingRead<Content> extends QuorumRead<string, Found<Content>> {
   readonly #merge: MergeSets<Content>;
-  /** Digests of the sets that are in what was found. */
+  /** Digests of the sets that are merged into `found`. */
   readonly #contained = new Set<string>();
 
   /**
@@ -48,18 +48,18 @@ export class SiblingRead<Content> extends QuorumRead<string, Found<Content>> {
     this.#merge = merge;
   }
 
-  /** What a replica said it holds; `undefined`: nothing. */
+  /** A replica's reply; `undefined` if it holds nothing. */
   receive(replica: string, held: KnownSet<Content> | undefined, now: number): SiblingReadEffect<Content>[] {
     const owner = this.ownerThat(replica);
     if (owner === undefined) return [];
     if (held === undefined || held.content !== undefined) owner.isAwaited = false;
-    // What comes late is merged as well, but never takes back what the same replica confirmed since.
+    // A late reply is merged too, but never undoes a repair that the same replica has confirmed since.
     if (held?.content !== undefined) this.#take({ ...held, content: held.content });
     if (!this.#isStale(owner, held)) this.told(owner, held?.digest, held?.version, now);
     return this.advance();
   }
 
-  /** A repair by the set of this digest is durable at `replica`, which now holds that and perhaps more. */
+  /** A repair with the set of this digest is durable at `replica`, which now holds that set and perhaps more. */
   repaired(replica: string, digest: string): SiblingReadEffect<Content>[] {
     const owner = this.ownerThat(replica);
     if (owner === undefined || owner.repair === 'none' || !this.isFound(digest)) return [];
@@ -76,7 +76,7 @@ export class SiblingRead<Content> extends QuorumRead<string, Found<Content>> {
     return digest === this.found?.set.digest;
   }
 
-  /** It never gets less, whoever fails. */
+  /** The merged set only grows, even if the replica that sent a part fails. */
   #take(set: FullSet<Content>): void {
     if (this.#contained.has(set.digest)) return;
     const before = this.found?.set;
@@ -85,7 +85,10 @@ export class SiblingRead<Content> extends QuorumRead<string, Found<Content>> {
     if (merged.digest !== before?.digest) this.foundMore({ set: merged });
   }
 
-  /** Replicas only ever learn: who held a set cannot hold nothing, and who gave a set in full held its digest before. */
+  /**
+   * A replica's set only grows. So after a set, a reply of nothing is stale; and after a whole set, so is a bare
+   * digest.
+   */
   #isStale({ mark, repair }: Owner<string>, held: KnownSet<Content> | undefined): boolean {
     if (repair === 'acknowledged') return true;
     return mark !== undefined && (held === undefined || (held.content === undefined && this.#contained.has(mark)));

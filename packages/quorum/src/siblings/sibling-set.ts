@@ -1,22 +1,22 @@
 /**
- * What is known of a key on which writes may be concurrent: its siblings, each with the dot of its write, and the context,
- * which says of which writes this is the sum. A write tells what it has seen by the context that its client read; it
- * replaces the siblings in there and stands beside all others, so that concurrent writers never lose an update silently
- * (dotted version vector sets: Preguiça et al. 2010, Almeida et al. 2014).
+ * The state of a key that allows concurrent writes: its siblings, each with the dot of its write, and a context that
+ * lists all writes reflected in the set. A write carries the context that its client read. It replaces the siblings
+ * that this context covers and keeps all others, so concurrent writers never lose an update silently (dotted version
+ * vector sets: Preguiça et al. 2010, Almeida et al. 2014).
  *
  * Sets are immutable. Merging is commutative, associative and idempotent.
  */
 import { SiblingError } from '../errors.ts';
 import { compareVersions, sameVersion, type Version } from '../version.ts';
 
-/** Names one write for ever. An actor's later writes have higher counters; there may be gaps. */
+/** Identifies one write for ever. An actor's later writes have higher counters; there may be gaps. */
 export interface Dot {
   readonly actor: string;
   /** From 1. */
   readonly counter: number;
 }
 
-/** Of each actor the highest counter known; whoever knows it knows all of the actor's earlier writes: a version vector. */
+/** A version vector: the highest known counter of each actor. It covers all earlier writes of that actor too. */
 export type Context = ReadonlyMap<string, number>;
 
 export interface RememberedWrite {
@@ -31,35 +31,35 @@ export interface Sibling<Value> extends RememberedWrite {
 
 export interface SiblingSet<Value> {
   readonly context: Context;
-  /** In the order of their ids, so that equal sets look equal. None: the key is deleted, or was never written. */
+  /** Sorted by id, so that equal sets look equal. Empty if the key is deleted or was never written. */
   readonly siblings: readonly Sibling<Value>[];
-  /** The writes with the highest ids and their dots, siblings or replaced since: a write tried again is found here. */
+  /** The writes with the highest ids and their dots, including replaced ones. A retried write is recognised here. */
   readonly writes: readonly RememberedWrite[];
 }
 
 export interface SiblingWrite<Value> {
-  /** Who gives the dot: an owner of the key, one at a time. */
+  /** The owner of the key that issues the dot. It must issue one at a time. */
   readonly actor: string;
   readonly id: Version;
-  /** What the writer had read; empty: nothing, then it replaces nothing. */
+  /** The context that the writer had read. If it is empty, the write replaces nothing. */
   readonly context: Context;
-  /** `undefined`: deletes what the context covers. */
+  /** If `undefined`, the write deletes the siblings that the context covers. */
   readonly value: Value | undefined;
   /**
-   * The dot's counter is above this, default 0. An actor that may forget a set (its deletion was purged, its disk damaged)
-   * passes what no earlier counter of it has reached, for instance its clock: a dot that was given twice would be dropped as
-   * known by whoever remembers the first one.
+   * The dot's counter is above this; default 0. An actor that may lose a set (through a purge or a damaged disk) passes
+   * a number that none of its earlier counters has reached, for example its clock. If it issued a dot twice, replicas
+   * that know the first would drop the second write.
    */
   readonly above?: number;
 }
 
 export interface SiblingLimits {
   /**
-   * A put that would leave more siblings than this is refused; default 32. What each of N actors has let in is all that
-   * merging can ever bring together: at most N times as many.
+   * A put that would leave more siblings than this is refused; default 32. Each of N actors enforces it separately, so
+   * merging can produce at most N times as many.
    */
   readonly siblings?: number;
-  /** Writes that are remembered for being tried again; default 32. */
+  /** How many writes are remembered to recognise retries; default 32. */
   readonly writes?: number;
 }
 
@@ -69,9 +69,10 @@ const mostWrites = 32;
 export const noSiblings: SiblingSet<never> = { context: new Map(), siblings: [], writes: [] };
 
 /**
- * The set with one write more; the same set if it has that write already.
- * @throws SiblingError TOO_MANY_SIBLINGS when its context covers too little: the writers of this key do not read before they
- *   write. WRITE_TOO_OLD when it may be one of those that were forgotten: whether it was made before, nobody knows
+ * Returns the set with one more write, or the same set if it already has that write.
+ * @throws SiblingError TOO_MANY_SIBLINGS if the context covers too little, because the writers of this key do not read
+ *   before they write. WRITE_TOO_OLD if the write is older than all remembered ones, so that it may have been applied
+ *   before
  */
 export function writeSibling<Value>(
   set: SiblingSet<Value>,
@@ -102,7 +103,7 @@ export function writeSibling<Value>(
   };
 }
 
-/** What both know: a sibling of one stays unless the other has seen its write and no longer has it. */
+/** Merges two sets. A sibling of one stays unless the other has seen its write and no longer has it. */
 export function mergeSiblings<Value>(
   a: SiblingSet<Value>,
   b: SiblingSet<Value>,
@@ -119,12 +120,12 @@ export function mergeSiblings<Value>(
   };
 }
 
-/** What a reader is shown: a write that two owners gave a dot, because it was tried at both, shows once. */
+/** The siblings that a reader sees. A write that was tried at two owners has two dots, but appears once. */
 export function visibleSiblings<Value>({ siblings }: SiblingSet<Value>): readonly Sibling<Value>[] {
   return siblings.filter((sibling, i) => i === 0 || !sameVersion(sibling.id, (siblings[i - 1] as Sibling<Value>).id));
 }
 
-/** Whether every write in `a` is known in `b`. */
+/** True if `b` covers every write in `a`. */
 export function isWithin(a: Context, b: Context): boolean {
   for (const [actor, counter] of a) if ((b.get(actor) ?? 0) < counter) return false;
   return true;
@@ -140,7 +141,7 @@ function joined(a: Context, b: Context): Context {
   return all;
 }
 
-/** What is kept of a union depends on nothing but the union, or merging would not be associative. */
+/** The result must depend only on the union of the writes, or merging would not be associative. */
 function highestWrites(writes: RememberedWrite[], most: number): RememberedWrite[] {
   return writes.sort(compareWrites).slice(Math.max(0, writes.length - most));
 }

@@ -1,4 +1,6 @@
-/** Reads big-endian fields; every read is checked against what remains, and a short input is a WireError. */
+/**
+ * Reads big-endian fields. Every read is checked against the remaining length, and a short input throws a WireError.
+ */
 import { malformed, type WireError } from '../errors.ts';
 import { hexOf } from './hex.ts';
 import type { Ids } from './ids.ts';
@@ -8,11 +10,11 @@ import { readUtf8 } from './utf8.ts';
 export class ByteReader {
   #buffer: ArrayBufferLike;
   #view: DataView;
-  /** Both count from the beginning of the buffer. */
+  /** Both are offsets from the start of the buffer. */
   #at: number;
   #end: number;
 
-  /** Borrows `bytes`: what {@link bytes} returns are views of them. Reading starts at `offset`. */
+  /** Borrows `bytes`: {@link bytes} returns views of them. Reading starts at `offset`. */
   constructor(bytes: Uint8Array, offset: number = 0) {
     this.#buffer = bytes.buffer;
     this.#view = new DataView(this.#buffer);
@@ -20,7 +22,7 @@ export class ByteReader {
     this.#end = bytes.byteOffset + bytes.length;
   }
 
-  /** Begins anew with other bytes: spares a reader for each frame of a chunk. */
+  /** Restarts on other bytes, so that the frames of a chunk can share one reader. */
   open(bytes: Uint8Array, start: number, end: number): void {
     if (bytes.buffer !== this.#buffer) {
       this.#buffer = bytes.buffer;
@@ -34,7 +36,7 @@ export class ByteReader {
     return this.#end - this.#at;
   }
 
-  /** To where `remaining` was this. */
+  /** Rewinds to the position at which `remaining` had this value. */
   backTo(remaining: number): void {
     this.#at = this.#end - remaining;
   }
@@ -68,7 +70,8 @@ export class ByteReader {
   u64(): number {
     const high = this.u32();
     const low = this.u32();
-    // The sum may be a double to V8, and what holds one has another shape than what holds a small integer.
+    // V8 may store the sum as a double, and an object that holds a double has a different shape from one that holds a
+    // small integer.
     if (high === 0) return low;
     if (high > 0x1fffff) throw malformed('needed an integer below 2^53, got a larger one');
     return high * 2 ** 32 + low;
@@ -79,7 +82,7 @@ export class ByteReader {
     return this.#view.getFloat64(at);
   }
 
-  /** A view, not a copy. */
+  /** Returns a view, not a copy. */
   bytes(length: number): Uint8Array {
     const at = this.#at;
     if (at + length > this.#end) throw this.#tooShort(length);
@@ -87,7 +90,6 @@ export class ByteReader {
     return new Uint8Array(this.#buffer, at, length);
   }
 
-  /** Leaves out bytes that mean nothing here. */
   skip(length: number): void {
     this.#advance(length);
   }
@@ -101,13 +103,13 @@ export class ByteReader {
     return readPrintable(this.#view, at, length);
   }
 
-  /** `length` bytes as twice as many digits. */
+  /** Reads `length` bytes as hexadecimal digits. */
   hex(length: number): string {
     const at = this.#advance(length);
     return hexOf(this.#view, at, length);
   }
 
-  /** 16 bytes as their text. */
+  /** Reads an id of 16 bytes as text. */
   id(ids: Ids): string {
     const at = this.#advance(16);
     const view = this.#view;

@@ -1,4 +1,4 @@
-/** Writes big-endian fields into memory that grows with them and is used again for the next result. */
+/** Writes big-endian fields into a buffer that grows as needed and is reused for the next result. */
 import { malformed, WireError } from '../errors.ts';
 import type { FramePool } from '../frame-pool.ts';
 import { writeHex } from './hex.ts';
@@ -7,19 +7,19 @@ import { writePrintable } from './printable.ts';
 import { writeUtf8 } from './utf8.ts';
 
 /**
- * Memory that is kept for the next result. A page of a copy that moves fits into it. The operating system provides only the part that was
- * ever written.
+ * The size of the buffer that is kept for the next result. One page of a range transfer fits into it. The operating
+ * system allocates only the part that was ever written.
  */
 const keptBytes = 1280 * 1024;
-/** Room behind a long field, so that the fields after it do not move it once more. */
+/** Extra room after a long field, so that the following fields do not make the buffer grow again. */
 const slackBytes = 4 * 1024;
-/** A call of `set` costs more than a loop over so few bytes. */
+/** Up to this length, a loop is faster than a call of `set`. */
 const fewBytes = 48;
 
 export class ByteWriter {
   #bytes = new Uint8Array(keptBytes);
   #view = new DataView(this.#bytes.buffer);
-  /** How long the result is. */
+  /** The length of the result so far. */
   #at = 0;
   #limit = Number.POSITIVE_INFINITY;
 
@@ -27,7 +27,7 @@ export class ByteWriter {
     return this.#at;
   }
 
-  /** The result, in memory of the pool, or else in a buffer of its exact size. */
+  /** Returns the result in memory from the pool, or else in a buffer of its exact size. */
   copy(pool?: FramePool): Uint8Array<ArrayBuffer> {
     if (pool === undefined) return this.#bytes.slice(0, this.#at);
     const copy = pool.take(this.#at);
@@ -35,19 +35,19 @@ export class ByteWriter {
     return copy;
   }
 
-  /** Begins the result anew. What would be longer than `limit` is refused before there is room for it. */
+  /** Starts a new result. The buffer never grows for a result that is longer than `limit`: the write throws instead. */
   begin(limit: number = Number.POSITIVE_INFINITY): void {
     if (this.#bytes.length > keptBytes) this.#renew(keptBytes);
     this.#at = 0;
     this.#limit = limit;
   }
 
-  /** Forgets what the result has behind its first `length` bytes. */
+  /** Truncates the result to `length` bytes. */
   backTo(length: number): void {
     this.#at = length;
   }
 
-  /** Writes the first four bytes of the result, once they are known. */
+  /** Overwrites the first four bytes of the result. */
   setFirst(value: number): void {
     this.#view.setUint32(0, value);
   }
@@ -98,7 +98,7 @@ export class ByteWriter {
     else for (let index = 0; index < length; index += 1) bytes[at + index] = value[index] ?? 0;
   }
 
-  /** `length` is what `utf8Length(value)` said. */
+  /** `length` must be `utf8Length(value)`. */
   utf8(value: string, length: number): void {
     const at = this.#advance(length);
     writeUtf8(this.#bytes, at, value);
@@ -110,13 +110,13 @@ export class ByteWriter {
     writePrintable(this.#view, at, value);
   }
 
-  /** The bytes that the digits of `value` stand for. @throws WireError MALFORMED */
+  /** Writes the bytes that the hexadecimal digits of `value` stand for. @throws WireError MALFORMED */
   hex(value: string): void {
     const at = this.#advance(value.length / 2);
     writeHex(this.#view, at, value);
   }
 
-  /** The 16 bytes of an id. @throws WireError MALFORMED */
+  /** Writes an id as 16 bytes. @throws WireError MALFORMED */
   id(ids: Ids, text: string): void {
     const at = this.#advance(16);
     ids.write(this.#view, at, text);
@@ -134,7 +134,7 @@ export class ByteWriter {
       throw new WireError('FRAME_TOO_LARGE', `needed at most ${this.#limit} bytes, got at least ${size}`);
     }
     const begun = this.#bytes.subarray(0, this.#at);
-    // At least doubled: else a page of many long values would be moved once for each of them.
+    // The buffer at least doubles. Otherwise a page of many long values would be copied once for each value.
     this.#renew(Math.max(size + slackBytes, 2 * this.#bytes.length));
     this.#bytes.set(begun);
   }

@@ -1,12 +1,15 @@
 /**
- * A plain `Uint8Array` of its own memory. What `slice` gives is that only of plain ones: bytes that came over a socket are a
- * `Buffer` of Node, whose `slice` is a view of the memory that it came in.
+ * Copies into a plain `Uint8Array` with its own memory. `slice` does not always do this: bytes from a socket are a Node
+ * `Buffer`, whose `slice` returns a view.
  */
 export function copyBytes(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
   return new Uint8Array(bytes);
 }
 
-/** Of a few bytes: V8 keeps so short an array inside the object, and a view of it would first have to move it to memory of its own. */
+/**
+ * Copies a few bytes without making a view. V8 stores a short array inside its object, and would first have to move it
+ * to separate memory.
+ */
 export function copyFew(bytes: Uint8Array, start: number, end: number): Uint8Array<ArrayBuffer> {
   const copy = new Uint8Array(end - start);
   for (let index = 0; index < copy.length; index += 1) copy[index] = bytes[start + index] as number;

@@ -1,11 +1,11 @@
-/** CRC-32 (ISO 3309): tells damage, not intent. */
+/** CRC-32 (ISO 3309). It detects accidental damage, not tampering. */
 const table = Uint32Array.from({ length: 256 }, (_, byte) => {
   let remainder = byte;
   for (let bit = 0; bit < 8; bit += 1) remainder = (remainder >>> 1) ^ (remainder & 1 ? 0xedb8_8320 : 0);
   return remainder;
 });
 
-/** An integer in [0, 2^32). */
+/** Returns an integer in [0, 2^32). */
 export function crc32(bytes: Uint8Array): number {
   let crc = 0xffff_ffff;
   for (let at = 0; at < bytes.length; at += 1) crc = (crc >>> 8) ^ (table[(crc ^ (bytes[at] ?? 0)) & 0xff] ?? 0);

@@ -1,6 +1,6 @@
 /**
- * A hash of 128 bits (the scheme of MurmurHash3_x86_128, Austin Appleby, public domain; the last block is filled up with
- * zeros). Frozen: it is compared between nodes and stored. It finds accidents, not adversaries.
+ * A 128-bit hash: the scheme of MurmurHash3_x86_128 (Austin Appleby, public domain), with the last block padded with
+ * zeros. It must never change, because nodes compare and store it. It detects accidents, not attacks.
  */
 const blockBytes = 16;
 
@@ -23,14 +23,14 @@ export function hash128(bytes: Uint8Array): Hash128 {
   return spread(...spread(a ^ length, b ^ length, c ^ length, d ^ length, (lane) => lane), mixed);
 }
 
-/** As text of 32 hexadecimal digits. */
+/** The hash as 32 hexadecimal digits. */
 export function hash128Hex(bytes: Uint8Array): string {
   return hash128(bytes)
     .map((lane) => lane.toString(16).padStart(8, '0'))
     .join('');
 }
 
-/** Every lane into every other one. */
+/** Mixes every lane into every other lane. */
 function spread(a: number, b: number, c: number, d: number, mix: (lane: number) => number): Hash128 {
   const [e, f, g, h] = [mix(a), mix(b), mix(c), mix(d)];
   const sum = (e + f + g + h) >>> 0;
@@ -43,7 +43,7 @@ function mixed(lane: number): number {
   return value ^ (value >>> 16);
 }
 
-/** Four bytes, little endian; zeros behind the end. */
+/** Reads four bytes, little endian. Bytes past the end count as 0. */
 function word(bytes: Uint8Array, at: number): number {
   const byte = (index: number): number => bytes[index] ?? 0;
   return byte(at) | (byte(at + 1) << 8) | (byte(at + 2) << 16) | (byte(at + 3) << 24);

@@ -1,14 +1,14 @@
-/** Bytes as lowercase hexadecimal digits, without an intermediate array. */
+/** Converts between bytes and lowercase hexadecimal digits, without an intermediate array. */
 import { malformed } from '../errors.ts';
 
 const pairs: readonly string[] = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
 
-/** What each character of ASCII stands for; more than a byte can hold where it is no digit. */
+/** The value of a character that is not a digit. It does not fit into a byte. */
 const noDigit = 0x100;
 const digits = new Uint16Array(128).fill(noDigit);
 for (const [value, digit] of [...'0123456789abcdef'].entries()) digits[digit.charCodeAt(0)] = value;
 
-/** The digits of `length` bytes from `at` on. */
+/** Returns the digits of the `length` bytes that start at `at`. */
 export function hexOf(bytes: DataView, at: number, length: number): string {
   let text = '';
   for (let index = at; index < at + length; index += 1) text += pairs[bytes.getUint8(index)] ?? '';

@@ -1,27 +1,27 @@
 /**
- * Ids between their 16 bytes and their text. The same few members and clients are in every message, so what was made once is
- * kept: an id that is met again is the same string, and comparing it costs nothing.
+ * Converts ids between 16 bytes and text. The same few members and clients appear in every message, so conversions are
+ * cached. A repeated id then gives the same string, which is cheap to compare.
  */
 import { writeHex } from './hex.ts';
 
-/** As many are kept. What comes to a place that is taken replaces what was there. */
+/** The size of the cache. A new id evicts the one in its slot. */
 const places = 1024;
 
 export class Ids {
   readonly #textOf: (digits: string) => string;
   readonly #digitsOf: (text: string) => string;
   readonly #texts: (string | undefined)[] = new Array<undefined>(places).fill(undefined);
-  /** The four words of the id at each place. */
+  /** The four words of the id in each slot. */
   readonly #words = new Int32Array(4 * places);
   readonly #placeOf = new Map<string, number>();
 
-  /** @param digitsOf the 32 digits of a text; refuses what is none */
+  /** @param digitsOf returns the 32 digits of an id's text, and throws for other texts */
   constructor(textOf: (digits: string) => string, digitsOf: (text: string) => string) {
     this.#textOf = textOf;
     this.#digitsOf = digitsOf;
   }
 
-  /** The text of 16 bytes, given as four words. */
+  /** Returns the text of an id, given as four words. */
   read(a: number, b: number, c: number, d: number): string {
     const place = placeFor(a, d);
     const [text, words, first] = [this.#texts[place], this.#words, 4 * place];
@@ -55,7 +55,7 @@ function hexOfWord(word: number): string {
   return (word >>> 0).toString(16).padStart(8, '0');
 }
 
-/** UUIDs of version 7 begin with the time and end at random; actors made of them do, too. */
+/** UUIDs of version 7, and actors made from them, start with the time and end with random bits. */
 function placeFor(first: number, last: number): number {
   return (first ^ last ^ (last >>> 10) ^ (last >>> 20)) & (places - 1);
 }

@@ -1,4 +1,4 @@
-/** Printable ASCII (U+0020 to U+007E). Content types and names of proposers come again and again, so the last ones are kept. */
+/** Printable ASCII (U+0020 to U+007E). Content types and proposer names repeat often, so the latest ones are cached. */
 import { malformed } from '../errors.ts';
 
 const places = 64;
@@ -18,7 +18,7 @@ export function writePrintable(bytes: DataView, at: number, text: string): void 
 
 function isAt(text: string, bytes: DataView, at: number, length: number): boolean {
   if (text.length !== length) return false;
-  // From the end: names of proposers differ late.
+  // Proposer names differ near the end, so the comparison starts there.
   for (let index = length - 1; index >= 0; index -= 1) {
     if (text.charCodeAt(index) !== bytes.getUint8(at + index)) return false;
   }

@@ -1,6 +1,6 @@
 /**
- * UTF-8 straight into place: the length is known before anything is allocated, and a string that has no UTF-8 form (a
- * lone surrogate) is refused instead of altered.
+ * Encodes UTF-8 directly into the target buffer. The length is known before anything is allocated. A string without a
+ * UTF-8 form (one with a lone surrogate) is refused, not altered.
  */
 import { malformed } from '../errors.ts';
 
@@ -24,7 +24,7 @@ export function utf8Length(text: string): number {
   return length;
 }
 
-/** Writes `text`, whose {@link utf8Length} fits behind `offset`. */
+/** Writes `text` at `offset`. There must be room for its {@link utf8Length}. */
 export function writeUtf8(bytes: Uint8Array, offset: number, text: string): void {
   let at = offset;
   for (let index = 0; index < text.length; index += 1) {

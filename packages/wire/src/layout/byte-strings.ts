@@ -1,4 +1,6 @@
-/** Layouts of bytes and texts: a length, checked against its bounds and against what remains, then the bytes. */
+/**
+ * Layouts of bytes and texts: a length, which is checked against its bounds and the remaining input, then the bytes.
+ */
 import { utf8Length } from '../bytes/utf8.ts';
 import { malformed } from '../errors.ts';
 import type { Layout } from './layout.ts';
@@ -38,7 +40,7 @@ export function text(max: number): Layout<string> {
   };
 }
 
-/** `u16 length · printable ASCII` (U+0020 to U+007E): safe in a header of HTTP or in a log line. */
+/** `u16 length · printable ASCII` (U+0020 to U+007E), which is safe in an HTTP header or a log line. */
 export function printableText(max: number): Layout<string> {
   return {
     minSize: 2,

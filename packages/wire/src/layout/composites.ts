@@ -7,7 +7,7 @@ import { choice, constant } from './scalars.ts';
 /** The layout of each field, in the order of the bytes. A field that may be absent takes an {@link optional} layout. */
 export type Fields<T> = { readonly [Name in keyof T]-?: Layout<T[Name]> };
 
-/** The fields one after the other. An absent field is left out of the value that is read, never set to undefined. */
+/** The fields in sequence. Reading leaves an absent field out of the value; it never sets it to undefined. */
 export function struct<T extends object>(fields: Fields<T>): Layout<T> {
   const names = Object.keys(fields) as (keyof T & string)[];
   const parts = names.map((name) => ({ name, layout: fields[name] as Layout<unknown> }));
@@ -57,7 +57,10 @@ export function optional<T>(item: Layout<T>): Layout<T | undefined> {
   };
 }
 
-/** At the end of a frame: the item, or nothing. So a message gets another field that those who don't know it need not be sent. */
+/**
+ * An optional item at the end of a frame, without a presence byte. So a message can gain a field that is not sent to
+ * older peers.
+ */
 export function trailing<T>(item: Layout<T>): Layout<T | undefined> {
   return {
     minSize: 0,
@@ -68,7 +71,7 @@ export function trailing<T>(item: Layout<T>): Layout<T | undefined> {
   };
 }
 
-/** `u32 count`, then the items. A count is believed only as far as the bytes that remain could hold it. */
+/** `u32 count`, then the items. A count is refused if the remaining bytes cannot hold that many. */
 export function list<T>(item: Layout<T>, max: number): Layout<readonly T[]> {
   return {
     minSize: 4,
@@ -85,7 +88,7 @@ export function list<T>(item: Layout<T>, max: number): Layout<readonly T[]> {
   };
 }
 
-/** Of each alternative of the union `T`, by the value of its field `Tag`: its frozen code, and its other fields. */
+/** The frozen code and the other fields of each alternative of the union `T`, by the value of its field `Tag`. */
 export type Variants<T, Tag extends keyof T> = {
   readonly [Name in T[Tag] & string]: readonly [
     code: number,
@@ -93,7 +96,7 @@ export type Variants<T, Tag extends keyof T> = {
   ];
 };
 
-/** Of each type of message: its frozen code, and either the fields beside `type` or a layout of the whole message. */
+/** For each message type: its frozen code, and either its fields other than `type` or a layout of the whole message. */
 export type MessageLayouts<T extends { readonly type: string }> = {
   readonly [Type in T['type']]: readonly [
     code: number,
@@ -126,7 +129,7 @@ export function oneOf<T extends { readonly [Key in Tag]: string }, Tag extends k
   };
 }
 
-/** A `T` that lies in bytes as a `Laid`. Either function may refuse with a WireError. */
+/** A `T` that is encoded as a `Laid`. Either function may throw a WireError. */
 export function mapped<T, Laid>(layout: Layout<Laid>, lay: (value: T) => Laid, lift: (laid: Laid) => T): Layout<T> {
   return {
     minSize: layout.minSize,
@@ -135,7 +138,7 @@ export function mapped<T, Laid>(layout: Layout<Laid>, lay: (value: T) => Laid, l
   };
 }
 
-/** A rule over the whole value, kept on both sides; `check` refuses with a WireError. */
+/** Enforces a rule over the whole value, when writing and when reading. `check` throws a WireError. */
 export function checked<T>(layout: Layout<T>, check: (value: T) => void): Layout<T> {
   const pass = (value: T): T => {
     check(value);

@@ -1,4 +1,4 @@
-/** Layouts of the words that many messages share. */
+/** Layouts of the fields that many messages share. */
 import type { Ballot, Stamp, Version } from '@kv/quorum';
 import { Ids } from '../bytes/ids.ts';
 import { malformed } from '../errors.ts';
@@ -23,7 +23,7 @@ const uuids = new Ids(
   },
 );
 
-/** Of who stamps versions: 16 bytes, in programs 32 hexadecimal digits. */
+/** The actors of versions: 16 bytes, in programs 32 hexadecimal digits. */
 export const actors: Ids = new Ids(
   (digits) => digits,
   (text) => {
@@ -53,7 +53,10 @@ export const stamp: StraightLayout<Stamp> = straight<Stamp>(struct<Stamp>({ ms: 
 /** 16 bytes, in programs 32 hexadecimal digits. */
 export const digest: Layout<string> = hexDigits(16, 'a digest');
 
-/** Who gives dots: 16 bytes of a member's id · `u48` of when its storage was made; in programs 44 hexadecimal digits. */
+/**
+ * The issuer of a dot: 16 bytes of a member's id · `u48` creation time of its storage; in programs 44 hexadecimal
+ * digits.
+ */
 export const dotActor: Layout<string> = hexDigits(22, 'an actor of dots');
 
 /** 32 bytes, in programs 64 hexadecimal digits. */
@@ -100,21 +103,21 @@ export const ballot: StraightLayout<Ballot> = straight<Ballot>(struct<Ballot>({ 
 /** A user's key. */
 export const key: Layout<Uint8Array> = shortBytes(1, maxKeyBytes);
 
-/** A storage key, or the first string behind one. */
+/** A storage key, or the next byte string after one. */
 const bound = shortBytes(1, maxKeyBytes + 8);
 
-/** Of one keyspace in one partition. */
+/** The limit applies to one keyspace in one partition. */
 export const maxLostRanges = 64;
 
-/** What a member has lost of one keyspace in one partition. */
+/** The keys that a member has lost in one keyspace in one partition. */
 export const lostKeys: Layout<readonly KeyRange[]> = list(struct<KeyRange>({ gte: bound, lt: bound }), maxLostRanges);
 
-/** A record meta, not looked into. */
+/** A record meta, as opaque bytes. */
 export const meta: Layout<Uint8Array> = shortBytes(0, maxMetaBytes);
 
 export const contentType: Layout<string> = printableText(maxContentTypeBytes);
 
-/** A value beside its write. */
+/** The value of a write, with the fields that describe it. */
 export interface Content {
   /** Printable ASCII, at most 128 bytes. */
   readonly contentType: string;

@@ -23,7 +23,7 @@ export const finite: Layout<number> = {
   read: (reader) => checkedFinite(reader.f64()),
 };
 
-/** Milliseconds as u32 microseconds; what is longer than 71 minutes saturates. */
+/** Milliseconds, encoded as u32 microseconds. Saturates at 71 minutes. */
 export const microseconds: Layout<number> = {
   minSize: 4,
   write: (writer, value) => writer.u32(Math.min(2 ** 32 - 1, Math.round(checkedQuantity(value) * 1000))),
@@ -67,7 +67,7 @@ export function choice<Name extends string>(codes: Readonly<Record<Name, number>
   };
 }
 
-/** A field that every value of a type has: takes no bytes. */
+/** A field that has the same value in every instance of a type. It takes no bytes. */
 export function constant<T extends string>(value: T): Layout<T> {
   return { minSize: 0, write: () => undefined, read: () => value };
 }

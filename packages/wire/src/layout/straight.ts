@@ -1,6 +1,6 @@
 /**
- * Layouts whose readers and writers are written out, for what is in every request: a structure calls a function for each of
- * its fields, which costs more than the field itself.
+ * Straight layouts have a reader and a writer in straight-line code. They serve the data that is in every request:
+ * `struct` calls a function for each field, which costs more than the field itself.
  */
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import type { ByteWriter } from '../bytes/byte-writer.ts';
@@ -11,12 +11,12 @@ import { boolean } from './scalars.ts';
 export type Codec<T> = Pick<Layout<T>, 'read' | 'write'>;
 
 export interface StraightLayout<T> extends Layout<T> {
-  /** What says the format, and what is wrong with bytes or a value that the codec refuses. */
+  /** Defines the format, and reports what is wrong with bytes or a value that the codec refuses. */
   readonly specification: Layout<T>;
   readonly codec: Codec<T>;
 }
 
-/** @param codec reads and writes what `specification` does; it refuses what that refuses, with any error */
+/** @param codec must read, write and refuse the same as `specification`. It may refuse with any error */
 export function straight<T>(specification: Layout<T>, codec: Codec<T>): StraightLayout<T> {
   const { read, write } = codec;
   return {
@@ -44,7 +44,7 @@ export function straight<T>(specification: Layout<T>, codec: Codec<T>): Straight
   };
 }
 
-/** Of any layout: one that is not written out is its own codec. */
+/** A layout that is not straight is its own specification and codec. */
 export function partsOf<T>(layout: Layout<T> | StraightLayout<T>): Pick<StraightLayout<T>, 'specification' | 'codec'> {
   if (!('codec' in layout)) return { specification: layout, codec: layout };
   return { specification: layout.specification, codec: layout.codec };
@@ -53,23 +53,23 @@ export function partsOf<T>(layout: Layout<T> | StraightLayout<T>): Pick<Straight
 /** A value under construction: fields that are absent are never set. */
 export type Draft<T> = { -readonly [Name in keyof T]: T[Name] };
 
-/** Of an `optional` field: whether it follows. */
+/** Reads the presence byte of an `optional` field. */
 export const has: (reader: ByteReader) => boolean = boolean.read;
 
-/** Of an `optional` field: says whether it follows. */
+/** Writes the presence byte of an `optional` field, and returns true if the value must follow. */
 export function isGiven<T>(writer: ByteWriter, value: T | undefined): value is T {
   writer.u8(value === undefined ? 0 : 1);
   return value !== undefined;
 }
 
-/** The items of a `list`. */
+/** Reads a `list`. */
 export function readItems<T>(reader: ByteReader, max: number, read: (reader: ByteReader) => T): T[] {
   const items: T[] = [];
   for (let left = checkedCount(reader.u32(), max); left > 0; left -= 1) items.push(read(reader));
   return items;
 }
 
-/** The items of a `list`. */
+/** Writes a `list`. */
 export function writeItems<T>(
   writer: ByteWriter,
   max: number,

@@ -1,4 +1,7 @@
-/** Records that last: their first byte is the version of their layout, so that an older node says what it cannot read. */
+/**
+ * Persistent records. Their first byte is the version of their layout, so that an older node can report what it cannot
+ * read.
+ */
 import { malformed, WireError } from '../errors.ts';
 import { decode, encode, type Layout } from './layout.ts';
 
@@ -11,9 +14,10 @@ export interface VersionedRecord<Fields> {
 
 /**
  * `u8 version · fields`.
- * @param name with its article, for messages
- * @param fields read every version from 1 to the latest
- * @param versionOf the lowest version that has all that is in the record, so that older nodes can read it; default: the latest
+ * @param name the record's name with its article, for error messages
+ * @param fields must read every version from 1 to the latest
+ * @param versionOf returns the lowest version that can hold the record, so that older nodes can read it; default: the
+ *   latest
  */
 export function versionedRecord<Fields>(
   name: string,

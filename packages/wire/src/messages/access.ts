@@ -1,4 +1,4 @@
-/** Tokens, by which clients say who they are, and what each of them may do. Of a token only its hash is known. */
+/** Access tokens, which identify clients, and the rights of each. The cluster knows only the hash of a token. */
 import { malformed } from '../errors.ts';
 import { text } from '../layout/byte-strings.ts';
 import { list, optional, struct } from '../layout/composites.ts';
@@ -10,26 +10,26 @@ export type Verb = 'get' | 'put' | 'delete' | 'scan';
 
 export interface Grant {
   readonly verbs: readonly Verb[];
-  /** Its name; empty: every keyspace, those to come included. */
+  /** The keyspace's name. Empty means every keyspace, including future ones. */
   readonly keyspace: string;
-  /** What the keys begin with, as hexadecimal digits; empty: every key. */
+  /** The prefix of the keys, as hexadecimal digits. Empty means every key. */
   readonly prefix: string;
 }
 
 export interface AccessEntry {
-  /** Part of the token, and what logs call it. At most 8 bytes. */
+  /** Part of the token; logs use it to name the token. At most 8 bytes. */
   readonly id: string;
   /** For people, at most 64 bytes. */
   readonly name: string;
-  /** Of the whole token, as hexadecimal digits. */
+  /** The hash of the whole token, as hexadecimal digits. */
   readonly sha256: string;
   /** Milliseconds since 1970. */
   readonly createdMs: number;
-  /** Milliseconds since 1970 from which on it is not valid; absent: it is until it is revoked. */
+  /** When the token expires, in milliseconds since 1970. If absent, it is valid until it is revoked. */
   readonly expiresMs?: number | undefined;
   /** May do everything. */
   readonly admin: boolean;
-  /** May read how the cluster is. */
+  /** May read the status and metrics of the cluster. */
   readonly metrics: boolean;
   /** At most 32. */
   readonly grants: readonly Grant[];
@@ -69,7 +69,9 @@ export const accessEntries: Layout<readonly AccessEntry[]> = list(
   256,
 );
 
-/** How much of a topology they take. @throws WireError MALFORMED for a field that the format cannot hold */
+/**
+ * The bytes that the entries take in a topology. @throws WireError MALFORMED for a field that the format cannot hold
+ */
 export function bytesOfAccess(entries: readonly AccessEntry[]): number {
   return encode(accessEntries, entries).length;
 }

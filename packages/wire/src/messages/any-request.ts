@@ -1,4 +1,7 @@
-/** Two messages that go with requests of every kind: the refusal of one, and the frame around one that belongs to a trace. */
+/**
+ * Two messages that apply to requests of every kind: the refusal, and the wrapper for a request that belongs to a
+ * trace.
+ */
 import { malformed } from '../errors.ts';
 import { longBytes, printableText, text } from '../layout/byte-strings.ts';
 import { list, mapped, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
@@ -18,7 +21,7 @@ export interface Refusal {
 /** A request that belongs to a trace. Only to nodes with the feature `traces`. */
 export interface Traced {
   readonly type: 'traced';
-  /** The trace, and the span of the sender in it, as in the header of HTTP that W3C Trace Context defines. */
+  /** The trace and the sender's span in it, as in the HTTP header that W3C Trace Context defines. */
   readonly traceparent: string;
   /** The whole frame of the request. */
   readonly frame: Uint8Array;
@@ -31,7 +34,7 @@ interface Detail {
   readonly text: string;
 }
 
-/** Ascending by name in UTF-16 code units, each name once: one map, one form. */
+/** Sorted by name in UTF-16 code units, each name once, so that a map has only one encoding. */
 const details = mapped<Readonly<Record<string, string>>, readonly Detail[]>(
   list(struct<Detail>({ name: text(64), text: text(2048) }), 16),
   (map) => {

@@ -1,11 +1,11 @@
 /**
- * How many replicas a request wants to answer, in one byte. What a level by data centre comes to depends on the data centre of the
- * coordinator, so clients cannot make a number of it: the upper four bits name the level, and the lower four what it comes to in a
- * keyspace whose copies are not counted by data centre.
+ * Packs the number of replicas that must answer a request into one byte. A level by data centre depends on the
+ * coordinator's data centre, so a client cannot turn it into a number. For such a level the upper four bits name the
+ * level, and the lower four hold the number for a keyspace whose copies are not counted by data centre.
  */
 import type { ConsistencyLevel } from '@kv/quorum';
 
-/** Frozen in this order: never change or reuse a place. */
+/** The order is frozen: never change or reuse a position. */
 const levels = ['local-one', 'local-quorum', 'each-quorum'] as const;
 const firstCode = 6;
 

@@ -1,4 +1,4 @@
-/** What a client asks of a coordinator to change a key of a strong keyspace, and the answers with their receipts. */
+/** A client's request to change a key of a strong keyspace, and the replies with their receipts. */
 import type { Receipt, Version } from '@kv/quorum';
 import { longBytes } from '../layout/byte-strings.ts';
 import { mapped, type MessageLayouts, oneOf, optional, struct, trailing } from '../layout/composites.ts';
@@ -7,7 +7,7 @@ import { boolean, choice, constant, finite, u48 } from '../layout/scalars.ts';
 import { type Draft, has, isGiven, straight } from '../layout/straight.ts';
 import { readReceipt, receipt, writeReceipt } from './receipt.ts';
 
-/** What must hold for the change to be made: anything, that the key has no value, or that its value has this version. */
+/** The precondition of a change: none, that the key has no value, or that its value has this version. */
 export type ChangeCondition =
   | { readonly type: 'none' }
   | { readonly type: 'absent' }
@@ -15,11 +15,16 @@ export type ChangeCondition =
 
 interface ChangeToPut extends Content {
   readonly type: 'put';
-  /** Time to live in milliseconds from when the coordinator takes the change; 0: for ever; as the keyspace says if absent. */
+  /**
+   * Time to live in milliseconds, from when the coordinator receives the change. 0: for ever. If absent, the keyspace's
+   * default.
+   */
   readonly ttlMs?: number;
 }
 
-/** Adds to the number that the key has, as JSON; none is 0. Only for nodes that count (`features.increments`). */
+/**
+ * Adds to the key's value, a JSON number; a missing value counts as 0. Only for nodes with the feature `increments`.
+ */
 interface ChangeToAdd {
   readonly type: 'add';
   readonly by: number;
@@ -33,19 +38,23 @@ export interface Change {
   readonly type: 'change';
   /** 1 to 4096 bytes. */
   readonly key: Uint8Array;
-  /** Stamped by the client, the same for every try, so that it is made once; the coordinator stamps if absent. */
+  /**
+   * Stamped by the client and the same for every try, so that the change is made once. If absent, the coordinator
+   * stamps.
+   */
   readonly operation?: Version;
   readonly condition: ChangeCondition;
   readonly to: ChangeTo;
-  /** Whether a conflict is to be answered with the value that stood in the way. */
+  /** True if the reply to a conflict should include the current value. */
   readonly wantCurrent: boolean;
-  /** Of the value that is put; as in a put. */
+  /** When the value expires, as in a put. */
   readonly deadline?: number;
 }
 
 /**
- * `busy`: too much waits at the coordinator. `outbid`: others kept overtaking it. `forgotten`: this try did nothing, and
- * nobody knows any more whether an earlier one of the same operation did.
+ * - `busy`: too many changes are queued at the coordinator.
+ * - `outbid`: other proposers kept overtaking it.
+ * - `forgotten`: this try did nothing, and the register no longer remembers whether an earlier try did.
  */
 export type ChangeFailure = 'too-few-replicas' | 'deadline' | 'busy' | 'outbid' | 'forgotten';
 
@@ -53,19 +62,19 @@ export type ChangeReply =
   | {
       readonly type: 'change-reply';
       readonly outcome: 'applied';
-      /** That the key has now: above the one before. */
+      /** The key's new version, which is higher than the previous one. */
       readonly version: Version;
       readonly receipt: Receipt;
-      /** The sum that an addition made; absent if an earlier try made it, and the key does not remember the sum. */
+      /** The result of an addition. Absent if an earlier try made it, and the key does not remember the sum. */
       readonly count?: number;
     }
   | {
       readonly type: 'change-reply';
       /** The condition did not hold: nothing was changed, and no try of this operation will change anything. */
       readonly outcome: 'conflict';
-      /** Of the value that the key had; absent where it had none. */
+      /** The version of the key's value; absent if the key had no value. */
       readonly version?: Version;
-      /** That value, if it was wanted and is still there: a record meta and bytes. */
+      /** That value with its record meta, if it was requested and is still there. */
       readonly current?: { readonly meta: Uint8Array; readonly value: Uint8Array };
       readonly receipt: Receipt;
     }
@@ -78,7 +87,7 @@ export type ChangeReply =
     }
   | {
       readonly type: 'change-reply';
-      /** It may have been made, or may yet be. */
+      /** The change may have been made, or may still be made. */
       readonly outcome: 'unknown';
       readonly reason: ChangeFailure;
       readonly receipt: Receipt;
@@ -103,7 +112,7 @@ const condition = straight<ChangeCondition>(
   },
 );
 
-/** An addition with a time to live has a code of its own, so that the others keep their bytes. */
+/** An addition with a time to live has its own code, so that the encoding of the other changes stays the same. */
 type LaidTo =
   | Exclude<ChangeTo, ChangeToAdd>
   | Omit<ChangeToAdd, 'ttlMs'>

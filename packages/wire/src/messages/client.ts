@@ -1,4 +1,4 @@
-/** What a client asks of a coordinator, and the answers with their receipts. */
+/** A client's requests to a coordinator, and the replies with their receipts. */
 import type { Receipt, Version } from '@kv/quorum';
 import { longBytes, text } from '../layout/byte-strings.ts';
 import { type MessageLayouts, oneOf, optional, struct, trailing } from '../layout/composites.ts';
@@ -15,7 +15,7 @@ export interface Get {
   /** Replicas that must answer; the keyspace's default if absent. */
   readonly r?: number;
   readonly want: Want;
-  /** Whether fallbacks may be counted; as the keyspace says if absent. */
+  /** True if fallbacks may be counted; the keyspace's default if absent. */
   readonly sloppy?: boolean;
 }
 
@@ -23,7 +23,10 @@ export type GetReply =
   | {
       readonly type: 'get-reply';
       readonly found: 'absent';
-      /** The record meta of the tombstone found, if any: its version is what a session must not go behind. */
+      /**
+       * The record meta of the tombstone, if one was found. A session must not read anything older than its version
+       * afterwards.
+       */
       readonly meta?: Uint8Array;
       readonly receipt: Receipt;
     }
@@ -31,7 +34,7 @@ export type GetReply =
       readonly type: 'get-reply';
       readonly found: 'found';
       readonly meta: Uint8Array;
-      /** Present if it was wanted; as compressed as the meta says. */
+      /** Present if it was requested. The meta names its compression. */
       readonly value?: Uint8Array;
       readonly receipt: Receipt;
     };
@@ -40,19 +43,19 @@ export interface Put extends Content {
   readonly type: 'put';
   /** 1 to 4096 bytes. */
   readonly key: Uint8Array;
-  /** Stamped by the client so that a retry is the same write; the coordinator stamps if absent. */
+  /** Stamped by the client, so that a retry is the same write. If absent, the coordinator stamps. */
   readonly version?: Version;
   /**
-   * Time to live in milliseconds from when the coordinator takes the write, an integer in [0, 2^48); 0: for ever. The
-   * keyspace's default if absent.
+   * Time to live in milliseconds from when the coordinator receives the write, an integer in [0, 2^48); 0: for ever.
+   * The keyspace's default if absent.
    */
   readonly ttlMs?: number;
   /** Replicas that must acknowledge; the keyspace's default if absent. */
   readonly w?: number;
-  /** Whether fallbacks may be counted; as the keyspace says if absent. */
+  /** True if fallbacks may be counted; the keyspace's default if absent. */
   readonly sloppy?: boolean;
   /**
-   * Milliseconds since 1970 until when the value lives, the same for every try of the write; then `ttlMs` says nothing. Only
+   * When the value expires, in milliseconds since 1970; the same for every try of the write. It overrides `ttlMs`. Only
    * to nodes with the feature `deadlines`.
    */
   readonly deadline?: number;
@@ -68,20 +71,20 @@ export interface Delete {
 
 export interface WriteReply {
   readonly type: 'write-reply';
-  /** `unknown` for all that may have happened; never an error. */
+  /** A write that may have happened is `unknown`, never an error. */
   readonly outcome: 'applied' | 'superseded' | 'rejected' | 'unknown';
-  /** The version of this write, also where the coordinator stamped it. */
+  /** The version of this write, also if the coordinator stamped it. */
   readonly version: Version;
   /** The newer version that won over a superseded write. */
   readonly winner?: Version;
-  /** False where some replica may show otherwise until it is repaired. */
+  /** False if some replica may disagree until it is repaired. */
   readonly certain: boolean;
   /** Stable code of a rejected or unknown outcome, at most 64 bytes. */
   readonly reason?: string;
   readonly receipt: Receipt;
 }
 
-/** A read that could not be answered within its promise. */
+/** A read that could not be answered at its consistency level. */
 export interface ReadFailed {
   readonly type: 'read-failed';
   readonly outcome: 'unavailable' | 'repair-incomplete' | 'timed-out';

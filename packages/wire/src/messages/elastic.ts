@@ -1,6 +1,6 @@
 /**
- * Servers that come and go: what a topology says while copies of ranges move, a range being one keyspace in one partition. A
- * range has as many places as it has copies, each filled by one member; a copy moves when another member takes its place.
+ * The part of a topology that describes a rebalance. A range is one keyspace in one partition. It has one place for
+ * each copy, and one member fills each place. A copy moves when another member takes its place.
  */
 import { malformed } from '../errors.ts';
 import { text } from '../layout/byte-strings.ts';
@@ -9,26 +9,26 @@ import { uuid } from '../layout/fields.ts';
 import type { Layout } from '../layout/layout.ts';
 import { boolean, choice, u16, u32, u64, u8 } from '../layout/scalars.ts';
 
-/** In a list of owners: a place that nobody fills, for its member was declared dead. */
+/** In a list of owners: a place that is empty, because its member was declared dead. */
 export const vacant = 0xffff;
 
 export interface Elastic {
-  /** Ranges that do not lie where the ring says, or of which a step is not over. At most 65,536. */
+  /** Ranges that are not where the ring says, or that have a step in progress. At most 65,536. */
   readonly moving: readonly MovingRange[];
-  /** Members that are to own nothing: indices in `members`. */
+  /** Members that must end up owning nothing, as indices in `members`. */
   readonly leaving: readonly number[];
-  /** The voters before, in the epoch that changed them and in no other; else empty. */
+  /** The previous voters, only in the epoch that changed them; otherwise empty. */
   readonly votersBefore: readonly string[];
-  /** Ids of members that are none any more, the latest 1024. */
+  /** Ids of the latest 1024 former members. */
   readonly former: readonly string[];
-  /** While ranges move: the ring to return to when that is called off; else empty. */
+  /** During a rebalance, the ring to return to if it is cancelled; otherwise empty. */
   readonly ringBefore: readonly number[];
   readonly paused: boolean;
-  /** A keyspace on its way to fewer replicas. `before`: the number that it had; nothing depends on it. */
+  /** A keyspace whose number of replicas is being lowered. `before` is the previous number; nothing depends on it. */
   readonly resizing?: Resizing;
-  /** Copies by data centre; a keyspace that is not named has its `replicas` wherever racks say. */
+  /** Copies by data centre. The `replicas` of a keyspace that is not listed are placed by rack alone. */
   readonly spread: readonly DataCentreCopies[];
-  /** How many members the autoscaler wants; 0: as many as there are. */
+  /** How many members the autoscaler wants; 0 means the present number. */
   readonly wanted: number;
 }
 
@@ -51,18 +51,27 @@ export interface DataCentreCopies extends CentreCopies {
 export interface MovingRange {
   readonly partition: number;
   readonly keyspaceId: number;
-  /** Who fills its places, the first owner first: indices in `members`, or `vacant`. */
+  /** The member in each place, the first owner first: indices in `members`, or `vacant`. */
   readonly owners: readonly number[];
-  /** Absent: it waits for its turn. */
+  /** Absent while the range is queued. */
   readonly step?: MoveStep;
 }
 
 export interface MoveStep {
-  /** `relieve`: `to` takes the place of `from`. `fill`: `to` takes a vacant or an additional place. `drop`: the last place goes. */
+  /**
+   * `relieve`: `to` takes the place of `from`. `fill`: `to` takes a vacant or additional place. `drop`: the last place
+   * is removed.
+   */
   readonly kind: 'relieve' | 'fill' | 'drop';
-  /** `copying`: `owners` is as it was before. `handing-over`: as it will be; `to` does not answer yet, `from` not any more. */
+  /**
+   * `copying`: `owners` is still the old list. `handing-over`: it is the new list; `to` does not serve yet, and `from`
+   * no longer does.
+   */
   readonly phase: 'copying' | 'handing-over';
-  /** The epoch in which the step began. With the range it is the name of the step, and stays when `from` turns out to be dead. */
+  /**
+   * The epoch in which the step began. With the range it identifies the step, and it stays the same if `from` turns out
+   * to be dead.
+   */
   readonly since: number;
   readonly from?: number;
   readonly to?: number;
@@ -93,9 +102,9 @@ export const elastic: Layout<Elastic> = struct<Elastic>({
   wanted: u16,
 });
 
-/** Whether all that it names is there. @throws WireError MALFORMED */
+/** Checks that all members and partitions that it names exist. @throws WireError MALFORMED */
 export function checkElastic({ moving, leaving, ringBefore }: Elastic, partitions: number, members: number): void {
-  // No list is made of all that they name: while copies move, members read and write one epoch after the other.
+  // This allocates no list of all indices, because members read and write many epochs during a rebalance.
   const check = (member: number | undefined): void => {
     if (member === undefined || member < members) return;
     throw malformed(`needed one of ${members} members, got the index ${member}`);

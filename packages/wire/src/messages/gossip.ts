@@ -1,16 +1,17 @@
 /**
- * The three steps of a gossip exchange (van Renesse et al. 1998, as in Cassandra): what I know of, what I want and what
- * you lack, what you wanted. Every list holds at most 1024 entries, every id is a UUID.
+ * The three steps of a gossip exchange (van Renesse et al. 1998, as in Cassandra): a syn lists versions, an ack sends
+ * newer states and requests missing ones, and an ack2 sends those. Every list holds at most 1024 entries, and every id
+ * is a UUID.
  *
- * Each exchange also tells how far two wall clocks are apart (Cristian 1989): an ack answers its syn under the same operation
- * id, and says what time it is, so that whoever asked knows it to within the time that it waited.
+ * Each exchange also measures the offset between two wall clocks (Cristian 1989). An ack has the operation id of its
+ * syn and carries the time, so the sender of the syn knows the offset to within the round trip.
  */
 import { text } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
 import { uuid } from '../layout/fields.ts';
 import { choice, u48, u64 } from '../layout/scalars.ts';
 
-/** How much of a member the sender knows. */
+/** The version of a member's state that the sender knows. */
 export interface GossipDigest {
   readonly id: string;
   /** Integer in [0, 2^53), raised at every start of the member. */
@@ -21,7 +22,7 @@ export interface GossipDigest {
 
 export type GossipStatus = 'joining' | 'normal' | 'leaving' | 'left';
 
-/** All that gossip carries of a member. */
+/** A member's whole gossip state. */
 export interface GossipState extends GossipDigest {
   readonly status: GossipStatus;
   /** Where peers and clients reach the member, at most 255 bytes. */
@@ -39,9 +40,9 @@ export interface GossipSyn {
 export interface GossipAck {
   readonly type: 'gossip-ack';
   readonly clusterId: string;
-  /** Milliseconds since 1970 by the sender's wall clock, rounded down: not its stamp, which may be ahead of that. */
+  /** The sender's wall clock in milliseconds since 1970, rounded down. Its stamp may be ahead of this. */
   readonly wallMs: number;
-  /** What the sender knows of the members that it wants newer states of. */
+  /** The sender's versions of the members for which it wants newer states. */
   readonly digests: readonly GossipDigest[];
   /** States that the receiver lacks. */
   readonly states: readonly GossipState[];
@@ -56,20 +57,21 @@ export interface GossipAck2 {
   readonly suspects: readonly string[];
 }
 
+/** One run of a member, and how far its writes have come. */
 export interface Life {
   /** Raised at every start of the member. */
   readonly generation: number;
-  /** Raised by the member every few seconds while it acknowledges writes; never falls, over restarts too. */
+  /** Raised by the member every few seconds while it acknowledges writes. It never falls, even across restarts. */
   readonly writeMark: number;
 }
 
 /**
- * How far members have come: what the sender says of itself, and what it remembers of the receiver. So a member finds out that its data
- * folder is older than what others remember of it. Only for members with the feature `lives`.
+ * The sender's incarnation, and the receiver's as the sender remembers it. This is how a member detects that it runs on
+ * an older copy of its data folder. Only for members with the feature `lives`.
  */
 export interface Lives {
   readonly type: 'lives';
-  /** Durable at the sender; absent until the receiver has said what it remembers. */
+  /** Durable at the sender. Absent until the receiver has reported what it remembers. */
   readonly sender?: Life | undefined;
   /** Absent when the sender remembers nothing of the receiver. */
   readonly receiver?: Life | undefined;

@@ -1,4 +1,6 @@
-/** The first frame each way: who is there, and which versions, features and codecs it speaks. */
+/**
+ * The first frame in each direction. It identifies the sender, and lists its protocol versions, features and codecs.
+ */
 import { malformed } from '../errors.ts';
 import { shortBytes } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, struct } from '../layout/composites.ts';
@@ -6,7 +8,7 @@ import { uuid } from '../layout/fields.ts';
 import type { Layout } from '../layout/layout.ts';
 import { choice, constant, u16, u32, u64, u8 } from '../layout/scalars.ts';
 
-/** A client that does not know its cluster yet says this cluster id: any cluster will do. */
+/** The cluster id that a client sends if it does not know its cluster yet. It matches any cluster. */
 export const anyClusterId = '00000000-0000-0000-0000-000000000000';
 
 export interface Hello {
@@ -21,13 +23,16 @@ export interface Hello {
   readonly clusterId: string;
   readonly nodeId: string;
   readonly role: 'node' | 'client';
-  /** Raised at every start of a node; of a client any integer in [0, 2^53). */
+  /** A node raises it at every start. A client may send any integer in [0, 2^53). */
   readonly generation: number;
   /** At most 4096 bytes: a client's token, the 16 bytes of a node's founding id, or nothing. */
   readonly authentication: Uint8Array;
 }
 
-/** The bytes 'K', 'V' before everything else: who calls the wrong port is told so, not that some length is odd. */
+/**
+ * The bytes 'K', 'V' come first, so that connecting to the wrong port gives a clear error instead of one about a
+ * length.
+ */
 const magicWord = 0x4b56;
 const magic: Layout<undefined> = {
   minSize: 2,
@@ -39,7 +44,9 @@ const magic: Layout<undefined> = {
   },
 };
 
-/** The same in every protocol version, or versions could not be negotiated: what is new goes into `features`. */
+/**
+ * This layout is the same in every protocol version, or versions could not be negotiated. Additions go into `features`.
+ */
 const hello = struct<Hello & { readonly magic?: undefined }>({
   magic,
   type: constant('hello'),

@@ -1,4 +1,4 @@
-/** What a client asks of the topology: a keyspace more, changed, renamed, or less. Answered with the `topology` that came of it. */
+/** A client's request to create, alter, rename or drop a keyspace. The reply is the resulting `topology`. */
 import type { ConsistencyLevel } from '@kv/quorum';
 import { text } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, oneOf, optional, struct, trailing } from '../layout/composites.ts';
@@ -7,23 +7,25 @@ import { boolean, u48, u8 } from '../layout/scalars.ts';
 import type { CentreCopies } from './elastic.ts';
 import { type ConflictRule, conflictRule, type KeyspaceMode, keyspaceMode, level } from './keyspace.ts';
 
-/** What is left out of a creation is as the cluster has it by default, of an alteration as it was. */
+/** An omitted setting gets the cluster's default when a keyspace is created, and stays unchanged when it is altered. */
 export interface KeyspaceSettings {
   /** Default `eventual`. Never changes. */
   readonly mode?: KeyspaceMode | undefined;
-  /** Of an eventual keyspace; default `last-write-wins`. Never changes. */
+  /** Only for an eventual keyspace; default `last-write-wins`. Never changes. */
   readonly conflict?: ConflictRule | undefined;
   /**
-   * Whether other servers may stand in for owners that are down. Never true of a strong keyspace, or of one with siblings; else true by
-   * default.
+   * True if fallbacks may replace owners that are down. Never true for a strong keyspace or one with siblings;
+   * otherwise true by default.
    */
   readonly sloppy?: boolean | undefined;
-  /** How many replicas must answer a read that does not say so itself; default `quorum`. */
+  /** The level of reads that name none; default `quorum`. */
   readonly readLevel?: ConsistencyLevel | undefined;
   readonly writeLevel?: ConsistencyLevel | undefined;
-  /** Time to live of values whose writer gives none, 1 to 2^48−1 ms. Default: for ever. An alteration says 0 for that. */
+  /**
+   * Time to live of values whose writer gives none, 1 to 2^48−1 ms. Default: for ever, which an alteration sets with 0.
+   */
   readonly ttlMs?: number | undefined;
-  /** Whether coordinators compress values; default true. */
+  /** True if coordinators compress values; default true. */
   readonly compressed?: boolean | undefined;
 }
 
@@ -31,7 +33,7 @@ interface DescribedKeyspace {
   readonly name: string;
   readonly replicas?: number;
   readonly settings: KeyspaceSettings;
-  /** In the place of `replicas`: how many in each data centre. Only to nodes with the feature `centres`. */
+  /** Replaces `replicas`: the copies in each data centre. Only to nodes with the feature `centres`. */
   readonly spread?: readonly CentreCopies[];
 }
 
@@ -43,13 +45,13 @@ export type KeyspaceChange =
       readonly kind: 'rename';
       readonly name: string;
       readonly to: string;
-      /** Whether a keyspace that has the name `to` is dropped for it. */
+      /** True to drop an existing keyspace with the name `to`. */
       readonly replaces: boolean;
     };
 
 export interface ChangeKeyspace {
   readonly type: 'change-keyspace';
-  /** See `changeIdAt`. The same for every try: a change that was made is not made again. */
+  /** See `changeIdAt`. It is the same for every try, so that the change is made only once. */
   readonly id: string;
   readonly change: KeyspaceChange;
 }

@@ -1,4 +1,4 @@
-/** A keyspace as the topology describes it: what it promises, and with which settings. */
+/** A keyspace as the topology describes it: its guarantees and its settings. */
 import type { ConsistencyLevel } from '@kv/quorum';
 import { text } from '../layout/byte-strings.ts';
 import { optional, struct } from '../layout/composites.ts';
@@ -8,28 +8,28 @@ import { boolean, choice, u32, u48, u64, u8 } from '../layout/scalars.ts';
 /** `eventual`: always writable, converges. `strong`: linearizable, needs a majority. Never changes. */
 export type KeyspaceMode = 'eventual' | 'strong';
 
-/** What becomes of concurrent writes in an eventual keyspace. Never changes. */
+/** How an eventual keyspace resolves concurrent writes. Never changes. */
 export type ConflictRule = 'last-write-wins' | 'siblings';
 
 export interface TopologyKeyspace {
-  /** Part of every storage key; never used again, not even once the keyspace is dropped. */
+  /** Part of every storage key. It is never reused, even after the keyspace is dropped. */
   readonly id: number;
   /** At most 64 bytes. */
   readonly name: string;
-  /** N: copies of every pair. */
+  /** N: the copies of each key. */
   readonly replicas: number;
   readonly mode: KeyspaceMode;
   readonly conflict: ConflictRule;
-  /** Whether other servers may stand in for owners that are down, unless a request says otherwise. */
+  /** True if fallbacks may replace owners that are down, unless a request says otherwise. */
   readonly sloppy: boolean;
-  /** How many replicas must answer a read and a write that do not say so themselves. */
+  /** The levels of reads and writes that name none. */
   readonly readLevel: ConsistencyLevel;
   readonly writeLevel: ConsistencyLevel;
   /** Time to live of values whose writer names none, in milliseconds; for ever if absent. */
   readonly ttlMs?: number | undefined;
-  /** Whether coordinators compress values. */
+  /** True if coordinators compress values. */
   readonly compressed: boolean;
-  /** The epoch of its last change: a request that was planned before is refused. */
+  /** The epoch of the keyspace's last change. A request that was planned in an earlier epoch is refused. */
   readonly since: number;
 }
 

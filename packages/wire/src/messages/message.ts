@@ -1,4 +1,4 @@
-/** Every message there is, as one union discriminated by `type`. */
+/** All messages, as one union discriminated by `type`. */
 import { WireError } from '../errors.ts';
 import { type MessageLayouts, struct } from '../layout/composites.ts';
 import type { Layout } from '../layout/layout.ts';
@@ -42,7 +42,7 @@ export type Message =
   | ScalingMessage;
 export type MessageType = Message['type'];
 
-/** The numbers of types are frozen: never change or reuse one. */
+/** The type codes are frozen: never change or reuse one. */
 const layouts: MessageLayouts<Message> = {
   ...helloMessages,
   ...requestMessages,
@@ -62,7 +62,7 @@ const layouts: MessageLayouts<Message> = {
   ...scalingMessages,
 };
 
-/** How one type of message travels. */
+/** The encoding of one message type. */
 export interface MessageFormat {
   readonly type: MessageType;
   readonly code: number;

@@ -1,6 +1,7 @@
 /**
- * How the owners of a range agree on its purge watermark: what the first of them asks of all members, and what repair says
- * so that nothing comes back that was purged. A range is a partition of the keyspace that the frame names.
+ * The messages by which the owners of a range agree on its purge watermark: the first owner's requests to the members,
+ * and the repair write, which keeps purged keys from coming back. The range is a partition of the keyspace that the
+ * frame names.
  */
 import type { Stamp } from '@kv/quorum';
 import { longBytes } from '../layout/byte-strings.ts';
@@ -9,41 +10,44 @@ import { key, meta, stamp } from '../layout/fields.ts';
 import { choice, u16 } from '../layout/scalars.ts';
 import type { ReplicaWrite } from './replica.ts';
 
-/** Takes no hint of the range up to this any more, across restarts too, and tells whether one is kept. For every member. */
+/**
+ * Asks any member to refuse hints for the range up to this stamp, also after restarts, and to report if it still keeps
+ * one.
+ */
 export interface PurgeHints {
   readonly type: 'purge-hints';
   readonly partition: number;
   readonly upTo: Stamp;
 }
 
-/** Takes no write of the range up to this any more from outside, across restarts too. For owners. */
+/** Asks an owner to refuse writes to the range up to this stamp, except for repairs, also after restarts. */
 export interface PurgeSeal {
   readonly type: 'purge-seal';
   readonly partition: number;
   readonly upTo: Stamp;
 }
 
-/** Sent once what was asked for is durable. */
+/** Sent once the requested change is durable. */
 export interface PurgeReply {
   readonly type: 'purge-reply';
-  /** `held`: a hint up to the stamp is kept. */
+  /** `held`: the member still keeps a hint up to the stamp. */
   readonly outcome: 'clear' | 'held';
 }
 
-/** The watermark has risen to this: deletions up to it may go. For owners. */
+/** Announces the new watermark to an owner: tombstones up to it may be purged. */
 export interface PurgeRaise {
   readonly type: 'purge-raise';
   readonly partition: number;
   readonly upTo: Stamp;
 }
 
-/** An owner holds deletions of the range: its first owner is to have the watermark raised. Not answered. */
+/** Asks the first owner of the range to raise the watermark, because the sender holds tombstones. It gets no reply. */
 export interface PurgeWanted {
   readonly type: 'purge-wanted';
   readonly partition: number;
 }
 
-/** A record on its way from one owner to another, by the owners' own repair. Answered by `replica-write-reply`. */
+/** A record that anti-entropy sends from one owner to another. Answered by `replica-write-reply`. */
 export interface RepairWrite extends Omit<ReplicaWrite, 'type' | 'background'> {
   readonly type: 'repair-write';
   /** The sender's purge watermark when it read the record. */

@@ -1,4 +1,4 @@
-/** How a receipt lies in an answer; what it says is told by `@kv/quorum`. */
+/** The encoding of a receipt in a reply. `@kv/quorum` defines its meaning. */
 import type { Receipt, Repairs, ReplicaAnswer, ReplicaAnswerKind } from '@kv/quorum';
 import { text } from '../layout/byte-strings.ts';
 import { list, optional, struct } from '../layout/composites.ts';
@@ -65,7 +65,7 @@ export const replicaAnswer: StraightLayout<ReplicaAnswer> = straight<ReplicaAnsw
   },
 );
 
-/** Seven owners, a hint for each of them kept by the coordinator, and the fallbacks that were asked. */
+/** Enough for seven owners, the coordinator's hint for each of them, and the fallbacks that were asked. */
 const maxAnswers = 32;
 
 export const receipt: StraightLayout<Receipt> = straight<Receipt>(

@@ -1,6 +1,6 @@
 /**
- * What a proposer asks of one acceptor of a key in a strong keyspace, and the answers (CASPaxos, Rystsov 2018). What an
- * acceptor does is told by `@kv/quorum`; it answers when its new state is durable.
+ * A proposer's requests to one acceptor of a key in a strong keyspace, and the replies (CASPaxos, Rystsov 2018).
+ * `@kv/quorum` implements the acceptor. It replies once its new state is durable.
  */
 import type { Accepted, Ballot, OperationMemory, Version } from '@kv/quorum';
 import { longBytes } from '../layout/byte-strings.ts';
@@ -20,18 +20,18 @@ import {
 } from '../layout/straight.ts';
 import { checkShortRegister, maxRemembered, sumIn } from '../short-register.ts';
 
-/** What a change came to, as a register remembers it for whoever tries it again. */
+/** The result of a change, which a register remembers for retries. */
 export type ChangeMemory =
-  /** `sum`: the number that an addition made. Only for nodes with the feature `sums`. */
+  /** `sum` is the result of an addition. Only for nodes with the feature `sums`. */
   | { readonly outcome: 'applied'; readonly version: Version; readonly sum?: number }
-  /** `version`: of the value that stood in the way, absent where there was none. */
+  /** `version` is that of the conflicting value; absent if the key had none. */
   | { readonly outcome: 'conflict'; readonly version?: Version };
 
-/** All that the acceptors of a key agree on. */
+/** The state on which the acceptors of a key agree. */
 export interface RegisterValue {
-  /** A record meta of a value or of a tombstone: its version is that of the change that was made last. */
+  /** The record meta of a value or a tombstone. It has the version of the latest change. */
   readonly meta: Uint8Array;
-  /** As compressed as the meta says; empty for a tombstone. */
+  /** The meta names its compression. Empty for a tombstone. */
   readonly value: Uint8Array;
   /** At most 64 operations. */
   readonly memory: OperationMemory<ChangeMemory>;
@@ -44,7 +44,9 @@ export interface Prepare {
   readonly partition: number;
   readonly key: Uint8Array;
   readonly ballot: Ballot;
-  /** The value is to be deleted: a full disk takes this too. Only to nodes with the feature `increments`. */
+  /**
+   * True for a deletion, which an acceptor with a full disk still takes. Only to nodes with the feature `increments`.
+   */
   readonly deletes?: boolean;
 }
 
@@ -57,7 +59,10 @@ export interface Accept {
   readonly partition: number;
   readonly key: Uint8Array;
   readonly ballot: Ballot;
-  /** Bytes: as `encodeRegisterValue` gives them, taken on trust when they are sent. Only to nodes with the feature `shortRegisters`. */
+  /**
+   * Bytes come from `encodeRegisterValue`, and are not checked when they are sent. Only to nodes with the feature
+   * `shortRegisters`.
+   */
   readonly value: RegisterValue | Uint8Array;
 }
 
@@ -65,7 +70,7 @@ export type AcceptReply =
   | { readonly type: 'accept-reply'; readonly outcome: 'accepted' }
   | { readonly type: 'accept-reply'; readonly outcome: 'outbid'; readonly promised: Ballot };
 
-/** How much of what was accepted a query asks for: all of it, or what tells it from something else. */
+/** A query asks for the whole accepted value, or only for the ballot that identifies it. */
 export type RegisterWant = 'value' | 'ballot';
 
 export interface RegisterQuery {
@@ -73,11 +78,14 @@ export interface RegisterQuery {
   readonly partition: number;
   readonly key: Uint8Array;
   readonly want: RegisterWant;
-  /** No client waits for it, so its reads of the disk give way. Only to nodes with the feature `backgroundRequests`. */
+  /**
+   * True if no client waits for it, so its disk reads have low priority. Only to nodes with the feature
+   * `backgroundRequests`.
+   */
   readonly background?: boolean;
 }
 
-/** Durable when it was sent. */
+/** The reported state was durable when it was sent. */
 export interface RegisterQueryReply {
   readonly type: 'register-query-reply';
   readonly promised?: Ballot | undefined;
@@ -86,9 +94,9 @@ export interface RegisterQueryReply {
 
 interface AcceptedState {
   readonly ballot: Ballot;
-  /** Of the value. */
+  /** The version of the value. */
   readonly version: Version;
-  /** Present if it was wanted. */
+  /** Present if it was requested. */
   readonly value?: RegisterValue | undefined;
 }
 
@@ -96,7 +104,7 @@ export type RegisterMessage = Prepare | PrepareReply | Accept | AcceptReply | Re
 
 type Remembered = RegisterValue['memory']['recent'][number];
 
-/** A change with a sum has a code of its own, so that the others keep their bytes. */
+/** A change with a sum has its own code, so that the encoding of the other changes stays the same. */
 type LaidMemory =
   | { readonly outcome: 'applied'; readonly version: Version }
   | { readonly outcome: 'conflict'; readonly version?: Version }
@@ -172,7 +180,7 @@ const prepareReply = oneOf<PrepareReply, 'outcome'>('outcome', {
   outbid: [2, { type: prepareReplyType, promised: ballot }],
 });
 
-/** The short form begins with another byte than the long one, and ends with the frame. */
+/** The first byte distinguishes the short form from the long one. The short form extends to the end of the frame. */
 function toAccept(long: Codec<RegisterValue>): Layout<Accept['value']> {
   return {
     minSize: 1,

@@ -1,7 +1,4 @@
-/**
- * What a coordinator asks of one replica, or of a server that stands in for an owner. Either stores and returns `meta` and `value` as
- * they are.
- */
+/** A coordinator's requests to one replica or fallback. Both store and return `meta` and `value` unchanged. */
 import type { Version } from '@kv/quorum';
 import { longBytes } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, oneOf, struct, trailing } from '../layout/composites.ts';
@@ -10,7 +7,7 @@ import type { Layout } from '../layout/layout.ts';
 import { boolean, choice, constant, u16, u32 } from '../layout/scalars.ts';
 import { type Draft, straight } from '../layout/straight.ts';
 
-/** How much of a record a read asks for: all of it, or what tells its version. */
+/** A read asks for the whole record, or only for the meta with its version. */
 export type Want = 'value' | 'version';
 
 export interface ReplicaWrite {
@@ -20,13 +17,16 @@ export interface ReplicaWrite {
   readonly key: Uint8Array;
   /** A record meta, at most 255 bytes. */
   readonly meta: Uint8Array;
-  /** As compressed as the meta says; empty for a tombstone. */
+  /** The meta names its compression. Empty for a tombstone. */
   readonly value: Uint8Array;
-  /** No client waits for it, so its reads of the disk give way. Only to nodes with the feature `backgroundRequests`. */
+  /**
+   * True if no client waits for it, so its disk reads have low priority. Only to nodes with the feature
+   * `backgroundRequests`.
+   */
   readonly background?: boolean;
 }
 
-/** Sent once what the replica holds is durable. */
+/** Sent once the replica's record is durable. */
 export interface ReplicaWriteReply {
   readonly type: 'replica-write-reply';
   readonly outcome: 'applied' | 'superseded';
@@ -39,11 +39,14 @@ export interface ReplicaRead {
   readonly partition: number;
   readonly key: Uint8Array;
   readonly want: Want;
-  /** No client waits for it, so its reads of the disk give way. Only to nodes with the feature `backgroundRequests`. */
+  /**
+   * True if no client waits for it, so its disk reads have low priority. Only to nodes with the feature
+   * `backgroundRequests`.
+   */
   readonly background?: boolean;
 }
 
-/** A tombstone is held like a value: `absent` means that nothing at all is known of the key. */
+/** A tombstone is returned like a value. `absent` means that the replica has no record of the key. */
 export type ReplicaReadReply =
   | { readonly type: 'replica-read-reply'; readonly found: 'absent' }
   | { readonly type: 'replica-read-reply'; readonly found: 'version'; readonly meta: Uint8Array }
@@ -55,37 +58,40 @@ export type ReplicaReadReply =
     };
 
 /**
- * One write for several owners in another data centre: one of them gets it, and hands it on to the others. Each owner answers the
- * coordinator as if it had got a `replica-write` from it.
+ * One write for several owners in another data centre. One of them receives it and forwards it to the others. Each
+ * owner replies to the coordinator as it would to a `replica-write`.
  */
 export interface RelayedWrite extends Omit<ReplicaWrite, 'type' | 'background'> {
   readonly type: 'relayed-write';
-  /** Id of the member that the answer is for. */
+  /** Id of the member that gets the replies. */
   readonly coordinator: string;
-  /** Owners that get it from this one; none where it was handed on already. At most 255. */
+  /** The owners to forward it to; empty if it was forwarded already. At most 255. */
   readonly others: readonly RelayedTo[];
 }
 
 export interface RelayedTo {
   readonly member: string;
-  /** Under which the coordinator waits for its answer. */
+  /** The id under which the coordinator waits for this member's reply. */
   readonly operationId: number;
 }
 
-/** Keep a record until its owner is back. Answered by `replica-write-reply`. */
+/** Asks a member to keep a record until its owner is back. Answered by `replica-write-reply`. */
 export interface HintWrite extends Omit<ReplicaWrite, 'type' | 'background'> {
   readonly type: 'hint-write';
   readonly intendedOwner: string;
 }
 
-/** The newest record that is kept for the key, for whichever owner. Answered by `replica-read-reply`. */
+/** Asks for the newest hint for the key, for any owner. Answered by `replica-read-reply`. */
 export interface HintRead {
   readonly type: 'hint-read';
   readonly partition: number;
   readonly key: Uint8Array;
 }
 
-/** To owners. Hints were dropped: what they held is missing at an owner of the range, and repair should begin with it. */
+/**
+ * Reports to the owners that hints were dropped. `intendedOwner` lacks those writes, so repair should start with this
+ * range.
+ */
 export interface RangeDirty {
   readonly type: 'range-dirty';
   readonly partition: number;

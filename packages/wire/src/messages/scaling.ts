@@ -1,4 +1,7 @@
-/** What each member tells, once a second, the one that decides how many members there should be; and what that one has decided. */
+/**
+ * The load that each member reports once a second to the member that runs the autoscaler, and the autoscaler's
+ * decision.
+ */
 import { text } from '../layout/byte-strings.ts';
 import type { MessageLayouts } from '../layout/composites.ts';
 import { boolean, quantity, u16 } from '../layout/scalars.ts';
@@ -7,18 +10,18 @@ export interface LoadTold {
   readonly type: 'load-told';
   /** Operations a second that clients sent to the member. */
   readonly operations: number;
-  /** The part of the time that its event loop worked, 0 to 1. */
+  /** The utilisation of its event loop, 0 to 1. */
   readonly loop: number;
-  /** The part of its disk that its data takes, 0 to 1. */
+  /** The fraction of its disk that its data takes, 0 to 1. */
   readonly disk: number;
-  /** About one read of a hundred takes longer; 0: there were no reads. */
+  /** The 99th percentile of read latency; 0 if there were no reads. */
   readonly latencyMs: number;
 }
 
 /** Answers `load-told`. */
 export interface ScalingTold {
   readonly type: 'scaling-told';
-  /** Whether what is decided is done; if not, it is only told. */
+  /** True if the decision is carried out, false if it is only reported. */
   readonly acts: boolean;
   /** How many members there should be. */
   readonly members: number;

@@ -1,6 +1,6 @@
 /**
- * Scans: what a coordinator asks of the owners of one partition, and what a client asks of a coordinator. Keys come in
- * byte order, partition by partition.
+ * Scans: a client's request to a coordinator, and the coordinator's requests to the owners of one partition. Keys come
+ * in byte order, partition by partition.
  */
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import type { ByteWriter } from '../bytes/byte-writer.ts';
@@ -13,80 +13,80 @@ import { type Draft, has, isGiven, readItems, straight, type StraightLayout, wri
 import { maxScanCursorBytes } from '../scan-cursor.ts';
 import { type Want, want } from './replica.ts';
 
-/** A page and the answer of an owner have at most so many entries. */
+/** The maximum number of entries in a page, and in an owner's reply. */
 export const maxScanEntries = 1024;
 
-/** The keys that a scan looks for. */
+/** The keys that a scan selects. */
 export interface ScanBounds {
   /** Keys that begin with these bytes, at most 4096; empty for any. */
   readonly prefix: Uint8Array;
-  /** Not before this one. */
+  /** The lower bound, inclusive. */
   readonly gte?: Uint8Array;
-  /** Before this one. */
+  /** The upper bound, exclusive. */
   readonly lt?: Uint8Array;
 }
 
 export interface ReplicaScan extends ScanBounds {
   readonly type: 'replica-scan';
   readonly partition: number;
-  /** Keys behind this one. */
+  /** The reply starts after this key. */
   readonly after?: Uint8Array;
-  /** Entries at most, 1 to 1024. */
+  /** The maximum number of entries, 1 to 1024. */
   readonly limit: number;
-  /** The answer ends with the entry that makes it so many bytes of keys, metas and values. */
+  /** The reply ends with the entry that brings its keys, metas and values to this many bytes. */
   readonly maxBytes: number;
   readonly want: Want;
   /**
-   * Milliseconds since 1970: keys that are deleted, or whose value has expired by then, need not be told, and few of them are. Only to
-   * members with the feature `sparseScans`, and of other keyspaces than those where the last write wins `allSparseScans`.
+   * Milliseconds since 1970. The owner leaves out most keys that are deleted or have expired by then. Only to members
+   * with the feature `sparseScans`; in strong keyspaces and those with siblings, `allSparseScans`.
    */
   readonly deadBy?: number;
 }
 
 export interface ScannedEntry {
   readonly key: Uint8Array;
-  /** The record meta; of an owner's register its own. */
+  /** The record meta, or the register meta if an owner lists a strong keyspace. */
   readonly meta: Uint8Array;
-  /** As compressed as the meta says, or what the register holds; absent where only versions were wanted. */
+  /** The value, compressed as the meta says, or the register's content. Absent if only versions were requested. */
   readonly value?: Uint8Array;
 }
 
 export interface ReplicaScanReply {
   readonly type: 'replica-scan-reply';
-  /** In byte order of the keys, tombstones included unless `deadBy` was asked for; at most 1024. */
+  /** In byte order of the keys, including tombstones unless the request had `deadBy`; at most 1024. */
   readonly entries: readonly ScannedEntry[];
-  /** Whether there may be more behind the last of them. */
+  /** True if more entries may follow. */
   readonly truncated: boolean;
-  /** Of a strong keyspace: members of version 0.1.0 do not say so, and find nothing there. */
+  /** True in a strong keyspace. Members of version 0.1.0 do not send it, and find no entries there. */
   readonly registers?: boolean;
   /**
-   * Of a strong keyspace, where `deadBy` was asked for and deletions were left out: 8 bytes for each entry, and 8 for the end. They are
-   * a digest of the deletions left out right before it, of zeros where there are none.
+   * Present in a strong keyspace if deletions were left out because of `deadBy`. It has 8 bytes for each entry and 8
+   * for the end: a digest of the deletions left out right before that position, or zeros if there are none.
    */
   readonly leftOut?: Uint8Array;
 }
 
 export interface Scan extends ScanBounds {
   readonly type: 'scan';
-  /** Where the page before this one ended. */
+  /** Where the previous page ended. */
   readonly cursor?: Uint8Array;
-  /** Entries at most, 1 to 1024. */
+  /** The maximum number of entries, 1 to 1024. */
   readonly limit: number;
   readonly values: boolean;
   /** Owners of each partition that must answer; the keyspace's default if absent. */
   readonly r?: number;
-  /** Whether the client understands entries with siblings. Only to nodes with the feature `mortalSiblings`. */
+  /** True if the client understands entries with siblings. Only to nodes with the feature `mortalSiblings`. */
   readonly siblings?: boolean;
 }
 
 export interface ScanReply {
   readonly type: 'scan-reply';
   /**
-   * Values only, plain as the meta says, in the order of the scan; maybe none. At most 1024. In a keyspace with siblings the meta is
-   * that of the newest, and the value tells all of them, see `decodeFoundSiblings`.
+   * Live values only, uncompressed, in the order of the scan; 0 to 1024 of them. In a keyspace with siblings the meta
+   * is that of the newest sibling, and the value encodes all of them: see `decodeFoundSiblings`.
    */
   readonly entries: readonly ScannedEntry[];
-  /** Where the next page goes on; absent at the end. */
+  /** Where the next page starts; absent at the end. */
   readonly cursor?: Uint8Array;
 }
 

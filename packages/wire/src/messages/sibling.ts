@@ -1,6 +1,6 @@
 /**
- * Keyspaces with siblings: what a coordinator asks of the owner that gives a write its dot, and what a client asks of a
- * coordinator. A context travels as a client carries it, see `siblings/sibling-context.ts`.
+ * Keyspaces with siblings: a client's requests to a coordinator, and the coordinator's request to the owner that issues
+ * the dot of a write. A context travels in the form that clients carry: see `sibling-context.ts`.
  */
 import type { Receipt, Version } from '@kv/quorum';
 import { shortBytes, text } from '../layout/byte-strings.ts';
@@ -13,7 +13,7 @@ import { receipt } from './receipt.ts';
 
 export type SiblingContent = Content;
 
-/** To an owner of the key: make this write, with a dot of yours, durable on W owners. */
+/** Asks an owner of the key to issue a dot for this write, and to make the write durable on W owners. */
 export interface SiblingWriteRequest {
   readonly type: 'sibling-write';
   readonly partition: number;
@@ -21,23 +21,23 @@ export interface SiblingWriteRequest {
   readonly key: Uint8Array;
   /** The write's id, the same for each try. */
   readonly version: Version;
-  /** What the writer had read; absent: nothing, and then nothing is replaced. */
+  /** The context that the writer had read. If absent, the write replaces nothing. */
   readonly context?: Uint8Array;
-  /** Absent: deletes what the context covers. */
+  /** If absent, the write deletes the siblings that the context covers. */
   readonly content?: SiblingContent;
-  /** Owners that must be durable. */
+  /** How many owners must store the write durably. */
   readonly w: number;
-  /** Milliseconds since 1970 until when the value lives. Only to members with the feature `mortalSiblings`. */
+  /** When the value expires, in milliseconds since 1970. Only to members with the feature `mortalSiblings`. */
   readonly deadline?: number;
 }
 
 export interface SiblingWriteReply {
   readonly type: 'sibling-write-reply';
-  /** `unknown` for all that may have happened. */
+  /** A write that may have happened is `unknown`. */
   readonly outcome: 'applied' | 'rejected' | 'unknown';
   /** The write's id. */
   readonly version: Version;
-  /** How many siblings the key has, as the owner that gave the dot knows; of an applied write. */
+  /** For an applied write: the number of siblings at the owner that issued the dot. */
   readonly siblings?: number;
   /** Stable code of a rejected or unknown outcome, at most 64 bytes. */
   readonly reason?: string;
@@ -51,7 +51,7 @@ export interface GetSiblings {
   readonly key: Uint8Array;
   /** Replicas that must answer; the keyspace's default if absent. */
   readonly r?: number;
-  /** Whether the answer is to tell deadlines. Only to nodes with the feature `mortalSiblings`. */
+  /** True if the reply should include deadlines. Only to nodes with the feature `mortalSiblings`. */
   readonly deadlines?: boolean;
 }
 
@@ -60,32 +60,35 @@ export interface FoundSibling extends SiblingContent {
   readonly version: Version;
 }
 
-/** What a key has. */
+/** The siblings of a key. */
 export interface FoundSiblings {
-  /** In the order of their versions. None: the key is deleted, or was never written. At most 1024. */
+  /** In the order of their versions, at most 1024. Empty if the key is deleted or was never written. */
   readonly siblings: readonly FoundSibling[];
-  /** To be passed back by who replaces them; absent where the key was never written. */
+  /** The write that replaces these siblings passes it back. Absent if the key was never written. */
   readonly context?: Uint8Array;
-  /** Of each sibling, in milliseconds since 1970; 0: it lives for ever. Where it was asked for, and one has a deadline. */
+  /**
+   * When each sibling expires, in milliseconds since 1970; 0: never. Present if it was requested and some sibling has a
+   * deadline.
+   */
   readonly deadlines?: readonly number[];
 }
 
 export interface Siblings extends FoundSiblings {
   readonly type: 'siblings';
-  /** The highest write id known of the key; absent where it was never written. */
+  /** The highest known write id of the key; absent if it was never written. */
   readonly version?: Version;
   readonly receipt: Receipt;
 }
 
-/** A client writes beside what its context does not cover. Answered by `write-reply` or `error`. */
+/** A client's write. Siblings that its context does not cover remain. Answered by `write-reply` or `error`. */
 export interface PutSibling {
   readonly type: 'put-sibling';
   /** 1 to 4096 bytes. */
   readonly key: Uint8Array;
-  /** Stamped by the client so that a retry is the same write; the cluster stamps if absent. */
+  /** Stamped by the client, so that a retry is the same write. If absent, the cluster stamps. */
   readonly version?: Version;
   readonly context?: Uint8Array;
-  /** Absent: deletes what the context covers. */
+  /** If absent, the write deletes the siblings that the context covers. */
   readonly content?: SiblingContent;
   /** Replicas that must acknowledge; the keyspace's default if absent. */
   readonly w?: number;
@@ -98,7 +101,7 @@ export interface PutSibling {
   readonly retry?: boolean;
 }
 
-/** As `ttlMs` and `deadline` of `put`. */
+/** Like `ttlMs` and `deadline` of `put`. */
 export interface SiblingExpiry {
   readonly ttlMs?: number;
   readonly deadline?: number;
@@ -113,7 +116,7 @@ const deadlines = trailing(list(u48, 1024));
 
 const foundSiblings = struct<FoundSiblings>({ siblings: found, context, deadlines });
 
-/** What a scan tells of a key in the place of its value. @throws WireError MALFORMED */
+/** Encodes the siblings that a scan returns instead of a key's value. @throws WireError MALFORMED */
 export function encodeFoundSiblings(value: FoundSiblings): Uint8Array<ArrayBuffer> {
   return encode(foundSiblings, value);
 }

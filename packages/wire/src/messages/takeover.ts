@@ -1,6 +1,7 @@
 /**
- * How a member takes over the copy that another has of a range: a partition of the keyspace that the frame names. `since` is the
- * epoch in which the step began, and names it: who knows of another step refuses.
+ * The messages of a rebalance, by which one member takes over another's copy of a range. The range is a partition of
+ * the keyspace that the frame names. `since` is the epoch in which the step began, and identifies it: a member that
+ * knows a different step refuses.
  */
 import type { Stamp } from '@kv/quorum';
 import { longBytes } from '../layout/byte-strings.ts';
@@ -9,59 +10,68 @@ import { key, lostKeys, meta, stamp } from '../layout/fields.ts';
 import { boolean, choice, u16, u32, u64 } from '../layout/scalars.ts';
 import type { KeyRange } from '../storage-key.ts';
 
-/** Asks for what lies on the other's disk: the next entries in the order of their keys, or those of certain keys. */
+/** Asks the sender of a range for stored entries: the next ones in key order, or those of specific keys. */
 export interface CopyRange {
   readonly type: 'copy-range';
   readonly partition: number;
   readonly since: number;
-  /** The last key that is there already; absent: from the beginning. */
+  /** The last key that the receiver already has; absent for the first page. */
   readonly after?: Uint8Array;
-  /** At most 1024. If there are any, only these are asked for. */
+  /** At most 1024. If not empty, only these keys are requested. */
   readonly keys: readonly Uint8Array[];
   readonly maxBytes: number;
 }
 
-/** An entry as it lies on a disk. */
+/** An entry as it is stored. */
 export interface CopiedEntry {
   readonly key: Uint8Array;
-  /** Empty: nothing is there. */
+  /** Empty if the key has no entry. */
   readonly meta: Uint8Array;
-  /** As compressed as the meta says; absent: a deletion. */
+  /** The meta names its compression. Absent for a deletion. */
   readonly value?: Uint8Array;
 }
 
 export interface CopiedRange {
   readonly type: 'copied-range';
   readonly entries: readonly CopiedEntry[];
-  /** Whether there is nothing behind them. */
+  /** True if no more entries follow. */
   readonly isLast: boolean;
-  /** For how many milliseconds the member counts as busy with requests: copying pauses for no longer. 0: it is not busy. */
+  /**
+   * For how many milliseconds the member counts as busy with requests; 0 if it is not busy. The transfer pauses for at
+   * most this long.
+   */
   readonly busyForMs: number;
 }
 
-/** Asks an owner to use the epoch of the frame, durably. If that epoch takes the range from it, it decides nothing more for the range. */
+/**
+ * Asks an owner to adopt the frame's epoch durably. If that epoch takes the range from it, it stops deciding for the
+ * range.
+ */
 export interface HandOver {
   readonly type: 'hand-over';
   readonly partition: number;
   readonly since: number;
 }
 
-/** What the next owner is to refuse, and in a strong range to promise, because this one would. */
+/**
+ * The limits that the next owner inherits: the writes that it must refuse and, in a strong range, the promises that it
+ * must keep.
+ */
 export interface HandedOver {
   readonly type: 'handed-over';
   readonly watermark: Stamp;
   readonly sealed: Stamp;
   readonly hintsSealed: Stamp;
-  /** Storage keys of the range that this member lacks, because the bytes rotted. */
+  /** Storage keys of the range that this member has lost to corruption. */
   readonly lost: readonly KeyRange[];
 }
 
-/** Sent to the member that drives the moves. It does not answer. */
+/** Sent to the member that coordinates the rebalance. It gets no reply. */
 export interface MovesTold {
   readonly type: 'moves-told';
   /** At most 65,536. */
   readonly reports: readonly MoveReport[];
-  /** Hints that the member still keeps for others: it leaves only without any. */
+  /** Hints that the member still keeps for others. It leaves only when there are none. */
   readonly hintsLeft: number;
 }
 
@@ -69,9 +79,9 @@ export interface MoveReport {
   readonly partition: number;
   readonly keyspaceId: number;
   readonly since: number;
-  /** `nothing`: it is still at it. */
+  /** `nothing`: the step is still in progress. */
   readonly done: 'nothing' | 'copied' | 'taken';
-  /** Always 0: nobody needs it. */
+  /** Always 0; unused. */
   readonly bytesLeft: number;
 }
 

@@ -1,8 +1,8 @@
 /**
- * What topologies have gained since their first layout: parts behind all other fields, as many as there is something to say of.
- * Without any, the bytes are those of the first layout, which every version reads.
+ * Optional parts that topologies have gained since their first layout. They follow all other fields. Without any, the
+ * bytes are those of the first layout, which every version reads.
  *
- *   part    u8 tag · u32 length · so many bytes; tags ascend, and the message or record ends with the last part
+ * A part is `u8 tag · u32 length · bytes`. Tags ascend, and the message or record ends with the last part.
  */
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { ByteWriter } from '../bytes/byte-writer.ts';
@@ -13,9 +13,9 @@ import { type AccessEntry, accessEntries } from './access.ts';
 import { type Elastic, elastic } from './elastic.ts';
 
 export interface TopologyParts {
-  /** Absent as long as there was never a token. At most 256. */
+  /** Absent until the first token is created. At most 256. */
   readonly access?: readonly AccessEntry[] | undefined;
-  /** Absent until servers come or go for the first time. */
+  /** Absent until the first server joins or leaves. */
   readonly elastic?: Elastic | undefined;
 }
 
@@ -23,7 +23,7 @@ type PartLayouts = {
   readonly [Name in keyof TopologyParts]-?: readonly [number, Layout<NonNullable<TopologyParts[Name]>>];
 };
 
-/** By name, the tag and the layout, in the order of the tags. Frozen: never change or reuse a tag. */
+/** The tag and layout of each part, in the order of the tags. Frozen: never change or reuse a tag. */
 const layouts: PartLayouts = { access: [1, accessEntries], elastic: [2, elastic] };
 const parts = Object.entries<readonly [number, unknown]>(layouts).map(([name, [tag, layout]]) => ({
   name: name as keyof TopologyParts,
@@ -31,11 +31,11 @@ const parts = Object.entries<readonly [number, unknown]>(layouts).map(([name, [t
   layout: layout as Layout<unknown>,
 }));
 
-/** Of its own, for the length of a part is written before it. */
+/** A separate writer, because the length of a part precedes its bytes. */
 const partWriter = new ByteWriter();
 /**
- * What each part is in bytes, whether it was written here or read: the same one goes to every member and to the disk, and may name
- * thousands of ranges that move.
+ * Caches the bytes of each part that was written or read. The same part goes to every member and to the disk, and may
+ * list thousands of moving ranges.
  */
 const written = new WeakMap<object, Uint8Array>();
 
@@ -76,7 +76,7 @@ export const topologyParts: Layout<TopologyParts> = {
   },
 };
 
-/** Whether only programs that know these parts can read the topology. */
+/** True if the topology has parts, so that programs which do not know them cannot read it. */
 export function hasParts(value: TopologyParts): boolean {
   return parts.some(({ name }) => value[name] !== undefined);
 }

@@ -1,6 +1,6 @@
 /**
- * How the voters of the topology register are asked: the two rounds of CASPaxos, whose acceptor is in `@kv/quorum`. The
- * value is a whole topology. And how those who are to go by it are told, and say that they do.
+ * Consensus on the topology: the two rounds of CASPaxos, whose value is a whole topology, and the messages that
+ * distribute a decided topology and confirm its use. The acceptor is in `@kv/quorum`.
  */
 import type { Accepted, AcceptorReply, Ballot } from '@kv/quorum';
 import { list, type MessageLayouts, oneOf, optional, struct } from '../layout/composites.ts';
@@ -26,24 +26,24 @@ export interface TopologyReply {
   readonly reply: AcceptorReply<TopologyState>;
 }
 
-/** To a member: an epoch that was decided. */
+/** Sends a decided topology to a member. */
 export interface TopologyAdopt {
   readonly type: 'topology-adopt';
   readonly topology: TopologyState;
 }
 
-/** Sent once the member goes by this epoch or a later one, durably. */
+/** Sent once the member has durably adopted this epoch or a later one. */
 export interface TopologyAdopted {
   readonly type: 'topology-adopted';
   readonly epoch: number;
 }
 
-/** To a client: a change that is decided, and is not gone by everywhere yet. */
+/** Reports to a client that its change is decided, but that some members may not use it yet. */
 export interface TopologyBehind {
   readonly type: 'topology-behind';
   /** Without its parts. */
   readonly topology: TopologyState;
-  /** Ids of the members that are not known to go by it, at most 1024. */
+  /** Ids of the members that have not confirmed it, at most 1024. */
   readonly behind: readonly string[];
 }
 

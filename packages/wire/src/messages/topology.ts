@@ -1,4 +1,7 @@
-/** Who owns what: what members agree on, and clients need to send each request straight to a replica of its key. */
+/**
+ * The topology assigns data to members. Members agree on it, and clients use it to send each request straight to a
+ * replica of its key.
+ */
 import { malformed } from '../errors.ts';
 import { text } from '../layout/byte-strings.ts';
 import { checked, list, mapped, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
@@ -37,15 +40,15 @@ export interface TopologyState extends TopologyParts {
   readonly partitions: number;
   /** At most 1024. */
   readonly members: readonly TopologyMember[];
-  /** Of each partition, the index of its owner in `members`. */
+  /** For each partition, the index of its owner in `members`. */
   readonly owners: readonly number[];
   /** At most 1024. */
   readonly keyspaces: readonly TopologyKeyspace[];
-  /** The id of the keyspace that is created next: ids are never used again. */
+  /** The id of the next keyspace to be created. Ids are never reused. */
   readonly nextKeyspaceId: number;
-  /** Ids of the members that decide about the next epoch, 1 to 5. */
+  /** Ids of the members that decide the next epoch, 1 to 5. */
   readonly voters: readonly string[];
-  /** The highest ids of changes that were made, ascending, at most 16: a change that is tried again is recognised. */
+  /** The highest ids of applied changes, ascending, at most 16. They identify a change that is retried. */
   readonly changes: readonly string[];
 }
 
@@ -85,10 +88,10 @@ const whole: Layout<TopologyState> = {
   read: (reader) => ({ ...fields.read(reader), ...topologyParts.read(reader) }),
 };
 
-/** The last field of whatever has it: its parts end where that ends. */
+/** Must be the last field of its message or record, because its parts extend to the end. */
 export const topologyState: Layout<TopologyState> = checked(whole, checkTopology);
 
-/** Without its parts, of which clients need none. */
+/** A topology without its parts, which clients do not need. */
 export const bareTopologyState: Layout<TopologyState> = checked<TopologyState>(fields, checkTopology);
 
 function checkTopology({ partitions, owners, members, elastic }: TopologyState): void {

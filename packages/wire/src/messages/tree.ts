@@ -1,6 +1,6 @@
 /**
- * Hash trees of two owners of a partition, compared: the requests and responses of an exchange of `@kv/anti-entropy`, of
- * the keyspace that the frame names.
+ * The requests and responses of an `@kv/anti-entropy` exchange, in which two owners compare their hash trees (Merkle
+ * trees) of one partition of the keyspace that the frame names.
  */
 import type { Stamp } from '@kv/quorum';
 import { list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
@@ -24,7 +24,7 @@ export interface TreeCompareReply {
   readonly type: 'tree-compare-reply';
   /** Levels of the sender's tree. */
   readonly levels: number;
-  /** Those of the nodes that differ, at most 4096. */
+  /** The requested nodes that differ, at most 4096. */
   readonly differing: readonly number[];
   /** The sender's purge watermark of the range. */
   readonly watermark: Stamp;
@@ -35,7 +35,7 @@ export interface TreeList {
   readonly partition: number;
   readonly level: number;
   readonly nodes: readonly number[];
-  /** Keys behind this one, up to the other, included. */
+  /** The listing starts after `after`, and includes `through`. */
   readonly after?: Uint8Array | undefined;
   readonly through?: Uint8Array | undefined;
   readonly limit: number;
@@ -43,7 +43,10 @@ export interface TreeList {
 
 export interface TreeEntry {
   readonly key: Uint8Array;
-  /** As trees count it: of a value or a tombstone `u48 ms · u16 counter · 16 bytes actor`. At most 255 bytes. */
+  /**
+   * The version as trees hash it; for a value or a tombstone `u48 ms · u16 counter · 16 bytes actor`. At most 255
+   * bytes.
+   */
   readonly version: Uint8Array;
 }
 
@@ -51,7 +54,7 @@ export interface TreeListReply {
   readonly type: 'tree-list-reply';
   /** In byte order of the keys, at most 1024. */
   readonly entries: readonly TreeEntry[];
-  /** Where the listing was cut short; it is whole if absent. */
+  /** The key at which the listing was cut short; absent if it is complete. */
   readonly through?: Uint8Array | undefined;
 }
 

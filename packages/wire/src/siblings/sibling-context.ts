@@ -1,10 +1,10 @@
 /**
- * A context as clients carry it: opaque to them, and of one key. A format that lasts as long as a client keeps it:
+ * A context as clients carry it: opaque, and bound to one key. The format must stay readable for as long as clients keep it:
  *
  *   u8 layout (1) · check (8 bytes) · list of (actor 22 bytes · u64 counter), ascending by actor
  *
- * The check covers keyspace, key and list, so that what was damaged, or read from another key, is refused: its counters would
- * mean other writes, and writing with it would replace what nobody had read. Drawn in docs/formats/sibling-set.md.
+ * The check covers keyspace, key and list, so a context that is damaged or belongs to another key is refused. Its counters would
+ * name other writes, and writing with it would replace values that the client never read. See docs/formats/sibling-set.md.
  */
 import type { Context } from '@kv/quorum';
 import { hash128 } from '../bytes/hash128.ts';
@@ -15,7 +15,7 @@ import { encode, type Layout } from '../layout/layout.ts';
 import { u32, u64 } from '../layout/scalars.ts';
 import { versionedRecord } from '../layout/versioned.ts';
 
-/** Actors in one context: owners of the key, of now and of before. */
+/** The limit for one context. Its actors are the present and former owners of the key. */
 export const maxContextActors = 256;
 
 export interface ContextEntry {
@@ -27,7 +27,7 @@ const entry: Layout<ContextEntry> = checked(struct<ContextEntry>({ actor: dotAct
   if (counter === 0) throw malformed('needed a counter from 1, got 0');
 });
 
-/** A context in its one form: ascending by actor. */
+/** The canonical form of a context: sorted by actor. */
 export const contextEntries: Layout<readonly ContextEntry[]> = checked(list(entry, maxContextActors), (entries) => {
   entries.forEach(({ actor }, index) => {
     const before = entries[index - 1];
@@ -49,7 +49,7 @@ const contextLayout: Layout<Context> = mapped(contextEntries, entriesOf, context
 const checkBytes = 8;
 const headBytes = 1 + checkBytes;
 
-/** Bytes of the longest context. */
+/** The size of the longest context. */
 export const maxContextBytes: number = headBytes + 4 + maxContextActors * entry.minSize;
 
 interface Token {
@@ -72,7 +72,7 @@ export function encodeContext(context: Context, keyspaceId: number, key: Uint8Ar
   return token.encode({ check: checkOf(context, keyspaceId, key), context });
 }
 
-/** @throws WireError UNSUPPORTED_VERSION for a newer layout, MALFORMED for anything but a context of this very key */
+/** @throws WireError UNSUPPORTED_VERSION for a newer layout, MALFORMED for anything but a context of this key */
 export function decodeContext(bytes: Uint8Array, keyspaceId: number, key: Uint8Array): Context {
   const { context, check: found } = token.decode(bytes);
   const expected = checkOf(context, keyspaceId, key);

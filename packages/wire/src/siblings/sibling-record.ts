@@ -1,9 +1,9 @@
 /**
- * A set of siblings as a record: what is in it is the value, its highest write id and its digest are the meta. A format that
- * lasts, drawn in docs/formats/sibling-set.md: a head with everything but the siblings' bytes, then those, one after the other
- * in the order of the head. Equal sets are equal bytes.
+ * A set of siblings as a record. The value holds the set; the meta holds its highest write id and its digest. It is a
+ * persistent format: see docs/formats/sibling-set.md. The value starts with a head that has everything but the
+ * siblings' bytes, which follow in the same order. Equal sets have equal bytes.
  *
- * The digest covers the head alone: a dot names its write for ever, so the bytes follow from it.
+ * The digest covers only the head: a dot identifies its write for ever, so it determines the bytes.
  */
 import {
   type Context,
@@ -27,7 +27,7 @@ import { type ContextEntry, contextEntries, contextOf, entriesOf } from './sibli
 /** The value of one sibling, as it is stored. */
 export interface SiblingValue extends Omit<Content, 'value'> {
   readonly bytes: Uint8Array;
-  /** Time to live, as milliseconds since 1970: from then on it is as if it had been replaced. */
+  /** When the sibling expires, in milliseconds since 1970. From then on it counts as replaced. */
   readonly deadline?: number;
 }
 
@@ -36,13 +36,13 @@ export interface SiblingRecord {
   readonly value: Uint8Array;
 }
 
-/** Beyond what merging can bring together: 7 replicas with 32 each. */
+/** More than merging can produce, which is 32 from each of 7 replicas. */
 const maxSiblings = 1024;
 const maxWrites = 256;
-/** Sets in which every sibling lives until it is replaced have the first layout, which all members understand. */
+/** A set in which no sibling expires has the first layout, which all members understand. */
 const [immortalLayout, mortalLayout] = [1, 2];
 
-/** A dot whose actor is told by its place in the context, which covers every dot of the set. */
+/** A dot whose actor is an index into the context, which covers every dot of the set. */
 interface PlacedDot {
   readonly place: number;
   readonly counter: number;
@@ -80,7 +80,7 @@ function headOfSiblings(sibling: Layout<SiblingHead>): Layout<Head> {
   });
 }
 
-/** @throws WireError MALFORMED for a set that the format cannot hold, or that no write ever made */
+/** @throws WireError MALFORMED for a set that the format cannot hold, or that has no writes */
 export function encodeSiblings(set: SiblingSet<SiblingValue>): SiblingRecord {
   const headed = headOf(set);
   const head = headed.layout === mortalLayout ? mortalHead : immortalHead;
@@ -98,8 +98,8 @@ export function encodeSiblings(set: SiblingSet<SiblingValue>): SiblingRecord {
 }
 
 /**
- * The set; bytes in it are views of the record.
- * @throws WireError UNSUPPORTED_VERSION for a newer layout, MALFORMED also when the meta is not that of this set
+ * Byte fields of the result are views of the record.
+ * @throws WireError UNSUPPORTED_VERSION for a newer layout, MALFORMED, also if the meta does not describe this set
  */
 export function decodeSiblings({ meta, value }: SiblingRecord): SiblingSet<SiblingValue> {
   const described = decodeRecordMeta(meta);
@@ -153,7 +153,7 @@ function setOf(headed: Head, reader: ByteReader): SiblingSet<SiblingValue> {
   return { context, siblings, writes };
 }
 
-/** One form for each set: dots that the context covers, siblings and writes each in order and once. */
+/** Enforces the canonical form: the context covers all dots, and siblings and writes are sorted and distinct. */
 function checkOrder({ context, siblings, writes }: Omit<Head, 'layout'>): void {
   for (const dots of [siblings, writes]) {
     dots.forEach((dot, index) => {
@@ -171,13 +171,13 @@ function layoutOf({ siblings }: Pick<Head, 'siblings'>): number {
   return siblings.some(({ deadline }) => deadline !== undefined) ? mortalLayout : immortalLayout;
 }
 
-/** From when on nothing is left of the siblings, where each of them has a deadline. */
+/** Returns when the last sibling expires, if all of them have a deadline. */
 function endOf({ siblings }: Head): number | undefined {
   const deadlines = siblings.flatMap(({ deadline }) => deadline ?? []);
   return deadlines.length > 0 && deadlines.length === siblings.length ? Math.max(...deadlines) : undefined;
 }
 
-/** Places ascend with actors. */
+/** Indices sort as their actors do. */
 function compareWrites(a: PlacedWrite, b: PlacedWrite): number {
   return compareVersions(a.id, b.id) || a.counter - b.counter || a.place - b.place;
 }
