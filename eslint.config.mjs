@@ -47,8 +47,14 @@ const depConstraints = [
 /** The layers inside a project, lowest first, as folders below `src`. Imports may only point downwards. */
 const layersOf = {
   'apps/node': ['base', 'system', 'config', 'network', 'security', 'bootstrap', 'backups', 'peers', 'fronts'],
+  'packages/anti-entropy': [],
+  'packages/autoscaler': [],
   'packages/lsm-storage': ['core', 'contract', 'node', 'level'],
   'packages/cluster-node': ['base', 'cluster', 'replica', 'coordinator', 'services', 'node'],
+  'packages/gossip': ['messages', 'api', 'detection', 'members'],
+  'packages/hash-ring': ['ring', 'allocation'],
+  'packages/quorum': ['base', 'versions', 'operations', 'register', 'siblings'],
+  'packages/wire': ['bytes', 'layout', 'ids', 'messages', 'records', 'frames', 'connection'],
 };
 
 /** The core takes time, randomness, network and disk from outside; each ban names what to use instead. */

@@ -42,11 +42,16 @@ describe('a bundle of the client', () => {
   it('holds no coordinator, and no format of records that only nodes keep', async () => {
     const { code, files } = await bundle('node/index.ts');
     expect(files).toContain('client-sdk/src/core/request-run.ts');
-    expect(files).toContain('wire/src/frame.ts');
-    expect(files).not.toContain('wire/src/node-records.ts');
+    expect(files).toContain('wire/src/frames/frame.ts');
+    expect(files).not.toContain('wire/src/records/node-records.ts');
     const quorum = files.filter((file) => file.startsWith('quorum/'));
-    expect(quorum).toContain('quorum/src/hybrid-logical-clock.ts');
-    for (const part of ['write-operation', 'read-operation', 'tally', 'request-ledger']) {
+    expect(quorum).toContain('quorum/src/versions/hybrid-logical-clock.ts');
+    for (const part of [
+      'operations/write-operation',
+      'operations/read-operation',
+      'base/tally',
+      'operations/request-ledger',
+    ]) {
       expect(quorum).not.toContain(`quorum/src/${part}.ts`);
     }
     expect(code).not.toMatch(/class (WriteOperation|ReadOperation|RequestLedger|Tally)\b/);

@@ -2,9 +2,9 @@
  * The three steps of an exchange, as queries of the member table (van Renesse, Minsky, Hayden 1998; the message names
  * are Cassandra's): the digests to send, the reply to a peer's digests, and the states that a peer requested.
  */
-import { ageAgainst, type Digest, type MemberState } from './members/member-state.ts';
 import type { Membership, Version } from './members/membership.ts';
 import { gossipLimits } from './messages/gossip-limits.ts';
+import { ageAgainst, type Digest, type MemberState } from './messages/member-state.ts';
 import { type Random, sample } from './random.ts';
 
 /** The digests that open an exchange: this member's first, then all others, or a random sample that fits. */

@@ -1,9 +1,9 @@
 /** Leaving, forgetting, and that old gossip brings nobody back. */
 import { describe, expect, it } from 'vitest';
+import type { GossiperOptions } from './api/gossiper-options.ts';
 import { Gossiper } from './gossiper.ts';
-import type { GossiperOptions } from './gossiper-options.ts';
-import type { MemberState } from './members/member-state.ts';
 import type { GossipMessage } from './messages/gossip-message.ts';
+import type { MemberState } from './messages/member-state.ts';
 import { SeededRandom } from './testing/seeded-random.ts';
 
 function newGossiper(id: string, options: Partial<GossiperOptions> = {}): Gossiper {

@@ -1,11 +1,11 @@
 /** Bounded messages, bounded memory, and that no message whatever harms the one who receives it. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import type { GossiperOptions } from './api/gossiper-options.ts';
 import { Gossiper } from './gossiper.ts';
-import type { GossiperOptions } from './gossiper-options.ts';
-import type { MemberState } from './members/member-state.ts';
-import type { GossipMessage } from './messages/gossip-message.ts';
 import { gossipLimits } from './messages/gossip-limits.ts';
+import type { GossipMessage } from './messages/gossip-message.ts';
+import type { MemberState } from './messages/member-state.ts';
 import { SeededRandom } from './testing/seeded-random.ts';
 
 function newGossiper(options: Partial<GossiperOptions> = {}): Gossiper {

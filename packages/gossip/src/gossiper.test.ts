@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { GossipEffect } from './gossip-effect.ts';
+import type { GossipEffect } from './api/gossip-effect.ts';
+import type { GossiperOptions } from './api/gossiper-options.ts';
 import { Gossiper } from './gossiper.ts';
-import type { GossiperOptions } from './gossiper-options.ts';
-import type { MemberState } from './members/member-state.ts';
 import type { GossipMessage } from './messages/gossip-message.ts';
+import type { MemberState } from './messages/member-state.ts';
 import { SeededRandom } from './testing/seeded-random.ts';
 
 type Sent = Extract<GossipEffect, { type: 'send' }>;

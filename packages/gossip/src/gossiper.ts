@@ -2,25 +2,25 @@
  * One member's side of the gossip protocol: rounds, exchanges and failure detection. It is synchronous; the driver does
  * all I/O.
  */
-import { judgeMembers } from './detection/failure-judgement.ts';
-import { LocalHealth } from './detection/local-health.ts';
-import { type Passage, TickClock } from './detection/tick-clock.ts';
-import { GossipError } from './errors.ts';
-import { answerDigests, digestsToShow, statesWanted } from './exchange.ts';
-import type { GossipEffect, MemberView } from './gossip-effect.ts';
-import { GossipCounters, type GossipStatistics } from './gossip-statistics.ts';
+import { GossipError } from './api/errors.ts';
+import type { GossipEffect, MemberView } from './api/gossip-effect.ts';
+import { GossipCounters, type GossipStatistics } from './api/gossip-statistics.ts';
 import {
   type ForgottenMember,
   type GossiperOptions,
   type ResolvedOptions,
   resolveOptions,
-} from './gossiper-options.ts';
+} from './api/gossiper-options.ts';
+import { LocalHealth } from './detection/local-health.ts';
+import { type Passage, TickClock } from './detection/tick-clock.ts';
+import { answerDigests, digestsToShow, statesWanted } from './exchange.ts';
+import { judgeMembers } from './members/failure-judgement.ts';
 import { type MemberRecord, viewOf } from './members/member-record.ts';
-import { isMemberStatus, type Digest, type MemberState, type MemberStatus } from './members/member-state.ts';
 import { Membership } from './members/membership.ts';
 import { isBoundedText } from './messages/bounded-text.ts';
 import { gossipLimits } from './messages/gossip-limits.ts';
 import type { GossipAck, GossipMessage, GossipSyn } from './messages/gossip-message.ts';
+import { type Digest, isMemberStatus, type MemberState, type MemberStatus } from './messages/member-state.ts';
 import { type Refusal, refused, validateMessage } from './messages/message-validation.ts';
 import { choosePeers } from './peer-selection.ts';
 import { type Random, sample } from './random.ts';

@@ -14,18 +14,19 @@ export { ArrivalWindow } from './detection/arrival-window.ts';
 export { deviationsOfPhi, phiOfDeviations } from './detection/normal-tail.ts';
 export { PhiAccrualDetector, type PhiAccrualOptions } from './detection/phi-accrual-detector.ts';
 export { Suspicion, type SuspicionBounds, suspicionTimeoutMs } from './detection/suspicion.ts';
-export { GossipError, type GossipErrorCode } from './errors.ts';
-export type { GossipEffect, Liveness, MemberView, RefusalReason } from './gossip-effect.ts';
-export type { GossipStatistics } from './gossip-statistics.ts';
+export { GossipError, type GossipErrorCode } from './api/errors.ts';
+export type { GossipEffect, Liveness, MemberView } from './api/gossip-effect.ts';
+export type { RefusalReason } from './messages/message-validation.ts';
+export type { GossipStatistics } from './api/gossip-statistics.ts';
 export { type GossipActivity, Gossiper, type GossiperDependencies } from './gossiper.ts';
-export type { ForgottenMember, GossiperOptions } from './gossiper-options.ts';
+export type { ForgottenMember, GossiperOptions } from './api/gossiper-options.ts';
 export {
   compareStates,
   type Digest,
   type MemberState,
   type MemberStatus,
   mergeStates,
-} from './members/member-state.ts';
+} from './messages/member-state.ts';
 export { gossipLimits } from './messages/gossip-limits.ts';
 export type { GossipAck, GossipAck2, GossipMessage, GossipSyn } from './messages/gossip-message.ts';
 export type { Random } from './random.ts';

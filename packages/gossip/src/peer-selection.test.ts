@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Liveness } from './gossip-effect.ts';
+import type { Liveness } from './api/gossip-effect.ts';
 import { MemberLiveness } from './detection/member-liveness.ts';
 import type { MemberRecord } from './members/member-record.ts';
 import { choosePeers, type Peer } from './peer-selection.ts';

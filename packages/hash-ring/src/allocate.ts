@@ -9,12 +9,12 @@ import { balanceFresh, strewn } from './allocation/fresh-owners.ts';
 import { type Before, type Goals, tolerance } from './allocation/goals.ts';
 import { type PrimaryQuotas, primaryQuotas, sharesByWeight, sharesForAll } from './allocation/primary-quotas.ts';
 import { RandomSequence } from './allocation/random-sequence.ts';
-import { type Copies, zoneCounts } from './copies.ts';
-import { RingError } from './errors.ts';
 import { idealsOf } from './ideal-copies.ts';
-import { checkPartitions, Ring } from './ring.ts';
-import { orderedServers, type Server } from './server.ts';
-import { type SpreadRule, spreadRule } from './spread-rule.ts';
+import { type Copies, zoneCounts } from './ring/copies.ts';
+import { RingError } from './ring/errors.ts';
+import { checkPartitions, Ring } from './ring/ring.ts';
+import { orderedServers, type Server } from './ring/server.ts';
+import { type SpreadRule, spreadRule } from './ring/spread-rule.ts';
 
 export interface AllocateOptions {
   readonly servers: readonly Server[];

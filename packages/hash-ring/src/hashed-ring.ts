@@ -3,10 +3,10 @@
  * ring, and owns the range that ends at each. A server's tokens depend only on its id and weight, so joins and leaves
  * need no plan, but the ranges are uneven. For clusters, `allocate` balances better with a smaller table.
  */
-import { RingError } from './errors.ts';
-import { type HashFunction, murmur3 } from './hash.ts';
-import { Ring } from './ring.ts';
-import { orderedServers, type Server } from './server.ts';
+import { RingError } from './ring/errors.ts';
+import { type HashFunction, murmur3 } from './ring/hash.ts';
+import { Ring } from './ring/ring.ts';
+import { orderedServers, type Server } from './ring/server.ts';
 
 export interface HashedRingOptions {
   readonly servers: readonly Server[];

@@ -4,9 +4,9 @@
  * as copies). If these bounds give a server or rack more or less than its share, the others divide the difference by
  * weight.
  */
-import type { Copies } from './copies.ts';
-import { orderedServers, type Server } from './server.ts';
-import { type SpreadRule, spreadRule } from './spread-rule.ts';
+import type { Copies } from './ring/copies.ts';
+import { orderedServers, type Server } from './ring/server.ts';
+import { type SpreadRule, spreadRule } from './ring/spread-rule.ts';
 
 /**
  * Copies by server id; a server that can hold none has 0. The sum is copies × partitions while there are enough

@@ -7,15 +7,15 @@
  * @packageDocumentation
  */
 export { allocate, allocateInSteps, type AllocateOptions } from './allocate.ts';
-export type { Copies } from './copies.ts';
-export { RingError, type RingErrorCode } from './errors.ts';
-export { type HashFunction, murmur3 } from './hash.ts';
-export { hashTag } from './hash-tag.ts';
+export type { Copies } from './ring/copies.ts';
+export { RingError, type RingErrorCode } from './ring/errors.ts';
+export { type HashFunction, murmur3 } from './ring/hash.ts';
+export { hashTag } from './ring/hash-tag.ts';
 export { hashedRing, type HashedRingOptions } from './hashed-ring.ts';
 export { idealCopies } from './ideal-copies.ts';
 export { type CopyMove, type MovementPlan, planMovement } from './plan-movement.ts';
-export type { PreferenceLists } from './preference-lists.ts';
-export { type Ring, ringOf } from './ring.ts';
-export type { Server } from './server.ts';
+export type { PreferenceLists } from './ring/preference-lists.ts';
+export { type Ring, ringOf } from './ring/ring.ts';
+export type { Server } from './ring/server.ts';
 export { type Share, shares } from './shares.ts';
-export { rangeContains, rangeWidth, type Token, tokenCount, type TokenRange, tokenOf } from './token.ts';
+export { rangeContains, rangeWidth, type Token, tokenCount, type TokenRange, tokenOf } from './ring/token.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { allocate } from './allocate.ts';
-import { ringOf } from './ring.ts';
-import type { Server } from './server.ts';
+import { ringOf } from './ring/ring.ts';
+import type { Server } from './ring/server.ts';
 import { balanceOf, movementOf } from './testing/changes.ts';
 import { balancedRings, greatestPartToJoiners } from './testing/every-ring.ts';
 import { leastMoves } from './testing/movement-bound.ts';

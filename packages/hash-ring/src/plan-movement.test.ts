@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Copies } from './copies.ts';
 import { planMovement } from './plan-movement.ts';
-import { ringOf } from './ring.ts';
-import type { Server } from './server.ts';
+import type { Copies } from './ring/copies.ts';
+import { ringOf } from './ring/ring.ts';
+import type { Server } from './ring/server.ts';
 import { shares } from './shares.ts';
 import { numbered } from './testing/server-arbitraries.test.ts';
 

@@ -2,11 +2,11 @@
  * Plans the copies that must be made to turn one ring into another, so that the plan can be reviewed before anything
  * moves.
  */
-import type { Copies } from './copies.ts';
-import { RingError } from './errors.ts';
-import type { Ring } from './ring.ts';
-import type { Server } from './server.ts';
-import { rangeWidth, tokenCount, type TokenRange } from './token.ts';
+import type { Copies } from './ring/copies.ts';
+import { RingError } from './ring/errors.ts';
+import type { Ring } from './ring/ring.ts';
+import type { Server } from './ring/server.ts';
+import { rangeWidth, tokenCount, type TokenRange } from './ring/token.ts';
 
 export interface CopyMove {
   readonly range: TokenRange;

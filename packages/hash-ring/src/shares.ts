@@ -1,8 +1,8 @@
 /** The load of each server of a ring, in primaries and in stored copies. */
-import type { Copies } from './copies.ts';
-import type { Ring } from './ring.ts';
-import type { Server } from './server.ts';
-import { rangeWidth, tokenCount } from './token.ts';
+import type { Copies } from './ring/copies.ts';
+import type { Ring } from './ring/ring.ts';
+import type { Server } from './ring/server.ts';
+import { rangeWidth, tokenCount } from './ring/token.ts';
 
 export interface Share {
   readonly server: Server;

@@ -6,47 +6,202 @@
  * {@link Alarm} wakes. Any bytes decode to a value or throw a {@link WireError}.
  * @packageDocumentation
  */
-export * from './alarm.ts';
 export { copyBytes } from './bytes/copy-bytes.ts';
-export * from './change-id.ts';
-export { WireError, type WireErrorCode } from './errors.ts';
-export { FramePool } from './frame-pool.ts';
-export { decodeFrame, decodeTraced, encodeFrame, encodeTraced, maxFrameBytes } from './frame.ts';
-export type { Frame, FrameHeader, TracedFrame } from './frame.ts';
-export * from './frame-cutter.ts';
-export * from './frame-decoder.ts';
-export * from './identity.ts';
-export { maxContentTypeBytes, maxKeyBytes, maxLostRanges, maxMetaBytes, maxProposerBytes } from './layout/fields.ts';
+export { WireError, type WireErrorCode } from './bytes/errors.ts';
+export { FramePool } from './bytes/frame-pool.ts';
+export { Alarm, type AlarmPorts, type Sleeper } from './connection/alarm.ts';
+export {
+  type Agreement,
+  features,
+  highestProtocol,
+  lowestProtocol,
+  negotiate,
+  type Offer,
+} from './connection/negotiate.ts';
+export { highestOperationId, OpenRequests } from './connection/open-requests.ts';
+export { Outbox, type OutboxSocket } from './connection/outbox.ts';
+export { FrameCutter, type TakeFrame } from './frames/frame-cutter.ts';
+export { FrameDecoder } from './frames/frame-decoder.ts';
+export {
+  decodeFrame,
+  decodeTraced,
+  encodeFrame,
+  encodeTraced,
+  type Frame,
+  type FrameHeader,
+  maxFrameBytes,
+  type TracedFrame,
+} from './frames/frame.ts';
+export { answerHeader, clockIn } from './frames/reply-clock.ts';
+export { changeIdAt, changeIdMs } from './ids/change-id.ts';
+export {
+  decodeTraceparent,
+  encodeTraceparent,
+  isRecorded,
+  maxTracestateBytes,
+  type SpanContext,
+  splitTrace,
+  withTracestate,
+} from './ids/traceparent.ts';
+export { uuidFromBytes, uuidToBytes } from './ids/uuid.ts';
+export {
+  type KeyRange,
+  maxContentTypeBytes,
+  maxKeyBytes,
+  maxLostRanges,
+  maxMetaBytes,
+  maxProposerBytes,
+} from './layout/fields.ts';
 export { type AccessEntry, bytesOfAccess, type Grant, type Verb } from './messages/access.ts';
-export type * from './messages/any-request.ts';
-export * from './messages/asked-quorum.ts';
-export type * from './messages/change.ts';
-export type * from './messages/client.ts';
-export type * from './messages/elastic.ts';
-export { vacant } from './messages/elastic.ts';
-export type * from './messages/gossip.ts';
+export type { Refusal, Traced } from './messages/any-request.ts';
+export type { Change, ChangeCondition, ChangeFailure, ChangeReply, ChangeTo } from './messages/change.ts';
+export type { ClientMessage, Delete, Get, GetReply, Put, ReadFailed, WriteReply } from './messages/client.ts';
+export {
+  type CentreCopies,
+  type DataCentreCopies,
+  type Elastic,
+  type MoveStep,
+  type MovingRange,
+  type Resizing,
+  vacant,
+} from './messages/elastic.ts';
+export type {
+  GossipAck,
+  GossipAck2,
+  GossipDigest,
+  GossipMessage,
+  GossipState,
+  GossipStatus,
+  GossipSyn,
+  Life,
+  Lives,
+} from './messages/gossip.ts';
 export { anyClusterId, type Hello } from './messages/hello.ts';
-export type * from './messages/keyspace.ts';
-export type * from './messages/keyspace-change.ts';
+export type { ChangeKeyspace, KeyspaceChange, KeyspaceSettings } from './messages/keyspace-change.ts';
+export type { ConflictRule, KeyspaceMode, TopologyKeyspace } from './messages/keyspace.ts';
 export type { Message, MessageType } from './messages/message.ts';
-export type * from './messages/purge.ts';
-export type * from './messages/register.ts';
-export type * from './messages/replica.ts';
+export { type CentreLevel, isCentreLevel, packQuorum, unpackQuorum } from './messages/packed-quorum.ts';
+export type {
+  PurgeHints,
+  PurgeMessage,
+  PurgeRaise,
+  PurgeReply,
+  PurgeSeal,
+  PurgeWanted,
+  RepairWrite,
+} from './messages/purge.ts';
+export type {
+  CopiedEntry,
+  CopiedRange,
+  CopyRange,
+  HandedOver,
+  HandOver,
+  MoveReport,
+  MovesTold,
+  TakeoverMessage,
+} from './messages/rebalance.ts';
+export type {
+  Accept,
+  AcceptedRegister,
+  AcceptReply,
+  Prepare,
+  PrepareReply,
+  RegisterMessage,
+  RegisterQuery,
+  RegisterQueryReply,
+  RegisterWant,
+} from './messages/register.ts';
+export type {
+  HintRead,
+  HintWrite,
+  RangeDirty,
+  RelayedTo,
+  RelayedWrite,
+  ReplicaMessage,
+  ReplicaRead,
+  ReplicaReadReply,
+  ReplicaWrite,
+  ReplicaWriteReply,
+  Want,
+} from './messages/replica.ts';
 export { type AnswerTo, isReply, type Question, replyTypeOf } from './messages/replies.ts';
-export type * from './messages/scaling.ts';
-export type * from './messages/scan.ts';
-export { maxScanEntries } from './messages/scan.ts';
-export type * from './messages/sibling.ts';
-export { decodeFoundSiblings, encodeFoundSiblings } from './messages/sibling.ts';
-export type * from './messages/takeover.ts';
-export type * from './messages/topology.ts';
+export type { LoadTold, ScalingMessage, ScalingTold } from './messages/scaling.ts';
+export {
+  decodeScanCursor,
+  encodeScanCursor,
+  type ScanBounds,
+  type ScanCursor,
+  scanFilter,
+} from './messages/scan-cursor.ts';
+export {
+  maxScanEntries,
+  type ReplicaScan,
+  type ReplicaScanReply,
+  type Scan,
+  type ScanMessage,
+  type ScannedEntry,
+  type ScanReply,
+} from './messages/scan.ts';
+export type { ChangeMemory, RegisterValue } from './messages/short-register.ts';
+export { decodeContext, encodeContext, maxContextActors, maxContextBytes } from './messages/sibling-context.ts';
+export {
+  decodeFoundSiblings,
+  encodeFoundSiblings,
+  type FoundSibling,
+  type FoundSiblings,
+  type GetSiblings,
+  type PutSibling,
+  type SiblingContent,
+  type SiblingExpiry,
+  type SiblingMessage,
+  type Siblings,
+  type SiblingWriteReply,
+  type SiblingWriteRequest,
+} from './messages/sibling.ts';
 export { hasParts } from './messages/topology-parts.ts';
-export type * from './messages/topology-register.ts';
-export type * from './messages/tree.ts';
-export * from './negotiate.ts';
-export * from './node-records.ts';
-export * from './open-requests.ts';
-export * from './outbox.ts';
+export type {
+  TopologyAccept,
+  TopologyAdopt,
+  TopologyAdopted,
+  TopologyBehind,
+  TopologyPrepare,
+  TopologyRegisterMessage,
+  TopologyReply,
+} from './messages/topology-register.ts';
+export type { Topology, TopologyMember, TopologyMessage, TopologyRequest, TopologyState } from './messages/topology.ts';
+export type {
+  TreeCompare,
+  TreeCompareReply,
+  TreeEntry,
+  TreeList,
+  TreeListReply,
+  TreeMessage,
+} from './messages/tree.ts';
+export { decodeIdentity, defaultFounding, encodeIdentity, type Identity } from './records/identity.ts';
+export {
+  type AddressesRecord,
+  decodeAddresses,
+  decodeLivesRecord,
+  decodeLossRecord,
+  decodePurgeRecord,
+  decodeTakingRecord,
+  decodeTopologyAcceptor,
+  decodeTopologyRecord,
+  encodeAddresses,
+  encodeLivesRecord,
+  encodeLossRecord,
+  encodePurgeRecord,
+  encodeTakingRecord,
+  encodeTopologyAcceptor,
+  encodeTopologyRecord,
+  type KnownAddress,
+  type KnownLife,
+  type LivesRecord,
+  type LossRecord,
+  type PurgeRecord,
+  type StoredAddress,
+  type TakingRecord,
+} from './records/node-records.ts';
 export {
   compareMetas,
   compareMetaVersions,
@@ -54,8 +209,8 @@ export {
   decodeRecordMeta,
   differInCountingDeadlines,
   encodeRecordMeta,
-  isRecordMeta,
   isEmptySetMeta,
+  isRecordMeta,
   isSiblingSetMeta,
   isTombstoneMeta,
   packingOfMeta,
@@ -63,18 +218,95 @@ export {
   type RecordMeta,
   type SiblingSetMeta,
   type TombstoneMeta,
-  type ValueMeta,
   valueCodecs,
+  type ValueMeta,
   versionBytesOfMeta,
   versionOfBytes,
   versionOfMeta,
-} from './record-meta.ts';
-export * from './register-record.ts';
-export { decodeScanCursor, encodeScanCursor, type ScanCursor, scanFilter } from './scan-cursor.ts';
-export { decodeContext, encodeContext, maxContextActors, maxContextBytes } from './siblings/sibling-context.ts';
-export * from './siblings/sibling-record.ts';
-export * from './storage-key.ts';
-export * from './told-clock.ts';
-export * from './traceparent.ts';
-export * from './trees-file.ts';
-export * from './uuid.ts';
+} from './records/record-meta.ts';
+export {
+  acceptedBytesIn,
+  acceptedKindIn,
+  bytesOfBallot,
+  decodeRegisterMeta,
+  decodeRegisterValue,
+  encodeRegisterMeta,
+  encodeRegisterValue,
+  entryWithoutSums,
+  longEntry,
+  recordMetaIn,
+  type RegisterMeta,
+  withoutSums,
+} from './records/register-record.ts';
+export { decodeSiblings, encodeSiblings, type SiblingRecord, type SiblingValue } from './records/sibling-record.ts';
+export {
+  acceptorRange,
+  copyRanges,
+  type DataKey,
+  dataRange,
+  decodeAcceptorKey,
+  decodeDataKey,
+  decodeHintKey,
+  decodeLossKey,
+  decodePurgeKey,
+  decodeTakingKey,
+  encodeAcceptorKey,
+  encodeDataKey,
+  encodeHintKey,
+  encodeLossKey,
+  encodePurgeKey,
+  encodeTakingKey,
+  type HintKey,
+  hintRange,
+  hintsFrom,
+  hintsOfAll,
+  hintsOfRange,
+  keyspaceRanges,
+  lossRecords,
+  purgeRecords,
+  storageKinds,
+  systemKey,
+  systemRecords,
+  takingRecords,
+} from './records/storage-key.ts';
+export {
+  decodeTreeRecord,
+  decodeTreesHeader,
+  encodeTreeRecord,
+  encodeTreesHeader,
+  type TreeRecord,
+  treesFieldBytes,
+  type TreesHeader,
+  type TreesOrigin,
+  treesRecordBytes,
+} from './records/trees-file.ts';
+export type {
+  acceptedTopology,
+  bareTopologyState,
+  changeMessages,
+  checkElastic,
+  clientMessages,
+  conflictRule,
+  elastic,
+  gossipMessages,
+  keyspace,
+  keyspaceMessages,
+  keyspaceMode,
+  level,
+  purgeMessages,
+  registerMessages,
+  registerValue,
+  remembered,
+  replicaMessages,
+  requestMessages,
+  scalingMessages,
+  scanMessages,
+  scannedEntry,
+  siblingMessages,
+  takeoverMessages,
+  topologyMessages,
+  topologyRegisterMessages,
+  topologyState,
+  treeMessages,
+  want,
+} from './deprecated.ts';

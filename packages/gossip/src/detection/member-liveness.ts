@@ -1,4 +1,4 @@
-import type { Liveness } from '../gossip-effect.ts';
+import type { Liveness } from '../api/gossip-effect.ts';
 import { PhiAccrualDetector, type PhiAccrualOptions } from './phi-accrual-detector.ts';
 import { Suspicion, type SuspicionBounds } from './suspicion.ts';
 

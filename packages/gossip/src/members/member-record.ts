@@ -1,6 +1,6 @@
+import type { MemberView } from '../api/gossip-effect.ts';
 import type { MemberLiveness } from '../detection/member-liveness.ts';
-import type { MemberView } from '../gossip-effect.ts';
-import type { MemberState } from './member-state.ts';
+import type { MemberState } from '../messages/member-state.ts';
 
 export interface MemberRecord {
   /** Replaced by newer ones, never changed in place. */

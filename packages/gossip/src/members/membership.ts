@@ -2,13 +2,13 @@
  * The table of members: this member, the others as gossip reports them, and the tombstones of removed ones. It merges
  * states and reports what changed. It does not detect failures.
  */
+import type { GossipEffect } from '../api/gossip-effect.ts';
+import type { ForgottenMember, ResolvedOptions } from '../api/gossiper-options.ts';
 import { type Acquaintance, MemberLiveness } from '../detection/member-liveness.ts';
 import type { PhiAccrualOptions } from '../detection/phi-accrual-detector.ts';
-import type { GossipEffect } from '../gossip-effect.ts';
-import type { ForgottenMember, ResolvedOptions } from '../gossiper-options.ts';
 import { gossipLimits } from '../messages/gossip-limits.ts';
+import { compareStates, type MemberState, type MemberStatus } from '../messages/member-state.ts';
 import { type MemberRecord, viewOf } from './member-record.ts';
-import { compareStates, type MemberState, type MemberStatus } from './member-state.ts';
 import { Tombstones } from './tombstones.ts';
 
 /** An interval between arrivals counts as at most this many heartbeat intervals. */

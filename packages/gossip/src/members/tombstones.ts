@@ -1,5 +1,5 @@
-import type { ForgottenMember } from '../gossiper-options.ts';
-import type { MemberState } from './member-state.ts';
+import type { ForgottenMember } from '../api/gossiper-options.ts';
+import type { MemberState } from '../messages/member-state.ts';
 
 export interface MemberTombstone extends ForgottenMember {
   /** The state with which it left, for peers that missed it; null if it was removed by `forget`. */

@@ -1,4 +1,4 @@
-import type { Digest, MemberState } from '../members/member-state.ts';
+import type { Digest, MemberState } from './member-state.ts';
 
 /**
  * One exchange, as in Cassandra: three messages after which both sides hold the newer of every state they compared.

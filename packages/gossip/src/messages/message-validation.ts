@@ -3,11 +3,10 @@
  * a whole and changes nothing. Counts are checked before any entry is read, so a false length allocates nothing. Each
  * field is read exactly once, so a getter cannot return one value to the check and another to the use.
  */
-import type { RefusalReason } from '../gossip-effect.ts';
-import { type Digest, isMemberStatus, type MemberState } from '../members/member-state.ts';
 import { isBoundedText } from './bounded-text.ts';
 import { gossipLimits } from './gossip-limits.ts';
 import type { GossipMessage } from './gossip-message.ts';
+import { type Digest, isMemberStatus, type MemberState } from './member-state.ts';
 
 /** The receiver's knowledge, against which a message is checked. */
 export interface ValidationContext {
@@ -16,6 +15,25 @@ export interface ValidationContext {
   /** The known version of a member, from which jumps are measured; (0, 0) for an unknown member. */
   versionOf(id: string): { readonly generation: number; readonly heartbeat: number };
 }
+
+/** Why a message, or a part of it, was refused. */
+export type RefusalReason =
+  /** It does not have the shape of a gossip message. */
+  | 'malformed'
+  /** It has more entries than a message may hold. */
+  | 'oversized'
+  /** It belongs to another cluster. */
+  | 'foreign-cluster'
+  /** A generation is further ahead than restarts can explain. */
+  | 'generation-jump'
+  /** A heartbeat is further ahead than time can explain. */
+  | 'heartbeat-jump'
+  /** Its sender has the id of this member. */
+  | 'own-id'
+  /** Its sender was forgotten and shows no higher generation. */
+  | 'forgotten-sender'
+  /** The table is full. Known members were merged, and unknown ones were ignored. */
+  | 'table-full';
 
 export interface Refusal {
   readonly outcome: 'refused';

@@ -2,9 +2,9 @@
  * A cluster of real gossipers in one process, in virtual time. The same seed gives the same run, message by message. It
  * serves tests of gossip, and of code that is built on it.
  */
-import type { GossipEffect } from '../gossip-effect.ts';
+import type { GossipEffect } from '../api/gossip-effect.ts';
+import type { GossiperOptions } from '../api/gossiper-options.ts';
 import { Gossiper } from '../gossiper.ts';
-import type { GossiperOptions } from '../gossiper-options.ts';
 import type { GossipMessage } from '../messages/gossip-message.ts';
 import { EventQueue } from './event-queue.ts';
 import { SeededRandom } from './seeded-random.ts';

@@ -3,7 +3,7 @@
  * balance against movement. A leaving server's partitions first go to the owner of the next partition, which moves only
  * that server's copies. A joining server's partitions come from servers that own too many.
  */
-import type { SpreadRule } from '../spread-rule.ts';
+import type { SpreadRule } from '../ring/spread-rule.ts';
 import type { Before, Goals } from './goals.ts';
 import { OwnerSearch } from './owner-search.ts';
 import { Placement } from './placement.ts';

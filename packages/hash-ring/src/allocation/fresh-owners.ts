@@ -2,10 +2,10 @@
  * Builds a first owner table: each server's virtual nodes are spread evenly around the ring in short runs, and then
  * balanced.
  */
+import type { SpreadRule } from '../ring/spread-rule.ts';
 import type { Goals } from './goals.ts';
 import { Placement } from './placement.ts';
 import type { RandomSequence } from './random-sequence.ts';
-import type { SpreadRule } from '../spread-rule.ts';
 
 /** Runs of two: the first virtual node of each is slack, see `wantedSlack`. */
 const runLength = 2;

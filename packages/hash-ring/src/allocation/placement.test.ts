@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import type { Copies } from '../copies.ts';
-import { holdersOf } from '../clockwise-walk.ts';
-import { spreadRule } from '../spread-rule.ts';
+import { holdersOf } from '../ring/clockwise-walk.ts';
+import type { Copies } from '../ring/copies.ts';
+import { spreadRule } from '../ring/spread-rule.ts';
 import { arbitraryServers } from '../testing/server-arbitraries.test.ts';
 import { Placement } from './placement.ts';
 

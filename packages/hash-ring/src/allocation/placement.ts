@@ -3,7 +3,7 @@
  * the moved copies. A trial changes a few owners. It is kept if the cost falls, or rises by less than the caller
  * allows, and is undone otherwise. A trial takes time only for the few lists that change, not for the whole ring.
  */
-import type { SpreadRule } from '../spread-rule.ts';
+import type { SpreadRule } from '../ring/spread-rule.ts';
 import { type Goals, movementCost, quotaExcess, serverCost, wantedSlack } from './goals.ts';
 import { RecencyLists } from './recency-lists.ts';
 

@@ -1,7 +1,7 @@
 /**
  * How many partitions each server owns: the floor or the ceiling of its exact share. Earlier owners do not change these bounds.
  */
-import type { Server } from '../server.ts';
+import type { Server } from '../ring/server.ts';
 
 export interface PrimaryQuotas {
   /** A choice that adds up to the number of partitions, and stays as close as possible to the previous counts. */

@@ -5,8 +5,8 @@
  * recent one that the spread rule does not guarantee. So a change of owner propagates counter-clockwise only until the
  * lists agree again, a few partitions later, and needs no new walks.
  */
-import { holdersAsMet } from '../clockwise-walk.ts';
-import type { SpreadRule } from '../spread-rule.ts';
+import { holdersAsMet } from '../ring/clockwise-walk.ts';
+import type { SpreadRule } from '../ring/spread-rule.ts';
 
 export class RecencyLists {
   readonly owners: Int32Array;

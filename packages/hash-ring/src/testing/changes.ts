@@ -4,8 +4,8 @@
 import { allocate } from '../allocate.ts';
 import { idealCopies } from '../ideal-copies.ts';
 import { planMovement } from '../plan-movement.ts';
-import type { Ring } from '../ring.ts';
-import type { Server } from '../server.ts';
+import type { Ring } from '../ring/ring.ts';
+import type { Server } from '../ring/server.ts';
 import { shares } from '../shares.ts';
 
 export interface Balance {

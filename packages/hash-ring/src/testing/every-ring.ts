@@ -2,11 +2,11 @@
  * Every ring there is of a few servers and partitions, one owner table after the other: what none of them does cannot
  * be done.
  */
-import { holdersOf } from '../clockwise-walk.ts';
 import { idealsOf } from '../ideal-copies.ts';
-import type { Ring } from '../ring.ts';
-import { orderedServers, type Server } from '../server.ts';
-import { type SpreadRule, spreadRule } from '../spread-rule.ts';
+import { holdersOf } from '../ring/clockwise-walk.ts';
+import type { Ring } from '../ring/ring.ts';
+import { orderedServers, type Server } from '../ring/server.ts';
+import { type SpreadRule, spreadRule } from '../ring/spread-rule.ts';
 
 export interface SmallRing {
   /** By partition: the index of the server, in the order of ids, that owns it. */

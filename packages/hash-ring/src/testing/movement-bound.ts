@@ -5,8 +5,8 @@
  * of the limits.
  */
 import { idealCopies } from '../ideal-copies.ts';
-import type { Ring } from '../ring.ts';
-import type { Server } from '../server.ts';
+import type { Ring } from '../ring/ring.ts';
+import type { Server } from '../ring/server.ts';
 
 export interface Prices {
   /** By server in the order of ids: what a copy, and what a partition owned, costs beyond the copy moved. */

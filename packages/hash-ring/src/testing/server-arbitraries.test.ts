@@ -1,6 +1,6 @@
 /** Arbitrary servers for property tests, shrinking to few, equal and without racks. */
 import fc from 'fast-check';
-import type { Server } from '../server.ts';
+import type { Server } from '../ring/server.ts';
 
 export interface ServersShape {
   readonly minServers?: number;

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Version } from '../version.ts';
+import type { Version } from '../versions/version.ts';
 import { noOperations, type OperationMemory, recall, remember, rememberLast } from './operation-memory.ts';
 
 const id = (ms: number, actor = 'a'): Version => ({ ms, counter: 0, actor: actor.repeat(32) });

@@ -4,8 +4,8 @@
  * bounds the forgotten ones: an operation with a higher stamp that is not listed was certainly not applied, and one
  * with a lower stamp may have been.
  */
-import { compareStamps, type Stamp } from '../stamp.ts';
-import { sameVersion, type Version } from '../version.ts';
+import { compareStamps, type Stamp } from '../versions/stamp.ts';
+import { sameVersion, type Version } from '../versions/version.ts';
 
 export interface OperationMemory<Result> {
   /** The newest last. */

@@ -2,7 +2,7 @@
  * The acceptors whose votes count: one set, or two while one replaces the other (joint consensus). A decision needs a
  * majority of every set, so any two decisions have a voter in common.
  */
-import { majority } from '../levels.ts';
+import { majority } from '../base/levels.ts';
 
 export class Voters {
   readonly #sets: readonly (readonly string[])[];

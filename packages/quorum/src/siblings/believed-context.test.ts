@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { SiblingError } from '../errors.ts';
+import { SiblingError } from '../base/errors.ts';
 import { believedContext } from './believed-context.ts';
 import { noSiblings, type SiblingSet, writeSibling } from './sibling-set.ts';
 

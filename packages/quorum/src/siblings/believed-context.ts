@@ -2,7 +2,7 @@
  * Validates a context from an untrusted client. A context lists the writes that the client has seen, and the new write
  * replaces them. A context that names writes which do not exist yet would therefore replace future writes.
  */
-import { SiblingError } from '../errors.ts';
+import { SiblingError } from '../base/errors.ts';
 import type { Context, SiblingSet } from './sibling-set.ts';
 
 export interface Believer {

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Version } from '../version.ts';
+import type { Version } from '../versions/version.ts';
 import {
   type FullSet,
   type KnownSet,

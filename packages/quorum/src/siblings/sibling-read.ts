@@ -5,9 +5,9 @@
  * It is a synchronous state machine: the driver carries out the effects in order, and passes the replies in. `Content`
  * is opaque; the read only merges sets and compares their digests.
  */
-import { type Owner, QuorumRead, type QuorumReadEffect, type QuorumReadResult } from '../quorum-read.ts';
-import type { ReplicaPlan } from '../replica-plan.ts';
-import type { Version } from '../version.ts';
+import { type Owner, QuorumRead, type QuorumReadEffect, type QuorumReadResult } from '../operations/quorum-read.ts';
+import type { ReplicaPlan } from '../operations/replica-plan.ts';
+import type { Version } from '../versions/version.ts';
 
 /** A set as one replica holds it. */
 export interface KnownSet<Content> {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { SiblingError } from '../errors.ts';
-import type { Version } from '../version.ts';
+import { SiblingError } from '../base/errors.ts';
+import type { Version } from '../versions/version.ts';
 import {
   type Context,
   isWithin,

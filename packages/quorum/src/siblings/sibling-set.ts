@@ -6,8 +6,8 @@
  *
  * Sets are immutable. Merging is commutative, associative and idempotent.
  */
-import { SiblingError } from '../errors.ts';
-import { compareVersions, sameVersion, type Version } from '../version.ts';
+import { SiblingError } from '../base/errors.ts';
+import { compareVersions, sameVersion, type Version } from '../versions/version.ts';
 
 /** Identifies one write for ever. An actor's later writes have higher counters; there may be gaps. */
 export interface Dot {

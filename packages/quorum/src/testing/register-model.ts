@@ -13,13 +13,13 @@ import {
 import { noOperations, type OperationMemory, recall, remember } from '../register/operation-memory.ts';
 import {
   type Change,
-  RegisterOperation,
   type RegisterEffect,
+  RegisterOperation,
   type RegisterRequest,
 } from '../register/register-operation.ts';
 import { RegisterRead, type RegisterReadEffect, type RegisterView } from '../register/register-read.ts';
 import type { Voters } from '../register/voters.ts';
-import type { Version } from '../version.ts';
+import type { Version } from '../versions/version.ts';
 
 export interface Counter {
   readonly count: number;

@@ -3,10 +3,10 @@
  * and a network that reorders, duplicates, loses and cuts, and fallbacks that keep hints. Everything that may go either way
  * asks `choose`: a test draws, or goes through every way there is.
  */
-import type { ReplicaPlan } from '../replica-plan.ts';
-import { type Held, type ReadEffect, ReadOperation, type ReadResult } from '../read-operation.ts';
-import { compareVersions, formatVersion, newerOf, type Version } from '../version.ts';
-import { type WriteEffect, WriteOperation, type WriteResult } from '../write-operation.ts';
+import { type Held, type ReadEffect, ReadOperation, type ReadResult } from '../operations/read-operation.ts';
+import type { ReplicaPlan } from '../operations/replica-plan.ts';
+import { type WriteEffect, WriteOperation, type WriteResult } from '../operations/write-operation.ts';
+import { compareVersions, formatVersion, newerOf, type Version } from '../versions/version.ts';
 
 /** Picks one of `options` ways, 0 to `options − 1`; 0 is the quiet one, in which nothing goes wrong. */
 export type Choose = (options: number) => number;

@@ -1,7 +1,7 @@
 /**
  * Reads big-endian fields. Every read is checked against the remaining length, and a short input throws a WireError.
  */
-import { malformed, type WireError } from '../errors.ts';
+import { malformed, type WireError } from './errors.ts';
 import { hexOf } from './hex.ts';
 import type { Ids } from './ids.ts';
 import { readPrintable } from './printable.ts';

@@ -1,6 +1,6 @@
 /** Writes big-endian fields into a buffer that grows as needed and is reused for the next result. */
-import { malformed, WireError } from '../errors.ts';
-import type { FramePool } from '../frame-pool.ts';
+import { malformed, WireError } from './errors.ts';
+import type { FramePool } from './frame-pool.ts';
 import { writeHex } from './hex.ts';
 import type { Ids } from './ids.ts';
 import { writePrintable } from './printable.ts';

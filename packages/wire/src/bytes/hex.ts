@@ -1,5 +1,5 @@
 /** Converts between bytes and lowercase hexadecimal digits, without an intermediate array. */
-import { malformed } from '../errors.ts';
+import { malformed } from './errors.ts';
 
 const pairs: readonly string[] = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { uuidFromBytes, uuidToBytes } from '../uuid.ts';
+import { uuidFromBytes, uuidToBytes } from '../ids/uuid.ts';
 
 it('ids keep their texts and bytes, however many there are', () => {
   const bytesOf = (index: number): Uint8Array => {

@@ -1,5 +1,5 @@
 /** Printable ASCII (U+0020 to U+007E). Content types and proposer names repeat often, so the latest ones are cached. */
-import { malformed } from '../errors.ts';
+import { malformed } from './errors.ts';
 
 const places = 64;
 const known: string[] = new Array<string>(places).fill('');

@@ -2,7 +2,7 @@
  * Encodes UTF-8 directly into the target buffer. The length is known before anything is allocated. A string without a
  * UTF-8 form (one with a lone surrogate) is refused, not altered.
  */
-import { malformed } from '../errors.ts';
+import { malformed } from './errors.ts';
 
 // Without ignoreBOM the decoder would drop a leading U+FEFF, and the text would not be the one that was sent.
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });

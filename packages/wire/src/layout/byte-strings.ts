@@ -1,8 +1,8 @@
 /**
  * Layouts of bytes and texts: a length, which is checked against its bounds and the remaining input, then the bytes.
  */
+import { malformed } from '../bytes/errors.ts';
 import { utf8Length } from '../bytes/utf8.ts';
-import { malformed } from '../errors.ts';
 import type { Layout } from './layout.ts';
 
 /** `u16 length · bytes`, `min` to `max` of them. Read as a view of the input. */

@@ -1,6 +1,6 @@
 /** Layouts made of others: structures, optional fields, lists, alternatives, and views of another type. */
 import type { ByteReader } from '../bytes/byte-reader.ts';
-import { locate, malformed } from '../errors.ts';
+import { locate, malformed } from '../bytes/errors.ts';
 import type { Layout } from './layout.ts';
 import { choice, constant } from './scalars.ts';
 

@@ -1,13 +1,12 @@
 /** Layouts of the fields that many messages share. */
 import type { Ballot, Stamp, Version } from '@kv/quorum';
+import { malformed } from '../bytes/errors.ts';
 import { Ids } from '../bytes/ids.ts';
-import { malformed } from '../errors.ts';
-import type { KeyRange } from '../storage-key.ts';
-import { type Fields, list, struct } from './composites.ts';
 import { longBytes, printableText, shortBytes } from './byte-strings.ts';
+import { type Fields, list, struct } from './composites.ts';
 import type { Layout } from './layout.ts';
-import { type Codec, straight, type StraightLayout } from './straight.ts';
 import { u16, u32, u48, u64, u8 } from './scalars.ts';
+import { type Codec, straight, type StraightLayout } from './straight.ts';
 
 export const maxKeyBytes = 4096;
 export const maxMetaBytes = 255;
@@ -102,6 +101,12 @@ export const ballot: StraightLayout<Ballot> = straight<Ballot>(struct<Ballot>({ 
 
 /** A user's key. */
 export const key: Layout<Uint8Array> = shortBytes(1, maxKeyBytes);
+
+/** The storage keys from `gte`, included, to `lt`, excluded. */
+export interface KeyRange {
+  readonly gte: Uint8Array;
+  readonly lt: Uint8Array;
+}
 
 /** A storage key, or the next byte string after one. */
 const bound = shortBytes(1, maxKeyBytes + 8);

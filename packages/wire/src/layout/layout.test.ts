@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8Length } from '../bytes/utf8.ts';
-import { uuidFromBytes, uuidToBytes } from '../uuid.ts';
+import { uuidFromBytes, uuidToBytes } from '../ids/uuid.ts';
 import { text } from './byte-strings.ts';
 import { list, optional, struct } from './composites.ts';
 import { decode, encode, type Layout } from './layout.ts';

@@ -7,8 +7,8 @@
  */
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { ByteWriter } from '../bytes/byte-writer.ts';
-import { malformed } from '../errors.ts';
-import type { FramePool } from '../frame-pool.ts';
+import { malformed } from '../bytes/errors.ts';
+import type { FramePool } from '../bytes/frame-pool.ts';
 
 export interface Layout<T> {
   /** The minimum size of a value in bytes. It bounds how many values the remaining input can hold. */

@@ -1,5 +1,5 @@
 /** Layouts of a fixed size: numbers, booleans, named choices and constants. */
-import { malformed } from '../errors.ts';
+import { malformed } from '../bytes/errors.ts';
 import type { Layout } from './layout.ts';
 
 export const u8: Layout<number> = { minSize: 1, write: (to, value) => to.u8(value), read: (from) => from.u8() };

@@ -1,14 +1,14 @@
 /** Codecs that are written out do what their layouts say, whatever comes: the same bytes, values and refusals. */
 import { deepStrictEqual } from 'node:assert/strict';
-import fc, { type Arbitrary } from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import fc, { type Arbitrary } from 'fast-check';
+import * as any from '../testing/arbitraries.test.ts';
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { formatOfType, type Message, type MessageType } from '../messages/message.ts';
 import { receipt, replicaAnswer } from '../messages/receipt.ts';
 import { registerValue, remembered } from '../messages/register.ts';
 import { scannedEntry } from '../messages/scan.ts';
-import { recordMeta } from '../record-meta.ts';
-import * as any from '../testing/arbitraries.test.ts';
+import { recordMeta } from '../records/record-meta.ts';
 import { ballot, stamp, version } from './fields.ts';
 import { written } from './layout.ts';
 import type { Codec, StraightLayout } from './straight.ts';

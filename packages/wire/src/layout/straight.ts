@@ -4,7 +4,7 @@
  */
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import type { ByteWriter } from '../bytes/byte-writer.ts';
-import { malformed } from '../errors.ts';
+import { malformed } from '../bytes/errors.ts';
 import type { Layout } from './layout.ts';
 import { boolean } from './scalars.ts';
 

@@ -2,7 +2,7 @@
  * Persistent records. Their first byte is the version of their layout, so that an older node can report what it cannot
  * read.
  */
-import { malformed, WireError } from '../errors.ts';
+import { malformed, WireError } from '../bytes/errors.ts';
 import { decode, encode, type Layout } from './layout.ts';
 
 export interface VersionedRecord<Fields> {

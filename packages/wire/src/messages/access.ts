@@ -1,5 +1,5 @@
 /** Access tokens, which identify clients, and the rights of each. The cluster knows only the hash of a token. */
-import { malformed } from '../errors.ts';
+import { malformed } from '../bytes/errors.ts';
 import { text } from '../layout/byte-strings.ts';
 import { list, optional, struct } from '../layout/composites.ts';
 import { maxKeyBytes, sha256 } from '../layout/fields.ts';

@@ -2,10 +2,10 @@
  * Two messages that apply to requests of every kind: the refusal, and the wrapper for a request that belongs to a
  * trace.
  */
-import { malformed } from '../errors.ts';
+import { malformed } from '../bytes/errors.ts';
+import { maxTracestateBytes } from '../ids/traceparent.ts';
 import { longBytes, printableText, text } from '../layout/byte-strings.ts';
 import { list, mapped, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
-import { maxTracestateBytes } from '../traceparent.ts';
 
 /** The request was refused before it could change anything. */
 export interface Refusal {

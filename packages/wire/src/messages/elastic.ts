@@ -2,7 +2,7 @@
  * The part of a topology that describes a rebalance. A range is one keyspace in one partition. It has one place for
  * each copy, and one member fills each place. A copy moves when another member takes its place.
  */
-import { malformed } from '../errors.ts';
+import { malformed } from '../bytes/errors.ts';
 import { text } from '../layout/byte-strings.ts';
 import { list, optional, struct } from '../layout/composites.ts';
 import { uuid } from '../layout/fields.ts';

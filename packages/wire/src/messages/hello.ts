@@ -1,7 +1,7 @@
 /**
  * The first frame in each direction. It identifies the sender, and lists its protocol versions, features and codecs.
  */
-import { malformed } from '../errors.ts';
+import { malformed } from '../bytes/errors.ts';
 import { shortBytes } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, struct } from '../layout/composites.ts';
 import { uuid } from '../layout/fields.ts';

@@ -1,5 +1,5 @@
 /** All messages, as one union discriminated by `type`. */
-import { WireError } from '../errors.ts';
+import { WireError } from '../bytes/errors.ts';
 import { type MessageLayouts, struct } from '../layout/composites.ts';
 import type { Layout } from '../layout/layout.ts';
 import { constant } from '../layout/scalars.ts';
@@ -11,14 +11,14 @@ import { type GossipMessage, gossipMessages } from './gossip.ts';
 import { type Hello, helloMessages } from './hello.ts';
 import { type ChangeKeyspace, keyspaceMessages } from './keyspace-change.ts';
 import { type PurgeMessage, purgeMessages } from './purge.ts';
+import { type TakeoverMessage, takeoverMessages } from './rebalance.ts';
 import { type RegisterMessage, registerMessages } from './register.ts';
 import { type ReplicaMessage, replicaMessages } from './replica.ts';
 import { type ScalingMessage, scalingMessages } from './scaling.ts';
 import { type ScanMessage, scanMessages } from './scan.ts';
 import { type SiblingMessage, siblingMessages } from './sibling.ts';
-import { type TakeoverMessage, takeoverMessages } from './takeover.ts';
-import { type TopologyMessage, topologyMessages } from './topology.ts';
 import { type TopologyRegisterMessage, topologyRegisterMessages } from './topology-register.ts';
+import { type TopologyMessage, topologyMessages } from './topology.ts';
 import { type TreeMessage, treeMessages } from './tree.ts';
 
 export type Message =

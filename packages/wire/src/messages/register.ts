@@ -2,7 +2,7 @@
  * A proposer's requests to one acceptor of a key in a strong keyspace, and the replies (CASPaxos, Rystsov 2018).
  * `@kv/quorum` implements the acceptor. It replies once its new state is durable.
  */
-import type { Accepted, Ballot, OperationMemory, Version } from '@kv/quorum';
+import type { Accepted, Ballot, Version } from '@kv/quorum';
 import { longBytes } from '../layout/byte-strings.ts';
 import { list, mapped, type MessageLayouts, oneOf, optional, struct, trailing } from '../layout/composites.ts';
 import { ballot, key, meta, readVersion, stamp, version, writeVersion } from '../layout/fields.ts';
@@ -18,24 +18,7 @@ import {
   type StraightLayout,
   writeItems,
 } from '../layout/straight.ts';
-import { checkShortRegister, maxRemembered, sumIn } from '../short-register.ts';
-
-/** The result of a change, which a register remembers for retries. */
-export type ChangeMemory =
-  /** `sum` is the result of an addition. Only for nodes with the feature `sums`. */
-  | { readonly outcome: 'applied'; readonly version: Version; readonly sum?: number }
-  /** `version` is that of the conflicting value; absent if the key had none. */
-  | { readonly outcome: 'conflict'; readonly version?: Version };
-
-/** The state on which the acceptors of a key agree. */
-export interface RegisterValue {
-  /** The record meta of a value or a tombstone. It has the version of the latest change. */
-  readonly meta: Uint8Array;
-  /** The meta names its compression. Empty for a tombstone. */
-  readonly value: Uint8Array;
-  /** At most 64 operations. */
-  readonly memory: OperationMemory<ChangeMemory>;
-}
+import { type ChangeMemory, checkShortRegister, maxRemembered, type RegisterValue, sumIn } from './short-register.ts';
 
 export type AcceptedRegister = Accepted<RegisterValue>;
 

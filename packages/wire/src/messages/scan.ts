@@ -10,21 +10,11 @@ import { key, maxKeyBytes, meta } from '../layout/fields.ts';
 import type { Layout } from '../layout/layout.ts';
 import { boolean, constant, u16, u32, u48, u8 } from '../layout/scalars.ts';
 import { type Draft, has, isGiven, readItems, straight, type StraightLayout, writeItems } from '../layout/straight.ts';
-import { maxScanCursorBytes } from '../scan-cursor.ts';
 import { type Want, want } from './replica.ts';
+import { maxScanCursorBytes, type ScanBounds } from './scan-cursor.ts';
 
 /** The maximum number of entries in a page, and in an owner's reply. */
 export const maxScanEntries = 1024;
-
-/** The keys that a scan selects. */
-export interface ScanBounds {
-  /** Keys that begin with these bytes, at most 4096; empty for any. */
-  readonly prefix: Uint8Array;
-  /** The lower bound, inclusive. */
-  readonly gte?: Uint8Array;
-  /** The upper bound, exclusive. */
-  readonly lt?: Uint8Array;
-}
 
 export interface ReplicaScan extends ScanBounds {
   readonly type: 'replica-scan';

@@ -8,8 +8,8 @@ import { list, type MessageLayouts, optional, struct, trailing } from '../layout
 import { type Content, content, key, version } from '../layout/fields.ts';
 import { decode, encode } from '../layout/layout.ts';
 import { boolean, choice, u16, u48, u8 } from '../layout/scalars.ts';
-import { maxContextBytes } from '../siblings/sibling-context.ts';
 import { receipt } from './receipt.ts';
+import { maxContextBytes } from './sibling-context.ts';
 
 export type SiblingContent = Content;
 

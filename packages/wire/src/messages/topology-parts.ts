@@ -7,9 +7,9 @@
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { ByteWriter } from '../bytes/byte-writer.ts';
 import { copyBytes } from '../bytes/copy-bytes.ts';
-import { malformed, WireError } from '../errors.ts';
+import { malformed, WireError } from '../bytes/errors.ts';
 import { checkEnd, type Layout } from '../layout/layout.ts';
-import { type AccessEntry, accessEntries } from './access.ts';
+import { accessEntries, type AccessEntry } from './access.ts';
 import { type Elastic, elastic } from './elastic.ts';
 
 export interface TopologyParts {

@@ -2,7 +2,7 @@
  * The topology assigns data to members. Members agree on it, and clients use it to send each request straight to a
  * replica of its key.
  */
-import { malformed } from '../errors.ts';
+import { malformed } from '../bytes/errors.ts';
 import { text } from '../layout/byte-strings.ts';
 import { checked, list, mapped, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
 import { uuid } from '../layout/fields.ts';

@@ -1,0 +1,284 @@
+/**
+ * One write at its coordinator. It is sent to every owner at once, and answered when W distinct servers have stored it
+ * durably (Dynamo §4.5). If an owner is down, fails or is late, another server keeps the write as a hint until the
+ * owner is back (§4.6). In a sloppy write this is a fallback, which counts towards W. If there is none, and in a strict
+ * write, the coordinator keeps the hint, which does not count.
+ *
+ * It is a synchronous state machine: the driver carries out its effects and passes the replies in. After the `answer`
+ * effect, further acknowledgements are neither awaited nor cancelled. The operation continues only to place hints for
+ * owners that fail or stay late, until every owner has the write or a hint, or until it expires: see
+ * {@link WriteOperation.over}.
+ */
+import { compareVersions, newerOf, type Version } from '../versions/version.ts';
+import type { Receipt, ReplicaAnswer } from './receipt.ts';
+import { countedFallbacks, reachableServers, type ReplicaPlan } from './replica-plan.ts';
+import { type Failure, fallback, type Part, primary, RequestLedger } from './request-ledger.ts';
+
+/**
+ * - `applied`: W distinct servers have stored it durably, and none that replied holds a newer version.
+ * - `superseded`: W servers replied likewise, but a newer version, the `winner`, won.
+ * - `rejected`: nothing was stored, because nothing was sent or every server refused.
+ * - `unknown`: it may have been stored, or may be stored later. The receipt names the servers known to hold it.
+ */
+export type WriteOutcome = 'applied' | 'superseded' | 'rejected' | 'unknown';
+
+export interface WriteResult {
+  readonly outcome: WriteOutcome;
+  readonly version: Version;
+  /** The newer version that won, when the outcome is `superseded`. */
+  readonly winner?: Version;
+  /**
+   * False for a `superseded` write that was sloppy or has 2W ≤ N. Two write quorums need not overlap then, so the
+   * `winner` may itself have lost to an acknowledged version that none of the replying servers holds. In either case
+   * reads may return the loser until repair has spread the winner.
+   */
+  readonly certain: boolean;
+  /** Why a write is `rejected` or `unknown`. */
+  readonly reason?: WriteFailure;
+  readonly receipt: Receipt;
+}
+
+/**
+ * - `too-few-replicas`: fewer than W servers can still reply.
+ * - `deadline`: time ran out first.
+ * - `refused`: every server refused.
+ *
+ * The others apply to sets of siblings: see the `SiblingErrorCode` of the same name. A write of any kind is
+ * `write-too-old` if it is no longer known whether it was applied before.
+ */
+export type WriteFailure =
+  | 'too-few-replicas'
+  | 'deadline'
+  | 'refused'
+  | 'too-many-siblings'
+  | 'write-too-old'
+  | 'invalid-context';
+
+export type WriteEffect =
+  | { readonly type: 'send'; readonly to: string }
+  /** `to` must keep the write until `intendedOwner` has it. */
+  | { readonly type: 'hint'; readonly to: string; readonly intendedOwner: string }
+  | { readonly type: 'answer'; readonly result: WriteResult };
+
+/** An owner of the key, and the server that keeps its hint. */
+interface Owner {
+  readonly name: string;
+  /** True once the write, or a hint for it, is durable. */
+  isProvided: boolean;
+  /**
+   * The server that was asked to keep this owner's hint, and has not failed. If no fallback is left or the write has
+   * expired, this is the coordinator. It gets the hint once the write can no longer be `rejected`.
+   */
+  keeper: string | undefined;
+}
+
+export class WriteOperation {
+  readonly #plan: ReplicaPlan;
+  readonly #version: Version;
+  readonly #ledger: RequestLedger;
+  readonly #owners: readonly Owner[];
+  readonly #fallbacks: readonly string[];
+  #usedFallbacks = 0;
+  /** Counts of durable and failed servers. Until the answer each server gets only one request, so each counts once. */
+  readonly #durable = { owners: 0, fallbacks: 0 };
+  #failed = 0;
+  #winner: Version | undefined;
+  #answered = false;
+  #over = false;
+
+  /** @param startedAt monotonic milliseconds, the origin of the receipt's latencies */
+  constructor(plan: ReplicaPlan, version: Version, startedAt: number) {
+    this.#plan = plan;
+    this.#version = version;
+    this.#ledger = new RequestLedger(plan, startedAt);
+    this.#owners = plan.replicas.map((name) => ({ name, isProvided: false, keeper: undefined }));
+    this.#fallbacks = countedFallbacks(plan);
+  }
+
+  get answered(): boolean {
+    return this.#answered;
+  }
+
+  /**
+   * True once there will be no more effects: the write or a hint is durable for every owner, or the write has expired.
+   */
+  get over(): boolean {
+    return this.#over || (this.#answered && this.#owners.every(({ isProvided }) => isProvided));
+  }
+
+  /** When too few servers are up the write is rejected, and nothing is sent. */
+  start(): WriteEffect[] {
+    if (this.#answered) return [];
+    const { needed, down = [] } = this.#plan;
+    const reachable = reachableServers(this.#plan);
+    if (reachable < needed) return this.#answer('rejected', 'too-few-replicas', reachable);
+    this.#failed = down.length;
+    const effects: WriteEffect[] = [];
+    for (const { name: to } of this.#owners) {
+      if (down.includes(to)) continue;
+      this.#ledger.asked(primary(to));
+      effects.push({ type: 'send', to });
+    }
+    if (down.length === 0) return effects;
+    return [...effects, ...this.#owners.flatMap((owner) => (down.includes(owner.name) ? this.#provideFor(owner) : []))];
+  }
+
+  /**
+   * An owner has durably stored `held`: this version or a newer one. An older version would mean that it did not store
+   * the write, and is ignored. So is a reply that is older than the owner's previous one.
+   */
+  acknowledge(owner: string, held: Version, now: number): WriteEffect[] {
+    return this.#stored(primary(owner), held, now);
+  }
+
+  /** Like `acknowledge`, for the hint that `keeper` keeps for `intendedOwner`. */
+  hinted(keeper: string, intendedOwner: string, held: Version, now: number): WriteEffect[] {
+    const part = fallback(keeper, intendedOwner);
+    return this.#ledger.hasAsked(part) ? this.#stored(part, held, now) : [];
+  }
+
+  /**
+   * An owner refused (it did nothing), or could not be reached (it may have stored the write). The refusal of a retry
+   * does not override an earlier `unreachable`, and no failure overrides an acknowledgement.
+   */
+  fail(owner: string, answer: Failure, reason: string, now: number): WriteEffect[] {
+    return this.#lost(primary(owner), { answer, reason }, now);
+  }
+
+  /**
+   * Like `fail`, for the hint that `keeper` was asked to keep for `intendedOwner`. The next fallback is asked instead.
+   */
+  hintFailed(keeper: string, intendedOwner: string, answer: Failure, reason: string, now: number): WriteEffect[] {
+    const part = fallback(keeper, intendedOwner);
+    return this.#ledger.hasAsked(part) ? this.#lost(part, { answer, reason }, now) : [];
+  }
+
+  /**
+   * Marks the owners that have not replied as late; they may still reply. If the write needs more replies, fallbacks
+   * keep hints for these owners, and the hints count. Other hints wait until the write expires: owners are late when
+   * they are busy, and hints would give them more work.
+   */
+  late(): WriteEffect[] {
+    if (this.#answered) return [];
+    const pending = this.#owners.filter(({ name }) => this.#ledger.answerOf(primary(name))?.answer === 'pending');
+    return pending
+      .slice(0, Math.max(0, this.#fallbacks.length - this.#usedFallbacks))
+      .flatMap((owner) => this.#provideFor(owner));
+  }
+
+  /**
+   * The deadline passed, or the write is answered and late owners get no more time. The coordinator keeps a hint for
+   * every owner that has neither the write nor a hint.
+   */
+  expire(): WriteEffect[] {
+    if (this.#over) return [];
+    for (const owner of this.#owners) owner.keeper = this.#plan.coordinator;
+    const reason = this.#mayBeMet() ? 'deadline' : 'too-few-replicas';
+    const effects = this.#answered ? this.#askCoordinator() : this.#answer('unknown', reason);
+    this.#over = true;
+    return effects;
+  }
+
+  /** Returns the owner that was asked, or the one that a hint is for. */
+  #ownerOf({ replica, hintFor = replica }: Part): Owner | undefined {
+    return this.#owners.find(({ name }) => name === hintFor);
+  }
+
+  #stored(part: Part, held: Version, now: number): WriteEffect[] {
+    const owner = this.#ownerOf(part);
+    if (this.#over || owner === undefined) return [];
+    const known = this.#ledger.answerOf(part);
+    if (compareVersions(held, known?.version ?? this.#version) < 0) return [];
+    owner.isProvided = true;
+    if (this.#answered) return [];
+    const superseded = compareVersions(held, this.#version) > 0;
+    this.#ledger.answered(part, { answer: superseded ? 'superseded' : 'applied', version: held }, now);
+    if (superseded) this.#winner = newerOf(this.#winner, held);
+    if (hasFailed(known)) this.#failed -= 1;
+    if (!isDurable(known)) this.#durable[part.role === 'primary' ? 'owners' : 'fallbacks'] += 1;
+    return this.#settle();
+  }
+
+  #lost(part: Part, answer: Pick<ReplicaAnswer, 'answer' | 'reason'>, now: number): WriteEffect[] {
+    const owner = this.#ownerOf(part);
+    const known = this.#ledger.answerOf(part);
+    if (this.#over || owner === undefined || isDurable(known) || known?.answer === 'unreachable') return [];
+    this.#ledger.answered(part, answer, now);
+    if (!hasFailed(known)) this.#failed += 1;
+    if (part.role === 'fallback' && owner.keeper === part.replica) owner.keeper = undefined;
+    const hints = this.#provideFor(owner);
+    return this.#answered ? hints : [...hints, ...this.#settle()];
+  }
+
+  /** Finds a server to keep a hint for the owner, unless it has one. */
+  #provideFor(owner: Owner): WriteEffect[] {
+    if (owner.isProvided || owner.keeper !== undefined) return [];
+    const to = this.#fallbacks[this.#usedFallbacks];
+    this.#usedFallbacks += 1;
+    if (to !== undefined) return [this.#hand(to, owner)];
+    owner.keeper = this.#plan.coordinator;
+    return this.#answered ? this.#askCoordinator() : [];
+  }
+
+  /** The coordinator is asked once for each owner. If it cannot keep the hint, no other server is left. */
+  #askCoordinator(): WriteEffect[] {
+    const { coordinator } = this.#plan;
+    const hints: WriteEffect[] = [];
+    for (const owner of this.#owners) {
+      if (coordinator === undefined || owner.keeper !== coordinator || owner.isProvided) continue;
+      if (!this.#ledger.hasAsked(fallback(coordinator, owner.name))) hints.push(this.#hand(coordinator, owner));
+    }
+    return hints;
+  }
+
+  #hand(to: string, owner: Owner): WriteEffect {
+    this.#ledger.asked(fallback(to, owner.name));
+    owner.keeper = to;
+    return { type: 'hint', to, intendedOwner: owner.name };
+  }
+
+  get #got(): number {
+    return this.#durable.owners + this.#durable.fallbacks;
+  }
+
+  #mayBeMet(): boolean {
+    return this.#owners.length + this.#fallbacks.length - this.#failed >= this.#plan.needed;
+  }
+
+  /**
+   * A write that can no longer succeed still waits for the outstanding replies. The receipt should name every holder,
+   * and only the last refusal proves that nothing was stored.
+   */
+  #settle(): WriteEffect[] {
+    if (this.#got >= this.#plan.needed) return this.#answer(this.#winner === undefined ? 'applied' : 'superseded');
+    if (this.#mayBeMet() || this.#ledger.hasPending()) return [];
+    if (this.#ledger.everyoneRefused()) return this.#answer('rejected', 'refused');
+    return this.#answer('unknown', 'too-few-replicas');
+  }
+
+  #answer(outcome: WriteOutcome, reason?: WriteFailure, got: number = this.#got): WriteEffect[] {
+    this.#answered = true;
+    this.#over = outcome === 'rejected';
+    const { needed, replicas } = this.#plan;
+    const { owners, fallbacks } = this.#durable;
+    const mode = owners < needed && fallbacks > 0 ? 'sloppy' : 'strict';
+    const hints = this.#over ? [] : this.#askCoordinator();
+    const result: { -readonly [Name in keyof WriteResult]: WriteResult[Name] } = {
+      outcome,
+      version: this.#version,
+      certain: outcome !== 'superseded' || (mode === 'strict' && 2 * needed > replicas.length),
+      receipt: this.#ledger.receipt({ mode, got }),
+    };
+    if (outcome === 'superseded' && this.#winner !== undefined) result.winner = this.#winner;
+    if (reason !== undefined) result.reason = reason;
+    return [{ type: 'answer', result }, ...hints];
+  }
+}
+
+function isDurable(known: ReplicaAnswer | undefined): boolean {
+  return known?.answer === 'applied' || known?.answer === 'superseded';
+}
+
+function hasFailed(known: ReplicaAnswer | undefined): boolean {
+  return known?.answer === 'refused' || known?.answer === 'unreachable' || known?.answer === 'down';
+}

@@ -1,0 +1,83 @@
+/**
+ * Derives the protocol version, features and codecs of a connection from its two hellos. Both ends reach the same
+ * result without another message.
+ */
+import { WireError } from '../bytes/errors.ts';
+import type { Hello } from '../messages/hello.ts';
+
+/** Protocol versions that this package speaks, both ends included. */
+export const lowestProtocol = 1;
+export const highestProtocol = 1;
+
+/**
+ * Bits of a hello's `features`. Frozen: never change or reuse one. A node with the feature:
+ * - `deadlines` accepts the deadline of a value in a put or a change, and sends clients its clock (`clockIn`).
+ * - `mortalSiblings` stores siblings with a time to live, and lists the keys of a keyspace with siblings.
+ * - `lives` accepts the message `lives`, which reports incarnations.
+ * - `increments` adds to numbers in strong keyspaces, and makes changes that other nodes forward to it.
+ * - `sparseScans` accepts `deadBy` in a `replica-scan`, and reports its tree as different if it has lost keys of a
+ *   range.
+ * - `elastic` reads a topology with parts, and accepts the messages of a rebalance.
+ * - `shortRegisters` reads registers in their short form.
+ * - `spreads` accepts `spread` in a `topology-request`.
+ * - `traceStates` accepts `tracestate` in a `traced`.
+ * - `sums` reads registers that remember the sums of additions, and accepts an addition with a time to live.
+ * - `traces` accepts requests that belong to a trace.
+ * - `centres` knows levels and copies by data centre, and forwards a write to other members.
+ * - `allSparseScans` accepts `deadBy` also in strong keyspaces and in those with siblings.
+ * - `siblingRetries` accepts `retry` in a `put-sibling`.
+ * - `backgroundRequests` accepts `background` in `replica-write`, `replica-read` and `register-query`.
+ * - `founding` puts the founding id of its cluster, if it knows it, in the `authentication` of its hello.
+ */
+export const features = {
+  deadlines: 1,
+  mortalSiblings: 2,
+  lives: 4,
+  increments: 8,
+  sparseScans: 16,
+  elastic: 256,
+  shortRegisters: 512,
+  sums: 65_536,
+  spreads: 131_072,
+  traceStates: 262_144,
+  siblingRetries: 524_288,
+  traces: 1024,
+  centres: 2048,
+  allSparseScans: 4096,
+  backgroundRequests: 8192,
+  founding: 1_048_576,
+} as const;
+
+/** The negotiated fields of a hello. */
+export type Offer = Pick<Hello, 'lowestProtocol' | 'highestProtocol' | 'features' | 'codecs'>;
+
+export interface Agreement {
+  /** The highest version that both speak. */
+  readonly protocol: number;
+  /** Bits that both set. */
+  readonly features: number;
+  /** Value codecs that both named, ascending. */
+  readonly codecs: readonly number[];
+}
+
+/** @throws WireError UNSUPPORTED_VERSION, naming both ranges, if they have no protocol version in common */
+export function negotiate(mine: Offer, theirs: Offer): Agreement {
+  const protocol = Math.min(mine.highestProtocol, theirs.highestProtocol);
+  const needed = Math.max(mine.lowestProtocol, theirs.lowestProtocol);
+  if (protocol < needed) {
+    const found = `needed a protocol version that both speak: ${range(mine)} here, got ${range(theirs)} there`;
+    // Both ends show this message, so it names the older program by its versions.
+    const older = mine.highestProtocol < needed ? mine : theirs;
+    const remedy = `Upgrade the program that speaks ${range(older)} to a release that speaks version ${needed}`;
+    throw new WireError('UNSUPPORTED_VERSION', `${found}. ${remedy}`);
+  }
+  return {
+    protocol,
+    features: (mine.features & theirs.features) >>> 0,
+    codecs: [...new Set(mine.codecs)].filter((codec) => theirs.codecs.includes(codec)).sort((a, b) => a - b),
+  };
+}
+
+function range(offer: Offer): string {
+  return `${offer.lowestProtocol} to ${offer.highestProtocol}`;
+}

@@ -1,0 +1,41 @@
+/** Decodes the frames of a stream as they arrive. */
+import { WireError } from '../bytes/errors.ts';
+import { FrameCutter } from './frame-cutter.ts';
+import { decodeFrameIn, type Frame, maxFrameBytes } from './frame.ts';
+
+export class FrameDecoder {
+  readonly #maxBytes: number;
+  readonly #cutter: FrameCutter;
+  #failure: WireError | undefined;
+
+  /** @param maxBytes the maximum length of a frame without its length field */
+  constructor(maxBytes: number = maxFrameBytes) {
+    this.#maxBytes = maxBytes;
+    this.#cutter = new FrameCutter(maxBytes);
+  }
+
+  /** Bytes of memory held for the partial frame: at most four times the bytes that have arrived. */
+  get bufferedBytes(): number {
+    return this.#cutter.bufferedBytes;
+  }
+
+  /**
+   * Returns the frames that `chunk` completes, in order. They refer to `chunk`, which must not change any more.
+   * @throws WireError at the first bad frame; earlier frames of this chunk are dropped with it. Nothing after it can be
+   *   trusted, so every later push throws the same error: close the connection.
+   */
+  push(chunk: Uint8Array): Frame[] {
+    if (this.#failure !== undefined) throw this.#failure;
+    const frames: Frame[] = [];
+    try {
+      this.#cutter.push(chunk, (bytes, start, end) => {
+        frames.push(decodeFrameIn(bytes, start, end, this.#maxBytes));
+      });
+    } catch (error) {
+      if (error instanceof WireError) this.#failure = error;
+      this.#cutter.reset();
+      throw error;
+    }
+    return frames;
+  }
+}

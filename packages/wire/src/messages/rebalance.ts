@@ -1,0 +1,99 @@
+/**
+ * The messages of a rebalance, by which one member takes over another's copy of a range. The range is a partition of
+ * the keyspace that the frame names. `since` is the epoch in which the step began, and identifies it: a member that
+ * knows a different step refuses.
+ */
+import type { Stamp } from '@kv/quorum';
+import { longBytes } from '../layout/byte-strings.ts';
+import { list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
+import { key, type KeyRange, lostKeys, meta, stamp } from '../layout/fields.ts';
+import { boolean, choice, u16, u32, u64 } from '../layout/scalars.ts';
+
+/** Asks the sender of a range for stored entries: the next ones in key order, or those of specific keys. */
+export interface CopyRange {
+  readonly type: 'copy-range';
+  readonly partition: number;
+  readonly since: number;
+  /** The last key that the receiver already has; absent for the first page. */
+  readonly after?: Uint8Array;
+  /** At most 1024. If not empty, only these keys are requested. */
+  readonly keys: readonly Uint8Array[];
+  readonly maxBytes: number;
+}
+
+/** An entry as it is stored. */
+export interface CopiedEntry {
+  readonly key: Uint8Array;
+  /** Empty if the key has no entry. */
+  readonly meta: Uint8Array;
+  /** The meta names its compression. Absent for a deletion. */
+  readonly value?: Uint8Array;
+}
+
+export interface CopiedRange {
+  readonly type: 'copied-range';
+  readonly entries: readonly CopiedEntry[];
+  /** True if no more entries follow. */
+  readonly isLast: boolean;
+  /**
+   * For how many milliseconds the member counts as busy with requests; 0 if it is not busy. The transfer pauses for at
+   * most this long.
+   */
+  readonly busyForMs: number;
+}
+
+/**
+ * Asks an owner to adopt the frame's epoch durably. If that epoch takes the range from it, it stops deciding for the
+ * range.
+ */
+export interface HandOver {
+  readonly type: 'hand-over';
+  readonly partition: number;
+  readonly since: number;
+}
+
+/**
+ * The limits that the next owner inherits: the writes that it must refuse and, in a strong range, the promises that it
+ * must keep.
+ */
+export interface HandedOver {
+  readonly type: 'handed-over';
+  readonly watermark: Stamp;
+  readonly sealed: Stamp;
+  readonly hintsSealed: Stamp;
+  /** Storage keys of the range that this member has lost to corruption. */
+  readonly lost: readonly KeyRange[];
+}
+
+/** Sent to the member that coordinates the rebalance. It gets no reply. */
+export interface MovesTold {
+  readonly type: 'moves-told';
+  /** At most 65,536. */
+  readonly reports: readonly MoveReport[];
+  /** Hints that the member still keeps for others. It leaves only when there are none. */
+  readonly hintsLeft: number;
+}
+
+export interface MoveReport {
+  readonly partition: number;
+  readonly keyspaceId: number;
+  readonly since: number;
+  /** `nothing`: the step is still in progress. */
+  readonly done: 'nothing' | 'copied' | 'taken';
+  /** Always 0; unused. */
+  readonly bytesLeft: number;
+}
+
+export type TakeoverMessage = CopyRange | CopiedRange | HandOver | HandedOver | MovesTold;
+
+const entry = struct<CopiedEntry>({ key, meta, value: optional(longBytes) });
+const done = choice<MoveReport['done']>({ nothing: 0, copied: 1, taken: 2 });
+const report = struct<MoveReport>({ partition: u16, keyspaceId: u32, since: u64, done, bytesLeft: u64 });
+
+export const takeoverMessages: MessageLayouts<TakeoverMessage> = {
+  'copy-range': [90, { partition: u16, since: u64, after: optional(key), keys: list(key, 1024), maxBytes: u32 }],
+  'copied-range': [91, { entries: list(entry, 65536), isLast: boolean, busyForMs: u64 }],
+  'hand-over': [92, { partition: u16, since: u64 }],
+  'handed-over': [93, { watermark: stamp, sealed: stamp, hintsSealed: stamp, lost: lostKeys }],
+  'moves-told': [94, { reports: list(report, 65536), hintsLeft: u32 }],
+};

@@ -1,0 +1,75 @@
+/**
+ * The position at which a scan continues. Any member understands it in any epoch, and clients pass it back unchanged. A
+ * persistent format:
+ *
+ *   u8 layout (1) · u32 keyspace id · u32 filter · u16 partition · u8 has after · after · u32 CRC-32 of all before
+ *
+ * The filter is a checksum of the bounds: the cursor of one scan is of no use to another. See
+ * docs/formats/scan-cursor.md.
+ */
+import { ByteReader } from '../bytes/byte-reader.ts';
+import { crc32 } from '../bytes/crc32.ts';
+import { malformed } from '../bytes/errors.ts';
+import { shortBytes } from '../layout/byte-strings.ts';
+import { optional, struct } from '../layout/composites.ts';
+import { key, maxKeyBytes } from '../layout/fields.ts';
+import { encode } from '../layout/layout.ts';
+import { u16, u32 } from '../layout/scalars.ts';
+import { versionedRecord } from '../layout/versioned.ts';
+
+/** The keys that a scan selects. */
+export interface ScanBounds {
+  /** Keys that begin with these bytes, at most 4096; empty for any. */
+  readonly prefix: Uint8Array;
+  /** The lower bound, inclusive. */
+  readonly gte?: Uint8Array;
+  /** The upper bound, exclusive. */
+  readonly lt?: Uint8Array;
+}
+
+export interface ScanCursor {
+  readonly keyspaceId: number;
+  /** See {@link scanFilter}. */
+  readonly filter: number;
+  /** The partition in which the scan continues. */
+  readonly partition: number;
+  /** The last key that the scan has passed in that partition; absent at its start. */
+  readonly after?: Uint8Array;
+}
+
+const checksumBytes = 4;
+const place = struct<ScanCursor>({ keyspaceId: u32, filter: u32, partition: u16, after: optional(key) });
+const record = versionedRecord('a cursor', 1, place);
+
+export const maxScanCursorBytes: number = 1 + 4 + 4 + 2 + 1 + 2 + maxKeyBytes + checksumBytes;
+
+const bounds = struct<ScanBounds>({ prefix: shortBytes(0, maxKeyBytes), gte: optional(key), lt: optional(key) });
+
+/** A 32-bit checksum of a scan's bounds. @throws WireError MALFORMED for invalid bounds */
+export function scanFilter({ prefix, gte, lt }: ScanBounds): number {
+  return crc32(encode(bounds, { prefix, ...(gte !== undefined && { gte }), ...(lt !== undefined && { lt }) }));
+}
+
+/** @throws WireError MALFORMED for a field that the format cannot hold */
+export function encodeScanCursor(cursor: ScanCursor): Uint8Array<ArrayBuffer> {
+  const body = record.encode(cursor);
+  const bytes = new Uint8Array(body.length + checksumBytes);
+  bytes.set(body);
+  bytes.set(encode(u32, crc32(body)), body.length);
+  return bytes;
+}
+
+/**
+ * `after` is a view of `bytes`.
+ * @throws WireError MALFORMED for bytes that are damaged or no cursor, UNSUPPORTED_VERSION for a later layout
+ */
+export function decodeScanCursor(bytes: Uint8Array): ScanCursor {
+  const end = bytes.length - checksumBytes;
+  if (end <= place.minSize || bytes.length > maxScanCursorBytes) {
+    throw malformed(`needed a cursor, got ${bytes.length} bytes`);
+  }
+  const body = bytes.subarray(0, end);
+  if (new ByteReader(bytes, end).u32() !== crc32(body))
+    throw malformed('needed a cursor as it was given, got a damaged one');
+  return record.decode(body);
+}

@@ -1,0 +1,138 @@
+/**
+ * The persistent records that a node keeps for itself. Each format has a page in docs/formats/. All decoders throw a
+ * WireError: UNSUPPORTED_VERSION for a later layout, MALFORMED for other bytes. A range is one keyspace in one
+ * partition.
+ */
+import type { AcceptorState, Stamp } from '@kv/quorum';
+import { text } from '../layout/byte-strings.ts';
+import { list, optional, struct } from '../layout/composites.ts';
+import { ballot, type KeyRange, lostKeys, stamp, uuid } from '../layout/fields.ts';
+import { choice, u64 } from '../layout/scalars.ts';
+import { type VersionedRecord, versionedRecord } from '../layout/versioned.ts';
+import type { Life } from '../messages/gossip.ts';
+import { hasParts } from '../messages/topology-parts.ts';
+import { acceptedTopology } from '../messages/topology-register.ts';
+import { type TopologyState, topologyState } from '../messages/topology.ts';
+
+type Encode<Fields> = VersionedRecord<Fields>['encode'];
+type Decode<Fields> = VersionedRecord<Fields>['decode'];
+
+export interface KnownLife extends Life {
+  readonly id: string;
+}
+
+/**
+ * The node's write mark and the incarnations of the other members, which it remembers across restarts. See lives.md.
+ */
+export interface LivesRecord {
+  /** The node's own write mark. */
+  readonly writeMark: number;
+  /** At most 1024. */
+  readonly others: readonly KnownLife[];
+}
+
+const knownLife = struct<KnownLife>({ id: uuid, generation: u64, writeMark: u64 });
+const lives = versionedRecord(
+  'a record of lives',
+  1,
+  struct<LivesRecord>({ writeMark: u64, others: list(knownLife, 1024) }),
+);
+export const encodeLivesRecord: Encode<LivesRecord> = lives.encode;
+export const decodeLivesRecord: Decode<LivesRecord> = lives.decode;
+
+export interface KnownAddress {
+  readonly id: string;
+  /** The generation in which the member announced this address. */
+  readonly generation: number;
+  readonly address: string;
+}
+
+export interface StoredAddress extends KnownAddress {
+  /** The member's address in the topology file of the storing node; empty if the file has none. */
+  readonly configured: string;
+}
+
+/** The addresses of the members that have moved, which a node remembers across restarts. See addresses.md. */
+export interface AddressesRecord {
+  /** At most 1024. */
+  readonly members: readonly StoredAddress[];
+}
+
+const storedAddress = struct<StoredAddress>({ id: uuid, generation: u64, address: text(255), configured: text(255) });
+const addresses = versionedRecord(
+  'a record of addresses',
+  1,
+  struct<AddressesRecord>({ members: list(storedAddress, 1024) }),
+);
+export const encodeAddresses: Encode<AddressesRecord> = addresses.encode;
+export const decodeAddresses: Decode<AddressesRecord> = addresses.decode;
+
+/** How far a range was purged, and up to which stamps this node refuses writes and hints. See purge.md. */
+export interface PurgeRecord {
+  /** The purge watermark: tombstones up to it may be purged. Never above `sealed`. */
+  readonly watermark: Stamp;
+  /** Writes up to it are refused, except for repairs between owners. Never above `hintsSealed`. */
+  readonly sealed: Stamp;
+  /** Hints up to it are refused. */
+  readonly hintsSealed: Stamp;
+}
+
+const purge = versionedRecord(
+  'a purge record',
+  1,
+  struct<PurgeRecord>({ watermark: stamp, sealed: stamp, hintsSealed: stamp }),
+);
+export const encodePurgeRecord: Encode<PurgeRecord> = purge.encode;
+export const decodePurgeRecord: Decode<PurgeRecord> = purge.decode;
+
+/**
+ * The keys of a range that a node has lost to corruption, and has not yet recovered from the other owners. See loss.md.
+ */
+export interface LossRecord {
+  /** Storage keys of the range, ascending and not overlapping. */
+  readonly lost: readonly KeyRange[];
+}
+
+const loss = versionedRecord('a loss record', 1, struct<LossRecord>({ lost: lostKeys }));
+/** @throws WireError MALFORMED for more than `maxLostRanges` */
+export const encodeLossRecord: Encode<LossRecord> = loss.encode;
+export const decodeLossRecord: Decode<LossRecord> = loss.decode;
+
+/**
+ * The progress of a range that a node receives in a rebalance. Afterwards it records the step that brought the range.
+ * See taking.md.
+ */
+export interface TakingRecord {
+  /** The epoch in which the step began. */
+  readonly since: number;
+  /** `taken`: this node owns the range for as long as the record exists. */
+  readonly state: 'copying' | 'copied' | 'taken';
+}
+
+const takingState = choice<TakingRecord['state']>({ copying: 1, copied: 2, taken: 3 });
+const taking = versionedRecord('a taking record', 1, struct<TakingRecord>({ since: u64, state: takingState }));
+export const encodeTakingRecord: Encode<TakingRecord> = taking.encode;
+export const decodeTakingRecord: Decode<TakingRecord> = taking.decode;
+
+/** Every version reads the first layout of a topology, which has no parts. See topology.md. */
+function topologyLayout(state: TopologyState | undefined): number {
+  return state !== undefined && hasParts(state) ? 2 : 1;
+}
+
+/** The topology that a member has adopted. */
+const topology = versionedRecord<TopologyState>('a topology', 2, topologyState, topologyLayout);
+export const encodeTopologyRecord: Encode<TopologyState> = topology.encode;
+export const decodeTopologyRecord: Decode<TopologyState> = topology.decode;
+
+/** The state of a voter's acceptor. */
+const acceptor = versionedRecord(
+  'a topology',
+  2,
+  struct<AcceptorState<TopologyState>>({ promised: optional(ballot), accepted: optional(acceptedTopology) }),
+  ({ accepted }) => topologyLayout(accepted?.value),
+);
+export const encodeTopologyAcceptor: Encode<AcceptorState<TopologyState>> = acceptor.encode;
+export const decodeTopologyAcceptor: Decode<AcceptorState<TopologyState>> = (bytes) => {
+  const { promised, accepted } = acceptor.decode(bytes);
+  return { promised, accepted };
+};

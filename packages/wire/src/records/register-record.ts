@@ -1,0 +1,224 @@
+/**
+ * The record that an acceptor of a strong keyspace stores under a key. It is a persistent format: see
+ * docs/formats/record.md.
+ *
+ * The meta identifies the state, so that queries and hash trees need not read values. It holds the value's version
+ * (zeros until something is accepted), the promised and the accepted ballot, and a flag for deletions. The entry's
+ * value is the accepted register, and is empty until there is one. Both also have a long form, which earlier releases
+ * wrote and which members without the feature `shortRegisters` read.
+ */
+import type { Ballot, Version } from '@kv/quorum';
+import { ByteReader } from '../bytes/byte-reader.ts';
+import type { ByteWriter } from '../bytes/byte-writer.ts';
+import { copyFew } from '../bytes/copy-bytes.ts';
+import { malformed, WireError } from '../bytes/errors.ts';
+import { optional, struct } from '../layout/composites.ts';
+import { ballot, maxProposerBytes, readVersion, version, writeVersion } from '../layout/fields.ts';
+import { checkEnd, decode, encode, written } from '../layout/layout.ts';
+import { boolean, u64, u8 } from '../layout/scalars.ts';
+import type { Draft } from '../layout/straight.ts';
+import { registerValue } from '../messages/register.ts';
+import {
+  metaInShort,
+  readShortRegister,
+  type RegisterValue,
+  sumIn,
+  writeShortRegister,
+} from '../messages/short-register.ts';
+
+export interface RegisterMeta {
+  readonly version: Version;
+  readonly promised?: Ballot | undefined;
+  readonly accepted?: Ballot | undefined;
+  /** True if the accepted value is a deletion. */
+  readonly deleted: boolean;
+}
+
+const layoutVersion = 1;
+const longKind = 4;
+const shortKind = 5;
+
+/**
+ * Frozen codes for the ballots that follow. `one`: the accepted ballot is also the promised one. `two`: the accepted,
+ * then the promised.
+ */
+const ballots = { none: 0, promised: 1, accepted: 2, one: 3, two: 4 } as const;
+const deletedAt: number = 2 * u8.minSize + version.minSize;
+const ballotsAt: number = deletedAt + boolean.minSize;
+const firstBallotAt: number = ballotsAt + 1;
+
+const longForm = struct<RegisterMeta & { readonly layout: number; readonly kind: number }>({
+  layout: u8,
+  kind: u8,
+  version,
+  promised: optional(ballot),
+  accepted: optional(ballot),
+  deleted: boolean,
+});
+
+/** Shared to save an allocation per entry: scans read many from one buffer. */
+const reader = new ByteReader(new Uint8Array(0));
+
+/** @throws WireError MALFORMED for a ballot that the format cannot hold */
+export function encodeRegisterMeta({
+  version: its,
+  promised,
+  accepted,
+  deleted,
+}: RegisterMeta): Uint8Array<ArrayBuffer> {
+  const held = ballotsOf(promised, accepted);
+  return written((to) => {
+    to.u8(layoutVersion);
+    to.u8(shortKind);
+    writeVersion(to, its);
+    boolean.write(to, deleted);
+    to.u8(held);
+    if (accepted !== undefined) writeBallot(to, accepted);
+    if (promised !== undefined && held !== ballots.one) writeBallot(to, promised);
+  });
+}
+
+/** @throws WireError UNSUPPORTED_VERSION for a later layout, MALFORMED, also for a meta of another kind */
+export function decodeRegisterMeta(bytes: Uint8Array): RegisterMeta {
+  const { 0: found = 0, 1: kind = 0 } = bytes;
+  if (found > layoutVersion) {
+    throw new WireError('UNSUPPORTED_VERSION', `needed a record meta of layout ${layoutVersion}, got layout ${found}`);
+  }
+  if (kind !== longKind && kind !== shortKind) {
+    throw malformed(`needed a register (kind ${longKind} or ${shortKind}), got kind ${kind}`);
+  }
+  if (found !== layoutVersion) throw malformed(`needed a record meta of layout ${layoutVersion}, got layout ${found}`);
+  if (kind === longKind) {
+    const { layout: _, kind: __, ...meta } = decode(longForm, bytes);
+    return meta;
+  }
+  reader.open(bytes, 2, bytes.length);
+  const meta = readShortMeta(reader);
+  checkEnd(reader);
+  return meta;
+}
+
+function readShortMeta(from: ByteReader): RegisterMeta {
+  const meta: Draft<RegisterMeta> = { version: readVersion(from), deleted: boolean.read(from) };
+  const held = from.u8();
+  if (held > ballots.two) throw malformed(`needed to know which ballots follow, 0 to 4, got ${held}`);
+  if (held === ballots.none) return meta;
+  const first = readBallot(from);
+  if (held !== ballots.promised) meta.accepted = first;
+  if (held === ballots.two) meta.promised = readBallot(from);
+  else if (held !== ballots.accepted) meta.promised = first;
+  return meta;
+}
+
+function ballotsOf(promised: Ballot | undefined, accepted: Ballot | undefined): number {
+  if (accepted === undefined) return promised === undefined ? ballots.none : ballots.promised;
+  if (promised === undefined) return ballots.accepted;
+  return promised.counter === accepted.counter && promised.proposer === accepted.proposer ? ballots.one : ballots.two;
+}
+
+/** Writes a length, then the bytes of {@link bytesOfBallot}. */
+function writeBallot(to: ByteWriter, { counter, proposer }: Ballot): void {
+  to.u8(checkedLength(u64.minSize + proposer.length));
+  to.u64(counter);
+  to.printable(proposer);
+}
+
+function readBallot(from: ByteReader): Ballot {
+  const length = checkedLength(from.u8());
+  return { counter: from.u64(), proposer: from.printable(length - u64.minSize) };
+}
+
+function checkedLength(length: number): number {
+  const most = u64.minSize + maxProposerBytes;
+  if (length >= u64.minSize && length <= most) return length;
+  throw malformed(`needed a ballot of ${u64.minSize} to ${most} bytes, got ${length}`);
+}
+
+/** The bytes that represent a ballot in a hash tree: `u64 counter · bytes proposer`. They sort as ballots do. */
+export function bytesOfBallot({ counter, proposer }: Ballot): Uint8Array<ArrayBuffer> {
+  return written((writer) => {
+    writer.u64(counter);
+    writer.utf8(proposer, proposer.length);
+  });
+}
+
+/**
+ * Returns the accepted ballot as {@link bytesOfBallot} encodes it, without decoding the rest. `meta` must be a valid
+ * register meta.
+ */
+export function acceptedBytesIn(meta: Uint8Array): Uint8Array | undefined {
+  if (meta[0] !== layoutVersion || meta[1] !== shortKind) {
+    const { accepted } = decodeRegisterMeta(meta);
+    return accepted && bytesOfBallot(accepted);
+  }
+  if ((meta[ballotsAt] ?? 0) < ballots.accepted) return undefined;
+  const begin = firstBallotAt + 1;
+  return copyFew(meta, begin, Math.min(meta.length, begin + (meta[firstBallotAt] ?? 0)));
+}
+
+/** Returns the kind of the accepted value, without decoding the rest. `meta` must be a valid register meta. */
+export function acceptedKindIn(meta: Uint8Array): 'nothing' | 'deletion' | 'value' {
+  if (meta[0] !== layoutVersion || meta[1] !== shortKind) {
+    const { accepted, deleted } = decodeRegisterMeta(meta);
+    return accepted === undefined ? 'nothing' : deleted ? 'deletion' : 'value';
+  }
+  if ((meta[ballotsAt] ?? 0) < ballots.accepted) return 'nothing';
+  return meta[deletedAt] === 1 ? 'deletion' : 'value';
+}
+
+/** @throws WireError MALFORMED for a value that the format cannot hold */
+export function encodeRegisterValue(value: RegisterValue): Uint8Array<ArrayBuffer> {
+  return written((to) => writeShortRegister(to, value));
+}
+
+/** Byte fields are views of `bytes`. @throws WireError MALFORMED */
+export function decodeRegisterValue(bytes: Uint8Array): RegisterValue {
+  if (bytes[0] === 0) return decode(registerValue, bytes);
+  reader.open(bytes, 0, bytes.length);
+  return readShortRegister(reader);
+}
+
+/** Returns a view of the record meta in a register, which may be decoded or a result of {@link encodeRegisterValue}. */
+export function recordMetaIn(register: RegisterValue | Uint8Array): Uint8Array {
+  return register instanceof Uint8Array ? metaInShort(register) : register.meta;
+}
+
+/**
+ * Converts a stored entry for members without the feature `shortRegisters`. Returns the same object unless it is a
+ * short register.
+ */
+export function longEntry<Entry extends { readonly meta: Uint8Array; readonly value?: Uint8Array }>(
+  entry: Entry,
+): Entry {
+  const { meta, value } = entry;
+  if (meta[1] !== shortKind) return entry;
+  const long = encode(longForm, { ...decodeRegisterMeta(meta), layout: layoutVersion, kind: longKind });
+  if (value === undefined || value.length === 0) return { ...entry, meta: long };
+  return { ...entry, meta: long, value: encode(registerValue, decodeRegisterValue(value)) };
+}
+
+/** Converts a register for members without the feature `sums`. Returns the same object if it remembers no sum. */
+export function withoutSums(register: RegisterValue): RegisterValue {
+  const { memory } = register;
+  if (memory.recent.every(({ result }) => sumIn(result) === undefined)) return register;
+  const recent = memory.recent.map(({ id, result }) => ({
+    id,
+    result: result.outcome === 'applied' ? { outcome: result.outcome, version: result.version } : result,
+  }));
+  return { ...register, memory: { ...memory, recent } };
+}
+
+/**
+ * Converts a stored entry for members without the feature `sums`. Returns the same object unless it is a register with
+ * sums.
+ */
+export function entryWithoutSums<Entry extends { readonly meta: Uint8Array; readonly value?: Uint8Array }>(
+  entry: Entry,
+): Entry {
+  const { meta, value } = entry;
+  const isRegister = meta[1] === shortKind || meta[1] === longKind;
+  if (!isRegister || value === undefined || value.length === 0) return entry;
+  const register = decodeRegisterValue(value);
+  const plain = withoutSums(register);
+  return plain === register ? entry : { ...entry, value: encodeRegisterValue(plain) };
+}

@@ -1,0 +1,114 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import {
+  decodeTopologyAcceptor,
+  decodeTopologyRecord,
+  type Elastic,
+  encodeTopologyAcceptor,
+  encodeTopologyRecord,
+  type MovingRange,
+  type TopologyState,
+  vacant,
+  WireError,
+} from '../index.ts';
+import { ballot, topologyState } from '../testing/arbitraries.test.ts';
+
+describe('the topology at rest', () => {
+  it('comes back as it was stored', () => {
+    fc.assert(
+      fc.property(topologyState, (state) => {
+        expect(decodeTopologyRecord(encodeTopologyRecord(state))).toStrictEqual(state);
+      }),
+    );
+  });
+
+  it('and the acceptor of a voter, with and without a promise and a value', () => {
+    const accepted = fc.record({ ballot, value: topologyState }, { noNullPrototype: true });
+    fc.assert(
+      fc.property(fc.option(ballot, { nil: undefined }), fc.option(accepted, { nil: undefined }), (promised, value) => {
+        const state = { promised, accepted: value };
+        expect(decodeTopologyAcceptor(encodeTopologyAcceptor(state))).toStrictEqual(state);
+      }),
+    );
+  });
+
+  it('of a later layout is refused as such, and anything else as malformed', () => {
+    expect(codeOf(Uint8Array.of(3, 0, 0))).toBe('UNSUPPORTED_VERSION');
+    expect(codeOf(new Uint8Array(0))).toBe('MALFORMED');
+    expect(codeOf(Uint8Array.of(1, 0, 0))).toBe('MALFORMED');
+  });
+});
+
+describe('the parts of a topology', () => {
+  const bare: TopologyState = {
+    epoch: 7,
+    clusterId: '0'.repeat(8) + '-0000-0000-0000-' + '0'.repeat(12),
+    partitions: 0,
+    members: [],
+    owners: [],
+    keyspaces: [],
+    nextKeyspaceId: 1,
+    voters: [],
+    changes: [],
+  };
+  const still: Elastic = {
+    ...{ moving: [], leaving: [], votersBefore: [], former: [], ringBefore: [] },
+    ...{ paused: false, spread: [], wanted: 0 },
+  };
+  const first = Buffer.from(encodeTopologyRecord(bare)).toString('hex');
+
+  it('follow all that was there before, in a layout that old versions refuse', () => {
+    expect(first.slice(0, 18)).toBe('01' + '0000000000000007');
+    const bytes = Buffer.from(encodeTopologyRecord({ ...bare, elastic: still })).toString('hex');
+    expect(bytes).toBe('02' + first.slice(2) + '02' + '0000001c' + '00'.repeat(28));
+    const both = Buffer.from(encodeTopologyRecord({ ...bare, elastic: still, access: [] })).toString('hex');
+    expect(both).toBe(bytes.slice(0, first.length) + '01' + '00000004' + '00000000' + bytes.slice(first.length));
+  });
+
+  it('are laid in bytes once, whoever is told of them, and not at all by who was told', () => {
+    let times = 0;
+    const wanted = {
+      get: (): number => {
+        times += 1;
+        return 0;
+      },
+    };
+    const elastic = Object.defineProperty({ ...still }, 'wanted', wanted);
+    const bytes = encodeTopologyRecord({ ...bare, elastic });
+    expect(encodeTopologyRecord({ ...bare, elastic })).toEqual(bytes);
+    expect(times).toBe(1);
+    const told = decodeTopologyRecord(bytes);
+    Object.defineProperty(told.elastic, 'wanted', wanted);
+    expect(encodeTopologyRecord(told)).toEqual(bytes);
+    expect(times).toBe(1);
+  });
+
+  it('that are not known are named, and none is there twice', () => {
+    const withPart = (tag: string): Uint8Array => Buffer.from(`02${first.slice(2)}${tag}00000000`, 'hex');
+    expect(() => decodeTopologyRecord(withPart('09'))).toThrow('a part that this version does not know (9)');
+    expect(codeOf(withPart('09'))).toBe('UNSUPPORTED_VERSION');
+    expect(codeOf(withPart('00'))).toBe('MALFORMED');
+  });
+
+  it('name no member and no partition that is not there', () => {
+    const moving = (range: Partial<MovingRange>): TopologyState => ({
+      ...bare,
+      elastic: { ...still, moving: [{ partition: 0, keyspaceId: 1, owners: [], ...range }] },
+    });
+    expect(() => encodeTopologyRecord(moving({}))).toThrow('needed one of 0 partitions, got 0');
+    expect(() => encodeTopologyRecord(moving({ owners: [vacant, 1] }))).toThrow('got the index 1');
+    const step = { kind: 'fill', phase: 'copying', since: 1, to: 2 } as const;
+    expect(() => encodeTopologyRecord(moving({ step }))).toThrow('got the index 2');
+    const before = { ...bare, elastic: { ...still, ringBefore: [0] } };
+    expect(() => encodeTopologyRecord(before)).toThrow('got the index 0');
+  });
+});
+
+function codeOf(bytes: Uint8Array): string {
+  try {
+    decodeTopologyRecord(bytes);
+  } catch (error) {
+    if (error instanceof WireError) return error.code;
+  }
+  return 'none';
+}

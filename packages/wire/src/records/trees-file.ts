@@ -1,0 +1,87 @@
+/**
+ * The records of the file in which a stopped node keeps its hash trees: a header, then one record for each range. Each
+ * record is `u32 length · body · u32 CRC-32 of the body`. See docs/formats/hash-trees.md.
+ */
+import { crc32 } from '../bytes/crc32.ts';
+import { malformed } from '../bytes/errors.ts';
+import { longBytes } from '../layout/byte-strings.ts';
+import { struct } from '../layout/composites.ts';
+import { uuid } from '../layout/fields.ts';
+import { decode, encode } from '../layout/layout.ts';
+import { boolean, u16, u32, u64 } from '../layout/scalars.ts';
+import { versionedRecord } from '../layout/versioned.ts';
+
+/** The incarnation of the node that saved the trees, and the state in which it left its storage engine. */
+export interface TreesOrigin {
+  readonly nodeId: string;
+  readonly generation: number;
+  readonly durableSequence: number;
+  readonly flushedSequence: number;
+  readonly runEntries: number;
+  readonly runBytes: number;
+  readonly valueBytes: number;
+}
+
+export interface TreesHeader {
+  readonly origin: TreesOrigin;
+  /** The number of records that follow. */
+  readonly trees: number;
+}
+
+export interface TreeRecord {
+  readonly partition: number;
+  readonly keyspaceId: number;
+  /** The range may hold records that can be purged. */
+  readonly hasDeletions: boolean;
+  /** The tree, as `HashTree.toBytes` writes it. */
+  readonly hashes: Uint8Array;
+}
+
+/** The size of a record's length field, and of its checksum. */
+export const treesFieldBytes = 4;
+
+const origin = struct<TreesOrigin>({
+  nodeId: uuid,
+  generation: u64,
+  durableSequence: u64,
+  flushedSequence: u64,
+  runEntries: u64,
+  runBytes: u64,
+  valueBytes: u64,
+});
+const header = versionedRecord('a file of hash trees', 1, struct<TreesHeader>({ origin, trees: u32 }));
+const tree = struct<TreeRecord>({ partition: u16, keyspaceId: u32, hasDeletions: boolean, hashes: longBytes });
+const checked = struct<{ body: Uint8Array; checksum: number }>({ body: longBytes, checksum: u32 });
+
+export function encodeTreesHeader(fields: TreesHeader): Uint8Array {
+  return withChecksum(header.encode(fields));
+}
+
+export function encodeTreeRecord(fields: TreeRecord): Uint8Array {
+  return withChecksum(encode(tree, fields));
+}
+
+/** The length of a whole record, from its first {@link treesFieldBytes} bytes. @throws WireError MALFORMED */
+export function treesRecordBytes(start: Uint8Array): number {
+  return decode(u32, start) + 2 * treesFieldBytes;
+}
+
+/** @throws WireError UNSUPPORTED_VERSION for a later layout, MALFORMED */
+export function decodeTreesHeader(record: Uint8Array): TreesHeader {
+  return header.decode(bodyOf(record));
+}
+
+/** @throws WireError MALFORMED */
+export function decodeTreeRecord(record: Uint8Array): TreeRecord {
+  return decode(tree, bodyOf(record));
+}
+
+function withChecksum(body: Uint8Array): Uint8Array {
+  return encode(checked, { body, checksum: crc32(body) });
+}
+
+function bodyOf(record: Uint8Array): Uint8Array {
+  const { body, checksum } = decode(checked, record);
+  if (crc32(body) !== checksum) throw malformed('a record of the hash trees does not match its checksum');
+  return body;
+}
