@@ -1,5 +1,5 @@
 import { mergeConfig } from 'vitest/config';
 import { base } from '../../vitest.config.base.mts';
 
-/** What lies in `testing` is named like a test because only tests may use fast-check, but holds none. */
+/** Files in `testing` are named like tests because only tests may use fast-check, but they contain no tests. */
 export default mergeConfig(base, { test: { exclude: ['src/testing/**'] } });

@@ -21,11 +21,11 @@ describe('a queue of what is due', () => {
           if (item === undefined) return;
           queue.remove(item);
           model.splice(model.indexOf(item), 1);
-          expect(item.place).toBeUndefined();
+          expect(item.index).toBeUndefined();
         };
         for (const step of all) {
           if (step.do === 'add') {
-            const item: Due = { dueAt: step.dueAt, place: undefined };
+            const item: Due = { dueAt: step.dueAt, index: undefined };
             queue.add(item);
             model.push(item);
           } else if (step.do === 'take') drop(queue.first);
@@ -40,7 +40,7 @@ describe('a queue of what is due', () => {
 
   it('lets what is in no queue be removed', () => {
     const queue = new DueQueue<Due>();
-    const item: Due = { dueAt: 1, place: undefined };
+    const item: Due = { dueAt: 1, index: undefined };
     queue.remove(item);
     queue.add(item);
     queue.remove(item);

@@ -4,7 +4,7 @@ export interface Due {
   /** Must not change while the item is in a queue. */
   dueAt: number;
   /** The item's index in its queue. Only the queue may set it. */
-  place: number | undefined;
+  index: number | undefined;
 }
 
 export class DueQueue<Item extends Due> {
@@ -22,48 +22,48 @@ export class DueQueue<Item extends Due> {
 
   /** Does nothing for an item that is in no queue. The item must not be in another queue. */
   remove(item: Item): void {
-    const { place } = item;
+    const { index } = item;
     const last = this.#items.at(-1);
-    if (place === undefined || last === undefined) return;
-    item.place = undefined;
+    if (index === undefined || last === undefined) return;
+    item.index = undefined;
     this.#items.pop();
     if (last === item) return;
-    if (last.dueAt < item.dueAt) this.#rise(last, place);
-    else this.#sink(last, place);
+    if (last.dueAt < item.dueAt) this.#rise(last, index);
+    else this.#sink(last, index);
   }
 
   #rise(item: Item, from: number): void {
-    let place = from;
-    while (place > 0) {
-      const above = (place - 1) >> 1;
+    let index = from;
+    while (index > 0) {
+      const above = (index - 1) >> 1;
       const parent = this.#items[above];
       if (parent === undefined || parent.dueAt <= item.dueAt) break;
-      this.#put(parent, place);
-      place = above;
+      this.#put(parent, index);
+      index = above;
     }
-    this.#put(item, place);
+    this.#put(item, index);
   }
 
   #sink(item: Item, from: number): void {
-    let place = from;
+    let index = from;
     for (;;) {
-      const child = this.#earlierChild(place);
+      const child = this.#earlierChild(index);
       if (child === undefined || item.dueAt <= child.item.dueAt) break;
-      this.#put(child.item, place);
-      place = child.place;
+      this.#put(child.item, index);
+      index = child.index;
     }
-    this.#put(item, place);
+    this.#put(item, index);
   }
 
-  #earlierChild(place: number): { readonly item: Item; readonly place: number } | undefined {
-    const left = 2 * place + 1;
+  #earlierChild(index: number): { readonly item: Item; readonly index: number } | undefined {
+    const left = 2 * index + 1;
     const [a, b] = [this.#items[left], this.#items[left + 1]];
     if (a === undefined) return undefined;
-    return b === undefined || a.dueAt <= b.dueAt ? { item: a, place: left } : { item: b, place: left + 1 };
+    return b === undefined || a.dueAt <= b.dueAt ? { item: a, index: left } : { item: b, index: left + 1 };
   }
 
-  #put(item: Item, place: number): void {
-    this.#items[place] = item;
-    item.place = place;
+  #put(item: Item, index: number): void {
+    this.#items[index] = item;
+    item.index = index;
   }
 }

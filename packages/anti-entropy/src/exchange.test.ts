@@ -203,7 +203,7 @@ describe('a responder', () => {
     for (const request of bad) expect(() => respond(request, tree, list)).toThrow(AntiEntropyError);
   });
 
-  it('says how deep its tree is to who asks further down', () => {
+  it('says how deep its tree is to a peer that asks further down', () => {
     const { tree, list } = new TestReplica(1);
     const request: ExchangeRequest = { type: 'compare', level: 2, nodes: [255], hashes: new Uint8Array(8).fill(1) };
     expect(respond(request, tree, list)).toEqual({ type: 'compared', levels: 1, differing: [] });

@@ -59,7 +59,7 @@ export class Exchange {
   /** Nodes of this level that differ. */
   #differing: number[] = [];
   /** The request whose response is awaited. */
-  #asked: ExchangeRequest | undefined;
+  #pending: ExchangeRequest | undefined;
   /** The local entries of the requested page. */
   #page: Listing | undefined;
   #done = false;
@@ -80,7 +80,7 @@ export class Exchange {
   }
 
   start(): ExchangeEffect[] {
-    return this.#asked === undefined && !this.#done ? [this.#compare()] : [];
+    return this.#pending === undefined && !this.#done ? [this.#compare()] : [];
   }
 
   /**
@@ -91,18 +91,22 @@ export class Exchange {
   withOwnPage(request: ListRequest, page: Listing): ListRequest {
     const bounded = { ...request, through: page.through };
     this.#page = page;
-    this.#asked = bounded;
+    this.#pending = bounded;
     return bounded;
   }
 
   /** The peer's response to the last request. A response that does not fit it ends the exchange. */
   receive(response: ExchangeResponse): ExchangeEffect[] {
-    const asked = this.#asked;
-    if (this.#done || asked === undefined) return [];
-    if (asked.type === 'compare' && response.type === 'compared' && isAnswerTo(asked.nodes, response)) {
+    const pending = this.#pending;
+    if (this.#done || pending === undefined) return [];
+    if (pending.type === 'compare' && response.type === 'compared' && isAnswerTo(pending.nodes, response)) {
       return this.#compared(response);
     }
-    if (asked.type === 'list' && response.type === 'listed' && this.#isAnswer(asked.after, asked.through, response)) {
+    if (
+      pending.type === 'list' &&
+      response.type === 'listed' &&
+      this.#isAnswer(pending.after, pending.through, response)
+    ) {
       return this.#listed(response);
     }
     return [this.#end('refused')];
@@ -157,8 +161,8 @@ export class Exchange {
     const through = theirs.through ?? this.#page.through;
     const ours = this.#page.entries.filter(({ key }) => through === undefined || compareKeys(key, through) <= 0);
     const differences = differencesOf(ours, theirs.entries);
-    const told: ExchangeEffect[] = differences.length === 0 ? [] : [{ type: 'different', differences }];
-    return [...told, through === undefined ? this.#end('compared') : this.#listPage(through)];
+    const reported: ExchangeEffect[] = differences.length === 0 ? [] : [{ type: 'different', differences }];
+    return [...reported, through === undefined ? this.#end('compared') : this.#listPage(through)];
   }
 
   /**
@@ -184,7 +188,7 @@ export class Exchange {
   }
 
   #ask(request: ExchangeRequest): ExchangeEffect {
-    this.#asked = request;
+    this.#pending = request;
     return { type: 'request', request };
   }
 
@@ -228,7 +232,7 @@ function sameBytes(a: Uint8Array | undefined, b: Uint8Array | undefined): boolea
   return a !== undefined && b !== undefined && compareKeys(a, b) === 0;
 }
 
-function checked(name: string, value: number, least: number, most: number): number {
-  if (Number.isInteger(value) && value >= least && value <= most) return value;
-  throw new AntiEntropyError('INVALID_OPTION', `${name} must be an integer from ${least} to ${most}, got ${value}`);
+function checked(name: string, value: number, min: number, max: number): number {
+  if (Number.isInteger(value) && value >= min && value <= max) return value;
+  throw new AntiEntropyError('INVALID_OPTION', `${name} must be an integer from ${min} to ${max}, got ${value}`);
 }

@@ -18,14 +18,14 @@ import { AntiEntropyError } from './errors.ts';
 export const hashBytes = 8;
 export const fanOut = 16;
 const bitsPerLevel = 4;
-export const mostLevels = 5;
+export const maxLevels = 5;
 /** An encoded tree starts with its levels and its number of entries. */
 const headBytes = 9;
 /**
  * The index of the first node of each level, and of the level after the last. Precomputed, because every write needs
  * them.
  */
-const firstNodes = Array.from({ length: mostLevels + 2 }, (_, level) => (nodesOf(level) - 1) / (fanOut - 1));
+const firstNodes = Array.from({ length: maxLevels + 2 }, (_, level) => (nodesOf(level) - 1) / (fanOut - 1));
 
 export interface HashTreeOptions {
   /**
@@ -46,8 +46,8 @@ export class HashTree {
 
   /** @throws AntiEntropyError INVALID_OPTION */
   constructor({ levels = 3 }: HashTreeOptions = {}) {
-    if (!Number.isInteger(levels) || levels < 1 || levels > mostLevels) {
-      throw new AntiEntropyError('INVALID_OPTION', `levels must be an integer from 1 to ${mostLevels}, got ${levels}`);
+    if (!Number.isInteger(levels) || levels < 1 || levels > maxLevels) {
+      throw new AntiEntropyError('INVALID_OPTION', `levels must be an integer from 1 to ${maxLevels}, got ${levels}`);
     }
     this.levels = levels;
   }

@@ -14,7 +14,7 @@ function schedule(options: { intervalMs?: number; concurrency?: number } = {}): 
 }
 
 describe('a repair schedule', () => {
-  it('gives each pairing its turn about once in an interval', () => {
+  it('selects each pairing about once in an interval', () => {
     const subject = schedule();
     const turns = new Map<string, number[]>();
     for (let now = 0; now < 20_000; now += 10) {
@@ -96,7 +96,7 @@ describe('a repair schedule', () => {
     expect(subject.begin(134_000, anybody)).toEqual(marked);
   });
 
-  it('confirms up to when an exchange began, and names who holds it back', () => {
+  it('confirms up to when an exchange began, and names the peer that holds it back', () => {
     const subject = schedule();
     for (let i = 0; i < 6; i += 1) {
       const pairing = subject.begin(2000 + 100 * i, anybody)!;

@@ -31,13 +31,13 @@ export interface RepairDebt extends Pairing {
 }
 
 /** One peer's pairings that are not in progress, by due time. */
-interface PeerTurns {
-  readonly marked: DueQueue<Turn>;
-  readonly others: DueQueue<Turn>;
+interface PeerQueues {
+  readonly marked: DueQueue<Job>;
+  readonly others: DueQueue<Job>;
 }
 
 /** A pairing with its schedule. `dueAt` is the time of its next exchange. */
-interface Turn extends Pairing, Due {
+interface Job extends Pairing, Due {
   confirmedAt: number;
   /** When the exchange in progress began. */
   startedAt: number | undefined;
@@ -52,15 +52,15 @@ interface Turn extends Pairing, Due {
 /** Milliseconds until a marked exchange that was not confirmed is retried. It doubles with each failure. */
 const retryMs = 1000;
 /** A difference that a peer cannot repair may last for days, and must not keep both sides busy. */
-const longestRetryMs = 32_000;
+const maxRetryMs = 32_000;
 
 export class RepairSchedule {
   readonly #random: Random;
   readonly #intervalMs: number;
   readonly #concurrency: number;
   /** By range, then by peer. */
-  readonly #turns = new Map<string, Map<string, Turn>>();
-  readonly #waiting = new Map<string, PeerTurns>();
+  readonly #jobs = new Map<string, Map<string, Job>>();
+  readonly #waiting = new Map<string, PeerQueues>();
   #underWay = 0;
 
   /** @throws AntiEntropyError INVALID_OPTION */
@@ -77,7 +77,7 @@ export class RepairSchedule {
    * and counts as confirmed at `confirmedAt`, by default now.
    */
   setPairings(pairings: Iterable<Pairing>, now: number, confirmedAt: number = now): void {
-    const peersOf = new Map(Array.from(this.#turns.keys(), (range): [string, string[]] => [range, []]));
+    const peersOf = new Map(Array.from(this.#jobs.keys(), (range): [string, string[]] => [range, []]));
     for (const { range, peer } of pairings) {
       const peers = peersOf.get(range);
       if (peers === undefined) peersOf.set(range, [peer]);
@@ -88,28 +88,28 @@ export class RepairSchedule {
 
   /** Like {@link setPairings}, for one range. The other ranges are not touched. */
   setPeers(range: string, peers: readonly string[], now: number, confirmedAt: number = now): void {
-    const turns = this.#turns.get(range) ?? new Map<string, Turn>();
-    for (const [peer, turn] of turns) {
+    const jobs = this.#jobs.get(range) ?? new Map<string, Job>();
+    for (const [peer, job] of jobs) {
       if (peers.includes(peer)) continue;
-      turns.delete(peer);
-      if (turn.startedAt !== undefined) this.#underWay -= 1;
-      else this.#queueOf(turn).remove(turn);
+      jobs.delete(peer);
+      if (job.startedAt !== undefined) this.#underWay -= 1;
+      else this.#queueOf(job).remove(job);
       // A removed peer may never come back, so its empty queues are dropped.
       const waiting = this.#waiting.get(peer);
       if (waiting?.marked.first === undefined && waiting?.others.first === undefined) this.#waiting.delete(peer);
     }
     for (const peer of peers) {
-      if (turns.has(peer)) continue;
+      if (jobs.has(peer)) continue;
       const dueAt = now + this.#random.next() * this.#intervalMs;
-      const turn: Turn = {
+      const job: Job = {
         ...{ range, peer, dueAt, confirmedAt },
-        ...{ place: undefined, startedAt: undefined, marked: false, startedMarked: false, failures: 0 },
+        ...{ index: undefined, startedAt: undefined, marked: false, startedMarked: false, failures: 0 },
       };
-      turns.set(peer, turn);
-      this.#queueOf(turn).add(turn);
+      jobs.set(peer, job);
+      this.#queueOf(job).add(job);
     }
-    if (turns.size > 0) this.#turns.set(range, turns);
-    else this.#turns.delete(range);
+    if (jobs.size > 0) this.#jobs.set(range, jobs);
+    else this.#jobs.delete(range);
   }
 
   /**
@@ -117,18 +117,18 @@ export class RepairSchedule {
    * confirmed.
    */
   mark({ range, peer }: Pairing): void {
-    const turn = this.#turns.get(range)?.get(peer);
-    if (turn === undefined) return;
-    if (turn.startedAt === undefined) this.#queueOf(turn).remove(turn);
-    turn.dueAt = Number.NEGATIVE_INFINITY;
-    turn.marked = true;
-    if (turn.startedAt === undefined) this.#queueOf(turn).add(turn);
+    const job = this.#jobs.get(range)?.get(peer);
+    if (job === undefined) return;
+    if (job.startedAt === undefined) this.#queueOf(job).remove(job);
+    job.dueAt = Number.NEGATIVE_INFINITY;
+    job.marked = true;
+    if (job.startedAt === undefined) this.#queueOf(job).add(job);
   }
 
   /** Begins the most overdue exchange with a `reachable` peer. The caller must call {@link finished} for it. */
   begin(now: number, reachable: (peer: string) => boolean): Pairing | undefined {
     if (this.#underWay >= this.#concurrency) return undefined;
-    const there = [...this.#waiting].flatMap(([peer, turns]) => (reachable(peer) ? [turns] : []));
+    const there = [...this.#waiting].flatMap(([peer, jobs]) => (reachable(peer) ? [jobs] : []));
     const due = earliest(there, 'marked', now) ?? earliest(there, 'others', now);
     if (due === undefined) return undefined;
     this.#queueOf(due).remove(due);
@@ -141,24 +141,24 @@ export class RepairSchedule {
 
   /** `confirmed`: the exchange completed, and all differences were repaired. */
   finished({ range, peer }: Pairing, confirmed: boolean, now: number): void {
-    const turn = this.#turns.get(range)?.get(peer);
-    if (turn?.startedAt === undefined) return;
+    const job = this.#jobs.get(range)?.get(peer);
+    if (job?.startedAt === undefined) return;
     this.#underWay -= 1;
     if (confirmed) {
-      turn.confirmedAt = turn.startedAt;
-      turn.failures = 0;
+      job.confirmedAt = job.startedAt;
+      job.failures = 0;
     }
-    turn.startedAt = undefined;
-    if (turn.marked) {
-      turn.dueAt = Number.NEGATIVE_INFINITY;
-    } else if (turn.startedMarked && !confirmed) {
-      turn.marked = true;
-      turn.dueAt = now + Math.min(retryMs * 2 ** turn.failures, longestRetryMs, this.#intervalMs);
-      turn.failures += 1;
+    job.startedAt = undefined;
+    if (job.marked) {
+      job.dueAt = Number.NEGATIVE_INFINITY;
+    } else if (job.startedMarked && !confirmed) {
+      job.marked = true;
+      job.dueAt = now + Math.min(retryMs * 2 ** job.failures, maxRetryMs, this.#intervalMs);
+      job.failures += 1;
     } else {
-      turn.dueAt = now + this.#intervalMs * (0.75 + 0.5 * this.#random.next());
+      job.dueAt = now + this.#intervalMs * (0.75 + 0.5 * this.#random.next());
     }
-    this.#queueOf(turn).add(turn);
+    this.#queueOf(job).add(job);
   }
 
   /**
@@ -166,10 +166,10 @@ export class RepairSchedule {
    * is none.
    */
   debt(now: number, isMeant: (peer: string) => boolean = () => true): RepairDebt | undefined {
-    let oldest: Turn | undefined;
-    for (const turns of this.#turns.values()) {
-      for (const turn of turns.values())
-        if ((oldest === undefined || turn.confirmedAt < oldest.confirmedAt) && isMeant(turn.peer)) oldest = turn;
+    let oldest: Job | undefined;
+    for (const jobs of this.#jobs.values()) {
+      for (const job of jobs.values())
+        if ((oldest === undefined || job.confirmedAt < oldest.confirmedAt) && isMeant(job.peer)) oldest = job;
     }
     return oldest && { range: oldest.range, peer: oldest.peer, ageMs: Math.max(0, now - oldest.confirmedAt) };
   }
@@ -179,26 +179,26 @@ export class RepairSchedule {
    * them is not paired for the range.
    */
   confirmedUpTo(range: string, peers: readonly string[]): number | undefined {
-    const turns = this.#turns.get(range);
-    let least = Number.POSITIVE_INFINITY;
+    const jobs = this.#jobs.get(range);
+    let min = Number.POSITIVE_INFINITY;
     for (const peer of peers) {
-      const turn = turns?.get(peer);
-      if (turn === undefined) return undefined;
-      least = Math.min(least, turn.confirmedAt);
+      const job = jobs?.get(peer);
+      if (job === undefined) return undefined;
+      min = Math.min(min, job.confirmedAt);
     }
-    return least;
+    return min;
   }
 
-  #queueOf({ peer, marked }: Turn): DueQueue<Turn> {
-    let turns = this.#waiting.get(peer);
-    if (turns === undefined) this.#waiting.set(peer, (turns = { marked: new DueQueue(), others: new DueQueue() }));
-    return marked ? turns.marked : turns.others;
+  #queueOf({ peer, marked }: Job): DueQueue<Job> {
+    let jobs = this.#waiting.get(peer);
+    if (jobs === undefined) this.#waiting.set(peer, (jobs = { marked: new DueQueue(), others: new DueQueue() }));
+    return marked ? jobs.marked : jobs.others;
   }
 }
 
-function earliest(peers: readonly PeerTurns[], kind: keyof PeerTurns, now: number): Turn | undefined {
-  const due = peers.flatMap((turns) => turns[kind].first ?? []).filter(({ dueAt }) => dueAt <= now);
-  return due.reduce<Turn | undefined>((first, turn) => (first && first.dueAt <= turn.dueAt ? first : turn), undefined);
+function earliest(peers: readonly PeerQueues[], kind: keyof PeerQueues, now: number): Job | undefined {
+  const due = peers.flatMap((jobs) => jobs[kind].first ?? []).filter(({ dueAt }) => dueAt <= now);
+  return due.reduce<Job | undefined>((first, job) => (first && first.dueAt <= job.dueAt ? first : job), undefined);
 }
 
 function invalid(needed: string, got: number): AntiEntropyError {

@@ -5,9 +5,9 @@ import { hashBytes, type HashTree, keysBelow, nodesOf } from './hash-tree.ts';
 import {
   type CompareRequest,
   type CompareResponse,
+  exchangeLimits,
   type ExchangeRequest,
   type ExchangeResponse,
-  exchangeLimits,
   type ListRequest,
 } from './messages.ts';
 
@@ -43,9 +43,9 @@ export function queryOf(request: ListRequest, tree: HashTree): Query {
 }
 
 function checkNodes({ level, nodes, type }: ExchangeRequest, levels: number): void {
-  const most = type === 'compare' ? Number.POSITIVE_INFINITY : levels;
-  if (!(Number.isInteger(level) && level >= 1 && level <= Math.min(most, 5))) {
-    throw invalid(`a level of 1 to ${Math.min(most, 5)} was needed, got ${level}`);
+  const max = type === 'compare' ? Number.POSITIVE_INFINITY : levels;
+  if (!(Number.isInteger(level) && level >= 1 && level <= Math.min(max, 5))) {
+    throw invalid(`a level of 1 to ${Math.min(max, 5)} was needed, got ${level}`);
   }
   if (nodes.length < 1 || nodes.length > exchangeLimits.nodes) {
     throw invalid(`1 to ${exchangeLimits.nodes} nodes were needed, got ${nodes.length}`);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Autoscaler, type AutoscalerOptions, type Decision, type MemberLoad, type Situation } from './index.ts';
+import { Autoscaler, type AutoscalerConfig, type Decision, type MemberLoad, type Situation } from './index.ts';
 
 const hour = 3600;
 const idle: MemberLoad = { operations: 0, loop: 0, disk: 0, latencyMs: 0 };
@@ -25,7 +25,7 @@ class Cluster {
   #second = 0;
   #movesUntil = 0;
 
-  constructor(members: number, options: AutoscalerOptions) {
+  constructor(members: number, options: AutoscalerConfig) {
     this.members = members;
     this.#autoscaler = new Autoscaler(options);
   }
@@ -53,7 +53,7 @@ class Cluster {
   }
 }
 
-const bounds = { least: 3, most: 6, operations: 300 };
+const bounds = { minMembers: 3, maxMembers: 6, operations: 300 };
 
 describe('over time', () => {
   it.each([1, 2, 3])('follows 20 hours of noisy load only where it really changes (%i)', (seed) => {
@@ -113,7 +113,7 @@ describe('is held back', () => {
   });
 
   it('by its bounds, and by the copies that there have to be', () => {
-    const quiet = new Cluster(6, { ...bounds, least: 1 });
+    const quiet = new Cluster(6, { ...bounds, minMembers: 1 });
     quiet.run(2 * hour, () => ({ operations: 10 }), { copies: 5 });
     expect(quiet.sizes).toEqual([5]);
     const full = new Cluster(6, bounds);
@@ -182,12 +182,12 @@ describe('explains', () => {
 });
 
 it.each([
-  [{ least: 0, most: 3 }, 'whole numbers'],
-  [{ least: 4, most: 3 }, 'whole numbers'],
-  [{ least: 1, most: 3, operations: 0 }, 'operations must be above 0'],
-  [{ least: 1, most: 3, outAfterMs: Number.NaN }, 'outAfterMs must be above 0'],
-  [{ least: 1, most: 3, outAfterMs: 600_000 }, 'slower than they come'],
-  [{ least: 1, most: 3, loop: Infinity, disk: Infinity }, 'a target'],
+  [{ minMembers: 0, maxMembers: 3 }, 'whole numbers'],
+  [{ minMembers: 4, maxMembers: 3 }, 'whole numbers'],
+  [{ minMembers: 1, maxMembers: 3, operations: 0 }, 'operations must be above 0'],
+  [{ minMembers: 1, maxMembers: 3, outAfterMs: Number.NaN }, 'outAfterMs must be above 0'],
+  [{ minMembers: 1, maxMembers: 3, outAfterMs: 600_000 }, 'at least the delay before adding'],
+  [{ minMembers: 1, maxMembers: 3, loop: Infinity, disk: Infinity }, 'a target'],
 ])('refuses options that cannot work: %o', (options, message) => {
   expect(() => new Autoscaler(options)).toThrow(message);
 });
@@ -200,7 +200,7 @@ it('ignores a measure without a target, even if its value is not a number', () =
 });
 
 it('takes a target that is undefined for one that is not given', () => {
-  const given = { least: 1, most: 2, loop: undefined } as never;
+  const given = { minMembers: 1, maxMembers: 2, loop: undefined } as never;
   const loads = [{ operations: 1, loop: 0.1, disk: 0.1, latencyMs: 1 }];
   expect(new Autoscaler(given).decide({ nowMs: 0, loads })).toMatchObject({ members: 1 });
 });

@@ -2,7 +2,8 @@
  * Adds as many members as the load needs once a measure has been above its target for a while. Removes one member at a
  * time, after a longer delay, if the others would stay well below every target. Each change restarts the measurement.
  */
-import { type AutoscalerOptions, type Measure, measures, settle, type Settled } from './options.ts';
+import { type AutoscalerOptions, withCurrentNames } from './deprecated.ts';
+import { type AutoscalerConfig, type Measure, measures, settle, type Settled } from './options.ts';
 import type { Decision, MemberLoad, Situation } from './situation.ts';
 
 /** The average utilisation during one time slot, where 1 is the target. */
@@ -22,9 +23,9 @@ const stillLasting = 0.8;
  * The remaining members may reach this fraction of their targets. With less headroom, noise would bring the removed
  * member back.
  */
-const mostAfterwards = 0.8;
+const maxAfterwards = 0.8;
 /** A shortage below a hundredth of one member's capacity does not count. */
-const leastShortage = 0.01;
+const minShortage = 0.01;
 
 export class Autoscaler {
   readonly #options: Settled;
@@ -37,8 +38,8 @@ export class Autoscaler {
   #hasSpare = false;
 
   /** @throws RangeError */
-  constructor(options: AutoscalerOptions) {
-    this.#options = settle(options);
+  constructor(options: AutoscalerConfig | AutoscalerOptions) {
+    this.#options = settle(withCurrentNames(options));
     this.#targeted = measures.filter((measure) => Number.isFinite(this.#options[measure]));
     this.#slotMs = this.#options.outAfterMs / slotsToAdd;
     this.#slotsToRemove = Math.ceil(this.#options.inAfterMs / this.#slotMs);
@@ -50,18 +51,18 @@ export class Autoscaler {
     if (waitingFor !== undefined || members !== this.#members) this.#slots = [];
     this.#members = members;
     if (waitingFor !== undefined) return { members, rule: 'waits', because: waitingFor };
-    const least = Math.max(this.#options.least, copies);
-    const most = Math.max(this.#options.most, least);
-    const allowed = Math.min(most, Math.max(least, members));
+    const minMembers = Math.max(this.#options.minMembers, copies);
+    const maxMembers = Math.max(this.#options.maxMembers, minMembers);
+    const allowed = Math.min(maxMembers, Math.max(minMembers, members));
     if (allowed !== members) {
       return {
         members: allowed,
         rule: 'bounds',
-        because: `there are to be ${least} to ${most} members, not ${members}`,
+        because: `there are to be ${minMembers} to ${maxMembers} members, not ${members}`,
       };
     }
     this.#measure(nowMs, loads);
-    return this.#add(most) ?? this.#remove(least) ?? this.#stay();
+    return this.#add(maxMembers) ?? this.#remove(minMembers) ?? this.#stay();
   }
 
   #measure(nowMs: number, loads: readonly MemberLoad[]): void {
@@ -89,33 +90,34 @@ export class Autoscaler {
     return latest.length === slots && latest.filter(({ full }) => isSo(full)).length >= part * slots;
   }
 
-  #add(most: number): Decision | undefined {
+  #add(maxMembers: number): Decision | undefined {
     const members = this.#members;
     const exceeded = this.#targeted.filter((measure) => this.#lasted(slotsToAdd, (full) => full[measure] > 1));
     const needs = exceeded.map((measure) => ({ measure, needed: this.#neededFor(measure) }));
     const [first] = needs.sort((a, b) => b.needed - a.needed);
     if (first === undefined) return undefined;
     const because = `${this.#describe(first.measure)} for ${inSeconds(this.#options.outAfterMs)}`;
-    if (members === most) return { members, rule: 'bounds', because: `${because}, but ${most} members are the most` };
-    return { members: Math.min(most, first.needed), rule: first.measure, because };
+    if (members === maxMembers)
+      return { members, rule: 'bounds', because: `${because}, but ${maxMembers} members are the most` };
+    return { members: Math.min(maxMembers, first.needed), rule: first.measure, because };
   }
 
   /**
    * Load and data divide evenly among members. Latency need not fall with more members, so it adds only one at a time.
    */
   #neededFor(measure: Measure): number {
-    const needed = Math.ceil(this.#recently(measure) * this.#members - leastShortage);
+    const needed = Math.ceil(this.#recently(measure) * this.#members - minShortage);
     return measure === 'latencyMs' ? this.#members + 1 : Math.max(this.#members + 1, needed);
   }
 
-  #remove(least: number): Decision | undefined {
+  #remove(minMembers: number): Decision | undefined {
     const left = this.#members - 1;
-    if (left < least) return undefined;
-    const bearable = (mostAfterwards * left) / this.#members;
+    if (left < minMembers) return undefined;
+    const bearable = (maxAfterwards * left) / this.#members;
     const isSpare = (full: Slot['full']): boolean => this.#targeted.every((measure) => full[measure] <= bearable);
     this.#hasSpare = this.#lasted(this.#slotsToRemove, isSpare, this.#hasSpare ? stillLasting : lasting);
     if (!this.#hasSpare) return undefined;
-    const because = `${left} members would have been below ${mostAfterwards * 100} % of every target for ${inSeconds(this.#options.inAfterMs)}`;
+    const because = `${left} members would have been below ${maxAfterwards * 100} % of every target for ${inSeconds(this.#options.inAfterMs)}`;
     return { members: left, rule: 'spare', because };
   }
 

@@ -3,5 +3,6 @@
  * @packageDocumentation
  */
 export { Autoscaler } from './autoscaler.ts';
-export { type AutoscalerOptions, type Measure, measures } from './options.ts';
+export type { AutoscalerOptions } from './deprecated.ts';
+export { type AutoscalerConfig, type Measure, measures } from './options.ts';
 export type { Decision, MemberLoad, Situation } from './situation.ts';

@@ -3,17 +3,16 @@ export const measures = ['operations', 'loop', 'disk', 'latencyMs'] as const;
 export type Measure = (typeof measures)[number];
 
 /** The targets are for each member, on average. A measure without one is ignored. */
-export interface AutoscalerOptions extends Partial<Readonly<Record<Measure, number>>> {
-  /** There are at least so many members. */
-  readonly least: number;
-  readonly most: number;
+export interface AutoscalerConfig extends Partial<Readonly<Record<Measure, number>>> {
+  readonly minMembers: number;
+  readonly maxMembers: number;
   /** How long a target must be exceeded before members are added. Default one minute. */
   readonly outAfterMs?: number;
   /** How long fewer members must have been enough before one is removed. Default five minutes; `Infinity`: no member is ever removed. */
   readonly inAfterMs?: number;
 }
 
-export type Settled = Readonly<Record<Measure | 'least' | 'most' | 'outAfterMs' | 'inAfterMs', number>>;
+export type Settled = Readonly<Record<Measure | 'minMembers' | 'maxMembers' | 'outAfterMs' | 'inAfterMs', number>>;
 
 const ignored = Number.POSITIVE_INFINITY;
 const defaults = {
@@ -26,19 +25,23 @@ const defaults = {
 };
 
 /** @throws RangeError */
-export function settle(options: AutoscalerOptions): Settled {
+export function settle(options: AutoscalerConfig): Settled {
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
   const settled: Settled = { ...options, ...defaults, ...Object.fromEntries(given) };
-  const { least, most, outAfterMs, inAfterMs } = settled;
-  if (!(Number.isInteger(least) && Number.isInteger(most) && least >= 1 && most >= least)) {
-    throw new RangeError(`needed whole numbers from 1 on, the least and the most, got ${least} and ${most}`);
+  const { minMembers, maxMembers, outAfterMs, inAfterMs } = settled;
+  if (!(Number.isInteger(minMembers) && Number.isInteger(maxMembers) && minMembers >= 1 && maxMembers >= minMembers)) {
+    throw new RangeError(
+      `the minimum and maximum of members must be whole numbers with 1 ≤ minimum ≤ maximum, got ${minMembers} and ${maxMembers}`,
+    );
   }
   if (!measures.some((name) => Number.isFinite(settled[name])))
     throw new RangeError('needed a target for some measure');
   const wrong = [...measures, 'outAfterMs' as const].find((name) => !(settled[name] > 0));
   if (wrong !== undefined) throw new RangeError(`${wrong} must be above 0, got ${settled[wrong]}`);
   if (!(inAfterMs >= outAfterMs)) {
-    throw new RangeError(`members go slower than they come: needed at least ${outAfterMs} ms, got ${inAfterMs}`);
+    throw new RangeError(
+      `the delay before removing a member must be at least the delay before adding one, ${outAfterMs} ms, got ${inAfterMs}`,
+    );
   }
   return settled;
 }

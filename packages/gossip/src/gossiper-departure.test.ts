@@ -65,7 +65,7 @@ describe('leave', () => {
     expect(a.nextTickAt).toBe(4000);
   });
 
-  it('has nobody to tell when alone', () => {
+  it('sends nothing when alone', () => {
     const a = newGossiper('a');
     expect(a.leave(0)).toEqual([{ type: 'leave-spread' }]);
     expect(a.activity).toBe('silent');
@@ -80,7 +80,7 @@ describe('a member that left', () => {
     return a;
   }
 
-  it('is down at once, and nobody suspects it', () => {
+  it('is down at once, and no member suspects it', () => {
     const a = newGossiper('a', { leftRetentionMs: 60_000 });
     a.receive('b', tell(stateOf('b')), 0);
     expect(a.receive('c', tell(left), 1000)).toMatchObject([

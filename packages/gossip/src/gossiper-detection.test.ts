@@ -45,7 +45,7 @@ function brief(happened: readonly Told[]): string[] {
 }
 
 describe('a member that falls silent', () => {
-  it('is suspect after about 4 s, and down 2 s later when nobody else could confirm', () => {
+  it('is suspect after about 4 s, and down 2 s later when no peer could confirm', () => {
     const a = newGossiper();
     run(a, 0, 60_000, ['b']);
     const happened = run(a, 60_000, 80_000, []);
@@ -137,7 +137,7 @@ describe('a member that falls silent', () => {
 });
 
 describe('a pause of the own process', () => {
-  it.each([3000, 30_000, 3_600_000])('of %i ms convicts nobody', (pause) => {
+  it.each([3000, 30_000, 3_600_000])('of %i ms convicts no member', (pause) => {
     const a = newGossiper();
     const peers = ['b', 'c', 'd'];
     run(a, 0, 60_000, peers);
@@ -192,7 +192,7 @@ describe('local health', () => {
     expect(a.localHealth).toBe(0);
   });
 
-  it('falls when nobody answers at all, so that the one cut off is slow to blame the others', () => {
+  it('falls when no peer answers, so that the one cut off is slow to blame the others', () => {
     const a = newGossiper();
     run(a, 0, 60_000, ['b', 'c', 'd']);
     const happened = run(a, 60_000, 120_000, []);

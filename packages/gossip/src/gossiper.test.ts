@@ -199,7 +199,7 @@ describe('the own state', () => {
     expect(a.member('a')).toMatchObject({ heartbeat: 7, status: 'leaving', address: 'a:9', liveness: 'alive' });
   });
 
-  it('wants to be ticked when the next round is due, and earlier when somebody becomes suspicious', () => {
+  it('wants to be ticked when the next round is due, and earlier when a member becomes suspect', () => {
     const a = newGossiper('a', { heartbeatIntervalMs: 1000 });
     a.tick(100);
     expect(a.nextTickAt).toBe(1100);
@@ -216,7 +216,7 @@ describe('the own state', () => {
   });
 });
 
-describe('a member that somebody knows better than it does itself', () => {
+describe('a member of which a peer knows a later state', () => {
   const syn = (generation: number, heartbeat: number): GossipMessage => ({
     type: 'gossip-syn',
     clusterId: 'c1',

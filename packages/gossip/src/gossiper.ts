@@ -118,9 +118,9 @@ export class Gossiper {
    */
   get nextTickAt(): number {
     if (this.#activity === 'silent') return Number.POSITIVE_INFINITY;
-    const { patience } = this.#health;
+    const { timeoutFactor } = this.#health;
     const earliest = this.#judged.reduce(
-      (soonest, { liveness }) => Math.min(soonest, liveness.deadline(patience)),
+      (soonest, { liveness }) => Math.min(soonest, liveness.deadline(timeoutFactor)),
       this.#nextRoundAt,
     );
     return Math.max(0, earliest);
@@ -140,8 +140,8 @@ export class Gossiper {
       this.#health.noteTrouble();
     }
     this.#excusePause(passage);
-    const effects = judgeMembers(this.#judged, this.#options, this.#health.patience, passage.now);
-    effects.push(...this.#membership.buryLeft(passage.now));
+    const effects = judgeMembers(this.#judged, this.#options, this.#health.timeoutFactor, passage.now);
+    effects.push(...this.#membership.expireLeft(passage.now));
     if (passage.now >= this.#nextRoundAt) effects.push(...this.#startRound(passage.now));
     return effects;
   }

@@ -63,7 +63,7 @@ describe('choosePeers', () => {
     expect(frequencies(down, [], 3).get('x:1')).toBeCloseTo(0.5, 1);
   });
 
-  it('falls back on a seed when nobody is reachable, and now and then otherwise', () => {
+  it('falls back on a seed when no member is reachable, and now and then otherwise', () => {
     expect(frequencies([], ['s:1'], 3)).toEqual(new Map([['s:1', expect.closeTo(1, 6)]]));
     const others = ['b', 'c', 'd', 'e'].map((id) => recordOf(id, 'alive'));
     expect(frequencies(others, ['s:1'], 2).get('s:1')).toBeCloseTo(1 / 4, 1);

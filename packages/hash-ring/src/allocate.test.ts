@@ -161,7 +161,7 @@ describe('an allocation that follows another', () => {
     expect(step.value.owners()).toEqual(allocate(options).owners());
   });
 
-  it('follows a change of weight: the heavier server gains, and nobody else is disturbed much', () => {
+  it('follows a change of weight: the heavier server gains, and the others change little', () => {
     const before = allocate({ servers: numbered(8) });
     const servers = numbered(8, (i) => ({ weight: i === 3 ? 2 : 1 }));
     const to = allocate({ servers, previous: before });

@@ -70,9 +70,9 @@ function fresh(servers: readonly Server[], partitions: number, copies: Copies): 
 }
 
 function* changed(servers: readonly Server[], previous: Ring, copies: Copies): Generator<void, Int32Array, void> {
-  const place = new Map(servers.map((server, index) => [server.id, index]));
+  const indexById = new Map(servers.map((server, index) => [server.id, index]));
   const table = previous.owners();
-  const owners = Int32Array.from(table, (owner) => place.get(previous.servers[owner]?.id ?? '') ?? -1);
+  const owners = Int32Array.from(table, (owner) => indexById.get(previous.servers[owner]?.id ?? '') ?? -1);
   const owned = new Int32Array(servers.length);
   for (const owner of owners) if (owner >= 0) owned[owner] = (owned[owner] ?? 0) + 1;
   const quotas = primaryQuotas(sharesForAll(servers, previous.partitions), previous.partitions, owned);
@@ -101,13 +101,13 @@ function keep(
   owners: Int32Array,
   ideals: Float64Array,
 ): Before {
-  const place = new Map(servers.map((server, index) => [server.id, index]));
+  const indexById = new Map(servers.map((server, index) => [server.id, index]));
   const held = new Uint8Array(previous.partitions * servers.length);
   const lists = previous.preferenceLists(copies);
   let forced = 0;
   for (let partition = 0; partition < previous.partitions; partition++) {
     for (const { id } of lists.of(partition)) {
-      const server = place.get(id);
+      const server = indexById.get(id);
       if (server === undefined) forced++;
       else held[partition * servers.length + server] = 1;
     }

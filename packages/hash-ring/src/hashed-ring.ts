@@ -17,7 +17,7 @@ export interface HashedRingOptions {
 
 const utf8 = new TextEncoder();
 /** The maximum size of a `Map`. */
-const mostVnodes = 2 ** 24;
+const maxVnodes = 2 ** 24;
 
 /** The order of the servers does not matter. If two servers hash to the same token, the lower id gets it. */
 export function hashedRing({ servers, vnodesPerWeight = 100, hash = murmur3 }: HashedRingOptions): Ring {
@@ -28,10 +28,10 @@ export function hashedRing({ servers, vnodesPerWeight = 100, hash = murmur3 }: H
   const ownerByToken = new Map<number, number>();
   ordered.forEach((server, index) => {
     const vnodes = Math.max(1, Math.round(server.weight * vnodesPerWeight));
-    if (ownerByToken.size + vnodes > mostVnodes) {
+    if (ownerByToken.size + vnodes > maxVnodes) {
       throw new RingError(
         'INVALID_PARTITIONS',
-        `a ring has at most ${mostVnodes} virtual nodes, got ${vnodes} of '${server.id}': lower vnodesPerWeight`,
+        `a ring has at most ${maxVnodes} virtual nodes, got ${vnodes} of '${server.id}': lower vnodesPerWeight`,
       );
     }
     for (let vnode = 0; vnode < vnodes; vnode++) {

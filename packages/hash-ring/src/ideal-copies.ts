@@ -45,9 +45,9 @@ function fillZone(
   rule.least.forEach((least, rack) => {
     if (rule.rackZone[rack] !== zone) return;
     const members = [...servers.keys()].filter((index) => rule.rackOf[index] === rack);
-    const most = rule.extra[zone] === 0 ? least : Math.min(members.length, least + 1);
+    const max = rule.extra[zone] === 0 ? least : Math.min(members.length, least + 1);
     const weights = members.map((index) => servers[index]?.weight ?? 0);
-    racks.push({ weights, members, low: least * partitions, high: most * partitions });
+    racks.push({ weights, members, low: least * partitions, high: max * partitions });
     goal += least * partitions;
   });
   const held = (weights: readonly number[], level: number): number =>

@@ -74,7 +74,7 @@ describe('a movement plan', () => {
     expect(relieved(inCentres, { west: 1, east: 1 })).toEqual(expected);
   });
 
-  it('is empty from a ring to itself, and names nobody to relieve where copies are added', () => {
+  it('is empty from a ring to itself, and names no server to relieve where copies are added', () => {
     const one = ringOf(numbered(1), [0, 0]);
     expect(planMovement(one, one, 3).moves).toEqual([]);
     const moves = planMovement(one, ringOf(numbered(2), [0, 1]), 3).moves;

@@ -5,14 +5,15 @@
 export { QuorumError, type QuorumErrorCode, SiblingError, type SiblingErrorCode } from './base/errors.ts';
 export {
   answersNeeded,
-  type AskedQuorum,
   checkedQuorum,
   type ConsistencyLevel,
   consistencyLevels,
   isConsistencyLevel,
   majority,
+  type RequestedQuorum,
 } from './base/levels.ts';
 export { Tally, type TallyOutcome } from './base/tally.ts';
+export type { AskedQuorum } from './deprecated.ts';
 export {
   type HintAdmission,
   type HintGroup,

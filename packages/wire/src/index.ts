@@ -73,8 +73,8 @@ export type {
   GossipState,
   GossipStatus,
   GossipSyn,
-  Life,
-  Lives,
+  Incarnation,
+  IncarnationReport,
 } from './messages/gossip.ts';
 export { anyClusterId, type Hello } from './messages/hello.ts';
 export type { ChangeKeyspace, KeyspaceChange, KeyspaceSettings } from './messages/keyspace-change.ts';
@@ -98,7 +98,7 @@ export type {
   HandOver,
   MoveReport,
   MovesTold,
-  TakeoverMessage,
+  RebalanceMessage,
 } from './messages/rebalance.ts';
 export type {
   Accept,
@@ -181,26 +181,26 @@ export { decodeIdentity, defaultFounding, encodeIdentity, type Identity } from '
 export {
   type AddressesRecord,
   decodeAddresses,
-  decodeLivesRecord,
+  decodeIncarnationsRecord,
+  decodeIncomingRangeRecord,
   decodeLossRecord,
   decodePurgeRecord,
-  decodeTakingRecord,
   decodeTopologyAcceptor,
   decodeTopologyRecord,
   encodeAddresses,
-  encodeLivesRecord,
+  encodeIncarnationsRecord,
+  encodeIncomingRangeRecord,
   encodeLossRecord,
   encodePurgeRecord,
-  encodeTakingRecord,
   encodeTopologyAcceptor,
   encodeTopologyRecord,
+  type IncarnationsRecord,
+  type IncomingRangeRecord,
   type KnownAddress,
-  type KnownLife,
-  type LivesRecord,
+  type KnownIncarnation,
   type LossRecord,
   type PurgeRecord,
   type StoredAddress,
-  type TakingRecord,
 } from './records/node-records.ts';
 export {
   compareMetas,
@@ -247,27 +247,27 @@ export {
   decodeAcceptorKey,
   decodeDataKey,
   decodeHintKey,
+  decodeIncomingRangeKey,
   decodeLossKey,
   decodePurgeKey,
-  decodeTakingKey,
   encodeAcceptorKey,
   encodeDataKey,
   encodeHintKey,
+  encodeIncomingRangeKey,
   encodeLossKey,
   encodePurgeKey,
-  encodeTakingKey,
   type HintKey,
   hintRange,
   hintsFrom,
   hintsOfAll,
   hintsOfRange,
+  incomingRangeRecords,
   keyspaceRanges,
   lossRecords,
   purgeRecords,
   storageKinds,
   systemKey,
   systemRecords,
-  takingRecords,
 } from './records/storage-key.ts';
 export {
   decodeTreeRecord,
@@ -280,6 +280,23 @@ export {
   type TreesOrigin,
   treesRecordBytes,
 } from './records/trees-file.ts';
+
+// Names from earlier releases.
+export {
+  decodeLivesRecord,
+  decodeTakingKey,
+  decodeTakingRecord,
+  encodeLivesRecord,
+  encodeTakingKey,
+  encodeTakingRecord,
+  type KnownLife,
+  type Life,
+  type Lives,
+  type LivesRecord,
+  type TakeoverMessage,
+  type TakingRecord,
+  takingRecords,
+} from './deprecated.ts';
 export type {
   acceptedTopology,
   bareTopologyState,

@@ -2,12 +2,12 @@ import { describe, expect, it } from 'vitest';
 import { GossipError } from './errors.ts';
 import { type GossiperOptions, resolveOptions } from './gossiper-options.ts';
 
-const least: GossiperOptions = { id: 'a', clusterId: 'c1', address: 'a:1', generation: 1 };
+const minimal: GossiperOptions = { id: 'a', clusterId: 'c1', address: 'a:1', generation: 1 };
 
 describe('resolveOptions', () => {
   it('scales every default with the heartbeat interval', () => {
-    expect(resolveOptions(least)).toEqual({
-      ...least,
+    expect(resolveOptions(minimal)).toEqual({
+      ...minimal,
       status: 'joining',
       seeds: [],
       heartbeatIntervalMs: 1000,
@@ -25,7 +25,7 @@ describe('resolveOptions', () => {
       maxGenerationJump: 1_000_000,
       forgotten: [],
     });
-    expect(resolveOptions({ ...least, heartbeatIntervalMs: 200 })).toMatchObject({
+    expect(resolveOptions({ ...minimal, heartbeatIntervalMs: 200 })).toMatchObject({
       minDeviationMs: 100,
       suspicionMinMs: 400,
       suspicionMaxMs: 2400,
@@ -60,7 +60,7 @@ describe('resolveOptions', () => {
     ['forgotten', [{ id: 'a', generation: 1 }], 'option generation needs more than 1, which was forgotten, got 1'],
     ['forgotten', [{ id: 'b', generation: 0.5 }], 'option forgotten needs an integer from 0'],
   ])('refuses %s = %j', (name, value, message) => {
-    const attempt = (): unknown => resolveOptions({ ...least, [name]: value });
+    const attempt = (): unknown => resolveOptions({ ...minimal, [name]: value });
     expect(attempt).toThrow(GossipError);
     expect(attempt).toThrow(message);
     expect(attempt).toThrow(expect.objectContaining({ code: 'INVALID_OPTION' }));

@@ -100,7 +100,7 @@ function checkIdentity(options: ResolvedOptions): void {
   }
   for (const member of options.forgotten) {
     requireText('forgotten', member.id, gossipLimits.idBytes);
-    requireNumber('forgotten', member.generation, { least: 0, integer: true });
+    requireNumber('forgotten', member.generation, { min: 0, integer: true });
     if (member.id === options.id && member.generation >= options.generation) {
       throw invalid('generation', `more than ${member.generation}, which was forgotten`, options.generation);
     }
@@ -108,23 +108,23 @@ function checkIdentity(options: ResolvedOptions): void {
 }
 
 function checkNumbers(options: ResolvedOptions): void {
-  const count = { least: 1, integer: true };
-  const duration = { least: 0, integer: false };
-  requireNumber('heartbeatIntervalMs', options.heartbeatIntervalMs, { least: 1, integer: false });
+  const count = { min: 1, integer: true };
+  const duration = { min: 0, integer: false };
+  requireNumber('heartbeatIntervalMs', options.heartbeatIntervalMs, { min: 1, integer: false });
   requireNumber('fanout', options.fanout, count);
-  requireNumber('phiThreshold', options.phiThreshold, { least: 1, integer: false });
-  requireNumber('minDeviationMs', options.minDeviationMs, { least: Number.MIN_VALUE, integer: false });
-  requireNumber('arrivalWindow', options.arrivalWindow, { least: 2, integer: true });
-  requireNumber('confirmations', options.confirmations, { least: 0, integer: true });
+  requireNumber('phiThreshold', options.phiThreshold, { min: 1, integer: false });
+  requireNumber('minDeviationMs', options.minDeviationMs, { min: Number.MIN_VALUE, integer: false });
+  requireNumber('arrivalWindow', options.arrivalWindow, { min: 2, integer: true });
+  requireNumber('confirmations', options.confirmations, { min: 0, integer: true });
   requireNumber('suspicionMinMs', options.suspicionMinMs, duration);
-  requireNumber('suspicionMaxMs', options.suspicionMaxMs, { least: options.suspicionMinMs, integer: false });
-  requireNumber('maxLocalPauseMs', options.maxLocalPauseMs, { least: options.heartbeatIntervalMs, integer: false });
-  requireNumber('maxLocalHealth', options.maxLocalHealth, { least: 0, integer: true });
+  requireNumber('suspicionMaxMs', options.suspicionMaxMs, { min: options.suspicionMinMs, integer: false });
+  requireNumber('maxLocalPauseMs', options.maxLocalPauseMs, { min: options.heartbeatIntervalMs, integer: false });
+  requireNumber('maxLocalHealth', options.maxLocalHealth, { min: 0, integer: true });
   requireNumber('leftRetentionMs', options.leftRetentionMs, duration);
   requireNumber('maxMembers', options.maxMembers, count);
   requireNumber('maxGenerationJump', options.maxGenerationJump, count);
   // A member that has never heard of this one counts it as generation 0, and would refuse it.
-  requireNumber('generation', options.generation, { least: 1, most: options.maxGenerationJump, integer: true });
+  requireNumber('generation', options.generation, { min: 1, max: options.maxGenerationJump, integer: true });
 }
 
 function requireText(name: string, value: unknown, limit: number): void {
@@ -134,12 +134,12 @@ function requireText(name: string, value: unknown, limit: number): void {
 function requireNumber(
   name: string,
   value: number,
-  range: { readonly least: number; readonly most?: number; readonly integer: boolean },
+  range: { readonly min: number; readonly max?: number; readonly integer: boolean },
 ): void {
-  const most = range.most ?? Number.MAX_SAFE_INTEGER;
+  const max = range.max ?? Number.MAX_SAFE_INTEGER;
   const isNumber = range.integer ? Number.isSafeInteger(value) : Number.isFinite(value);
-  const fits = isNumber && value >= range.least && value <= most;
-  if (!fits) throw invalid(name, `${range.integer ? 'an integer' : 'a number'} from ${range.least} to ${most}`, value);
+  const fits = isNumber && value >= range.min && value <= max;
+  if (!fits) throw invalid(name, `${range.integer ? 'an integer' : 'a number'} from ${range.min} to ${max}`, value);
 }
 
 function invalid(name: string, needed: string, got: unknown): GossipError {

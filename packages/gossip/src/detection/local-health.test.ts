@@ -2,13 +2,13 @@ import { describe, expect, it } from 'vitest';
 import { LocalHealth } from './local-health.ts';
 
 describe('LocalHealth (Lifeguard, section IV-A)', () => {
-  it('grows more patient by a step with each bad round and no further than its worst', () => {
+  it('raises its timeout factor by a step with each bad round and no further than its worst', () => {
     const health = new LocalHealth(3);
-    const patience = [0, 1, 2, 3, 4].map(() => {
+    const timeoutFactor = [0, 1, 2, 3, 4].map(() => {
       health.closeRound('unanswered');
-      return health.patience;
+      return health.timeoutFactor;
     });
-    expect(patience).toEqual([2, 3, 4, 4, 4]);
+    expect(timeoutFactor).toEqual([2, 3, 4, 4, 4]);
   });
 
   it('takes many signs within one round as one', () => {
@@ -39,6 +39,6 @@ describe('LocalHealth (Lifeguard, section IV-A)', () => {
   it('stays well for ever where it is switched off', () => {
     const health = new LocalHealth(0);
     health.closeRound('unanswered');
-    expect(health.patience).toBe(1);
+    expect(health.timeoutFactor).toBe(1);
   });
 });

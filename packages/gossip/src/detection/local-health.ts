@@ -18,7 +18,7 @@ export class LocalHealth {
   }
 
   /** Multiplies the silence that this member allows the others. */
-  get patience(): number {
+  get timeoutFactor(): number {
     return this.#score + 1;
   }
 

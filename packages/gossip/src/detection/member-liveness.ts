@@ -72,8 +72,8 @@ export class MemberLiveness {
    * Judges the silence at `now`. `bounds` is called only when a suspicion begins. `timeoutFactor` multiplies the
    * allowed silence.
    */
-  judge(now: number, patience: number, bounds: () => SuspicionBounds): Judgement {
-    if (now < this.deadline(patience)) return 'unchanged';
+  judge(now: number, timeoutFactor: number, bounds: () => SuspicionBounds): Judgement {
+    if (now < this.deadline(timeoutFactor)) return 'unchanged';
     if (this.#suspicion === null) {
       this.#liveness = 'suspect';
       this.#suspicion = new Suspicion(bounds(), now);
@@ -84,9 +84,9 @@ export class MemberLiveness {
   }
 
   /** When the liveness changes if nothing is heard; never, if the member is down. */
-  deadline(patience: number): number {
+  deadline(timeoutFactor: number): number {
     if (this.#liveness === 'down') return Number.POSITIVE_INFINITY;
-    return this.#suspicion?.deadline ?? this.#detector.lastArrivalAt + patience * this.#detector.patienceMs;
+    return this.#suspicion?.deadline ?? this.#detector.lastArrivalAt + timeoutFactor * this.#detector.timeoutMs;
   }
 
   /** The member has left: it is down without a suspicion. */

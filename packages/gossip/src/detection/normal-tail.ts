@@ -12,7 +12,7 @@ const seriesLimit = 3;
 const fractionDepth = 80;
 
 /** Each step doubles the correct digits, so a handful is enough. */
-const mostIterations = 30;
+const maxIterations = 30;
 
 /** Phi after a silence of `deviations` standard deviations beyond the mean. Never negative, rises without bound. */
 export function phiOfDeviations(deviations: number): number {
@@ -26,7 +26,7 @@ export function phiOfDeviations(deviations: number): number {
  */
 export function deviationsOfPhi(phi: number): number {
   let deviations = Math.sqrt(2 * phi * Math.LN10);
-  for (let iteration = 0; iteration < mostIterations; iteration += 1) {
+  for (let iteration = 0; iteration < maxIterations; iteration += 1) {
     const tail = logUpperTail(deviations);
     const slope = Math.exp(logDensity(deviations) - tail) / Math.LN10;
     const step = (-tail / Math.LN10 - phi) / slope;

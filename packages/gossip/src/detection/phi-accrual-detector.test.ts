@@ -30,12 +30,12 @@ describe('PhiAccrualDetector', () => {
     expect(detector.phi(lastArrivalAt + 3500)).toBeLessThan(8);
     expect(detector.phi(lastArrivalAt + 4000)).toBeGreaterThan(8);
     // 1000 + 5.612 * 500, the normal quantile at 1 - 10^-8.
-    expect(detector.patienceMs).toBeCloseTo(3806, 0);
+    expect(detector.timeoutMs).toBeCloseTo(3806, 0);
   });
 
   it('judges alike before it has learned anything', () => {
     const detector = after([]);
-    expect(detector.patienceMs).toBeCloseTo(3806, 0);
+    expect(detector.timeoutMs).toBeCloseTo(3806, 0);
   });
 
   it('has phi 0.3 at the mean: half of the arrivals come later', () => {
@@ -49,15 +49,15 @@ describe('PhiAccrualDetector', () => {
     expect(detector.phi(detector.lastArrivalAt + 2750)).toBeCloseTo(2.206_931_805_795_301, 9);
   });
 
-  it('is as patient as phi is: the threshold is crossed exactly at the end of the patience', () => {
+  it('has a timeout at which phi crosses the threshold exactly', () => {
     const interval = fc.double({ min: 0, max: 8000, noNaN: true });
     const thresholds = fc.double({ min: 1, max: 16, noNaN: true });
     fc.assert(
       fc.property(fc.array(interval, { maxLength: 50 }), thresholds, (intervals, threshold) => {
         const detector = after(intervals, { threshold });
-        const { lastArrivalAt, patienceMs } = detector;
-        expect(detector.phi(lastArrivalAt + patienceMs)).toBeCloseTo(threshold, 6);
-        expect(detector.phi(lastArrivalAt + patienceMs - 1)).toBeLessThan(threshold);
+        const { lastArrivalAt, timeoutMs } = detector;
+        expect(detector.phi(lastArrivalAt + timeoutMs)).toBeCloseTo(threshold, 6);
+        expect(detector.phi(lastArrivalAt + timeoutMs - 1)).toBeLessThan(threshold);
       }),
     );
   });
@@ -73,14 +73,14 @@ describe('PhiAccrualDetector', () => {
     );
   });
 
-  it('learns little patience from one long outage', () => {
+  it('raises its timeout only a little after one long outage', () => {
     const detector = after([...regular, 3_600_000]);
-    expect(detector.patienceMs).toBeLessThan(4000);
+    expect(detector.timeoutMs).toBeLessThan(4000);
   });
 
   it('adapts to a slower rhythm, so that the slow are not suspected over and over', () => {
     const slow = Array.from({ length: 20 }, () => 3000);
-    expect(after([...regular.slice(0, 20), ...slow]).patienceMs).toBeGreaterThan(7000);
+    expect(after([...regular.slice(0, 20), ...slow]).timeoutMs).toBeGreaterThan(7000);
   });
 
   it('takes a pause of its own out of the silence, and never reaches into the future', () => {
@@ -96,6 +96,6 @@ describe('PhiAccrualDetector', () => {
     const detector = after([1000, 1000]);
     detector.arrived(1500);
     expect(detector.lastArrivalAt).toBe(2000);
-    expect(detector.patienceMs).toBe(after([1000, 1000, 0]).patienceMs);
+    expect(detector.timeoutMs).toBe(after([1000, 1000, 0]).timeoutMs);
   });
 });

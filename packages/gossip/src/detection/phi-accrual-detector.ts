@@ -32,7 +32,7 @@ export class PhiAccrualDetector {
   readonly #thresholdDeviations: number;
   #lastArrivalAt: number;
   /** Caches {@link timeoutMs}, which is read far more often than it changes. */
-  #patienceMs: number;
+  #timeoutMs: number;
 
   /** Starts as if the first arrival were at `now`. */
   constructor(options: PhiAccrualOptions, now: number) {
@@ -40,7 +40,7 @@ export class PhiAccrualDetector {
     this.#window = new ArrivalWindow(options.windowSize, options.expectedIntervalMs);
     this.#thresholdDeviations = deviationsOfPhi(options.threshold);
     this.#lastArrivalAt = now;
-    this.#patienceMs = this.#threshold();
+    this.#timeoutMs = this.#threshold();
   }
 
   get lastArrivalAt(): number {
@@ -52,7 +52,7 @@ export class PhiAccrualDetector {
     const arrivalAt = Math.max(now, this.#lastArrivalAt);
     this.#window.add(Math.min(arrivalAt - this.#lastArrivalAt, this.#options.maxIntervalMs));
     this.#lastArrivalAt = arrivalAt;
-    this.#patienceMs = this.#threshold();
+    this.#timeoutMs = this.#threshold();
   }
 
   /** How suspicious the silence is at `now`; 0 is not at all. */
@@ -62,8 +62,13 @@ export class PhiAccrualDetector {
   }
 
   /** The silence, in milliseconds, at which {@link phi} reaches the threshold. */
+  get timeoutMs(): number {
+    return this.#timeoutMs;
+  }
+
+  /** @deprecated Use {@link timeoutMs}. */
   get patienceMs(): number {
-    return this.#patienceMs;
+    return this.#timeoutMs;
   }
 
   /** Subtracts the observer's own pause from the silence. The last arrival never moves past `now`. */

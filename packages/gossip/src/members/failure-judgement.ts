@@ -10,13 +10,13 @@ import { type MemberRecord, viewOf } from './member-record.ts';
 export function judgeMembers(
   others: readonly MemberRecord[],
   options: ResolvedOptions,
-  patience: number,
+  timeoutFactor: number,
   now: number,
 ): GossipEffect[] {
   const effects: GossipEffect[] = [];
   for (const record of others) {
     const { liveness } = record;
-    const judgement = liveness.judge(now, patience, () => suspicionBounds(others, record, options));
+    const judgement = liveness.judge(now, timeoutFactor, () => suspicionBounds(others, record, options));
     if (judgement === 'suspected') {
       effects.push({ type: 'member-suspected', member: viewOf(record), phi: liveness.phi(now) });
     } else if (judgement === 'down') {

@@ -12,7 +12,7 @@ import { type MemberRecord, viewOf } from './member-record.ts';
 import { Tombstones } from './tombstones.ts';
 
 /** An interval between arrivals counts as at most this many heartbeat intervals. */
-const longestInterval = 5;
+const maxInterval = 5;
 
 export interface Version {
   readonly generation: number;
@@ -42,7 +42,7 @@ export class Membership {
       threshold: options.phiThreshold,
       minDeviationMs: options.minDeviationMs,
       windowSize: options.arrivalWindow,
-      maxIntervalMs: longestInterval * options.heartbeatIntervalMs,
+      maxIntervalMs: maxInterval * options.heartbeatIntervalMs,
     };
   }
 
@@ -118,17 +118,17 @@ export class Membership {
   forget(id: string, generation: number): GossipEffect[] {
     const record = this.#records.get(id);
     const through = Math.max(generation, record?.state.generation ?? 0);
-    this.#tombstones.bury({ id, generation: through, leftState: null });
+    this.#tombstones.add({ id, generation: through, leftState: null });
     this.#remove(id);
     const inForce = this.#tombstones.get(id)?.generation ?? through;
     return [{ type: 'member-forgotten', id, generation: inForce }];
   }
 
   /** Replaces members with tombstones once `leftRetentionMs` has passed since they left. */
-  buryLeft(now: number): GossipEffect[] {
+  expireLeft(now: number): GossipEffect[] {
     const due = this.others.filter(({ leftAt }) => leftAt !== null && now - leftAt >= this.#options.leftRetentionMs);
     return due.map(({ state }) => {
-      this.#tombstones.bury({ id: state.id, generation: state.generation, leftState: state });
+      this.#tombstones.add({ id: state.id, generation: state.generation, leftState: state });
       this.#remove(state.id);
       return { type: 'member-forgotten', id: state.id, generation: state.generation };
     });
@@ -138,7 +138,7 @@ export class Membership {
     // An unknown member that has already left is ignored. Keeping it would pass it on to new members for ever.
     if (state.status === 'left' || this.bars(state.id, state.generation) || !this.#admits(state.id)) return [];
     if (this.#records.size >= this.#options.maxMembers) return undefined;
-    this.#tombstones.raise(state.id);
+    this.#tombstones.delete(state.id);
     const record: MemberRecord = { state, liveness: this.#newLiveness(acquaintance, now), leftAt: null };
     this.#records.set(state.id, record);
     this.#sorted = undefined;

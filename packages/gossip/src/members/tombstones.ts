@@ -17,7 +17,7 @@ export class Tombstones {
 
   constructor(capacity: number, forgotten: readonly ForgottenMember[]) {
     this.#capacity = capacity;
-    for (const { id, generation } of forgotten) this.bury({ id, generation, leftState: null });
+    for (const { id, generation } of forgotten) this.add({ id, generation, leftState: null });
   }
 
   get(id: string): MemberTombstone | undefined {
@@ -25,7 +25,7 @@ export class Tombstones {
   }
 
   /** A tombstone never replaces one of a higher generation. */
-  bury(tombstone: MemberTombstone): void {
+  add(tombstone: MemberTombstone): void {
     const earlier = this.#byId.get(tombstone.id);
     if (earlier !== undefined && earlier.generation > tombstone.generation) return;
     this.#byId.delete(tombstone.id);
@@ -35,7 +35,7 @@ export class Tombstones {
   }
 
   /** Call this when the member is back with a higher generation. */
-  raise(id: string): void {
+  delete(id: string): void {
     this.#byId.delete(id);
   }
 

@@ -17,7 +17,7 @@ export class SeededRandom implements Random {
   }
 
   /** A number in [min, max). */
-  between(least: number, most: number): number {
-    return least + this.next() * (most - least);
+  between(min: number, max: number): number {
+    return min + this.next() * (max - min);
   }
 }

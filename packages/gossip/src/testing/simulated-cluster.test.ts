@@ -131,7 +131,7 @@ describe('a crash', () => {
     }
   });
 
-  it('of the seed itself keeps nobody from restarting it', () => {
+  it('of the seed itself does not keep it from restarting', () => {
     const cluster = settled({ seed: 35, members: 5 });
     cluster.crash('m001');
     cluster.runFor(30_000);
@@ -158,7 +158,7 @@ describe('a pause', () => {
     },
   );
 
-  it('of everybody at once convicts nobody at all', () => {
+  it('of all members at once convicts no member at all', () => {
     const cluster = settled({ seed: 44, members: 7 });
     for (const id of cluster.ids) cluster.pause(id);
     cluster.runFor(minute);

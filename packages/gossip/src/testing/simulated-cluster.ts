@@ -206,8 +206,8 @@ export class SimulatedCluster {
   #transmit(from: SimulatedMember, to: SimulatedMember, message: GossipMessage): void {
     this.onSend({ from: from.id, to: to.id, message });
     const lost = this.#random.next() < (this.#options.loss ?? 0);
-    const [least, most] = this.#options.delayMs ?? [1, 20];
-    const arrivesAt = this.now + this.#random.between(least, most);
+    const [min, max] = this.#options.delayMs ?? [1, 20];
+    const arrivesAt = this.now + this.#random.between(min, max);
     if (lost || this.#cuts.has(`${from.id} ${to.id}`)) return;
     this.#queue.schedule(arrivesAt, () => {
       const handle = (): void => {

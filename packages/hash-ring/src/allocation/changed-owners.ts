@@ -15,7 +15,7 @@ const movementWeights = [1, 0.5, 0.25, 0.1, 0.02];
 /** The maximum number of searches for a join, each with different random numbers. */
 const joinSearches = 4;
 /** The fraction of a join's moved copies that may go to existing servers. */
-const toOthersAtMost = 0.05;
+const maxToOthers = 0.05;
 /** A larger fraction is not bad luck: the weights are very unequal, and further searches find the same. */
 const toOthersByChance = 0.2;
 
@@ -33,7 +33,7 @@ export function* changedOwners(
   const isJoin = before.forced === 0 && before.gains.includes(1);
   let best = yield* searched(goals, before, rule, random);
   const mayImprove = isJoin && toOthers(best) <= toOthersByChance;
-  for (let search = 1; mayImprove && search < joinSearches && toOthers(best) > toOthersAtMost; search++) {
+  for (let search = 1; mayImprove && search < joinSearches && toOthers(best) > maxToOthers; search++) {
     const other = yield* searched(goals, before, rule, random);
     const isBalanced = other.isBalanced(1) || !best.isBalanced(1);
     if (isBalanced && toOthers(other) < toOthers(best)) best = other;
@@ -93,17 +93,17 @@ function drawn(owners: Int32Array, goals: Goals, random: RandomSequence): Int32A
     for (let i = 0; i < need; i++) missing.push(server);
   });
   const spare = shuffled([...owners.keys()], random);
-  const nobody: number[] = [];
+  const vacated: number[] = [];
   for (const partition of spare) {
     const owner = owners[partition] ?? -1;
     if (owner >= 0 && (owned[owner] ?? 0) <= (quota[owner] ?? 0)) continue;
     if (owner >= 0) owned[owner] = (owned[owner] ?? 0) - 1;
-    nobody.push(partition);
-    if (nobody.length === missing.length) break;
+    vacated.push(partition);
+    if (vacated.length === missing.length) break;
   }
-  nobody.sort((a, b) => a - b);
+  vacated.sort((a, b) => a - b);
   shuffled(missing, random).forEach((server, i) => {
-    const partition = nobody[i];
+    const partition = vacated[i];
     if (partition !== undefined) owners[partition] = server;
   });
   return owners;

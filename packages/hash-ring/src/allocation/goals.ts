@@ -65,7 +65,7 @@ export function movementCost(goals: Goals, extra: number): number {
 
 /** By how many partitions the server misses its quota. */
 export function quotaExcess(quotas: PrimaryQuotas, server: number, owned: number): number {
-  const most = quotas.most[server] ?? 0;
-  const least = quotas.least[server] ?? 0;
-  return owned > most ? owned - most : owned < least ? least - owned : 0;
+  const max = quotas.max[server] ?? 0;
+  const min = quotas.min[server] ?? 0;
+  return owned > max ? owned - max : owned < min ? min - owned : 0;
 }

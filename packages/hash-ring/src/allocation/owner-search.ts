@@ -18,7 +18,7 @@ const leaveMix: typeof joinMix = { relocate: 10, handOver: 35, swapNear: 20, swa
 
 /** Trials per change of servers, for 256 partitions. Larger rings get more. */
 const trials = 60_000;
-const fewestTrials = 20_000;
+const minTrials = 20_000;
 /** The search gives up after this many draws per planned trial, because there is nothing left to change. */
 const drawsPerTrial = 20;
 /** Balanced enough to stop early, in tolerances. */
@@ -50,20 +50,20 @@ export class OwnerSearch {
   /** In short steps: see `allocateInSteps`. */
   *run(): Generator<void, void, void> {
     const placement = this.#placement;
-    const most = trials * Math.min(4, Math.max(1, placement.partitions / 256));
+    const max = trials * Math.min(4, Math.max(1, placement.partitions / 256));
     const threshold = this.#isFirst() ? firstThreshold : laterThreshold;
     let draws = 0;
-    for (let trial = 0; trial < most; ) {
+    for (let trial = 0; trial < max; ) {
       if (draws++ % 128 === 0) {
-        this.#goals.quotaWeight = 0.5 + (5 * trial) / most;
+        this.#goals.quotaWeight = 0.5 + (5 * trial) / max;
         this.#survey();
         if (this.#changed.length === 0 || this.#isDone(trial)) return;
         yield;
       }
-      if (draws > drawsPerTrial * most) return;
+      if (draws > drawsPerTrial * max) return;
       const changes = this.#draw();
       if (changes === undefined) continue;
-      const phase = trial++ / (0.85 * most);
+      const phase = trial++ / (0.85 * max);
       placement.try(changes, phase < 1 ? threshold * (1 - phase) * this.#random.next() : 0);
     }
   }
@@ -88,7 +88,7 @@ export class OwnerSearch {
     if (placement.quotasMissed() > 0) return false;
     if (!this.#isFirst()) return placement.isBalanced(1);
     if (placement.extraMoves > this.#before.budget) return false;
-    for (let server = 0; trial < fewestTrials && server < placement.servers; server++) {
+    for (let server = 0; trial < minTrials && server < placement.servers; server++) {
       if (!placement.hasSlack(server)) return false;
     }
     return placement.isBalanced(closeEnough);
@@ -123,9 +123,9 @@ export class OwnerSearch {
     const owner = placement.owner(partition);
     const returning = this.#before.owners[partition] ?? -1;
     const other = this.#random.below(4) === 0 ? this.#near(partition, -8, 8) : this.#random.below(placement.partitions);
-    const giver = placement.owner(other);
-    if (returning < 0 || returning === owner || giver === owner || other === partition) return undefined;
-    if (returning !== giver && !this.#mayTrade(giver, returning)) return undefined;
+    const sender = placement.owner(other);
+    if (returning < 0 || returning === owner || sender === owner || other === partition) return undefined;
+    if (returning !== sender && !this.#mayTrade(sender, returning)) return undefined;
     return [
       [partition, returning],
       [other, owner],
@@ -181,10 +181,10 @@ export class OwnerSearch {
     return [[partition, heir]];
   }
 
-  #mayTrade(giver: number, taker: number): boolean {
+  #mayTrade(sender: number, receiver: number): boolean {
     const placement = this.#placement;
-    if (!placement.canGive(giver) || (this.#goals.quotas.most[taker] ?? 0) === 0) return false;
-    const missed = placement.quotaChange(giver, -1) + placement.quotaChange(taker, 1);
+    if (!placement.canGive(sender) || (this.#goals.quotas.max[receiver] ?? 0) === 0) return false;
+    const missed = placement.quotaChange(sender, -1) + placement.quotaChange(receiver, 1);
     return missed * this.#goals.quotaWeight <= quotaBarrier;
   }
 
@@ -199,9 +199,9 @@ export class OwnerSearch {
   }
 
   /** Returns a random partition `min` to `max` steps clockwise from this one. */
-  #near(partition: number, least: number, most: number): number {
+  #near(partition: number, min: number, max: number): number {
     const { partitions } = this.#placement;
-    const distance = least + this.#random.below(most - least + 1);
+    const distance = min + this.#random.below(max - min + 1);
     return (((partition + distance) % partitions) + partitions) % partitions;
   }
 

@@ -20,7 +20,7 @@ it('the holders follow every change and every trial taken back, as walks over th
         const rule = spreadRule(servers, copies, () => true);
         const quota = new Int32Array(servers.length);
         const placement = new Placement(owners, rule, {
-          quotas: { quota, least: quota, most: quota.map(() => 32) },
+          quotas: { quota, min: quota, max: quota.map(() => 32) },
           ideals: new Float64Array(servers.length),
           tolerances: new Float64Array(servers.length).fill(1),
           before: undefined,

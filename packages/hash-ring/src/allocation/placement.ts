@@ -110,7 +110,7 @@ export class Placement {
 
   /** True if the server can give up a partition without vanishing from the ring, or if it should vanish. */
   canGive(server: number): boolean {
-    return this.owned(server) > 1 || this.#goals.quotas.most[server] === 0;
+    return this.owned(server) > 1 || this.#goals.quotas.max[server] === 0;
   }
 
   quotasMissed(): number {

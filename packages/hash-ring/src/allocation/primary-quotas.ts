@@ -10,8 +10,8 @@ export interface PrimaryQuotas {
    * The bounds within which the search may trade. Both are 0 or both are above 0, so that no server appears or
    * vanishes.
    */
-  readonly least: Int32Array;
-  readonly most: Int32Array;
+  readonly min: Int32Array;
+  readonly max: Int32Array;
 }
 
 /** Shares that are whole but for rounding count as whole. */
@@ -40,21 +40,21 @@ export function sharesForAll(servers: readonly Server[], partitions: number): Fl
 }
 
 export function primaryQuotas(share: Float64Array, partitions: number, before: Int32Array): PrimaryQuotas {
-  const least = Int32Array.from(share, (exact) => Math.floor(exact + rounding));
-  const most = Int32Array.from(share, (exact) => Math.ceil(exact - rounding));
-  const quota = before.map((owned, i) => Math.min(most[i] ?? 0, Math.max(least[i] ?? 0, owned)));
+  const min = Int32Array.from(share, (exact) => Math.floor(exact + rounding));
+  const max = Int32Array.from(share, (exact) => Math.ceil(exact - rounding));
+  const quota = before.map((owned, i) => Math.min(max[i] ?? 0, Math.max(min[i] ?? 0, owned)));
   let missing = partitions - quota.reduce((sum, each) => sum + each, 0);
   while (missing !== 0) {
     const step = Math.sign(missing);
-    const chosen = farthestBelow(share, quota, step, step > 0 ? most : least);
+    const chosen = farthestBelow(share, quota, step, step > 0 ? max : min);
     quota[chosen] = (quota[chosen] ?? 0) + step;
     missing -= step;
   }
   quota.forEach((owned, i) => {
-    if (owned === 0) most[i] = 0;
-    else least[i] = Math.max(1, least[i] ?? 0);
+    if (owned === 0) max[i] = 0;
+    else min[i] = Math.max(1, min[i] ?? 0);
   });
-  return { quota, least, most };
+  return { quota, min, max };
 }
 
 /** Returns the server that most deserves the next step up (or down). Owning at least one partition takes priority. */

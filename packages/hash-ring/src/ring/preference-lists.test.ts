@@ -103,7 +103,7 @@ describe('a preference list', () => {
     expect(ids(ring.preferenceLists(2).of(0))).toEqual(['s00', 's01']);
   });
 
-  it('cannot be changed by whoever reads it', () => {
+  it('cannot be changed by its reader', () => {
     const list = ringOf(numbered(3), [0, 1, 2, 0]).preferenceLists(2).of(0) as Server[];
     expect(() => list.reverse()).toThrow(TypeError);
     expect(() => Object.assign(list[0]!, { weight: 9 })).toThrow(TypeError);

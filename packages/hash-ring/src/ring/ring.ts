@@ -96,9 +96,9 @@ export class Ring {
 export function ringOf(servers: readonly Server[], owners: ArrayLike<number>): Ring {
   checkPartitions(owners.length);
   const ordered = orderedServers(servers);
-  const place = new Map(ordered.map((server, index) => [server.id, index]));
+  const indexById = new Map(ordered.map((server, index) => [server.id, index]));
   const table = Uint16Array.from({ length: owners.length }, (_, partition) => {
-    const index = place.get(servers[owners[partition] ?? -1]?.id ?? '');
+    const index = indexById.get(servers[owners[partition] ?? -1]?.id ?? '');
     if (index === undefined) {
       throw new RingError(
         'INVALID_OWNERS',

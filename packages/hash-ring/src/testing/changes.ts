@@ -36,7 +36,7 @@ export interface Change {
   readonly copies: number;
 }
 
-/** What moved, against what the ideals ask for. */
+/** The moved copies, compared with the number that the ideals require. */
 export function movementOf({ from, to, joined, copies }: Change): { moved: number; ideal: number; toJoiner: number } {
   const before = idealCopies(from.servers, from.partitions, copies);
   const after = idealCopies(to.servers, to.partitions, copies);

@@ -38,7 +38,7 @@ export function balancedRings(servers: readonly Server[], partitions: number, co
   return found;
 }
 
-/** Of all moves to one of these rings the greatest part that ends at servers which were not there before. */
+/** The largest fraction of moves that go to new servers, over all of these rings. */
 export function greatestPartToJoiners(from: Ring, servers: readonly Server[], copies: number): number {
   const ordered = orderedServers(servers);
   const before = new Map(ordered.map(({ id }, index) => [id, 1 << index]));

@@ -19,7 +19,7 @@ export const consistencyLevels = [
 export type ConsistencyLevel = (typeof consistencyLevels)[number];
 
 /** The quorum of a request: a number or a level. With neither, it is a majority. */
-export interface AskedQuorum {
+export interface RequestedQuorum {
   /** The name of the number in error messages. */
   readonly name: 'r' | 'w';
   readonly number?: number | undefined;
@@ -39,7 +39,7 @@ export function majority(n: number): number {
  * How many of n replicas must answer.
  * @throws QuorumError INVALID_QUORUM when that is not 1..n, or when both a number and a level were asked for
  */
-export function answersNeeded({ name, number, level }: AskedQuorum, n: number): number {
+export function answersNeeded({ name, number, level }: RequestedQuorum, n: number): number {
   if (level === undefined) return checkedQuorum(name, number, n);
   if (number !== undefined) {
     throw new QuorumError('INVALID_QUORUM', `${name} and level exclude each other, got ${number} and ${level}`);
@@ -58,8 +58,8 @@ export function answersNeeded({ name, number, level }: AskedQuorum, n: number): 
  * @param name the parameter's name in the error message
  * @throws QuorumError INVALID_QUORUM when it is not an integer in 1..n
  */
-export function checkedQuorum(name: string, asked: number | undefined, n: number): number {
-  const needed = asked ?? majority(n);
+export function checkedQuorum(name: string, requested: number | undefined, n: number): number {
+  const needed = requested ?? majority(n);
   if (Number.isInteger(needed) && needed >= 1 && needed <= n) return needed;
   const message = `${name} must be an integer from 1 to ${n} (the number of replicas), got ${needed}`;
   throw new QuorumError('INVALID_QUORUM', message);

@@ -56,7 +56,7 @@ describe('a ledger of hints', () => {
     expect(ledger.admit('a', 401, 5000, 5000)).toBe('admitted');
   });
 
-  it('finds groups with hints past their age, until somebody saw that none is', () => {
+  it('finds groups with hints past their age, until a scan has found none', () => {
     const ledger = new HintLedger(limits);
     ledger.added(group, 1, 1000);
     ledger.added(group, 1, 50_000);

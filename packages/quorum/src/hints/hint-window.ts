@@ -18,8 +18,8 @@ const toleratedMs = 5;
 const fallRate = 0.5;
 const riseRate = 0.02;
 /** The first and the maximum pause after a failure, in milliseconds. */
-const shortestPauseMs = 250;
-const longestPauseMs = 4000;
+const minPauseMs = 250;
+const maxPauseMs = 4000;
 
 export class HintWindow {
   readonly #limits: Required<HintWindowOptions>;
@@ -29,7 +29,7 @@ export class HintWindow {
   #usualMs: number | undefined;
   /** Outstanding replies to hints that were sent before the last halving. They describe the old window. */
   #stale = 0;
-  #pauseMs = shortestPauseMs;
+  #pauseMs = minPauseMs;
   #resumesAt = Number.NEGATIVE_INFINITY;
 
   constructor({ maxInFlight = 64, maxBytes = 1024 * 1024 }: HintWindowOptions = {}) {
@@ -59,7 +59,7 @@ export class HintWindow {
 
   succeeded(bytes: number, latencyMs: number): void {
     const isTimely = this.#ended(bytes);
-    this.#pauseMs = shortestPauseMs;
+    this.#pauseMs = minPauseMs;
     const usualMs = this.#usualMs ?? latencyMs;
     this.#usualMs = usualMs + (latencyMs - usualMs) * (latencyMs < usualMs ? fallRate : riseRate);
     if (latencyMs > toleratedFactor * usualMs + toleratedMs) {
@@ -74,7 +74,7 @@ export class HintWindow {
     if (!this.#ended(bytes)) return;
     this.#halve();
     this.#resumesAt = now + this.#pauseMs;
-    this.#pauseMs = Math.min(longestPauseMs, 2 * this.#pauseMs);
+    this.#pauseMs = Math.min(maxPauseMs, 2 * this.#pauseMs);
   }
 
   #halve(): void {

@@ -10,7 +10,7 @@ const quantile = 0.99;
  * The half-life of the usual latency of a replica that gets no requests, in milliseconds. So a slow replica is tried
  * again.
  */
-const forgottenMs = 10_000;
+const halfLifeMs = 10_000;
 
 interface Tracked {
   usualMs: number;
@@ -44,7 +44,7 @@ export class LatencyTracker {
   /** For comparing replicas. It is 0 for an unknown replica, so that each one is tried. */
   usualMs(replica: string, now: number): number {
     const known = this.#replicas.get(replica);
-    return known === undefined ? 0 : known.usualMs * 2 ** (-(now - known.heardAt) / forgottenMs);
+    return known === undefined ? 0 : known.usualMs * 2 ** (-(now - known.heardAt) / halfLifeMs);
   }
 
   /** The estimated 99th percentile; `undefined` for an unknown replica. */

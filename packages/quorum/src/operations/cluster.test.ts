@@ -73,10 +73,10 @@ class Run {
     const isTime = move >= (slow.length > 0 ? 220 : 100);
     if (move === 255 && open.length > 0) open[choose(open.length)]!.expire();
     else if (move >= 240 && late !== undefined) late.late();
-    else if (move >= 250 && slow.length > 0) slow[choose(slow.length)]!.standIn();
+    else if (move >= 250 && slow.length > 0) slow[choose(slow.length)]!.hedge();
     else if (mayBegin && (isTime || inFlight.length === 0)) this.#begin();
     else if (inFlight.length > 0) this.#deliver(choose(inFlight.length));
-    else slow.forEach((reader) => reader.standIn());
+    else slow.forEach((reader) => reader.hedge());
     return !wasIdle || inFlight.length > 0;
   }
 
@@ -327,7 +327,7 @@ describe('reads and writes over a network that reorders, duplicates, loses and c
 });
 
 describe('hints', () => {
-  it('whoever owns the key has the write, or somebody was asked to keep it, unless it was rejected', () => {
+  it('every owner has the write, or another server was asked to keep it, unless it was rejected', () => {
     forAll(scenarios(anyQuorum), ({ writers, cluster }) => {
       for (const { answers, hints, plan } of writers) {
         const [{ outcome, version, receipt }] = answers as [WriteResult];
@@ -356,7 +356,7 @@ describe('hints', () => {
     });
   });
 
-  it('are no more than owners while nothing goes wrong, and none where nobody is down', () => {
+  it('are no more than owners while nothing goes wrong, and none where no server is down', () => {
     const quiet = scenarios(anyQuorum).map((scenario) => ({ ...scenario, quietAfter: 0 }));
     forAll(quiet, ({ writers }) => {
       for (const { hints } of writers) expect(hints).toEqual([]);

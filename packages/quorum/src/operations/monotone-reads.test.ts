@@ -65,11 +65,11 @@ function readOnce(holders: number, order: readonly string[], choose: Choose, not
     note({ seen: 'nothing', holders: cluster.holdersOf(fresh) });
     serveAll(cluster, cluster.names[holders]);
     const moves = cluster.inFlight.map((_, index) => () => cluster.meet(index, 'delivered'));
-    const standIn = (): void => {
+    const hedge = (): void => {
       helpLeft -= 1;
-      reader.standIn();
+      reader.hedge();
     };
-    if (helpLeft > 0) moves.push(standIn);
+    if (helpLeft > 0) moves.push(hedge);
     else if (moves.length === 0) moves.push(() => reader.expire());
     moves[choose(moves.length)]!();
   }

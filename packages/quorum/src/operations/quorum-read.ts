@@ -104,7 +104,7 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
    * Hedges against a slow owner: asks one more owner, or one more holder of the missing content. The driver decides
    * when.
    */
-  standIn(): QuorumReadEffect<Found, Hint>[] {
+  hedge(): QuorumReadEffect<Found, Hint>[] {
     if (this.#answered) return [];
     const asked = this.#askOwners(1, this.plan.sloppy !== true);
     if (asked.length > 0) return asked;
@@ -112,6 +112,11 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
       .flat()
       .find(({ isAwaited }) => !isAwaited);
     return holder === undefined ? [] : [this.#fetch(holder, 'value')];
+  }
+
+  /** @deprecated Use {@link hedge}. */
+  standIn(): QuorumReadEffect<Found, Hint>[] {
+    return this.hedge();
   }
 
   /** The deadline passed. */

@@ -60,7 +60,7 @@ describe('a read of replicas that agree', () => {
     expect(operation.start()).toEqual([fetch('a', 'value'), fetch('b', 'version'), fetch('c', 'version')]);
   });
 
-  it('answers with the R-th answer and says who gave it', () => {
+  it('answers with the R-th answer and names its replica', () => {
     const operation = startRead(3, 2);
     expect(operation.receive('b', named(v1), 102)).toEqual([]);
     const { before, result } = answered(operation.receive('a', full(v1), 107.5));
@@ -100,7 +100,7 @@ describe('a read of replicas that agree', () => {
 });
 
 describe('a read of replicas that differ', () => {
-  it('repairs who is behind, and answers when the repair is durable', () => {
+  it('repairs stale owners, and answers when the repair is durable', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(v2), 101);
     expect(operation.receive('b', nothing, 102)).toEqual([repair('b', v2)]);
@@ -109,7 +109,7 @@ describe('a read of replicas that differ', () => {
     expect(result.receipt.repairs).toMatchObject({ sent: 1, acknowledged: 1 });
   });
 
-  it('fetches a newest version known by name, once, from who holds it', () => {
+  it('fetches a newest version known without its value, once, from a holder', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(v1), 101);
     expect(operation.receive('b', named(v2), 102)).toEqual([fetch('b', 'value')]);
@@ -121,7 +121,7 @@ describe('a read of replicas that differ', () => {
   it('waits for a value that is on its way already', () => {
     const operation = startRead(3, 2);
     operation.receive('b', named(v2), 101);
-    operation.standIn();
+    operation.hedge();
     expect(operation.receive('c', named(v2), 102)).toEqual([]);
     expect(answered(operation.receive('a', full(v2), 103)).before).toEqual([]);
   });
@@ -145,7 +145,7 @@ describe('a read of replicas that differ', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(v2), 101);
     expect(operation.receive('b', nothing, 102)).toEqual([repair('b', v2)]);
-    expect(operation.standIn()).toEqual([fetch('c', 'value')]);
+    expect(operation.hedge()).toEqual([fetch('c', 'value')]);
     expect(operation.receive('c', full(v3), 103)).toEqual([repair('a', v3), repair('b', v3)]);
     expect(operation.repaired('b', v2), 'the repair that the newer one replaced').toEqual([]);
     const { result } = answered(operation.repaired('b', v3));
@@ -246,7 +246,7 @@ describe('a replica that fails', () => {
     expect(answered(operation.repaired('c', v2)).result).toMatchObject({ outcome: 'found', version: v2 });
   });
 
-  it('while being repaired: another owner stands in as holder', () => {
+  it('while being repaired: another owner becomes the holder', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(v2), 101);
     operation.receive('b', nothing, 102);
@@ -258,7 +258,7 @@ describe('a replica that fails', () => {
     expect(result.receipt.replicas).toMatchObject([{ answer: 'held' }, { answer: 'absent' }, { answer: 'absent' }]);
   });
 
-  it('while being repaired, with nobody to stand in: its answer counts, and a strict read says what is missing', () => {
+  it('while being repaired, with no other owner left: its answer counts, and a strict read says what is missing', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(v2), 101);
     operation.receive('b', nothing, 102);
@@ -307,9 +307,9 @@ describe('a replica that fails', () => {
 describe('a slow replica', () => {
   it('is helped out by one more owner at a time, for its part', () => {
     const operation = startRead(4, 2);
-    expect(operation.standIn()).toEqual([fetch('c', 'value')]);
-    expect(operation.standIn()).toEqual([fetch('d', 'value')]);
-    expect(operation.standIn()).toEqual([]);
+    expect(operation.hedge()).toEqual([fetch('c', 'value')]);
+    expect(operation.hedge()).toEqual([fetch('d', 'value')]);
+    expect(operation.hedge()).toEqual([]);
     operation.receive('d', full(v1), 101);
     expect(answered(operation.receive('c', full(v1), 102)).result.receipt.replicas).toHaveLength(4);
   });
@@ -319,8 +319,8 @@ describe('a slow replica', () => {
     operation.receive('a', full(v1), 101);
     operation.receive('b', named(v2), 102);
     expect(operation.receive('c', named(v2), 103)).toEqual([fetch('b', 'value')]);
-    expect(operation.standIn()).toEqual([fetch('c', 'value')]);
-    expect(operation.standIn()).toEqual([]);
+    expect(operation.hedge()).toEqual([fetch('c', 'value')]);
+    expect(operation.hedge()).toEqual([]);
     expect(answered(operation.receive('c', full(v2), 104)).before).toEqual([repair('a', v2)]);
   });
 });
@@ -390,14 +390,14 @@ describe('what must not change anything', () => {
       ...operation.receive('c', full(v3), 103),
       ...operation.repaired('a', v3),
       ...operation.fail('a', 'unreachable', 'link-lost', 104),
-      ...operation.standIn(),
+      ...operation.hedge(),
       ...operation.expire(),
       ...operation.late(),
       ...operation.start(),
     ]).toEqual([]);
   });
 
-  it('anything once too few are up, and asks nobody', () => {
+  it('anything once too few are up, and sends nothing', () => {
     const plan = { replicas: ['a', 'b', 'c'], needed: 2, epoch: 4, down: ['b', 'c'] };
     const operation = new ReadOperation<string>(plan, 100);
     const { result } = answered(operation.start());
@@ -411,7 +411,7 @@ describe('one write with two deadlines', () => {
   const late = { ...v1, deadline: 2000 };
   const early = { ...v1, deadline: 1000 };
 
-  it('is answered with the earlier, once so many owners hold it that every later read meets one', () => {
+  it('is answered with the earlier, once enough owners hold it that every later read meets one', () => {
     const operation = startRead(3, 2);
     operation.receive('a', { version: late, value: 'late' }, 101);
     expect(operation.receive('b', { version: early }, 102)).toEqual([fetch('b', 'value')]);

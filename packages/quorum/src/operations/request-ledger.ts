@@ -32,11 +32,11 @@ export class RequestLedger {
   }
 
   asked(part: Part): void {
-    const place = this.#placeOf(part);
-    if (place < 0 || isAsked(this.#answers[place])) return;
+    const index = this.#indexOf(part);
+    if (index < 0 || isAsked(this.#answers[index])) return;
     const { replica, role, hintFor } = part;
     const answer = 'pending';
-    this.#answers[place] = hintFor === undefined ? { replica, role, answer } : { replica, role, hintFor, answer };
+    this.#answers[index] = hintFor === undefined ? { replica, role, answer } : { replica, role, hintFor, answer };
   }
 
   hasAsked(part: Part): boolean {
@@ -44,7 +44,7 @@ export class RequestLedger {
   }
 
   answerOf(part: Part): ReplicaAnswer | undefined {
-    return this.#answers[this.#placeOf(part)];
+    return this.#answers[this.#indexOf(part)];
   }
 
   /** Replaces the server's earlier reply. A repeated reply keeps the first latency. */
@@ -53,16 +53,16 @@ export class RequestLedger {
     { answer, version, reason }: Pick<ReplicaAnswer, 'answer' | 'version' | 'reason'>,
     now: number,
   ): void {
-    const place = this.#placeOf(part);
-    const known = this.#answers[place];
-    if (place < 0 || (known?.answer === answer && sameVersion(known.version, version))) return;
+    const index = this.#indexOf(part);
+    const known = this.#answers[index];
+    if (index < 0 || (known?.answer === answer && sameVersion(known.version, version))) return;
     const { replica, role, hintFor } = part;
     const latencyMs = Math.max(0, now - this.#startedAt);
     const next: { -readonly [Name in keyof ReplicaAnswer]: ReplicaAnswer[Name] } = { replica, role, answer, latencyMs };
     if (hintFor !== undefined) next.hintFor = hintFor;
     if (version !== undefined) next.version = version;
     if (reason !== undefined) next.reason = reason;
-    this.#answers[place] = next;
+    this.#answers[index] = next;
   }
 
   /** True if every server that was asked refused, so that nothing was stored. */
@@ -84,15 +84,15 @@ export class RequestLedger {
    * Negative for an owner that is not in the plan. One server can have both roles: a coordinator may own the key and
    * also keep a hint.
    */
-  #placeOf({ replica, role, hintFor }: Part): number {
+  #indexOf({ replica, role, hintFor }: Part): number {
     const { replicas } = this.#plan;
     if (role === 'primary') return replicas.indexOf(replica);
-    let place = replicas.length;
-    for (; place < this.#answers.length; place += 1) {
-      const its = this.#answers[place];
+    let index = replicas.length;
+    for (; index < this.#answers.length; index += 1) {
+      const its = this.#answers[index];
       if (its?.replica === replica && its.hintFor === hintFor) break;
     }
-    return place;
+    return index;
   }
 }
 

@@ -98,7 +98,7 @@ describe('a sloppy read', () => {
   it('turns to fallbacks when owners are late, and waits for none of the late to hold the answer', () => {
     const { operation } = started();
     operation.receive('b', full(v1), 101);
-    expect(operation.standIn()).toEqual([{ type: 'fetch', from: 'c', want: 'value' }]);
+    expect(operation.hedge()).toEqual([{ type: 'fetch', from: 'c', want: 'value' }]);
     expect(operation.late()).toEqual([askX]);
     const result = resultIn(operation.receiveHint('x', nothing, 700));
     expect(result).toMatchObject({
@@ -130,7 +130,7 @@ describe('a sloppy read', () => {
     expect(resultIn(operation.fail('c', 'unreachable', 'link-lost', 103)).outcome).toBe('unavailable');
   });
 
-  it('answers at once where an owner that answered cannot be repaired and nobody is left to hold it, and admits that', () => {
+  it('answers at once where an owner that answered cannot be repaired and no other is left to hold it, and admits that', () => {
     const { operation } = started({ down: ['c'], fallbacks: [] });
     operation.receive('a', full(v2), 101);
     operation.receive('b', full(v1), 102);

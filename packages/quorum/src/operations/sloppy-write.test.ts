@@ -124,7 +124,7 @@ describe('a sloppy write', () => {
     });
   });
 
-  it('goes on after its answer, until every owner has the write or somebody keeps it', () => {
+  it('goes on after its answer, until every owner has the write or a hint', () => {
     const { operation } = started({ needed: 1 });
     expect(operation.acknowledge('a', mine, 101)).toHaveLength(1);
     expect(operation.over).toBe(false);
@@ -159,7 +159,7 @@ describe('a strict write', () => {
     expect(operation.hintFailed('a', 'c', 'refused', 'full', 103)).toEqual([]);
   });
 
-  it('has the coordinator keep what nobody acknowledged by the deadline', () => {
+  it('has the coordinator keep hints for owners that did not acknowledge by the deadline', () => {
     const { operation } = started({ sloppy: false, needed: 2 });
     operation.acknowledge('b', mine, 101);
     expect(operation.late()).toEqual([]);

@@ -165,7 +165,7 @@ describe('WriteOperation', () => {
     expect(operation.start()).toEqual(['a', 'b', 'c'].map((to) => ({ type: 'send', to })));
   });
 
-  it('answers with W acknowledgements and a receipt that says who else was asked', () => {
+  it('answers with W acknowledgements and a receipt that names the other servers that were asked', () => {
     const operation = startWrite(3, 2);
     expect(operation.acknowledge('c', mine, 103)).toEqual([]);
     const [effect] = operation.acknowledge('a', mine, 107.5);
@@ -201,7 +201,7 @@ describe('WriteOperation', () => {
     expect(result.receipt.replicas.map(({ version }) => version)).toEqual([newest, newer, mine]);
   });
 
-  it('names who holds an unknown write, and who is behind a broken link', () => {
+  it('names the holders of an unknown write, and the servers behind a broken link', () => {
     const operation = startWrite(3, 3);
     operation.acknowledge('b', newer, 102);
     expect(operation.fail('c', 'unreachable', 'link-lost', 104)).toEqual([]);
@@ -214,7 +214,7 @@ describe('WriteOperation', () => {
     ]);
   });
 
-  it('waits for who has not answered before it gives up, so that the receipt names every holder', () => {
+  it('waits for outstanding replies before it gives up, so that the receipt names every holder', () => {
     const operation = startWrite(3, 3);
     operation.fail('a', 'unreachable', 'link-lost', 101);
     expect(operation.acknowledge('b', mine, 102)).toEqual([]);
@@ -279,7 +279,7 @@ describe('WriteOperation', () => {
     expect([...operation.start(), ...operation.late(), ...operation.expire()]).toEqual([]);
   });
 
-  it('has no effects after its answer where nobody keeps hints, whatever still comes in', () => {
+  it('has no effects after its answer if no server keeps hints, whatever still comes in', () => {
     const operation = startWrite(3, 1);
     resultOf(operation.acknowledge('a', mine, 101));
     const late = kinds.flatMap((kind) => servers.map((replica) => ({ replica, kind })));

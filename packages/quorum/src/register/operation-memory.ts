@@ -28,8 +28,8 @@ export interface MemoryLimits {
  * client's highest operation for as long as any operation of that client. {@link remember} does not keep that order,
  * and drops the marker first.
  */
-const nobodys: Version = { ms: 0, counter: 0, actor: '0'.repeat(32) };
-const isByClient = ({ recent: [first] }: OperationMemory<unknown>): boolean => first?.id.ms === nobodys.ms;
+const marker: Version = { ms: 0, counter: 0, actor: '0'.repeat(32) };
+const isByClient = ({ recent: [first] }: OperationMemory<unknown>): boolean => first?.id.ms === marker.ms;
 
 /** `new`: the operation was never applied. `forgotten`: the register no longer knows whether it was. */
 export type Recollection<Result> =
@@ -66,12 +66,12 @@ export function rememberLast<Result>(
     const [lowest] = kept;
     // If all forgotten operations are below the kept ones, each client's highest operation is among the kept ones.
     byClient ||= lowest === undefined || forgotten === undefined || compareStamps(lowest.id, forgotten) > 0;
-    const hasMore = ({ id: { actor } }: (typeof kept)[number], place: number): boolean =>
-      kept.some((later, at) => at > place && later.id.actor === actor);
+    const hasMore = ({ id: { actor } }: (typeof kept)[number], index: number): boolean =>
+      kept.some((later, at) => at > index && later.id.actor === actor);
     const [dropped] = kept.splice(byClient ? Math.max(0, kept.findIndex(hasMore)) : 0, 1);
     if (dropped !== undefined) forgotten = higherStamp(forgotten, dropped.id);
   }
-  return { recent: byClient ? [{ id: nobodys, result }, ...kept] : kept, forgotten };
+  return { recent: byClient ? [{ id: marker, result }, ...kept] : kept, forgotten };
 }
 
 /** Adds an operation that `recall` reported as `new`, and keeps at most `max` operations. */
@@ -79,10 +79,10 @@ export function remember<Result>(
   memory: OperationMemory<Result>,
   id: Version,
   result: Result,
-  most: number,
+  max: number,
 ): OperationMemory<Result> {
   const all = [...memory.recent, { id, result }];
-  const dropped = all.slice(0, Math.max(0, all.length - most));
+  const dropped = all.slice(0, Math.max(0, all.length - max));
   const forgotten = dropped.reduce((highest, operation) => higherStamp(highest, operation.id), memory.forgotten);
   return { recent: all.slice(dropped.length), forgotten };
 }

@@ -83,7 +83,7 @@ export interface RegisterOptions<Value = unknown> {
 }
 
 /** Without a limit, an operation that was often outbid would wait ever longer than new ones. */
-const mostDoublings = 3;
+const maxDoublings = 3;
 
 export class RegisterOperation<Value, Result> {
   readonly #voters: Voters;
@@ -198,7 +198,7 @@ export class RegisterOperation<Value, Result> {
     if (this.#attempt === 0) return this.#prepare();
     this.#phase = 'pausing';
     const { random, pauseMs = 8 } = this.#options;
-    const longest = pauseMs * 2 ** Math.min(this.#attempt - 1, mostDoublings);
+    const longest = pauseMs * 2 ** Math.min(this.#attempt - 1, maxDoublings);
     return [{ type: 'pause', milliseconds: random.next() * longest, attempt: this.#attempt }];
   }
 

@@ -76,9 +76,14 @@ export class RegisterRead<Value> {
   /**
    * Hedges against a slow voter: asks another holder for the value that a majority agreed on. The driver decides when.
    */
-  standIn(): RegisterReadEffect<Value>[] {
+  hedge(): RegisterReadEffect<Value>[] {
     const agreed = this.#answered ? undefined : this.#agreed();
     return agreed?.accepted === undefined ? [] : this.#askHolder(agreed);
+  }
+
+  /** @deprecated Use {@link hedge}. */
+  standIn(): RegisterReadEffect<Value>[] {
+    return this.hedge();
   }
 
   /**

@@ -177,7 +177,7 @@ describe('a register operation', () => {
     expect(pauses).toEqual([4, 8, 16, 32]);
   });
 
-  it('asks for no promises behind its own last one, and for them where somebody else came between', () => {
+  it('asks for no promises after its own last change, unless another proposer came between', () => {
     const last = { ballot: first, value: { count: 7, memory: noOperations } };
     const operation = new RegisterOperation(new Voters(['a', 'b', 'c']), addOnce({ ms: 9, counter: 0, actor: '' }), {
       proposer: 'q',
@@ -193,7 +193,7 @@ describe('a register operation', () => {
     );
   });
 
-  it('asks nobody to accept nothing: a register that has never had a value and gets none', () => {
+  it('sends no accept for a register that has never had a value and gets none', () => {
     const operation = new RegisterOperation<number, string>(new Voters(['a']), () => ({ result: 'empty' }), {
       proposer: 'p',
       random: { next: () => 0 },
@@ -246,11 +246,11 @@ describe('a read of a register', () => {
       if (late === 'older') read.receive('a', accepted(1));
       read.receive('b', told(2));
       const effects = read.receive('c', told(2));
-      if (late === 'slow') expect(read.standIn()).toEqual(ask('b'));
+      if (late === 'slow') expect(read.hedge()).toEqual(ask('b'));
       if (late === 'lost') expect(read.fail('a')).toEqual(ask('b'));
       if (late === 'older') expect(effects).toEqual(ask('b'));
-      expect(read.standIn()).toEqual(ask('c'));
-      expect(read.standIn()).toEqual([]);
+      expect(read.hedge()).toEqual(ask('c'));
+      expect(read.hedge()).toEqual([]);
       expect(read.receive('c', accepted(2))).toMatchObject([{ result: { outcome: 'done', accepted: { value: 2 } } }]);
     }
   });
@@ -266,7 +266,7 @@ describe('a read of a register', () => {
     other.start();
     other.receive('a', accepted(2));
     expect(other.receive('b', told(1))).toEqual([]);
-    expect(other.standIn(), 'nobody else could say more').toEqual([]);
+    expect(other.hedge(), 'nobody else could say more').toEqual([]);
     expect(other.late()).toEqual([{ type: 'answer', result: { outcome: 'undecided' } }]);
   });
 
@@ -304,7 +304,7 @@ describe('a read of a register', () => {
     expect(answer).toEqual({ type: 'answer', result: { outcome: 'done', accepted: accepted(2).accepted } });
   });
 
-  it('is undecided as soon as nobody can have a majority any more, and unavailable without one', () => {
+  it('is undecided as soon as no state can have a majority any more, and unavailable without one', () => {
     const differing = new RegisterRead<number>(new Voters(['a', 'b', 'c']));
     differing.receive('a', accepted(2));
     differing.receive('b', accepted(1));

@@ -33,7 +33,7 @@ describe('voters', () => {
     expect(voters.majorityOf(among('a', 'b'))).toBe(true);
   });
 
-  it.each([[[]], [[['a'], []]]])('must be somebody: %j', (sets) => {
+  it.each([[[]], [[['a'], []]]])('must not be empty: %j', (sets) => {
     expect(() => new Voters(...sets)).toThrow(RangeError);
   });
 });

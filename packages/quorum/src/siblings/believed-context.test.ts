@@ -40,7 +40,7 @@ describe('a context from outside', () => {
     }
   });
 
-  it('is refused where it names writes that nobody can have made yet', () => {
+  it('is refused where it names writes that cannot have been made yet', () => {
     const far = new Map([['b', 2 ** 30]]);
     expect(() => believedContext(far, written(), { actor: 'a', isActor })).toThrow(SiblingError);
     expect(believedContext(far, written(), { actor: 'a', isActor, above: 2 ** 30 - 500 })).toEqual(far);

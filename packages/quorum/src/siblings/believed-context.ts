@@ -18,7 +18,7 @@ export interface Believer {
  * How far an actor may be ahead of its counter known here. This is far more than is ever in flight, and far less than
  * the range of counters.
  */
-const mostAhead = 2 ** 22;
+const maxAhead = 2 ** 22;
 
 /**
  * Returns the context without unknown actors, and without writes that the validating actor never made.
@@ -36,15 +36,15 @@ export function believedContext(
       checkCounter(counter, Number.MAX_SAFE_INTEGER);
       if (known > 0) believed.set(actor, Math.min(counter, known));
     } else if (known > 0 || isActor(actor)) {
-      checkCounter(counter, Math.max(known, above) + mostAhead);
+      checkCounter(counter, Math.max(known, above) + maxAhead);
       believed.set(actor, counter);
     }
   }
   return believed;
 }
 
-function checkCounter(counter: number, most: number): void {
-  if (Number.isSafeInteger(counter) && counter <= most) return;
-  const message = `the context names write ${counter}, but the highest possible one is ${most}`;
+function checkCounter(counter: number, max: number): void {
+  if (Number.isSafeInteger(counter) && counter <= max) return;
+  const message = `the context names write ${counter}, but the highest possible one is ${max}`;
   throw new SiblingError('INVALID_CONTEXT', message);
 }

@@ -83,7 +83,7 @@ describe('a read of sets', () => {
     });
   });
 
-  it('fetches a set once that several hold, and repairs only who lacks something', () => {
+  it('fetches a set once that several hold, and repairs only the owners that lack something', () => {
     const operation = startRead(4, 3);
     operation.receive('a', full(1), 101);
     expect(operation.receive('b', named(1, 2), 102)).toEqual([]);
@@ -93,7 +93,7 @@ describe('a read of sets', () => {
     expect(effects[0]).toMatchObject({ to: 'a' });
   });
 
-  it('is absent where nobody holds anything, and waits for nobody with 2R ≤ N', () => {
+  it('is absent if no owner holds anything, and waits for no repair with 2R ≤ N', () => {
     const operation = startRead(2, 1);
     expect(answer(operation.receive('a', undefined, 101)).outcome).toBe('absent');
     const wide = startRead(4, 2);
@@ -102,7 +102,7 @@ describe('a read of sets', () => {
     expect(effects.map(({ type }) => type)).toEqual(['repair', 'answer']);
   });
 
-  it('replaces who fails, keeps what it gave, and says when too few are left', () => {
+  it('replaces an owner that fails, keeps what it gave, and says when too few are left', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(7), 101);
     expect(operation.fail('a', 'unreachable', 'LINK_LOST', 102)).toEqual([{ type: 'fetch', from: 'c', want: 'value' }]);
@@ -114,7 +114,7 @@ describe('a read of sets', () => {
     expect(answer(operation.fail('b', 'refused', 'NOT_READY', 105))).toMatchObject({ outcome: 'unavailable' });
   });
 
-  it('is refused at once where too few owners are up: the receipt tells how many are, and who is not', () => {
+  it('is refused at once where too few owners are up: the receipt counts them, and names those that are down', () => {
     const plan = { replicas: ['a', 'b', 'c'], needed: 3, epoch: 4, down: ['b'] };
     expect(answer(new SiblingRead(plan, 100, merge).start())).toMatchObject({
       outcome: 'unavailable',
@@ -126,15 +126,15 @@ describe('a read of sets', () => {
   it('asks one more owner, or another holder, when someone is slow', () => {
     const operation = startRead(3, 2);
     operation.receive('a', full(1), 101);
-    expect(operation.standIn()).toEqual([{ type: 'fetch', from: 'c', want: 'value' }]);
+    expect(operation.hedge()).toEqual([{ type: 'fetch', from: 'c', want: 'value' }]);
     operation.receive('b', named(2), 102);
-    expect(operation.standIn(), 'b was asked when it named what it holds').toEqual([]);
+    expect(operation.hedge(), 'b was asked when it named what it holds').toEqual([]);
     operation.fail('b', 'unreachable', 'LINK_LOST', 103);
     const other = startRead(3, 3);
     other.receive('a', full(1), 101);
     other.receive('b', named(2), 102);
     other.receive('c', named(2), 103);
-    expect(other.standIn()).toEqual([{ type: 'fetch', from: 'c', want: 'value' }]);
+    expect(other.hedge()).toEqual([{ type: 'fetch', from: 'c', want: 'value' }]);
   });
 
   it('ends at the deadline as what it lacked: answers, a set, or holders', () => {
@@ -202,7 +202,7 @@ class Run {
       else if (next === 'write') this.#write();
       else if (this.#messages.length > 0) this.#meet(this.#draw(this.#messages.length));
       if (this.#draw(8) === 1)
-        for (const { operation } of this.readers) this.#later(() => this.#drive(operation, (o) => o.standIn()));
+        for (const { operation } of this.readers) this.#later(() => this.#drive(operation, (o) => o.hedge()));
     }
     for (const { operation } of this.readers) this.#drive(operation, (read) => read.expire());
   }
@@ -310,7 +310,7 @@ const scenarios = fc.integer({ min: 1, max: 5 }).chain((n) => {
 });
 
 describe('reads and writes that overlap', () => {
-  it('answer once; see what was acknowledged (R+W>N), never less than before (2R>N), and nothing that nobody wrote', () => {
+  it('answer once; see what was acknowledged (R+W>N), never less than before (2R>N), and only what was written', () => {
     let found = 0;
     let merged = 0;
     fc.assert(

@@ -143,7 +143,7 @@ describe('a set of siblings', () => {
     expect(set.siblings.map(({ value }) => value)).toEqual([5]);
   });
 
-  it('never gives a dot twice, though its actor forgot the set: whoever remembers the first would drop the second', () => {
+  it('never gives a dot twice, though its actor forgot the set: a replica that remembers the first would drop the second', () => {
     const first = writeSibling<string>(noSiblings, {
       actor: 'a',
       id: id(1),

@@ -63,8 +63,8 @@ export interface SiblingLimits {
   readonly writes?: number;
 }
 
-const mostSiblings = 32;
-const mostWrites = 32;
+const maxSiblings = 32;
+const maxWrites = 32;
 
 export const noSiblings: SiblingSet<never> = { context: new Map(), siblings: [], writes: [] };
 
@@ -81,7 +81,7 @@ export function writeSibling<Value>(
 ): SiblingSet<Value> {
   if (set.writes.some((write) => sameVersion(write.id, id))) return set;
   const [oldest] = set.writes;
-  const remembered = limits.writes ?? mostWrites;
+  const remembered = limits.writes ?? maxWrites;
   if (oldest !== undefined && set.writes.length >= remembered && compareVersions(id, oldest.id) < 0) {
     throw new SiblingError(
       'WRITE_TOO_OLD',
@@ -91,9 +91,9 @@ export function writeSibling<Value>(
   const dot = { actor, counter: Math.max(set.context.get(actor) ?? 0, above) + 1 };
   const kept = set.siblings.filter((sibling) => !covers(context, sibling.dot));
   const siblings = value === undefined ? kept : [...kept, { dot, id, value }];
-  const most = limits.siblings ?? mostSiblings;
-  if (value !== undefined && siblings.length > most) {
-    const message = `a key has at most ${most} siblings, this write would be number ${siblings.length}: read the key, merge its values, write the result`;
+  const max = limits.siblings ?? maxSiblings;
+  if (value !== undefined && siblings.length > max) {
+    const message = `a key has at most ${max} siblings, this write would be number ${siblings.length}: read the key, merge its values, write the result`;
     throw new SiblingError('TOO_MANY_SIBLINGS', message);
   }
   return {
@@ -116,7 +116,7 @@ export function mergeSiblings<Value>(
   return {
     context: joined(a.context, b.context),
     siblings: [...both, ...onlyA, ...onlyB].sort(compareWrites),
-    writes: highestWrites([...a.writes, ...unknown], limits.writes ?? mostWrites),
+    writes: highestWrites([...a.writes, ...unknown], limits.writes ?? maxWrites),
   };
 }
 
@@ -142,8 +142,8 @@ function joined(a: Context, b: Context): Context {
 }
 
 /** The result must depend only on the union of the writes, or merging would not be associative. */
-function highestWrites(writes: RememberedWrite[], most: number): RememberedWrite[] {
-  return writes.sort(compareWrites).slice(Math.max(0, writes.length - most));
+function highestWrites(writes: RememberedWrite[], max: number): RememberedWrite[] {
+  return writes.sort(compareWrites).slice(Math.max(0, writes.length - max));
 }
 
 function compareWrites(a: RememberedWrite, b: RememberedWrite): number {

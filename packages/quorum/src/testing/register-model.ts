@@ -26,7 +26,7 @@ export interface Counter {
   readonly memory: OperationMemory<number>;
 }
 
-/** What a client saw, in steps of the run. */
+/** One operation as its client saw it, timed in steps of the run. */
 export interface Observation {
   readonly kind: 'add' | 'read';
   readonly id: Version;
@@ -45,7 +45,7 @@ export interface RegisterRunOptions {
   readonly random: { next(): number };
   /** Proposers that make one operation after the other, each from what the one before came to; default: all are strangers. */
   readonly steady?: number;
-  /** What an operation does to the counter; default: adds one, once. */
+  /** The change that an operation makes to the counter; default: adds one, once. */
   readonly change?: (id: Version) => (current: Counter | undefined) => Change<Counter, number>;
 }
 
@@ -133,7 +133,7 @@ export class RegisterRun {
       }
     };
     carryOut(operation.start());
-    this.#agenda.push(() => this.#later(5, () => carryOut([...operation.standIn(), ...operation.late()])));
+    this.#agenda.push(() => this.#later(5, () => carryOut([...operation.hedge(), ...operation.late()])));
     if (this.#options.trouble > 0) this.#agenda.push(() => this.#later(20, () => carryOut(operation.expire())));
   }
 

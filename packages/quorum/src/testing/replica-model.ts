@@ -11,7 +11,7 @@ import { compareVersions, formatVersion, newerOf, type Version } from '../versio
 /** Picks one of `options` ways, 0 to `options − 1`; 0 is the quiet one, in which nothing goes wrong. */
 export type Choose = (options: number) => number;
 
-/** What befalls a message. A request that is cut is reported as unreachable, before or after it was served. */
+/** The fate of a message. A request that is cut is reported as unreachable, before or after it was served. */
 export type Fate = 'delivered' | 'duplicated' | 'lost' | 'refused' | 'cut-before' | 'cut-after';
 
 interface Request {
@@ -20,7 +20,7 @@ interface Request {
   /** Serves the request at the replica; the function returned delivers the reply to the coordinator. */
   readonly serve: () => () => void;
   readonly fail: (answer: 'refused' | 'unreachable') => void;
-  /** What the replica did with a copy of this request. */
+  /** The replica's handling of a copy of this request. */
   verdict?: 'served' | 'refused';
 }
 
@@ -113,7 +113,7 @@ export class Cluster {
   }
 }
 
-/** What had been answered when an operation began: the floor for what it may return. */
+/** The answers given before an operation began: the floor for what it may return. */
 export interface Floor {
   readonly read: Version | undefined;
   readonly durable: Version | undefined;
@@ -152,8 +152,8 @@ export class Reader {
     this.run(this.operation.expire());
   }
 
-  standIn(): void {
-    this.run(this.operation.standIn());
+  hedge(): void {
+    this.run(this.operation.hedge());
   }
 
   run(effects: readonly ReadEffect<string>[]): void {
@@ -218,7 +218,7 @@ export class Writer {
   readonly answers: WriteResult[] = [];
   readonly floor: Floor;
   readonly plan: ReplicaPlan;
-  /** Every hint that was handed to somebody: who was to keep it, and for whom. */
+  /** Every hint that was sent, with its keeper and its owner. */
   readonly hints: { readonly to: string; readonly intendedOwner: string; readonly answered: boolean }[] = [];
   readonly #cluster: Cluster;
   readonly #version: Version;

@@ -1,14 +1,14 @@
 /** Printable ASCII (U+0020 to U+007E). Content types and proposer names repeat often, so the latest ones are cached. */
 import { malformed } from './errors.ts';
 
-const places = 64;
-const known: string[] = new Array<string>(places).fill('');
+const slots = 64;
+const known: string[] = new Array<string>(slots).fill('');
 
 /** @throws WireError MALFORMED for other bytes */
 export function readPrintable(bytes: DataView, at: number, length: number): string {
-  const place = length === 0 ? 0 : (length + 7 * bytes.getUint8(at + length - 1)) % places;
-  const text = known[place] ?? '';
-  return isAt(text, bytes, at, length) ? text : (known[place] = decoded(bytes, at, length));
+  const slot = length === 0 ? 0 : (length + 7 * bytes.getUint8(at + length - 1)) % slots;
+  const text = known[slot] ?? '';
+  return isAt(text, bytes, at, length) ? text : (known[slot] = decoded(bytes, at, length));
 }
 
 /** @throws WireError MALFORMED for other characters */

@@ -26,7 +26,7 @@ function start() {
   return { alarm, timers, woken, sleeper, runTimers };
 }
 
-it('wakes each at its moment by one timer, but not who left or moved on, and then needs none', () => {
+it('wakes each sleeper on time with one timer, except those that were deleted or postponed, and then needs none', () => {
   const { alarm, timers, woken, sleeper, runTimers } = start();
   const [late, left, moved] = [sleeper('late', 300), sleeper('left', 100), sleeper('moved', 200)];
   sleeper('early', 50);

@@ -7,7 +7,7 @@ interface Numbered {
   readonly operationId: number;
 }
 
-const fewestSlots = 64;
+const minSlots = 64;
 /** Frames can hold higher ids, but V8 does not store those as small integers. 0 means that no reply is expected. */
 export const highestOperationId = 0x7fff_ffff;
 
@@ -16,7 +16,7 @@ export class OpenRequests<Request extends Numbered> {
    * The length is a power of two, and at most half of the slots are used. The lowest bits of a request's id select its
    * slot.
    */
-  #slots: (Request | undefined)[] = emptySlots(fewestSlots);
+  #slots: (Request | undefined)[] = emptySlots(minSlots);
   size = 0;
   #lastId: number;
 
@@ -53,7 +53,7 @@ export class OpenRequests<Request extends Numbered> {
   }
 
   clear(): void {
-    this.#slots = emptySlots(fewestSlots);
+    this.#slots = emptySlots(minSlots);
     this.size = 0;
   }
 

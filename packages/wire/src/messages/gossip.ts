@@ -58,7 +58,7 @@ export interface GossipAck2 {
 }
 
 /** One run of a member, and how far its writes have come. */
-export interface Life {
+export interface Incarnation {
   /** Raised at every start of the member. */
   readonly generation: number;
   /** Raised by the member every few seconds while it acknowledges writes. It never falls, even across restarts. */
@@ -69,15 +69,15 @@ export interface Life {
  * The sender's incarnation, and the receiver's as the sender remembers it. This is how a member detects that it runs on
  * an older copy of its data folder. Only for members with the feature `lives`.
  */
-export interface Lives {
+export interface IncarnationReport {
   readonly type: 'lives';
   /** Durable at the sender. Absent until the receiver has reported what it remembers. */
-  readonly sender?: Life | undefined;
+  readonly sender?: Incarnation | undefined;
   /** Absent when the sender remembers nothing of the receiver. */
-  readonly receiver?: Life | undefined;
+  readonly receiver?: Incarnation | undefined;
 }
 
-export type GossipMessage = GossipSyn | GossipAck | GossipAck2 | Lives;
+export type GossipMessage = GossipSyn | GossipAck | GossipAck2 | IncarnationReport;
 
 const maxEntries = 1024;
 const suspects = list(uuid, maxEntries);
@@ -93,11 +93,11 @@ const states = list(
   maxEntries,
 );
 
-const life = struct<Life>({ generation: u64, writeMark: u64 });
+const incarnation = struct<Incarnation>({ generation: u64, writeMark: u64 });
 
 export const gossipMessages: MessageLayouts<GossipMessage> = {
   'gossip-syn': [10, { clusterId: uuid, digests, suspects }],
   'gossip-ack': [11, { clusterId: uuid, wallMs: u48, digests, states, suspects }],
   'gossip-ack2': [12, { clusterId: uuid, states, suspects }],
-  lives: [13, { sender: optional(life), receiver: optional(life) }],
+  lives: [13, { sender: optional(incarnation), receiver: optional(incarnation) }],
 };

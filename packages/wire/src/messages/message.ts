@@ -11,7 +11,7 @@ import { type GossipMessage, gossipMessages } from './gossip.ts';
 import { type Hello, helloMessages } from './hello.ts';
 import { type ChangeKeyspace, keyspaceMessages } from './keyspace-change.ts';
 import { type PurgeMessage, purgeMessages } from './purge.ts';
-import { type TakeoverMessage, takeoverMessages } from './rebalance.ts';
+import { type RebalanceMessage, rebalanceMessages } from './rebalance.ts';
 import { type RegisterMessage, registerMessages } from './register.ts';
 import { type ReplicaMessage, replicaMessages } from './replica.ts';
 import { type ScalingMessage, scalingMessages } from './scaling.ts';
@@ -38,7 +38,7 @@ export type Message =
   | SiblingMessage
   | ScanMessage
   | PurgeMessage
-  | TakeoverMessage
+  | RebalanceMessage
   | ScalingMessage;
 export type MessageType = Message['type'];
 
@@ -58,7 +58,7 @@ const layouts: MessageLayouts<Message> = {
   ...siblingMessages,
   ...scanMessages,
   ...purgeMessages,
-  ...takeoverMessages,
+  ...rebalanceMessages,
   ...scalingMessages,
 };
 

@@ -16,9 +16,9 @@ export function packQuorum(number: number, level: ConsistencyLevel | undefined):
   return isCentreLevel(level) ? (firstCode + levels.indexOf(level)) * 16 + number : number;
 }
 
-export function unpackQuorum(asked: number): { readonly number: number; readonly level: CentreLevel | undefined } {
-  const level = levels[(asked >> 4) - firstCode];
-  return { number: level === undefined ? asked : asked & 15, level };
+export function unpackQuorum(packed: number): { readonly number: number; readonly level: CentreLevel | undefined } {
+  const level = levels[(packed >> 4) - firstCode];
+  return { number: level === undefined ? packed : packed & 15, level };
 }
 
 export function isCentreLevel(level: ConsistencyLevel | undefined): level is CentreLevel {

@@ -84,13 +84,13 @@ export interface MoveReport {
   readonly bytesLeft: number;
 }
 
-export type TakeoverMessage = CopyRange | CopiedRange | HandOver | HandedOver | MovesTold;
+export type RebalanceMessage = CopyRange | CopiedRange | HandOver | HandedOver | MovesTold;
 
 const entry = struct<CopiedEntry>({ key, meta, value: optional(longBytes) });
 const done = choice<MoveReport['done']>({ nothing: 0, copied: 1, taken: 2 });
 const report = struct<MoveReport>({ partition: u16, keyspaceId: u32, since: u64, done, bytesLeft: u64 });
 
-export const takeoverMessages: MessageLayouts<TakeoverMessage> = {
+export const rebalanceMessages: MessageLayouts<RebalanceMessage> = {
   'copy-range': [90, { partition: u16, since: u64, after: optional(key), keys: list(key, 1024), maxBytes: u32 }],
   'copied-range': [91, { entries: list(entry, 65536), isLast: boolean, busyForMs: u64 }],
   'hand-over': [92, { partition: u16, since: u64 }],

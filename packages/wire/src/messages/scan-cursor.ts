@@ -38,8 +38,8 @@ export interface ScanCursor {
 }
 
 const checksumBytes = 4;
-const place = struct<ScanCursor>({ keyspaceId: u32, filter: u32, partition: u16, after: optional(key) });
-const record = versionedRecord('a cursor', 1, place);
+const position = struct<ScanCursor>({ keyspaceId: u32, filter: u32, partition: u16, after: optional(key) });
+const record = versionedRecord('a cursor', 1, position);
 
 export const maxScanCursorBytes: number = 1 + 4 + 4 + 2 + 1 + 2 + maxKeyBytes + checksumBytes;
 
@@ -65,7 +65,7 @@ export function encodeScanCursor(cursor: ScanCursor): Uint8Array<ArrayBuffer> {
  */
 export function decodeScanCursor(bytes: Uint8Array): ScanCursor {
   const end = bytes.length - checksumBytes;
-  if (end <= place.minSize || bytes.length > maxScanCursorBytes) {
+  if (end <= position.minSize || bytes.length > maxScanCursorBytes) {
     throw malformed(`needed a cursor, got ${bytes.length} bytes`);
   }
   const body = bytes.subarray(0, end);

@@ -3,8 +3,8 @@
  * trees) of one partition of the keyspace that the frame names.
  */
 import type { Stamp } from '@kv/quorum';
-import { list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
 import { longBytes, shortBytes } from '../layout/byte-strings.ts';
+import { list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
 import { key, stamp } from '../layout/fields.ts';
 import { u16, u32, u8 } from '../layout/scalars.ts';
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { decodeLivesRecord, encodeLivesRecord, WireError } from '../index.ts';
+import { decodeIncarnationsRecord, encodeIncarnationsRecord, WireError } from '../index.ts';
 
 const number = fc.maxSafeNat();
 const other = fc.record({ id: fc.uuid(), generation: number, writeMark: number }, { noNullPrototype: true });
@@ -9,11 +9,11 @@ const record = fc.record(
   { noNullPrototype: true },
 );
 
-describe('what is remembered of lives', () => {
+describe('a record of incarnations', () => {
   it('comes back as it was stored', () => {
     fc.assert(
       fc.property(record, (each) => {
-        expect(decodeLivesRecord(encodeLivesRecord(each))).toStrictEqual(each);
+        expect(decodeIncarnationsRecord(encodeIncarnationsRecord(each))).toStrictEqual(each);
       }),
       { numRuns: 30 },
     );
@@ -21,7 +21,7 @@ describe('what is remembered of lives', () => {
 
   it('has frozen bytes', () => {
     const id = '01234567-89ab-cdef-0123-456789abcdef';
-    const bytes = encodeLivesRecord({ writeMark: 5, others: [{ id, generation: 6, writeMark: 7 }] });
+    const bytes = encodeIncarnationsRecord({ writeMark: 5, others: [{ id, generation: 6, writeMark: 7 }] });
     expect(Buffer.from(bytes).toString('hex')).toBe(
       '01' + '0000000000000005' + '00000001' + id.replaceAll('-', '') + '0000000000000006' + '0000000000000007',
     );
@@ -30,7 +30,7 @@ describe('what is remembered of lives', () => {
   it('of a later layout is refused as such, and anything else as malformed', () => {
     const codeOf = (bytes: Uint8Array): string => {
       try {
-        decodeLivesRecord(bytes);
+        decodeIncarnationsRecord(bytes);
       } catch (error) {
         if (error instanceof WireError) return error.code;
       }

@@ -8,7 +8,7 @@ const record = fc.record(
   { noNullPrototype: true },
 );
 
-describe('what is kept of losses', () => {
+describe('a loss record', () => {
   it('comes back as it was stored', () => {
     fc.assert(
       fc.property(record, (each) => {

@@ -9,7 +9,7 @@ import { list, optional, struct } from '../layout/composites.ts';
 import { ballot, type KeyRange, lostKeys, stamp, uuid } from '../layout/fields.ts';
 import { choice, u64 } from '../layout/scalars.ts';
 import { type VersionedRecord, versionedRecord } from '../layout/versioned.ts';
-import type { Life } from '../messages/gossip.ts';
+import type { Incarnation } from '../messages/gossip.ts';
 import { hasParts } from '../messages/topology-parts.ts';
 import { acceptedTopology } from '../messages/topology-register.ts';
 import { type TopologyState, topologyState } from '../messages/topology.ts';
@@ -17,28 +17,28 @@ import { type TopologyState, topologyState } from '../messages/topology.ts';
 type Encode<Fields> = VersionedRecord<Fields>['encode'];
 type Decode<Fields> = VersionedRecord<Fields>['decode'];
 
-export interface KnownLife extends Life {
+export interface KnownIncarnation extends Incarnation {
   readonly id: string;
 }
 
 /**
  * The node's write mark and the incarnations of the other members, which it remembers across restarts. See lives.md.
  */
-export interface LivesRecord {
+export interface IncarnationsRecord {
   /** The node's own write mark. */
   readonly writeMark: number;
   /** At most 1024. */
-  readonly others: readonly KnownLife[];
+  readonly others: readonly KnownIncarnation[];
 }
 
-const knownLife = struct<KnownLife>({ id: uuid, generation: u64, writeMark: u64 });
-const lives = versionedRecord(
-  'a record of lives',
+const knownIncarnation = struct<KnownIncarnation>({ id: uuid, generation: u64, writeMark: u64 });
+const incarnations = versionedRecord(
+  'a record of incarnations',
   1,
-  struct<LivesRecord>({ writeMark: u64, others: list(knownLife, 1024) }),
+  struct<IncarnationsRecord>({ writeMark: u64, others: list(knownIncarnation, 1024) }),
 );
-export const encodeLivesRecord: Encode<LivesRecord> = lives.encode;
-export const decodeLivesRecord: Decode<LivesRecord> = lives.decode;
+export const encodeIncarnationsRecord: Encode<IncarnationsRecord> = incarnations.encode;
+export const decodeIncarnationsRecord: Decode<IncarnationsRecord> = incarnations.decode;
 
 export interface KnownAddress {
   readonly id: string;
@@ -102,17 +102,21 @@ export const decodeLossRecord: Decode<LossRecord> = loss.decode;
  * The progress of a range that a node receives in a rebalance. Afterwards it records the step that brought the range.
  * See taking.md.
  */
-export interface TakingRecord {
+export interface IncomingRangeRecord {
   /** The epoch in which the step began. */
   readonly since: number;
   /** `taken`: this node owns the range for as long as the record exists. */
   readonly state: 'copying' | 'copied' | 'taken';
 }
 
-const takingState = choice<TakingRecord['state']>({ copying: 1, copied: 2, taken: 3 });
-const taking = versionedRecord('a taking record', 1, struct<TakingRecord>({ since: u64, state: takingState }));
-export const encodeTakingRecord: Encode<TakingRecord> = taking.encode;
-export const decodeTakingRecord: Decode<TakingRecord> = taking.decode;
+const incomingState = choice<IncomingRangeRecord['state']>({ copying: 1, copied: 2, taken: 3 });
+const incomingRange = versionedRecord(
+  'a record of an incoming range',
+  1,
+  struct<IncomingRangeRecord>({ since: u64, state: incomingState }),
+);
+export const encodeIncomingRangeRecord: Encode<IncomingRangeRecord> = incomingRange.encode;
+export const decodeIncomingRangeRecord: Decode<IncomingRangeRecord> = incomingRange.decode;
 
 /** Every version reads the first layout of a topology, which has no parts. See topology.md. */
 function topologyLayout(state: TopologyState | undefined): number {

@@ -5,7 +5,7 @@ import { stamp } from '../testing/arbitraries.test.ts';
 
 const record = fc.record({ watermark: stamp, sealed: stamp, hintsSealed: stamp }, { noNullPrototype: true });
 
-describe('what is kept of purging', () => {
+describe('a purge record', () => {
   it('comes back as it was stored', () => {
     fc.assert(
       fc.property(record, (each) => {

@@ -129,9 +129,9 @@ function readBallot(from: ByteReader): Ballot {
 }
 
 function checkedLength(length: number): number {
-  const most = u64.minSize + maxProposerBytes;
-  if (length >= u64.minSize && length <= most) return length;
-  throw malformed(`needed a ballot of ${u64.minSize} to ${most} bytes, got ${length}`);
+  const max = u64.minSize + maxProposerBytes;
+  if (length >= u64.minSize && length <= max) return length;
+  throw malformed(`needed a ballot of ${u64.minSize} to ${max} bytes, got ${length}`);
 }
 
 /** The bytes that represent a ballot in a hash tree: `u64 counter · bytes proposer`. They sort as ballots do. */

@@ -43,18 +43,18 @@ const maxWrites = 256;
 const [immortalLayout, mortalLayout] = [1, 2];
 
 /** A dot whose actor is an index into the context, which covers every dot of the set. */
-interface PlacedDot {
-  readonly place: number;
+interface IndexedDot {
+  readonly actorIndex: number;
   readonly counter: number;
 }
 
-interface SiblingHead extends PlacedDot, Omit<Content, 'value'> {
+interface SiblingHead extends IndexedDot, Omit<Content, 'value'> {
   readonly id: Version;
   readonly length: number;
   readonly deadline?: number;
 }
 
-interface PlacedWrite extends PlacedDot {
+interface IndexedWrite extends IndexedDot {
   readonly id: Version;
 }
 
@@ -62,11 +62,11 @@ interface Head {
   readonly layout: number;
   readonly context: readonly ContextEntry[];
   readonly siblings: readonly SiblingHead[];
-  readonly writes: readonly PlacedWrite[];
+  readonly writes: readonly IndexedWrite[];
 }
 
-const placedWrite = { place: u8, counter: u64, id: version } as const;
-const siblingFields = { ...placedWrite, codec: u8, rawLength: u32, contentType, length: u32 } as const;
+const indexedWrite = { actorIndex: u8, counter: u64, id: version } as const;
+const siblingFields = { ...indexedWrite, codec: u8, rawLength: u32, contentType, length: u32 } as const;
 
 const immortalHead = headOfSiblings(struct<Omit<SiblingHead, 'deadline'>>(siblingFields));
 const mortalHead = headOfSiblings(struct<SiblingHead>({ ...siblingFields, deadline: optional(u48) }));
@@ -76,7 +76,7 @@ function headOfSiblings(sibling: Layout<SiblingHead>): Layout<Head> {
     layout: u8,
     context: contextEntries,
     siblings: list(sibling, maxSiblings),
-    writes: list(struct<PlacedWrite>(placedWrite), maxWrites),
+    writes: list(struct<IndexedWrite>(indexedWrite), maxWrites),
   });
 }
 
@@ -126,15 +126,18 @@ export function decodeSiblings({ meta, value }: SiblingRecord): SiblingSet<Sibli
 
 function headOf({ context, siblings, writes }: SiblingSet<SiblingValue>): Head {
   const entries = entriesOf(context);
-  const places = new Map(entries.map(({ actor }, place) => [actor, place]));
-  const placed = ({ actor, counter }: Dot): PlacedDot => ({ place: places.get(actor) ?? entries.length, counter });
+  const indices = new Map(entries.map(({ actor }, actorIndex) => [actor, actorIndex]));
+  const indexed = ({ actor, counter }: Dot): IndexedDot => ({
+    actorIndex: indices.get(actor) ?? entries.length,
+    counter,
+  });
   const headed = {
     context: entries,
     siblings: siblings.map(({ dot, id, value: { codec, rawLength, contentType, bytes, deadline } }) => {
-      const described = { id, codec, rawLength, contentType, length: bytes.length, ...placed(dot) };
+      const described = { id, codec, rawLength, contentType, length: bytes.length, ...indexed(dot) };
       return deadline === undefined ? described : { deadline, ...described };
     }),
-    writes: writes.map(({ dot, id }) => ({ id, ...placed(dot) })),
+    writes: writes.map(({ dot, id }) => ({ id, ...indexed(dot) })),
   };
   checkOrder(headed);
   return { layout: layoutOf(headed), ...headed };
@@ -143,7 +146,10 @@ function headOf({ context, siblings, writes }: SiblingSet<SiblingValue>): Head {
 function setOf(headed: Head, reader: ByteReader): SiblingSet<SiblingValue> {
   checkOrder(headed);
   const context: Context = contextOf(headed.context);
-  const dotOf = ({ place, counter }: PlacedDot): Dot => ({ actor: headed.context[place]?.actor ?? '', counter });
+  const dotOf = ({ actorIndex, counter }: IndexedDot): Dot => ({
+    actor: headed.context[actorIndex]?.actor ?? '',
+    counter,
+  });
   const siblings = headed.siblings.map((sibling): Sibling<SiblingValue> => {
     const { id, codec, rawLength, contentType, length, deadline } = sibling;
     const value = { contentType, codec, rawLength, bytes: reader.bytes(length) };
@@ -157,7 +163,7 @@ function setOf(headed: Head, reader: ByteReader): SiblingSet<SiblingValue> {
 function checkOrder({ context, siblings, writes }: Omit<Head, 'layout'>): void {
   for (const dots of [siblings, writes]) {
     dots.forEach((dot, index) => {
-      const known = context[dot.place]?.counter ?? 0;
+      const known = context[dot.actorIndex]?.counter ?? 0;
       if (dot.counter < 1 || dot.counter > known)
         throw malformed('needed dots that the context covers, got another one');
       const before = dots[index - 1];
@@ -178,8 +184,8 @@ function endOf({ siblings }: Head): number | undefined {
 }
 
 /** Indices sort as their actors do. */
-function compareWrites(a: PlacedWrite, b: PlacedWrite): number {
-  return compareVersions(a.id, b.id) || a.counter - b.counter || a.place - b.place;
+function compareWrites(a: IndexedWrite, b: IndexedWrite): number {
+  return compareVersions(a.id, b.id) || a.counter - b.counter || a.actorIndex - b.actorIndex;
 }
 
 function highestOf({ writes }: Head): Version {

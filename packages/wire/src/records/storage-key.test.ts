@@ -7,22 +7,22 @@ import {
   decodeAcceptorKey,
   decodeDataKey,
   decodeHintKey,
+  decodeIncomingRangeKey,
   decodePurgeKey,
-  decodeTakingKey,
   encodeAcceptorKey,
   encodeDataKey,
   encodeHintKey,
+  encodeIncomingRangeKey,
   encodePurgeKey,
-  encodeTakingKey,
   hintRange,
   hintsFrom,
   hintsOfAll,
   hintsOfRange,
+  incomingRangeRecords,
   keyspaceRanges,
   purgeRecords,
   storageKinds,
   systemKey,
-  takingRecords,
 } from '../index.ts';
 import { uuid } from '../testing/arbitraries.test.ts';
 
@@ -161,14 +161,14 @@ describe('the keys of hints', () => {
   });
 });
 
-describe('the key of what is kept of a takeover', () => {
+describe('the key of a record of an incoming range', () => {
   it('comes back as it was made, and lies among those that go with the copy', () => {
-    const storageKey = encodeTakingKey(0x0102, 3);
+    const storageKey = encodeIncomingRangeKey(0x0102, 3);
     expect(Buffer.from(storageKey).toString('hex')).toBe('07' + '0102' + '00000003' + '00');
-    expect(decodeTakingKey(storageKey)).toStrictEqual({ partition: 0x0102, keyspaceId: 3 });
+    expect(decodeIncomingRangeKey(storageKey)).toStrictEqual({ partition: 0x0102, keyspaceId: 3 });
     const lies = ({ gte, lt }: { gte: Uint8Array; lt: Uint8Array }): boolean =>
       compare(gte, storageKey) <= 0 && compare(storageKey, lt) < 0;
-    expect([lies(takingRecords), copyRanges(0x0102, 3).some(lies), copyRanges(0x0102, 4).some(lies)]).toEqual([
+    expect([lies(incomingRangeRecords), copyRanges(0x0102, 3).some(lies), copyRanges(0x0102, 4).some(lies)]).toEqual([
       true,
       true,
       false,
@@ -177,7 +177,7 @@ describe('the key of what is kept of a takeover', () => {
   });
 });
 
-describe('the key of what is kept of purging', () => {
+describe('the key of a purge record', () => {
   it('comes back as it was made, lies among those of its keyspace, and has frozen bytes', () => {
     fc.assert(
       fc.property(fc.nat({ max: 0x1ff }), keyspaceId, (p, k) => {

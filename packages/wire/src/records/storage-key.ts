@@ -157,9 +157,9 @@ export const decodeLossKey: DecodeRangeKey = decoderOf(storageKinds.loss);
 export const lossRecords: KeyRange = allOf(storageKinds.loss);
 
 /** The key of an incoming range's record. */
-export const encodeTakingKey: EncodeRangeKey = encoderOf(storageKinds.taking);
-export const decodeTakingKey: DecodeRangeKey = decoderOf(storageKinds.taking);
-export const takingRecords: KeyRange = allOf(storageKinds.taking);
+export const encodeIncomingRangeKey: EncodeRangeKey = encoderOf(storageKinds.taking);
+export const decodeIncomingRangeKey: DecodeRangeKey = decoderOf(storageKinds.taking);
+export const incomingRangeRecords: KeyRange = allOf(storageKinds.taking);
 
 /** The keys of all system records, which a node keeps for itself. */
 export const systemRecords: KeyRange = allOf(storageKinds.system);

@@ -65,7 +65,7 @@ describe('the parts of a topology', () => {
     expect(both).toBe(bytes.slice(0, first.length) + '01' + '00000004' + '00000000' + bytes.slice(first.length));
   });
 
-  it('are laid in bytes once, whoever is told of them, and not at all by who was told', () => {
+  it('are encoded once for all receivers, and not again by a receiver', () => {
     let times = 0;
     const wanted = {
       get: (): number => {
