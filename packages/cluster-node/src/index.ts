@@ -6,11 +6,34 @@ export type { KeyspaceSettings } from '@kv/wire';
 export { countRequest, createDurations, type Durations, durationBoundsMs } from './base/count-requests.ts';
 export { countedBy, type Counters, createCounters } from './base/counters.ts';
 export { ClusterNodeError, type ClusterNodeErrorCode, RequestError, type RequestErrorCode } from './base/errors.ts';
-export { maxTimeoutMs } from './base/options.ts';
-export { type ClusterNodeOptions, defaultOptions } from './base/options.ts';
-export * from './base/ports.ts';
+export { type ClusterNodeOptions, defaultOptions, maxTimeoutMs } from './base/options.ts';
+export type {
+  Clock,
+  ClusterNodePorts,
+  DiskSpace,
+  Log,
+  LogFields,
+  Random,
+  Span,
+  SpanAttributes,
+  Timer,
+  Timers,
+  Tracer,
+  Transport,
+} from './base/ports.ts';
 export { RecurringFaults } from './base/recurring-faults.ts';
-export * from './base/requests.ts';
+export type {
+  ChangeRequest,
+  ChangeResult,
+  DeleteRequest,
+  FoundValue,
+  GetRequest,
+  GetResult,
+  PutRequest,
+  PutResult,
+  RequestCondition,
+  RequestOptions,
+} from './base/requests.ts';
 export type { MemberLoad, ScalingDecision, ScalingPorts, ScalingSituation } from './base/scaling-ports.ts';
 export { foundingIn } from './cluster/calls/handshake.ts';
 export { type ClockOffset, ClockOffsets, clockSampleKeptMs } from './cluster/clocks/clock-offsets.ts';
@@ -22,7 +45,13 @@ export { type CopiesByCentre, type KeyspaceView, viewKeyspace } from './cluster/
 export type { NamedKeyspace } from './cluster/topology/keyspace-settings.ts';
 export type { PlacedTopology } from './cluster/topology/topology.ts';
 export { isRestoring, restoringName } from './cluster/topology/restoring-name.ts';
-export * from './cluster/topology/topology-config.ts';
+export {
+  checkTopologyConfig,
+  type KeyspaceConfig,
+  type MemberConfig,
+  nextName,
+  type TopologyConfig,
+} from './cluster/topology/topology-config.ts';
 export type { Topology, TopologySource } from './cluster/topology/topology.ts';
 export { maxKeyBytes } from './coordinator/request/request-checks.ts';
 export type { ScannedValue, ScanEntry, ScanRequest, ScanResult } from './coordinator/scan/scan-request.ts';
@@ -65,8 +94,13 @@ export { AccessControl, type Permission, type Caller } from './services/access/a
 export type { AccessChange } from './services/access/change-access.ts';
 export type { RepairDebt } from './services/anti-entropy/repairer.ts';
 export { type CopyUnderWay, BackupBarrier } from './services/backup/backup-barrier.ts';
-export { storedDataCentres } from './services/backup/stored-data-centres.ts';
-export { replayLog, storedValues, type StoredKeyspace, type StoredValue } from './services/backup/stored-values.ts';
+export {
+  replayLog,
+  storedDataCentres,
+  storedValues,
+  type StoredKeyspace,
+  type StoredValue,
+} from './services/backup/stored-values.ts';
 export { type Hint, type HintsOfRange, HintStore, type HintStoreDependencies } from './services/handoff/hint-store.ts';
 export type { HintStatus } from './services/handoff/hinted-handoff.ts';
 export { PurgeRound, type PurgePlan, type PurgeRoundDependencies } from './services/purge/purge-round.ts';

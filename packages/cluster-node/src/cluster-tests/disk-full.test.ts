@@ -59,7 +59,7 @@ async function contextOf(key: string): Promise<Uint8Array | undefined> {
 }
 
 describe('a member whose disk is full', () => {
-  it('refuses a write, which succeeds by the others, and holds what it held', async () => {
+  it('refuses a write, which succeeds at the other owners, and keeps its data', async () => {
     const first = await cluster.put(a, 'key', 'first');
     fill(c);
     const put = await cluster.put(a, 'key', 'second');
@@ -75,7 +75,7 @@ describe('a member whose disk is full', () => {
     expect(a.node?.status().members.map(({ state }) => state)).toEqual(['alive', 'alive', 'alive']);
   });
 
-  it('and lacks what it could not take, counts for reads of it all the same: one more may be away', async () => {
+  it('still counts for reads of a write that it refused, so one more owner may be down', async () => {
     fill(c);
     const put = await cluster.put(a, 'key', 'value');
     await cluster.kill(b);
@@ -88,7 +88,7 @@ describe('a member whose disk is full', () => {
     expect(await cluster.get(a, 'key', { r: 2, sloppy: false })).toMatchObject({ outcome: 'repair-incomplete' });
   });
 
-  it('tells that nothing was done: where all disks are full a write is rejected, its own replica included', async () => {
+  it('reports that nothing was stored: if all disks are full, a write is rejected', async () => {
     await cluster.put(a, 'another', 'value');
     fill(a, b, c);
     const put = await cluster.put(a, 'key', 'value', { w: 1 });
@@ -122,7 +122,7 @@ describe('a member whose disk is full', () => {
     expect(await cluster.get(c, 'missed', { r: 1 })).toMatchObject({ outcome: 'found', version: missed.version });
   });
 
-  it('names the cause once, shows since when it lasts, and counts', async () => {
+  it('logs the cause once, shows the duration, and counts the refusals', async () => {
     fill(c);
     for (let number = 0; number < 20; number += 1) await cluster.put(a, `key-${number}`, 'value');
     await cluster.elapse(1000);
@@ -237,7 +237,7 @@ describe('a cluster whose disks are full of its own data', () => {
     expect(put).toMatchObject({ outcome: 'unknown', reason: 'too-few-replicas', receipt: { got: 0 } });
   });
 
-  it('takes deletions beside siblings, and nothing else', async () => {
+  it('takes deletions in keyspaces with siblings, and nothing else', async () => {
     await expect(cluster.put(a, 'key', 'other', { ...beside, context })).rejects.toMatchObject({ code: 'DISK_FULL' });
     const deletion = { ...beside, context, w: 3 };
     expect(await cluster.delete(a, 'key', deletion)).toMatchObject({ outcome: 'applied' });
@@ -292,7 +292,7 @@ describe('a disk with little space left', () => {
     await cluster.elapse(1000);
   });
 
-  it('takes what makes room and nothing else, before it is full', async () => {
+  it('takes only writes that free space, before it is full', async () => {
     expect(await cluster.put(a, 'other', 'value')).toMatchObject({ outcome: 'rejected', reason: 'refused' });
     expect(await cluster.put(a, 'key', 'longer value')).toMatchObject({ outcome: 'rejected', reason: 'refused' });
     expect(await cluster.put(a, 'key', '-', { w: 3 })).toMatchObject({ outcome: 'applied' });
@@ -314,7 +314,7 @@ describe('a disk with little space left', () => {
     expect([times(a, 'disk-full'), times(a, 'disk-has-room')]).toEqual([1, 1]);
   });
 
-  it('counts as full no longer than that, though nobody writes any more', async () => {
+  it('stops counting as full once there is space, even without writes', async () => {
     await cluster.close();
     const diskSpace = () => ({ free, total: 100 * mebibyte });
     cluster = await TestCluster.start({ turn: () => setImmediate(), members: 1, diskSpace });
@@ -327,7 +327,7 @@ describe('a disk with little space left', () => {
     expect(times(a, 'disk-has-room')).toBe(1);
   });
 
-  it('takes no value as a hint either, be it for itself, but takes deletions', async () => {
+  it('takes no value as a hint, even for itself, but takes deletions', async () => {
     const hintsOfC = () => c.node?.status().hints.map(({ owner, count }) => [owner, count]);
     roomy = [a, b];
     await cluster.elapse(1000);
@@ -357,7 +357,7 @@ describe('a disk with little space left', () => {
     expect(await cluster.get(d, 'other', { r: 3 })).toMatchObject({ outcome: 'found' });
   });
 
-  it('does so beside siblings', async () => {
+  it('does so in keyspaces with siblings', async () => {
     const context = await contextOf('key');
     expect(await cluster.put(a, 'other', 'value', beside)).toMatchObject({ outcome: 'rejected', reason: 'refused' });
     // The second one deletes nothing more, and is remembered beside the first.

@@ -41,7 +41,7 @@ describe('a clock that is a minute ahead', () => {
     for (const member of members) expect(await textOf(member, 'key')).toBe('absent');
   });
 
-  it('nor one that is a minute behind', async () => {
+  it('loses nothing either when it is a minute behind', async () => {
     const [slow, right] = members;
     slow.clockAheadMs = -60_000;
     expect((await cluster.put(right, 'key', 'first')).outcome).toBe('applied');
@@ -53,7 +53,7 @@ describe('a clock that is a minute ahead', () => {
 });
 
 describe('two writes under one stamp', () => {
-  it('come to one whole value everywhere, in whatever order they arrive', async () => {
+  it('converge on one whole value everywhere, in any order of arrival', async () => {
     const stamp = { ms: cluster.time.wallMs(), counter: 7 };
     const [low, high] = ['0a', '0b'].map((byte) => ({ ...stamp, actor: byte.repeat(16) })) as [Version, Version];
     const [a, b] = members;
@@ -117,7 +117,7 @@ describe('a write whose answers are lost', () => {
 });
 
 describe('a loss of power everywhere', () => {
-  it('takes nothing that was acknowledged, whatever of the rest survives', async () => {
+  it('loses nothing that was acknowledged, whichever other writes survive', async () => {
     let seed = 1;
     const random = (): number => {
       seed = (Math.imul(seed, 1_664_525) + 1_013_904_223) >>> 0;

@@ -18,14 +18,14 @@ function operation(times: Times, fits: (value: string | undefined) => boolean): 
   return { ...times, optional: false, step: (value) => (fits(value) ? { value } : undefined) };
 }
 
-describe('the check', () => {
+describe('the linearizability checker', () => {
   const put = (value: string, times: Times, optional = false): KeyOperation => ({
     ...times,
     optional,
     step: () => ({ value }),
   });
 
-  it('takes what can be ordered, and refuses what cannot', () => {
+  it('accepts histories that can be ordered, and refuses the others', () => {
     const first = put('a', { began: 0, ended: 1 });
     const second = put('b', { began: 1.5, ended: 2 });
     const beside = put('b', { began: 0, ended: 9 });
@@ -168,7 +168,7 @@ function toldBy(
 }
 
 describe('a key of a strong keyspace', () => {
-  it('is linearizable while members duel for it and links come and go', { timeout: 240_000 }, async () => {
+  it('is linearizable while members compete for it and links come and go', { timeout: 240_000 }, async () => {
     const outcomes: string[] = [];
     await fc.assert(
       fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 40 }), async (steps) => {

@@ -62,8 +62,8 @@ const busy = ({ answers }: Client): Message[] => answers.filter((it) => it.type 
 const applied = ({ answers }: Client): Message[] =>
   answers.filter((it) => it.type === 'write-reply' && it.outcome === 'applied');
 
-describe('a member that is asked for more than it can take', () => {
-  it('refuses what has no room, at once and before anything is sent, and does the rest', async () => {
+describe('an overloaded member', () => {
+  it('refuses excess requests at once, before anything is sent, and serves the rest', async () => {
     const client = connect(a);
     for (let n = 0; n < 10; n += 1) client.send(put(`${n}`));
     expect(busy(client)).toHaveLength(8);
@@ -93,7 +93,7 @@ describe('a member that is asked for more than it can take', () => {
     expect(applied(modest)).toHaveLength(1);
   });
 
-  it('counts what reads brought until it has left: a client that does not take it in is refused', async () => {
+  it('counts read results until they are sent, and refuses a client that does not read them', async () => {
     await cluster.put(a, 'key', 'x'.repeat(30_000));
     const client = connect(a);
     for (let n = 0; n < 4; n += 1) {
@@ -106,7 +106,7 @@ describe('a member that is asked for more than it can take', () => {
     expect(a.node?.status().requestBytes).toBe(0);
   });
 
-  it('tells a client the topology though its requests take all the room that it may have', async () => {
+  it('sends a client the topology though its requests use its whole budget', async () => {
     const client = connect(a);
     for (let n = 0; n < 3; n += 1) client.send(put(`${n}`));
     client.send({ type: 'topology-request' });
@@ -114,7 +114,7 @@ describe('a member that is asked for more than it can take', () => {
     expect(client.answers.map(({ type }) => type)).toEqual(['error', 'topology', 'write-reply', 'write-reply']);
   });
 
-  it('counts the topology until it has left too, and tells it to a client that connects meanwhile', () => {
+  it('counts the topology until it is sent too, and sends it to a client that connects meanwhile', () => {
     const [deaf, newcomer] = [connect(a), connect(a)];
     for (let n = 0; n < 100; n += 1) deaf.send({ type: 'topology-request' });
     expect(busy(deaf).length).toBeGreaterThan(0);
@@ -126,7 +126,7 @@ describe('a member that is asked for more than it can take', () => {
   });
 });
 
-describe('a member to which much waits to be sent', () => {
+describe('a member whose send queue is full', () => {
   const beyond = defaultOptions.peerQueueBytes + 1;
 
   it('is not sent a write that the others can take', async () => {

@@ -46,7 +46,7 @@ function contextOf(result: GetResult): Uint8Array {
 }
 
 describe('a sibling with a time to live', () => {
-  it('ends by its own deadline, counted from its write, which the others outlive', async () => {
+  it('expires at its own deadline, counted from its write, while the others stay', async () => {
     await start();
     const written = cluster.time.wallMs();
     const first = await put(a, 'short', { ttlMs: 10_000 });
@@ -65,7 +65,7 @@ describe('a sibling with a time to live', () => {
     for (const member of cluster.members) expect(await read(member)).toEqual(['for ever']);
   });
 
-  it('has that of its keyspace, unless its writer says otherwise', async () => {
+  it('gets the time to live of its keyspace, unless its writer sets one', async () => {
     await start({ keyspaces: [{ name: keyspace, replicas: 3, conflict: 'siblings', ttlMs: 5000 }] });
     await put(a, 'default');
     await put(a, 'for ever', { ttlMs: 0 });
@@ -85,7 +85,7 @@ describe('a sibling with a time to live', () => {
     expect(await read(c)).toEqual(['next']);
   });
 
-  it('never revives what it had replaced, nor comes back through who missed what came later', async () => {
+  it('never revives what it replaced, nor returns through an owner that missed later writes', async () => {
     await start();
     await put(a, 'old', { w: 3 });
     cluster.cut(a, c);
@@ -108,7 +108,7 @@ describe('a sibling with a time to live', () => {
     for (const member of cluster.members) expect(await read(member, 3)).toEqual(['beside']);
   });
 
-  it('does not count among those that a key may have, once it is over', async () => {
+  it('does not count towards the limit of siblings once it has expired', async () => {
     await start();
     for (let index = 0; index < 32; index += 1) await put(a, `value ${index}`, { ttlMs: 5000 });
     expect(await put(a, 'too many')).toMatchObject({ outcome: 'rejected', reason: 'too-many-siblings' });
@@ -117,7 +117,7 @@ describe('a sibling with a time to live', () => {
     expect(await read(c)).toEqual(['again']);
   });
 
-  it('is forgotten by every owner once it is old enough', async () => {
+  it('is purged by every owner once it is old enough', async () => {
     const purging = { purgeAfterMs: 20_000, purgeIntervalMs: 2000, repairIntervalMs: 2000 };
     await start({ options: purging });
     await put(a, 'value', { ttlMs: 1000, w: 3 });

@@ -78,8 +78,8 @@ async function heldByEach(): Promise<unknown[]> {
 beforeEach(() => start());
 afterEach(() => cluster.close());
 
-describe('writes that knew nothing of each other', () => {
-  it('are both there, whoever coordinated them and whoever reads; a write that had read both replaces both', async () => {
+describe('concurrent writes', () => {
+  it('are both kept, through any coordinator; a write that has read both replaces both', async () => {
     await put(a, 'empty cart');
     const context = contextOf(await get(b));
     expect(await put(a, 'milk', { context })).toMatchObject({ outcome: 'applied', siblings: 1 });
@@ -136,7 +136,7 @@ describe('writes that knew nothing of each other', () => {
     expect(held).toEqual([held[0], held[0], held[0]]);
   });
 
-  it('come together after a cut, though nobody reads: what was written on either side, and what was replaced is gone', async () => {
+  it('converge after a partition without reads: writes of both sides stay, and replaced ones are gone', async () => {
     await cluster.close();
     await start(1000);
     await put(a, 'before', { w: 3 });
@@ -216,9 +216,9 @@ describe('a write that is tried again', () => {
   });
 });
 
-describe('an owner that gives dots', () => {
+describe('an owner that assigns dots', () => {
   /** Actor amnesia. A member that lost everything must not give dots that others would take for its old ones. */
-  it('refuses to start on an emptied disk; and gives none twice even where that goes unnoticed', async () => {
+  it('refuses to start on an emptied disk, and assigns no dot twice even if that goes unnoticed', async () => {
     for (let number = 0; number < 40; number += 1) {
       const found = await get(a);
       await put(a, 'old', { w: 3, ...('context' in found && { context: contextOf(found) }) });
@@ -265,7 +265,7 @@ describe('an owner that gives dots', () => {
   });
 
   /** Whatever has dots of its own has a name of its own. */
-  it('has a name of its own in the context, the same in each of its lives', async () => {
+  it('has its own name in the context, the same in each incarnation', async () => {
     const actors = async (): Promise<number> => (contextOf(await get(b, 3)).length - 13) / 30;
     await put(a, 'from a');
     expect(await actors()).toBe(1);
@@ -281,7 +281,7 @@ describe('an owner that gives dots', () => {
     expect(valuesOf(await get(c, 3))).toEqual(['from a', 'from b', 'life 0', 'life 1', 'life 2']);
   });
 
-  it('lets in so many siblings and no more, says so, and takes the write that reconciles them', async () => {
+  it('limits the number of siblings, says so, and takes the write that reconciles them', async () => {
     for (let number = 0; number < 32; number += 1) await put(a, `blind ${number}`);
     const refused = await put(a, 'one too many');
     expect(refused).toMatchObject({ outcome: 'rejected', reason: 'too-many-siblings', receipt: { got: 0 } });
@@ -295,7 +295,7 @@ describe('an owner that gives dots', () => {
     expect(a.node!.counters.siblingsRefused).toBe(2);
   });
 
-  it('lets in no more bytes than fit when what all owners let in comes together', async () => {
+  it('limits the bytes so that the merged sets of all owners still fit', async () => {
     const large = 'x'.repeat(700_000);
     for (const other of [a, b, c, stranger]) for (const one of [a, b, c]) cluster.cut(one, other);
     for (const owner of [a, b, c]) expect(await put(owner, large, { w: 1 })).toMatchObject({ outcome: 'applied' });
@@ -309,7 +309,7 @@ describe('an owner that gives dots', () => {
 });
 
 describe('with members out of reach', () => {
-  it('another owner gives the dot when those that were asked have no room, be it the coordinator', async () => {
+  it('another owner, even the coordinator, assigns the dot if those that were asked have no room', async () => {
     const fill = (...members: TestMember[]): void => {
       for (const { disk } of members) {
         disk.observe(({ operation, path }) => {
@@ -332,7 +332,7 @@ describe('with members out of reach', () => {
     expect(valuesOf(await get(c, 1)).sort()).toEqual(['through a stranger', 'through an owner']);
   });
 
-  it('another owner gives the dot when the nearest cannot; with too few left nothing is written', async () => {
+  it('another owner assigns the dot if the nearest cannot; with too few left nothing is written', async () => {
     await a.node!.close();
     a.node = undefined;
     await cluster.elapse(120_000);
@@ -380,7 +380,7 @@ describe('with members out of reach', () => {
     expect(lost.receipt.replicas).toMatchObject([{ answer: 'unreachable', reason: 'LINK_LOST' }]);
   });
 
-  it('says that time ran out, also where it finds out that it has for the owner first', async () => {
+  it('reports a timeout, also if the owner times out first', async () => {
     for (const owner of [a, b, c]) owner.intercept = () => undefined;
     // The owner has 50 ms less, and 20 ms before the end there is a tick, which ends what is overdue.
     const { tickMs } = defaultOptions;
@@ -388,7 +388,7 @@ describe('with members out of reach', () => {
     expect(await put(stranger, 'value', { timeoutMs })).toMatchObject({ outcome: 'unknown', reason: 'deadline' });
   });
 
-  it('hands a set on as soon as it is on the disk, although time ran out before', async () => {
+  it('replicates a set as soon as it is on the disk, even after the deadline', async () => {
     let written = Promise.resolve();
     const open = a.disk.open.bind(a.disk);
     a.disk.open = async (path, mode) => {
@@ -411,8 +411,8 @@ describe('with members out of reach', () => {
   });
 });
 
-describe('what cannot be', () => {
-  it('a context that is none, or of another key, is refused before anything is sent, and so is a deletion without one', async () => {
+describe('invalid requests', () => {
+  it('an invalid context, or one of another key, is refused before anything is sent, and so is a deletion without one', async () => {
     await put(a, 'value');
     await cluster.put(a, 'other', 'value', { keyspace });
     const other = contextOf(await cluster.get(a, 'other', { keyspace }));
@@ -430,7 +430,7 @@ describe('what cannot be', () => {
     await expect(cluster.delete(a, 'key', request)).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });
   });
 
-  it('a value larger than an owner lets in is refused', async () => {
+  it('a value above the limit of an owner is refused', async () => {
     await expect(put(a, 'x'.repeat(1024 * 1024 + 1))).rejects.toMatchObject({ code: 'VALUE_TOO_LARGE' });
   });
 });

@@ -86,7 +86,7 @@ describe('a member whose runs are damaged', () => {
     expect(c.node?.ready).toBe(true);
   });
 
-  it('goes on comparing what it can read, and tells each damaged place once', async () => {
+  it('keeps comparing what it can read, and logs each damaged block once', async () => {
     await openAgain();
     await cluster.elapse(50_000);
     await readAll();

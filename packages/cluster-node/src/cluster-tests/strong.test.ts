@@ -98,7 +98,7 @@ describe('a key of a strong keyspace', () => {
     expect(cluster.members.map(({ node }) => node?.counters.readsConfirmed)).toEqual([0, 0, 0]);
   });
 
-  it('is changed where a condition holds, and the conflict else names the version and the value in the way', async () => {
+  it('is changed if the condition holds; otherwise the conflict names the present version and value', async () => {
     const first = await applied(cluster.change(a, 'key', 'first', absent));
     const conflict = await cluster.change(b, 'key', 'other', absent);
     expect(conflict).toMatchObject({ outcome: 'conflict', version: first, current: { meta: { version: first } } });
@@ -124,7 +124,7 @@ describe('a key of a strong keyspace', () => {
     expect(await read(a)).toBe('third');
   });
 
-  it('is a tombstone from its deadline on, and whoever finds it first makes that so for all', async () => {
+  it('is a tombstone from its deadline on, and the first request that finds it deletes it for all', async () => {
     const to = {
       type: 'put',
       value: new TextEncoder().encode('short'),
@@ -166,7 +166,7 @@ describe('through a member that started a day ahead while another was down', () 
     }
   });
 
-  it('a change finds the value that lives', async () => {
+  it('a change finds the live value', async () => {
     expect(await cluster.change(a, 'key', 'other', absent)).toMatchObject({ outcome: 'conflict', version });
     expect(await cluster.change(a, 'key', undefined, { to: { type: 'add', by: 1 } })).toMatchObject({ count: 6 });
     expect(await read(c)).toBe('6');
@@ -342,7 +342,7 @@ describe('members that all want the same key', () => {
     expect(await read(b, 'counter')).toBe('16');
   });
 
-  it('wait for their turn at one member, and are refused as busy where too many do', async () => {
+  it('are queued at one member, and refused as busy if the queue is full', async () => {
     const changes = Array.from({ length: 140 }, (_, i) => ask(a, 'key', `${i}`, { timeoutMs: 60_000 }));
     const outcomes = (await together(changes)).map((result) =>
       result.outcome === 'unavailable' ? result.reason : result.outcome,
@@ -354,8 +354,8 @@ describe('members that all want the same key', () => {
   });
 });
 
-describe('a read that waits for its turn among changes', () => {
-  it('finds the value that the key had at its turn, not that of a later change in the same round', async () => {
+describe('a read that is queued among changes', () => {
+  it('finds the value at its position in the queue, not that of a later change in the same round', async () => {
     const until = (deadline: number) =>
       ({ to: { type: 'put', value: bytesOf('short'), contentType: 'text/plain', deadline } }) as const;
     await applied(cluster.change(a, 'key', undefined, until(cluster.time.wallMs() + 1000)));
@@ -370,7 +370,7 @@ describe('a read that waits for its turn among changes', () => {
   });
 });
 
-describe('what is never mixed', () => {
+describe('a request for the wrong kind of keyspace', () => {
   const place = { partition: 0, key: Uint8Array.of(1) };
   const write: ChangeRequest = { keyspace: 'default', key: place.key, to: { type: 'delete' } };
 

@@ -1,6 +1,20 @@
 /**
- * Coordinates the requests that this member was asked, whoever owns the key (Dynamo §4.5): checks and plans each, and hands it
- * to the drive for its kind of keyspace.
+ * The entry point for gets, puts, deletes and changes. Any member can coordinate any key (Dynamo §4.5). The coordinator
+ * validates a request, plans it, and starts the request driver for the kind of its keyspace: eventual/, siblings/ or
+ * strong/.
+ *
+ * A put in a last-write-wins keyspace takes these steps:
+ *
+ * 1. {@link Coordinator.put} gets a plan: the owners, the fallbacks and W (request/request-plan.ts).
+ * 2. `#write` stamps the write with a version, unless the client did, and encodes the record.
+ * 3. `startWrite` (eventual/start-write.ts) starts a `PlainWrite`, and one more for each other data centre if the level
+ *    is per data centre.
+ * 4. `PlainWrite` (eventual/plain-write.ts) runs the `WriteOperation` state machine of `@kv/quorum`. It sends
+ *    `replica-write` to the owners, and `hint-write` to a fallback for each owner that is down or late.
+ * 5. Its base class (request/request-driver.ts) feeds replies and timeouts to the state machine. The client gets its
+ *    answer after W acknowledgements.
+ *
+ * On each owner, this member included, `MemberServer` passes the message to replica/replica-service.ts.
  */
 import { type Codec, noCodec } from '@kv/lsm-storage/core';
 import { majority, type Version } from '@kv/quorum';
@@ -23,12 +37,13 @@ import type {
 import { deadlineOf } from '../base/time-to-live.ts';
 import type { InboundRequest, Reply } from '../cluster/calls/handler.ts';
 import { OwnRead } from './eventual/own-read.ts';
-import { PlainRead, type StoredReadResult } from './eventual/plain-read.ts';
+import { PlainRead } from './eventual/plain-read.ts';
 import { startWrite } from './eventual/start-write.ts';
 import type { CoordinatorDependencies } from './request/dependencies.ts';
+import type { StoredReadResult } from './request/read-driver.ts';
 import { checkContentType, checkValue, checkVersion } from './request/request-checks.ts';
 import type { Refused, RequestContext } from './request/request-driver.ts';
-import { checkRoom, knownKeyspace, PartitionPlans, type RequestPlan } from './request/request-plan.ts';
+import { checkSendQueues, knownKeyspace, PartitionPlans, type RequestPlan } from './request/request-plan.ts';
 import { writeWithDot } from './siblings/dot-write.ts';
 import { SiblingRead } from './siblings/sibling-read.ts';
 import { newSibling, SiblingWrite } from './siblings/sibling-write.ts';
@@ -52,23 +67,25 @@ export class Coordinator {
   }
 
   /**
-   * Calls `done`, or `refused` when its keyspace turns out to be dropped; without `refused` that ends as `unavailable`.
+   * Calls `done`, or `refused` if the keyspace is dropped meanwhile. Without `refused`, that case ends as
+   * `unavailable`.
    * @throws RequestError before anything is sent
    */
   get(request: GetRequest, done: (result: GetResult) => void, refused?: Refused): void {
     const { clocks, codec } = this.#dependencies;
     if (this.#kindOf(request) !== 'siblings') {
-      return this.getStored(request, (result, nowMs) => done(opened(result, codec, nowMs)), refused);
+      return this.getStored(request, (result, nowMs) => done(toGetResult(result, codec, nowMs)), refused);
     }
     const planAgain = (id?: number): RequestPlan => this.#plan(request, 'r', 'eventual', id);
-    // A write with the context of this read removes the siblings that have expired for it, at all owners.
+    // Siblings that this read treats as expired are removed at all owners by a write with its context. So it uses the
+    // cautious time.
     const requestContext = this.#requestContext(request, planAgain, refused, clocks.offsets.cautiousMs());
     new SiblingRead(this.#dependencies, requestContext, done).start();
   }
 
   /**
-   * As `get`, with the record as replicas store it, of a keyspace without siblings, and the time that its deadline is to be
-   * held against.
+   * Like `get`, but returns the record as replicas store it. Not for keyspaces with siblings. `done` also gets the wall
+   * time against which the caller must check the record's expiry.
    */
   getStored(request: GetRequest, done: (result: StoredReadResult, nowMs: number) => void, refused?: Refused): void {
     if (this.#kindOf(request) === 'strong') {
@@ -85,42 +102,44 @@ export class Coordinator {
   }
 
   /**
-   * Calls `done`, or `refused` when it finds out only later that it cannot begin, or that its keyspace was dropped.
+   * Calls `done` with the outcome. Calls `refused` instead if the write later turns out unable to start, or if its
+   * keyspace is dropped.
    * @throws RequestError before anything is sent
    */
   put(request: PutRequest, done: (result: PutResult) => void, refused: Refused): void {
     const { options, backupBarrier } = this.#dependencies;
     if (backupBarrier.delay(() => this.put(request, done, refused), refused)) return;
-    const requestContext = this.#writing(request, 'eventual', refused);
+    const requestContext = this.#writeContext(request, 'eventual', refused);
     const { contentType, value } = request;
     checkValue(value, options.maxValueBytes);
     checkContentType(contentType);
     const deadline = deadlineOf(request, requestContext.plan.keyspace, requestContext.nowMs);
-    const told = deadline === undefined ? done : (result: PutResult): void => done({ deadline, ...result });
-    this.#write(requestContext, request, { contentType, value, deadline }, told, refused);
+    const withDeadline = deadline === undefined ? done : (result: PutResult): void => done({ deadline, ...result });
+    this.#write(requestContext, request, { contentType, value, deadline }, withDeadline, refused);
   }
 
-  /** As `put`. */
+  /** Writes a tombstone. The callbacks and errors are those of `put`. */
   delete(request: DeleteRequest, done: (result: PutResult) => void, refused: Refused): void {
     if (this.#dependencies.backupBarrier.delay(() => this.delete(request, done, refused), refused)) return;
-    this.#write(this.#writing(request, 'eventual', refused), request, undefined, done, refused);
+    this.#write(this.#writeContext(request, 'eventual', refused), request, undefined, done, refused);
   }
 
   /**
-   * In a strong keyspace.
-   * @param isHanded by another member: that one has judged its stamp, and its frame has told this one's clock of it
+   * Changes a key of a strong keyspace.
+   * @param isForwarded true if another member forwarded the change. That member has checked the stamp, and its frame
+   *   has advanced this member's clock
    * @throws RequestError before anything is sent
    */
-  change(request: ChangeRequest, done: (result: ChangeResult) => void, refused: Refused, isHanded = false): void {
+  change(request: ChangeRequest, done: (result: ChangeResult) => void, refused: Refused, isForwarded = false): void {
     const begin = (): void => this.change(request, done, refused);
-    if (!isHanded && this.#dependencies.backupBarrier.delay(begin, refused)) return;
-    const requestContext = this.#writing(request, 'strong', refused);
+    if (!isForwarded && this.#dependencies.backupBarrier.delay(begin, refused)) return;
+    const requestContext = this.#writeContext(request, 'strong', refused);
     const change = planChange(this.#dependencies, request, requestContext.plan.keyspace, requestContext.nowMs);
-    if (!isHanded && change.operation !== undefined) this.#admit(change.operation);
-    this.#dependencies.strong.change(requestContext, change, done, isHanded);
+    if (!isForwarded && change.operation !== undefined) this.#admit(change.operation);
+    this.#dependencies.strong.change(requestContext, change, done, isForwarded);
   }
 
-  /** Makes a change that another member hands on to this one, the first owner of its key. */
+  /** Serves a change that another member forwarded to this one, the first owner of the key. */
   serveChange({ keyspaceId, deadline, traceparent }: InboundRequest, message: Change, reply: Reply): void {
     const { topology, clock } = this.#dependencies;
     const refuse = ({ code, message: why }: RequestError): void => reply(refusal(code, why));
@@ -134,7 +153,7 @@ export class Coordinator {
     }
   }
 
-  /** Makes a write beside others, as an owner of its key. */
+  /** Serves a sibling write that was sent to this member as an owner of the key. */
   serveSibling(
     { keyspaceId, deadline, traceparent }: InboundRequest,
     message: SiblingWriteRequest,
@@ -143,9 +162,9 @@ export class Coordinator {
     const { clock, deadlineClock } = this.#dependencies;
     const plan = this.#planDot(keyspaceId, message);
     const { number: w } = unpackQuorum(message.w);
-    const most = plan.keyspace.replicas;
-    if (w < 1 || w > most) return reply(refusal('MALFORMED', `w is 1 to ${most}, got ${w}`));
-    // If the write is planned again, the key may have more copies: a majority of them is needed then.
+    const maxW = plan.keyspace.replicas;
+    if (w < 1 || w > maxW) return reply(refusal('MALFORMED', `w is 1 to ${maxW}, got ${w}`));
+    // After replanning, the key may have more copies. A write that needed a majority then needs a majority of those.
     const isMajority = w >= majority(plan.replicas.length);
     const planAgain = (): RequestPlan => this.#planDot(keyspaceId, message, isMajority);
     const refused = ({ code, message: why }: RequestError): void => reply(refusal(code, why));
@@ -154,7 +173,10 @@ export class Coordinator {
     writeWithDot(this.#dependencies, requestContext, message, reply);
   }
 
-  /** @param value `undefined`: a deletion */
+  /**
+   * Stamps the write if the client did not, and starts its driver.
+   * @param value undefined for a deletion
+   */
   #write(
     requestContext: RequestContext<RequestPlan>,
     { version, context, retry }: DeleteRequest,
@@ -164,14 +186,14 @@ export class Coordinator {
   ): void {
     const { codec, stamps } = this.#dependencies;
     const { keyspace } = requestContext.plan;
-    const isBeside = kindOf(keyspace) === 'siblings';
-    if (!isBeside && context !== undefined) {
+    const hasSiblings = kindOf(keyspace) === 'siblings';
+    if (!hasSiblings && context !== undefined) {
       const message = `keyspace ${keyspace.name} has no siblings, so a write cannot have a context`;
       throw new RequestError('NOT_SUPPORTED', message);
     }
     if (version !== undefined) this.#admit(version);
     let start: (stamp: Version) => void;
-    if (isBeside) {
+    if (hasSiblings) {
       const stamped = version === undefined ? 'here' : retry === true ? 'by client, retried' : 'by client';
       const write = newSibling(this.#dependencies, requestContext.plan, context, value);
       start = (stamp) =>
@@ -187,7 +209,7 @@ export class Coordinator {
     else start(version);
   }
 
-  /** A client's stamp is judged once, here, where it enters the cluster. */
+  /** Validates a client's stamp. This happens only here, where the stamp enters the cluster. */
   #admit(version: Version): void {
     checkVersion(version);
     try {
@@ -210,24 +232,25 @@ export class Coordinator {
   }
 
   /**
-   * No member keeps hints for sets of siblings. So the plan has no fallbacks, and owners that are believed down are asked like the others.
-   * @param isMajority whether at least a majority of the owners must answer
-   * @throws RequestError when this member cannot make the write any more
+   * Plans a sibling write at the owner that assigns its dot. Sibling sets have no hints, so the plan has no fallbacks,
+   * and owners that are believed down are asked too.
+   * @param isMajority true if at least a majority of the owners must answer
+   * @throws RequestError if this member can no longer make the write
    */
   #planDot(keyspaceId: number, { partition, key, w }: SiblingWriteRequest, isMajority = false): RequestPlan {
     const { topology, self } = this.#dependencies;
     const keyspace = knownKeyspace(topology(), keyspaceId);
     const { number, level } = unpackQuorum(w);
-    const { away } = this.#plans.of(keyspace, partition);
+    const { remoteGroups } = this.#plans.of(keyspace, partition);
     const { replicas, epoch } = this.#plans.of(keyspace, partition, level && this.#plans.home);
     if (!replicas.includes(self)) throw new RequestError('NOT_SUPPORTED', 'this member does not own the key any more');
     const needed = Math.max(Math.min(number, replicas.length), isMajority ? majority(replicas.length) : 0);
-    return { keyspace, place: { partition, keyspaceId, key }, replicas, away, needed, epoch };
+    return { keyspace, recordKey: { partition, keyspaceId, key }, replicas, remoteGroups, needed, epoch };
   }
 
-  #writing(request: DeleteRequest, mode: KeyspaceMode, refused: Refused): RequestContext<RequestPlan> {
+  #writeContext(request: DeleteRequest, mode: KeyspaceMode, refused: Refused): RequestContext<RequestPlan> {
     const requestContext = this.#requestContext(request, (id) => this.#plan(request, 'w', mode, id), refused);
-    checkRoom(requestContext.plan, this.#dependencies);
+    checkSendQueues(requestContext.plan, this.#dependencies);
     return requestContext;
   }
 
@@ -245,8 +268,8 @@ export class Coordinator {
   }
 }
 
-/** What a client is told of a read: a tombstone is an absent key that remembers its version. */
-function opened(result: StoredReadResult, codec: Codec, nowMs: number): GetResult {
+/** Decodes a stored record for the client. A tombstone or an expired value becomes an absent key with a version. */
+function toGetResult(result: StoredReadResult, codec: Codec, nowMs: number): GetResult {
   if (result.outcome !== 'found') return result;
   const { version, receipt } = result;
   const record = openRecord(result.value, codec, nowMs);

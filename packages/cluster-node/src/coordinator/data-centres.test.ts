@@ -99,7 +99,7 @@ describe('a keyspace with copies in two data centres', () => {
     }
   });
 
-  it('keeps what was written beside other values on the other side', async () => {
+  it('keeps a sibling that was written on the other side', async () => {
     const inCarts = { ...local, keyspace: 'carts' };
     cutOff();
     for (const key of keys) {
@@ -134,7 +134,7 @@ describe('a keyspace with copies in two data centres', () => {
     }
   });
 
-  it('gets a write from its coordinator where too much waits between the two owners', async () => {
+  it('gets a write from its coordinator if the send queue between the two owners is full', async () => {
     for (const one of paris) for (const other of paris) one.queuedBytes.set(other.id, 2 ** 30);
     let relayed = 0;
     cluster.tap(({ type }) => {
@@ -144,7 +144,7 @@ describe('a keyspace with copies in two data centres', () => {
     expect([outcome, relayed]).toEqual(['applied', 1]);
   });
 
-  it('may have a write that was handed on there, though its owner refuses it when it is asked once more', async () => {
+  it('may have a relayed write, though its owner refuses it when it is asked again', async () => {
     const owners = ownersOf('wide', 'key');
     const writer = berlin.find((member) => !owners.includes(member))!;
     const silent = owners.find((owner) => paris.includes(owner))!;
@@ -183,7 +183,7 @@ describe('a keyspace with copies in two data centres', () => {
     expect(await cluster.get(berlin[0]!, 'other', local)).toMatchObject({ outcome: 'absent' });
   });
 
-  it('takes the level from clients, which do not know what it comes to', async () => {
+  it('takes the level from clients, which do not know the number behind it', async () => {
     const { node } = berlin[0]!;
     const keyspaceId = node!.topology.keyspace('wide')!.id;
     cutOff();

@@ -5,11 +5,11 @@ import { dataCentreOf, type DomainOf, largestShare, rackOf } from '../cluster/to
 import { ownersIn } from '../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../cluster/topology/topology.ts';
 
-/** How many more members can be lost, whichever they are, as the answering member sees it. */
+/** How many more members the cluster can lose in the worst case, as the answering member sees it. */
 export interface CanLose {
-  /** So many that every key still has a copy. -1: a key has none now. */
+  /** Losses after which every key still has a copy. -1 means that some key has none now. */
   readonly data: number;
-  /** So many that a majority of the copies of every key still answers. -1: for some key fewer answer now. */
+  /** Losses after which every key still has a majority of its copies. -1 means that some key lacks a majority now. */
   readonly availability: number;
   /** Absent if no member names a rack. A member without a rack counts as a rack of its own. */
   readonly rack?: CanLoseDomain;
@@ -17,7 +17,7 @@ export interface CanLose {
   readonly dataCentre?: CanLoseDomain;
 }
 
-/** The things that remain after the loss of one whole rack or data centre, whichever it is. */
+/** The guarantees that survive the loss of any one rack or data centre. */
 export interface CanLoseDomain {
   /** Every key still has a copy. */
   readonly data: boolean;
@@ -55,8 +55,10 @@ export function canLose(topology: PlacedTopology, isUp: (member: string) => bool
 /** The owners of all ranges. Keyspaces with the same copies share their lists, except for ranges that move. */
 function ownerLists(topology: PlacedTopology): (readonly string[])[] {
   const { keyspaces, owners, elastic } = topology.state;
-  const unlike = new Map(keyspaces.map((keyspace) => [topology.targetOwners(keyspace, 0), keyspace]));
-  const placed = [...unlike.values()].flatMap((each) => owners.map((_, partition) => topology.owners(each, partition)));
+  const distinct = new Map(keyspaces.map((keyspace) => [topology.targetOwners(keyspace, 0), keyspace]));
+  const placed = [...distinct.values()].flatMap((each) =>
+    owners.map((_, partition) => topology.owners(each, partition)),
+  );
   const moving = (elastic?.moving ?? []).filter(({ keyspaceId }) => topology.keyspaceById(keyspaceId) !== undefined);
   return [...placed, ...moving.map((range) => ownersIn(topology, range))];
 }

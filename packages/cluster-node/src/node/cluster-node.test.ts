@@ -59,7 +59,7 @@ describe('a put and a get', () => {
   });
 });
 
-describe('a request that cannot be', () => {
+describe('an invalid request', () => {
   const refused: [string, string, object][] = [
     ['KEY_EMPTY', '', {}],
     ['KEY_TOO_LONG', 'x'.repeat(4097), {}],
@@ -77,7 +77,7 @@ describe('a request that cannot be', () => {
     expect(sent).toEqual([]);
   });
 
-  it('is refused for a value that is too large and a content type that is none', () => {
+  it('is refused for a value that is too large and for an invalid content type', () => {
     const request = {
       keyspace: 'default',
       key: bytesOf('key'),
@@ -108,7 +108,7 @@ describe('a request that cannot be', () => {
 });
 
 describe('with members out of reach', () => {
-  it('goes on while W and R can be met, and repairs who was away before it answers', async () => {
+  it('continues while W and R can be met, and repairs a returning owner before it answers', async () => {
     await cluster.put(a, 'key', 'old');
     cluster.cut(a, c);
     cluster.cut(b, c);
@@ -152,8 +152,8 @@ describe('with members out of reach', () => {
   });
 });
 
-describe('a request of whatever time', () => {
-  it('is worked on for a minute at the most: what was acknowledged to it may be lost and healed after that', async () => {
+describe('a request with any timeout', () => {
+  it('runs for at most a minute: writes acknowledged to it may be lost and healed after that', async () => {
     for (const member of [b, c]) member.node = undefined;
     const outcomes: string[] = [];
     const [keyspace, key] = ['default', new TextEncoder().encode('key')];
@@ -284,7 +284,7 @@ describe('frames', () => {
     expect(a.node?.counters.framesRefused).toBe(2);
   });
 
-  it('of an epoch before the last change, to who owns nothing of it, or with a damaged record are refused', async () => {
+  it('with a stale epoch, for a member that is no owner, or with a damaged record are refused', async () => {
     const refusals: unknown[] = [];
     const key = bytesOf('key');
     const partition = a.node?.topology.partitionOf(key) ?? 0;
@@ -299,7 +299,7 @@ describe('frames', () => {
     expect(codes).toEqual(['EPOCH_TOO_OLD', 'UNKNOWN_KEYSPACE', 'NOT_AN_OWNER', 'MALFORMED']);
   });
 
-  it('of an epoch not heard of wait until their sender tells it, and are refused if he does not', async () => {
+  it('of an unknown epoch wait until their sender supplies it, and are refused if it does not', async () => {
     const answers: { code?: string; type: string }[] = [];
     const key = bytesOf('key');
     const partition = a.node?.topology.partitionOf(key) ?? 0;

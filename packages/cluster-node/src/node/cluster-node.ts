@@ -1,6 +1,7 @@
 /**
- * One member of a cluster: storage, replica, coordinator and membership put together over the ports, and the frames that come in handed
- * to the one that they are for. It has no socket, no clock and no globals of its own, so the simulator runs exactly what production runs.
+ * One member of a cluster, and the public face of this package. It opens the storage, builds the parts (parts.ts), and
+ * routes incoming frames to them. It has no sockets, clock or globals of its own, so the simulator runs exactly the
+ * code that production runs.
  */
 import { decodeTraced, type Hello, type TracedFrame } from '@kv/wire';
 import type { Durations } from '../base/count-requests.ts';
@@ -34,14 +35,14 @@ import { ClientServer, type Reply } from './clients/client-server.ts';
 import { Entrance } from './clients/entrance.ts';
 import { receiveFrame } from './frame-router.ts';
 import { type ClusterNodeConfig, openParts } from './open-parts.ts';
-import { type Given, Parts } from './parts.ts';
+import { type MemberInputs, Parts } from './parts.ts';
 import { type NodeStatus, statusOf } from './status.ts';
 import { defaultStrategies, type Strategies } from './strategies.ts';
 
 export class ClusterNode {
   readonly id: string;
   readonly counters: Counters;
-  /** Of the requests that it coordinated since it started. */
+  /** The durations of the requests that this member has coordinated since it started. */
   readonly durations: Durations;
   readonly access: AccessControl;
   /** The memory budget of requests. `serve` admits its frames. Admit a request yourself before you call another method for it. */
@@ -57,24 +58,24 @@ export class ClusterNode {
   readonly #clientServer: ClientServer;
   #ticking: Timer | undefined;
   #closing: Promise<void> | undefined;
-  /** `left`: it serves nobody any more, and its own requests come to an end. */
+  /** In the state `left` the member refuses new requests, but finishes those that it has started. */
   #state: 'opened' | 'running' | 'left' | 'stopped' = 'opened';
 
-  private constructor(given: Pick<Given, 'ports' | 'opened' | 'strategies'>) {
+  private constructor(inputs: Pick<MemberInputs, 'ports' | 'opened' | 'strategies'>) {
     const fatal = (error: unknown): void => this.#stopBecause(error);
-    const parts = new Parts({ ...given, fatal, ready: () => this.ready });
+    const parts = new Parts({ ...inputs, fatal, ready: () => this.ready });
     this.id = parts.self;
     this.counters = parts.counters;
     this.durations = parts.durations;
     this.access = parts.access;
     this.copies = parts.backupBarrier;
     this.plans = parts.plans;
-    this.#ports = given.ports;
+    this.#ports = inputs.ports;
     this.#parts = parts;
     this.admission = new Admission(parts.options, parts.counters);
     this.entrance = new Entrance(this, parts.access);
     this.#clientServer = new ClientServer(parts, this.entrance);
-    given.opened.storageClock.certain = parts.clocks.certain;
+    inputs.opened.storageClock.certain = parts.clocks.certain;
     parts.store.onChange = (current, changed) => {
       parts.log.info('topology-changed', { epoch: current.epoch });
       for (const service of parts.services) service.onTopology?.(current, changed);
@@ -95,7 +96,7 @@ export class ClusterNode {
     return openParts(ports, config, (opened) => new ClusterNode({ ports, opened, strategies }));
   }
 
-  /** Begins to gossip; requests are served as soon as {@link ready}. */
+  /** Starts gossip and the services. Requests are served once {@link ready} is true. */
   start(): void {
     if (this.#state !== 'opened') return;
     this.#state = 'running';
@@ -103,7 +104,7 @@ export class ClusterNode {
     this.#tickLater();
   }
 
-  /** False while this member makes sure that nobody has seen a later life of it, and once it has stopped. */
+  /** False while this member checks that no other has seen a later incarnation of it, and after it has stopped. */
   get ready(): boolean {
     return this.#state === 'running' && this.#parts.membership.mayServe;
   }
@@ -113,7 +114,7 @@ export class ClusterNode {
     return this.#parts.repairer.debt();
   }
 
-  /** What is known of the other members' wall clocks. */
+  /** The measured offsets of the other members' wall clocks. */
   get clockOffsets(): NodeStatus['clockOffsets'] {
     return this.#parts.clocks.offsets.all();
   }
@@ -127,7 +128,7 @@ export class ClusterNode {
     return this.#parts.handshake.founding;
   }
 
-  /** What to say first on every connection. */
+  /** The first message on every connection. */
   hello(role: Hello['role']): Hello {
     return this.#parts.handshake.hello(role);
   }
@@ -141,7 +142,7 @@ export class ClusterNode {
     if (this.#state !== 'stopped') this.#parts.membership.connected(theirs.nodeId, dialed);
   }
 
-  /** Takes in a complete frame from a member. A frame that is malformed or not expected changes nothing. */
+  /** Handles a complete frame from a member. A malformed or unexpected frame changes nothing. */
   receive(from: string, bytes: Uint8Array): void {
     if (!this.#takesFrames) return;
     const learned = this.#parts.handshake.learnFounding(from);
@@ -149,7 +150,7 @@ export class ClusterNode {
     receiveFrame(this.#parts, from, bytes, this.#state === 'left');
   }
 
-  /** No frame reaches the member at the moment, and those sent last may be lost. */
+  /** Reports that the connection to a member broke. The last frames sent to it may be lost. */
   linkLost(member: string): void {
     if (!this.#takesFrames) return;
     this.counters.linksLost += 1;
@@ -159,9 +160,9 @@ export class ClusterNode {
   }
 
   /**
-   * Takes in a complete frame from a client, whose answer `reply` sends back, exactly once.
-   * @param client one for each connection, see {@link Admission.client}. Default: one of its own
-   * @throws WireError when the frame is malformed: the connection is of no use any more
+   * Handles a complete frame from a client, and calls `reply` exactly once.
+   * @param client the budget of the connection, see {@link Admission.client}. Default: a new budget
+   * @throws WireError if the frame is malformed. The caller must then close the connection
    */
   serve(bytes: Uint8Array, reply: Reply, client: ClientBudget = this.admission.client(), caller?: Caller): void {
     this.counters.framesReceived += 1;
@@ -175,40 +176,50 @@ export class ClusterNode {
     this.#clientServer.serve(frame, bytes.length, reply, client, caller);
   }
 
-  /** As {@link put}; without `refused` what would be refused ends as `unavailable`. @throws RequestError before anything is sent */
+  /**
+   * Reads a key. Without `refused`, a late refusal ends as `unavailable`.
+   * @throws RequestError before anything is sent
+   */
   get(request: GetRequest, done: (result: GetResult) => void, refused?: Refused): void {
     this.#parts.coordinator.get(request, done, refused);
   }
 
   /**
-   * Calls `done`, or `refused` when it finds out only later that it cannot begin, or that its keyspace was dropped.
+   * Writes a key, and calls `done` with the outcome. Calls `refused` instead if the write later turns out unable to
+   * start, or if its keyspace is dropped.
    * @throws RequestError before anything is sent
    */
   put(request: PutRequest, done: (result: PutResult) => void, refused: Refused): void {
     this.#parts.coordinator.put(request, done, refused);
   }
 
-  /** As {@link put}. */
+  /** Deletes a key. The callbacks and errors are those of {@link put}. */
   delete(request: DeleteRequest, done: (result: PutResult) => void, refused: Refused): void {
     this.#parts.coordinator.delete(request, done, refused);
   }
 
-  /** Has a keyspace created, altered or dropped. The topology that comes of it is the next epoch. */
+  /** Creates, alters or drops a keyspace. The result is the topology of the next epoch. */
   changeKeyspace(request: KeyspaceChangeRequest, done: (result: TopologyChangeResult) => void): void {
     changeKeyspaces(this.#parts, request, done);
   }
 
-  /** Has a server become a member, which may start as soon as that is agreed on; or one leave, which stops by itself as `LEFT`. */
+  /**
+   * Changes the members. A joining server may start once the change is agreed on. A leaving member later stops itself
+   * with `LEFT`.
+   */
   changeMembers(change: MemberChange, timeoutMs: number, done: (result: TopologyChangeResult) => void): void {
     this.plans.changeMembers(change, timeoutMs, done);
   }
 
-  /** Has this member learn what it may have missed while it was cut off, before it says that there is no such keyspace. */
+  /**
+   * Fetches the topologies that this member may have missed while it was cut off. Call it before reporting an unknown
+   * keyspace.
+   */
   refreshTopology(done: Refreshed): void {
     this.#parts.follower.refresh(done);
   }
 
-  /** A put or delete of a key in a strong keyspace, under a condition if need be. @throws RequestError before anything is sent */
+  /** Changes a key of a strong keyspace, optionally under a condition. @throws RequestError before anything is sent */
   change(request: ChangeRequest, done: (result: ChangeResult) => void, refused: Refused): void {
     this.#parts.coordinator.change(request, done, refused);
   }
@@ -229,11 +240,11 @@ export class ClusterNode {
   }
 
   async #close(): Promise<void> {
-    const isSound = this.#state === 'opened' || this.#state === 'running';
+    const isHealthy = this.#state === 'opened' || this.#state === 'running';
     this.#halt();
     await this.#parts.clocks.close().catch(() => undefined);
     await this.#parts.engine.close();
-    if (isSound) await saveTrees(this.#ports, this.#parts);
+    if (isHealthy) await saveTrees(this.#ports, this.#parts);
   }
 
   get #takesFrames(): boolean {
@@ -257,8 +268,8 @@ export class ClusterNode {
   }
 
   /**
-   * Stops this member: its data may be incomplete, so it must not answer anything any more. But a member that has left refuses requests
-   * until it is closed, so that nobody waits for it.
+   * Stops this member. Its data may be incomplete, so it must not answer any more. A member that has left still refuses
+   * requests until it is closed, so that their senders do not wait.
    */
   #stopBecause(error: unknown): void {
     if (this.#state === 'left' || this.#state === 'stopped') return;

@@ -1,12 +1,15 @@
-/** Hands each frame of another member to the part of this one that it is for. */
+/**
+ * Routes each frame from another member: gossip to the membership, replies to the waiting calls, and requests to
+ * `MemberServer`.
+ */
 import { decodeTraced, isReply, type Message, type RelayedWrite, type TracedFrame, WireError } from '@kv/wire';
 import { busy, refusal } from '../base/refusals.ts';
 import { isFormer } from '../cluster/topology/places.ts';
 import type { Parts } from './parts.ts';
 
 /**
- * Takes in a complete frame. One that is malformed or not expected changes nothing.
- * @param hasLeft whether this member has left the cluster
+ * Handles a complete frame. A malformed or unexpected frame changes nothing.
+ * @param hasLeft true if this member has left the cluster
  */
 export function receiveFrame(parts: Parts, from: string, bytes: Uint8Array, hasLeft: boolean): void {
   const { counters, faults, hlc } = parts;
@@ -25,7 +28,9 @@ export function receiveFrame(parts: Parts, from: string, bytes: Uint8Array, hasL
   else route(parts, from, frame);
 }
 
-/** This member has left. It refuses requests, and only tells its topology. Answers still end the requests that it had under way. */
+/**
+ * A member that has left refuses all requests except those for its topology. Replies still complete its pending calls.
+ */
 function refuse(parts: Parts, from: string, frame: TracedFrame): void {
   const { header, message } = frame;
   if (isReply(message)) parts.peers.receiveReply(from, header.operationId, message);
@@ -33,18 +38,18 @@ function refuse(parts: Parts, from: string, frame: TracedFrame): void {
   else decline(parts, from, frame, 'this member has left the cluster');
 }
 
-/** Tells the member that waits for an answer that nothing was done. */
+/** Refuses a request, so that its sender knows that nothing was done. */
 function decline(parts: Parts, from: string, { header, message }: TracedFrame, reason: string): void {
-  // The answer to a write that another member handed on is for its coordinator.
-  const asker = message.type === 'relayed-write' ? message.coordinator : from;
-  reply(parts, asker, header.operationId, refusal('NOT_READY', reason));
+  // The reply to a relayed write goes to its coordinator.
+  const recipient = message.type === 'relayed-write' ? message.coordinator : from;
+  reply(parts, recipient, header.operationId, refusal('NOT_READY', reason));
 }
 
 function route(parts: Parts, from: string, frame: TracedFrame): void {
   const { follower, membership, peers, store } = parts;
   const { header, message } = frame;
   if (isFormer(store.current, from)) return dismiss(parts, from, frame);
-  // What tells of an epoch needs not be asked for it.
+  // A `topology-adopt` carries the new topology itself, so there is no need to fetch it.
   if (message.type !== 'topology-adopt') follower.noteEpoch(from, header.epoch);
   switch (message.type) {
     case 'gossip-syn':
@@ -64,7 +69,10 @@ function route(parts: Parts, from: string, frame: TracedFrame): void {
   }
 }
 
-/** The sender may know that this member's folder is an older copy. Until it has checked this start, the two share no quorum. */
+/**
+ * The sender may know that this member runs on an older copy of its data folder. Until it has checked that, the two
+ * share no quorum.
+ */
 function holdOff(parts: Parts, from: string, frame: TracedFrame): void {
   const { header, message } = frame;
   if (isReply(message))
@@ -72,12 +80,12 @@ function holdOff(parts: Parts, from: string, frame: TracedFrame): void {
   else decline(parts, from, frame, 'this member has not heard yet what the sender remembers of it');
 }
 
-/** Ends a request whose answer does not count. The member may have done what it was asked for. */
+/** Fails a call whose reply does not count. The member may still have executed the request. */
 const tooEarly = refusal('NOT_GREETED', 'it has not said yet what it remembers of this member');
 
 /**
- * Tells a former member the topology: it may not have heard that it has left, and stops once it has. Its requests are refused, and its
- * answers do not count. Whoever waits for one of these hears so at once.
+ * Sends the topology to a former member, which may not know that it has left, and stops once it does. Its requests are
+ * refused. Its replies do not count, and fail the waiting calls at once.
  */
 function dismiss(parts: Parts, former: string, frame: TracedFrame): void {
   const { peers, store } = parts;
@@ -89,33 +97,33 @@ function dismiss(parts: Parts, former: string, frame: TracedFrame): void {
   else if (!isAsked) decline(parts, former, frame, 'only members of the cluster are served');
 }
 
-/** Ends a request whose answer does not count. The former member may have done what it was asked for. */
+/** Fails a call whose reply does not count. The former member may still have executed the request. */
 const notCounted = refusal('NOT_A_MEMBER', 'it has left the cluster');
 
-/** Hands it on, and serves it as if it came from its coordinator. */
+/** Relays a write to the other owners in this data centre, and serves it as if its coordinator had sent it. */
 function relay(parts: Parts, frame: TracedFrame, { coordinator, others, ...write }: RelayedWrite): void {
   const { follower, peers } = parts;
   const { header, traceparent } = frame;
   const forward = (): void => {
     for (const { member, operationId } of others) {
-      // The coordinator soon asks those itself that did not get it.
+      // The coordinator soon sends the write directly to owners that did not get it.
       if (peers.isFull(member)) continue;
       peers.send(member, { coordinator, others: [], ...write }, { traceparent, ...header, operationId });
     }
   };
-  // They ask this member for an epoch that they do not know.
+  // The other owners will ask this member for an epoch that they do not know, so it needs that epoch first.
   follower.hold(header.epoch, forward, forward);
   serve(parts, coordinator, { ...frame, message: { ...write, type: 'replica-write' } });
 }
 
-/** What was planned with an epoch that is not known here waits for it; if it does not come, it is refused. */
+/** A request from an unknown epoch waits for that topology. If the topology does not arrive, the request is refused. */
 function serve(parts: Parts, from: string, { header, message, traceparent }: TracedFrame): void {
   const { clock, follower, server } = parts;
   const { keyspaceId, epoch, operationId, deadlineMs } = header;
   const deadline = deadlineMs === 0 ? Number.POSITIVE_INFINITY : clock.monotonicMs() + deadlineMs;
-  const asked = { from, keyspaceId, epoch, message, deadline, traceparent, isRepair: false };
+  const request = { from, keyspaceId, epoch, message, deadline, traceparent, isRepair: false };
   const returnsValues = server.returnsValues(message);
-  const begin = (): void => server.serve(asked, (answer) => reply(parts, from, operationId, answer, returnsValues));
+  const begin = (): void => server.serve(request, (answer) => reply(parts, from, operationId, answer, returnsValues));
   if (keyspaceId === 0) begin();
   else follower.hold(epoch, begin, begin);
 }
@@ -123,10 +131,10 @@ function serve(parts: Parts, from: string, { header, message, traceparent }: Tra
 function reply(parts: Parts, to: string, operationId: number, answer: Message, returnsValues = false): void {
   const { peers, counters } = parts;
   if (answer.type === 'error') counters.replicaRefusals += 1;
-  // Nobody waits for an answer to what has no number.
+  // A message without an operation id expects no reply.
   if (operationId === 0) return;
   const isDropped = returnsValues && answer.type !== 'error' && peers.isFull(to);
-  peers.send(to, isDropped ? tooMuchWaits : answer, { operationId });
+  peers.send(to, isDropped ? sendQueueFull : answer, { operationId });
 }
 
-const tooMuchWaits = refusal(busy, 'too much waits to be sent to this member already');
+const sendQueueFull = refusal(busy, 'too much waits to be sent to this member already');

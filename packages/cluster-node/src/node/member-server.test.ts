@@ -51,15 +51,18 @@ it.each([
   ['others can stand in for the owner', true, 'alive', read],
   ['the member that has the range is down', false, 'down', read],
   ['it is for a repair', false, 'alive', repair],
-])('a request for a range that is not taken in time is refused, and not kept, if %s', (_, sloppy, giver, message) => {
-  const { timers, answers, ask, kept } = takingMember(sloppy, giver);
-  ask(message);
-  expect([answers.length, kept()]).toEqual([0, 1]);
-  timers.advance(300);
-  expect([answers, kept()]).toEqual([[notReceivedYet], 0]);
-});
+])(
+  'a request for a range that is not received in time is refused, and not kept, if %s',
+  (_, sloppy, giver, message) => {
+    const { timers, answers, ask, kept } = takingMember(sloppy, giver);
+    ask(message);
+    expect([answers.length, kept()]).toEqual([0, 1]);
+    timers.advance(300);
+    expect([answers, kept()]).toEqual([[notReceivedYet], 0]);
+  },
+);
 
-it('requests that wait for a range have a limit in bytes, and no member uses up what is for all', () => {
+it('requests that wait for a range are limited in bytes, and no member uses up the whole limit', () => {
   const { timers, answers, ask, kept } = takingMember(true);
   for (let n = 0; n < 20; n += 1) ask(write);
   const ofOne = kept();
@@ -77,7 +80,7 @@ it('requests that wait for a range have a limit in bytes, and no member uses up 
 it.each([
   ['at once for the member that takes it over', true, 4],
   ['in its own time for other owners', false, 0],
-])('a range that is to be compared is counted %s', async (_, isReceiver, scans) => {
+])('the hash tree of a range that is to be compared is built %s', async (_, isReceiver, scans) => {
   let left = 3;
   const buildRange = vi.fn(() => (left -= 1) >= 0);
   const server = new MemberServer({

@@ -20,13 +20,16 @@ interface MemberServerParts
   readonly incomingRanges: IncomingRanges;
 }
 
-/** Shorter than anybody waits for an owner before it keeps hints for it. */
+/**
+ * How long a request waits for a handover. It is shorter than the time after which a coordinator stores a hint for a
+ * late owner.
+ */
 const holdMs = 250;
 
 export class MemberServer {
   readonly #parts: MemberServerParts;
   readonly #handlers: ReadonlyMap<string, Handler>;
-  /** Of requests that wait, by who asks. */
+  /** Limits the bytes of held requests, per sender. */
   readonly #held: ByteBudget;
 
   constructor(parts: MemberServerParts) {
@@ -38,12 +41,12 @@ export class MemberServer {
     this.#held = new ByteBudget({ total, perClient: total });
   }
 
-  /** `reply` is called at most once, often within the call. */
-  serve(asked: InboundRequest, reply: Reply): void {
-    const { message, traceparent } = asked;
+  /** Calls `reply` at most once, often synchronously. */
+  serve(request: InboundRequest, reply: Reply): void {
+    const { message, traceparent } = request;
     const span = traceparent === undefined ? undefined : this.#parts.tracer?.begin(message.type, traceparent);
-    if (span === undefined) return this.#judge(asked, reply);
-    this.#judge({ ...asked, traceparent: span.traceparent }, (answer) => {
+    if (span === undefined) return this.#dispatch(request, reply);
+    this.#dispatch({ ...request, traceparent: span.traceparent }, (answer) => {
       span.end(failureIn(answer));
       reply(answer);
     });
@@ -59,42 +62,43 @@ export class MemberServer {
     return this.#handlers.get(type)?.returnsValues === true;
   }
 
-  #judge(asked: InboundRequest, reply: Reply): void {
-    const handler = this.#handlers.get(asked.message.type);
+  #dispatch(request: InboundRequest, reply: Reply): void {
+    const handler = this.#handlers.get(request.message.type);
     if (handler === undefined) {
       this.#parts.counters.framesRefused += 1;
       return;
     }
-    const refused = handler.requires && refusalOf(this.#parts, asked, handler.requires);
-    if (refused === undefined) handler.serve(asked.message, recordKeyOf(asked), reply, asked);
-    else if (refused === notReceivedYet) this.#hold(asked, reply);
+    const refused = handler.requires && refusalOf(this.#parts, request, handler.requires);
+    if (refused === undefined) handler.serve(request.message, recordKeyOf(request), reply, request);
+    else if (refused === notReceivedYet) this.#hold(request, reply);
     else reply(refused);
   }
 
   /**
-   * Until this member has taken the range over, but not so long that whoever asks takes it for slow. Where nobody can stand in for it, a
-   * majority may need it: then as long as the request has time, if this member can go on. It is refused at once where too much waits.
+   * Holds a request until this member has received the range, but for less time than makes it look slow. If no fallback
+   * can replace this owner, a majority may depend on it. The request then waits until its deadline, as long as the
+   * handover can progress. It is refused at once if too many bytes are held.
    */
-  #hold(asked: InboundRequest, reply: Reply): void {
+  #hold(request: InboundRequest, reply: Reply): void {
     const { clock, self, timers, incomingRanges } = this.#parts;
-    const share = this.#held.client(asked.from ?? self).take(overheadBytes + bytesIn(asked.message));
+    const share = this.#held.client(request.from ?? self).take(overheadBytes + bytesIn(request.message));
     if (share === undefined) return reply(notReceivedYet);
     const timer = timers.set(holdMs, () => {
       giveUp();
       share.giveBack();
       // The range may have other owners by now.
-      const mayWait = this.#needsOwner(asked) && this.#canTake(recordKeyOf(asked));
-      if (mayWait && clock.monotonicMs() < asked.deadline) this.#judge(asked, reply);
+      const mayWait = this.#needsOwner(request) && this.#canReceive(recordKeyOf(request));
+      if (mayWait && clock.monotonicMs() < request.deadline) this.#dispatch(request, reply);
       else reply(notReceivedYet);
     });
-    const giveUp = incomingRanges.whenTaken(recordKeyOf(asked), () => {
+    const giveUp = incomingRanges.whenTaken(recordKeyOf(request), () => {
       timer.cancel();
       share.giveBack();
-      this.#judge(asked, reply);
+      this.#dispatch(request, reply);
     });
   }
 
-  /** Whether it is part of a user's request for which only owners count. Repair comes back by itself. */
+  /** True for a client's request in which only owners count. Repair retries by itself. */
   #needsOwner({ keyspaceId, message, isRepair }: InboundRequest): boolean {
     const keyspace = this.#parts.topology().keyspaceById(keyspaceId);
     const isForRepair = isRepair || message.type === 'repair-write';
@@ -102,23 +106,26 @@ export class MemberServer {
     return isForUser && keyspace !== undefined && (!keyspace.sloppy || ownersOnly(keyspace));
   }
 
-  /** False: who has to hand over is down. That may last, and requests that wait take memory here and at who asks. */
-  #canTake(range: Range): boolean {
+  /**
+   * False if a sender of the range is down. That may last long, and held requests take memory here and at the
+   * coordinator.
+   */
+  #canReceive(range: Range): boolean {
     const { stateOf, topology } = this.#parts;
     const { owners = [], step } = topology().moveOf(range) ?? {};
-    const givers = step?.from === undefined ? owners : [step.from];
-    return !givers.some((giver) => stateOf(giver) === 'down');
+    const senders = step?.from === undefined ? owners : [step.from];
+    return !senders.some((sender) => stateOf(sender) === 'down');
   }
 }
 
-/** Only of messages that have one: the fields that a message lacks are not looked at. */
+/** If the message has no partition or key, those fields are undefined. Its handler does not read them. */
 function recordKeyOf({ keyspaceId, epoch, message, deadline, isRepair }: InboundRequest): RequestedKey {
   const { partition, key } = message as Message & Pick<RecordKey, 'partition' | 'key'>;
   const background = isRepair || message.type === 'repair-write' || ('background' in message && message.background);
   return { partition, keyspaceId, key, epoch, deadlineMs: deadline, background, latest: true };
 }
 
-/** Of all that a message carries: keys and values above all. */
+/** The total size of the byte arrays in a message, mainly keys and values. */
 function bytesIn(part: unknown): number {
   if (part instanceof Uint8Array) return part.length;
   if (typeof part !== 'object' || part === null) return 0;

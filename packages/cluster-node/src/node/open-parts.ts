@@ -1,4 +1,4 @@
-/** Opens a member's folder: its identity, its storage, and the topology that it remembers. */
+/** Opens a member's data folder: its identity, its storage and its stored topology. */
 import { StorageEngine } from '@kv/lsm-storage/core';
 import type { Identity, TopologyState } from '@kv/wire';
 import { ClusterNodeError } from '../base/errors.ts';
@@ -16,21 +16,25 @@ import { loadTrees } from '../replica/trees/saved-trees.ts';
 import type { SavedTree } from '../replica/trees/trees-file.ts';
 
 export interface ClusterNodeConfig {
-  /** That makes the cluster; of a member that joined one, what was agreed on with it. */
+  /** The founding configuration of the cluster. A member that joined later passes the topology that admitted it. */
   readonly topology: TopologyConfig | TopologyState;
-  /** Which of the topology's members this is. */
+  /** This member's id in the topology. */
   readonly nodeId: string;
-  /** The cluster's founding id, a UUID: it tells clusters apart that were made from the same topology. Default: not known. */
+  /**
+   * The cluster's founding id, a UUID. It distinguishes clusters that were founded from the same topology. Default:
+   * unknown.
+   */
   readonly founding?: string | undefined;
   /** Where the others reach this member. It may differ at each start. Default: its address in `topology`. */
   readonly address?: string | undefined;
   /** Addresses at which this member also looks for members that it cannot reach. Default: none. */
   readonly seeds?: readonly string[] | undefined;
-  /** This member's first start: it may have no identity yet. Default false. */
+  /** True on this member's first start, when it may have no identity yet. Default false. */
   readonly create?: boolean | undefined;
   /**
-   * All members' folders were restored from copies of different moments: this one forgets how far it saw the others come, and so
-   * lets them serve on older folders. Whatever was written after the oldest copy may be missing. Default false.
+   * Set it if all members' folders were restored from copies made at different times. This member then forgets the
+   * progress that it saw of the others, so they may serve from older folders. Writes after the oldest copy may be
+   * missing. Default false.
    */
   readonly restored?: boolean | undefined;
   readonly options?: Partial<ClusterNodeOptions> | undefined;
@@ -45,13 +49,13 @@ export interface NodeParts {
   readonly storageClock: ExpiryClock;
   readonly options: ClusterNodeOptions;
   readonly dotActor: string;
-  /** The member takes them out, so that a tree is freed when its range goes. */
+  /** The member empties this array, so that a tree can be freed when its range moves away. */
   readonly savedTrees: SavedTree[];
 }
 
 /**
- * @param make makes the member. If it fails, the storage is closed: some data of the member is read only here, and may be damaged
- * @throws as `ClusterNode.open` does
+ * @param make builds the member. It reads more stored data, which may be damaged; if it throws, the storage is closed
+ * @throws the errors of `ClusterNode.open`
  */
 export async function openParts<Member>(
   ports: ClusterNodePorts,

@@ -67,52 +67,52 @@ import { MemberServer } from './member-server.ts';
 import type { NodeParts } from './open-parts.ts';
 import { type AllStrategies, completeStrategies, type Strategies } from './strategies.ts';
 
-/** What a member is made from. */
-export interface Given {
+/** The inputs from which the parts are built. */
+export interface MemberInputs {
   readonly ports: ClusterNodePorts;
   readonly opened: NodeParts;
   readonly strategies: Strategies;
   /** False until this member has made sure that it may serve. */
   readonly ready: () => boolean;
-  /** Stops this member before the port of that name is called. */
+  /** Stops this member, and then calls the `fatal` port. */
   readonly fatal: (error: unknown) => void;
 }
 
-/** The fields of a class are set before the body of its constructor runs: so what the parts are made from comes from a class above. */
-abstract class Basis {
-  protected readonly given: Given;
+/** Field initialisers run before the constructor's body. So the inputs that they read must be set by a base class. */
+abstract class PartsBase {
+  protected readonly inputs: MemberInputs;
 
-  constructor(given: Given) {
-    this.given = given;
+  constructor(inputs: MemberInputs) {
+    this.inputs = inputs;
   }
 }
 
-export class Parts extends Basis implements Basics {
-  readonly ready: () => boolean = this.given.ready;
-  readonly fatal: (error: unknown) => void = this.given.fatal;
-  readonly strategies: AllStrategies = completeStrategies(this.given.strategies);
-  readonly clock: Clock = this.given.ports.clock;
-  readonly timers: Timers = this.given.ports.timers;
+export class Parts extends PartsBase implements Basics {
+  readonly ready: () => boolean = this.inputs.ready;
+  readonly fatal: (error: unknown) => void = this.inputs.fatal;
+  readonly strategies: AllStrategies = completeStrategies(this.inputs.strategies);
+  readonly clock: Clock = this.inputs.ports.clock;
+  readonly timers: Timers = this.inputs.ports.timers;
   readonly slices: TimeSlices = new TimeSlices(this);
-  readonly random: Random = this.given.ports.random;
-  readonly transport: Transport = this.given.ports.transport;
-  readonly framePool?: ClusterNodePorts['framePool'] | undefined = this.given.ports.framePool;
-  readonly codec: Codec = this.given.ports.codec;
-  readonly diskSpace?: ClusterNodePorts['diskSpace'] | undefined = this.given.ports.diskSpace;
-  readonly tracer?: ClusterNodePorts['tracer'] = this.given.ports.tracer;
-  readonly options: ClusterNodeOptions = this.given.opened.options;
-  readonly identity: Identity = this.given.opened.identity;
+  readonly random: Random = this.inputs.ports.random;
+  readonly transport: Transport = this.inputs.ports.transport;
+  readonly framePool?: ClusterNodePorts['framePool'] | undefined = this.inputs.ports.framePool;
+  readonly codec: Codec = this.inputs.ports.codec;
+  readonly diskSpace?: ClusterNodePorts['diskSpace'] | undefined = this.inputs.ports.diskSpace;
+  readonly tracer?: ClusterNodePorts['tracer'] = this.inputs.ports.tracer;
+  readonly options: ClusterNodeOptions = this.inputs.opened.options;
+  readonly identity: Identity = this.inputs.opened.identity;
   readonly self: string = this.identity.nodeId;
-  readonly dotActor: string = this.given.opened.dotActor;
-  readonly engine: StorageEngine = this.strategies.engine(this.given.opened.engine);
-  /** The one that this member goes by at the moment. */
+  readonly dotActor: string = this.inputs.opened.dotActor;
+  readonly engine: StorageEngine = this.strategies.engine(this.inputs.opened.engine);
+  /** The topology that this member currently uses. */
   readonly topology = (): PlacedTopology => this.store.current;
-  /** Tells members by their names in place of their ids. */
-  readonly log: Log = namedLog(this.given.ports.log, (member) => this.topology().member(member)?.name ?? member);
+  /** Logs members by name instead of by id. */
+  readonly log: Log = namedLog(this.inputs.ports.log, (member) => this.topology().member(member)?.name ?? member);
   readonly counters: Counters = createCounters();
   readonly durations: Durations = createDurations();
   readonly faults: RecurringFaults = new RecurringFaults(this);
-  readonly handshake: Handshake = new Handshake(this.identity, this.codec, this.given.opened.founding);
+  readonly handshake: Handshake = new Handshake(this.identity, this.codec, this.inputs.opened.founding);
   readonly alarm: Alarm = new Alarm(this);
   readonly latencies: LatencyTracker = new LatencyTracker();
   readonly hedges: HedgeBudget = new HedgeBudget(this.options.hedgeShare);
@@ -124,14 +124,14 @@ export class Parts extends Basis implements Basics {
   readonly stamps: StampSource = this.clocks.stamps;
   readonly corrected: Clock = this.clocks.corrected;
   readonly deadlineClock = (): number => this.corrected.wallMs();
-  /** What is believed of a member at this moment. */
+  /** The failure detector's current opinion of a member. */
   readonly stateOf = (member: string): MemberState => this.membership.stateOf(member);
-  /** Drives the moves, and decides how many members there should be: the first voter that this member believes alive. */
+  /** The first voter that this member believes alive. The leader runs the rebalance and the autoscaler. */
   readonly leader = (): string | undefined => this.topology().state.voters.find((id) => this.stateOf(id) === 'alive');
   readonly peers: PeerRequests = new PeerRequests(this);
   readonly ownership: RangeOwnership = this.strategies.ownership(this.engine, this.self, this.topology);
   readonly incomingRanges: IncomingRanges = this.ownership.incomingRanges;
-  readonly store: TopologyStore = new TopologyStore(this, this.given.opened.topology);
+  readonly store: TopologyStore = new TopologyStore(this, this.inputs.opened.topology);
   readonly follower: TopologyFollower = new TopologyFollower(this);
   readonly voter: TopologyAcceptor = new TopologyAcceptor(this);
   readonly changer: TopologyChanger = new TopologyChanger(this);
@@ -139,10 +139,10 @@ export class Parts extends Basis implements Basics {
   readonly watermarks: Watermarks = this.strategies.watermarks(this);
   readonly losses: Losses = this.strategies.losses(this.engine);
   readonly ceiling: BallotCeiling = new BallotCeiling(this);
-  readonly trees: RangeTrees = new RangeTrees(this, this.given.opened.savedTrees.splice(0));
+  readonly trees: RangeTrees = new RangeTrees(this, this.inputs.opened.savedTrees.splice(0));
   readonly replica: Replica = new Replica(this);
   readonly incarnations: Incarnations = new Incarnations(this);
-  readonly addresses: AddressBook = new AddressBook(this, this.given.opened.addresses);
+  readonly addresses: AddressBook = new AddressBook(this, this.inputs.opened.addresses);
   readonly membership: Membership = new Membership(this);
   readonly acceptors: AcceptorStore = this.strategies.acceptorStore(this);
   readonly ballots: BallotSource = new BallotSource(this);
@@ -157,10 +157,10 @@ export class Parts extends Basis implements Basics {
   readonly access: AccessControl = new AccessControl(this);
   readonly coordinator: Coordinator = new Coordinator(this);
   readonly scanner: Scanner = new Scanner(this);
-  /** One for all ranges that this member takes over. */
+  /** All incoming ranges share this throttle. */
   readonly throttle: TransferThrottle = new TransferThrottle(this);
   readonly rebalancer: Rebalancer = new Rebalancer(this);
-  readonly scaling: Scaling = new Scaling(this, this.given.ports.autoscaler);
+  readonly scaling: Scaling = new Scaling(this, this.inputs.ports.autoscaler);
   readonly plans: MovePlans = new MovePlans(this);
   readonly ownRecords = (): BatchOperation[] => this.services.flatMap((service) => service.ownRecords?.() ?? []);
   /** Each hook of the services is called in this order. */

@@ -1,4 +1,4 @@
-/** What a member tells of itself and of what it believes of the others. */
+/** The status of a member: its own state, and its view of the other members. */
 import type { StorageStats } from '@kv/lsm-storage/core';
 import { defaultFounding, type TopologyKeyspace, type TopologyMember } from '@kv/wire';
 import type { Counters } from '../base/counters.ts';
@@ -22,13 +22,16 @@ export interface NodeStatus {
   readonly generation: number;
   readonly epoch: number;
   readonly partitions: number;
-  /** Whether it serves requests. */
+  /** True if the member serves requests. */
   readonly ready: boolean;
   /** How far the hybrid logical clock is ahead of the wall clock, in milliseconds. */
   readonly clockAheadMs: number;
-  /** What the clock that deadlines and stamps of clients are held against is ahead of the wall clock; negative: behind. */
+  /**
+   * The corrected clock minus the wall clock, in milliseconds. Deadlines and clients' stamps are checked against the
+   * corrected clock.
+   */
   readonly clockCorrectionMs: number;
-  /** Of the other members' wall clocks from this one's, as far as they are known. */
+  /** The known offsets of the other members' wall clocks from this member's. */
   readonly clockOffsets: readonly ClockOffset[];
   readonly members: readonly MemberStatus[];
   readonly canLose: CanLose;
@@ -38,17 +41,19 @@ export interface NodeStatus {
   readonly cutOffForMs?: number;
   /** Milliseconds since this member began to refuse writes because its disk is full; absent while there is room. */
   readonly diskFullForMs?: number;
-  /** Bytes of the disk that holds this member's folder. Absent: the member cannot ask its disk. */
+  /** The size and free space of the disk that holds this member's folder. Absent if the member cannot query it. */
   readonly disk?: DiskSpace;
-  /** The range and the other owner with whom it was compared the longest ago; absent when nobody else owns anything. */
+  /**
+   * The range and owner whose last comparison is the oldest. Absent if this member shares no range with another owner.
+   */
   readonly repairDebt?: RepairDebt;
-  /** Whether it serves, and has been compared with every other owner that was up since it started. */
+  /** True if the member is ready, and has compared its ranges with every other live owner since it started. */
   readonly caughtUp: boolean;
-  /** The range whose deletions could not be forgotten for the longest time, and who holds them back; absent when none does. */
+  /** The range whose purge has been held back longest, and the member responsible. Absent if no purge is held back. */
   readonly purgeDebt?: PurgeDebt;
   /** Ranges with damaged data on this member's disk that are not restored from their other owners yet. */
   readonly lostRanges: number;
-  /** What is kept here for owners that are away, and what was handed over since this member started. */
+  /** For each owner: the hints stored here, and those replayed or dropped since this member started. */
   readonly hints: readonly HintStatus[];
   /** Bytes that requests coordinated here hold at the moment. */
   readonly requestBytes: number;
@@ -57,15 +62,15 @@ export interface NodeStatus {
 }
 
 export interface MemberStatus extends TopologyMember {
-  /** The answering member's opinion. A member that was not heard since it started is `down` to it. */
+  /** The answering member's opinion. It reports a member as `down` if it has not heard from it since it started. */
   readonly state: 'alive' | 'suspect' | 'down';
-  /** Its part of all stored copies of the first keyspace, 0 to 1. */
+  /** The member's share of all copies of the first keyspace, 0 to 1. */
   readonly share: number;
   /** Copies of partitions that it holds for the first keyspace. */
   readonly copies: number;
-  /** Whether it is one of those of whom a majority decides about the topology. */
+  /** True if the member votes on changes of the topology. */
   readonly voter: boolean;
-  /** As last heard; absent when it was not heard since the answering member started. */
+  /** The last generation heard. Absent if the answering member has not heard from this one since it started. */
   readonly generation?: number;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The parts of a member that the simulator replaces from outside to plant a bug, and so to prove that its checkers would
- * find one. Production always runs the defaults: no option, flag or message reaches this.
+ * The parts of a member that the simulator replaces to plant bugs, which proves that its checkers find them. Production
+ * always runs the defaults: no option, flag or message changes them.
  */
 import type { Decide, StorageEngine } from '@kv/lsm-storage/core';
 import {
@@ -34,7 +34,7 @@ import { Takeover, type TakeoverDependencies, withOldNames } from './deprecated.
 export class AllStrategies {
   /** The storage engine as the member's parts see it. */
   readonly engine = (opened: StorageEngine): StorageEngine => opened;
-  /** Which of two records of a key a replica keeps. */
+  /** Decides which of two records of a key a replica keeps. */
   readonly decide: Decide = (current, incoming) =>
     current === undefined || compareMetas(incoming, current) > 0 ? 'replace' : 'keep';
   readonly siblings: SiblingStrategies = {
@@ -53,7 +53,7 @@ export class AllStrategies {
   readonly clock: Factory<typeof HybridLogicalClock> = (...given) => new HybridLogicalClock(...given);
   readonly clockOffsets: Factory<typeof ClockOffsets> = (...given) => new ClockOffsets(...given);
   readonly rangeTree: Factory<typeof RangeTree> = (...given) => new RangeTree(...given);
-  /** Of two versions that an exchange found, as trees count them, whether the first is to go where the second is. */
+  /** True if anti-entropy must copy the first version over the second. Both are encoded as in hash trees. */
   readonly isNewer: typeof isNewerVersion = isNewerVersion;
   readonly acceptorStore: Factory<typeof AcceptorStore> = (...given) => new AcceptorStore(...given);
   readonly registerRead = <Value>(voters: Voters): RegisterRead<Value> => new RegisterRead(voters);

@@ -1,7 +1,7 @@
 import { accept, type AcceptorState, emptyAcceptor, prepare } from '@kv/quorum';
 import type { TopologyAccept, TopologyAdopt, TopologyPrepare, TopologyState } from '@kv/wire';
 import { expect, it } from 'vitest';
-import { seeded } from '../../testing/rebalance-model/played.ts';
+import { seeded } from '../../testing/rebalance-model/seeded-run.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
 import type { PeerRequest } from '../calls/peer-requests.ts';
 import { TopologyChanger, type TopologyChangerParts } from '../consensus/topology-changer.ts';

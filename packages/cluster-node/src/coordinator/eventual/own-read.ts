@@ -1,13 +1,13 @@
-/** A read for which one answer is enough, where this member can give it. If the record is in memory, no state machine is needed. */
+/** The fast path for a read at R = 1 on an owner. If the record is in memory, the read needs no state machine. */
 import { noRepairs, type ReplicaAnswer } from '@kv/quorum';
 import type { ReplicaRead, ReplicaReadReply } from '@kv/wire';
 import { countStoredRead } from '../../base/count-requests.ts';
 import { heldIn, isLiveWithoutBytes } from '../../base/record.ts';
 import type { PeerFailure, PeerRequest } from '../../cluster/calls/peer-requests.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
+import type { StoredReadResult } from '../request/read-driver.ts';
 import type { RequestContext } from '../request/request-driver.ts';
 import type { RequestPlan } from '../request/request-plan.ts';
-import type { StoredReadResult } from './plain-read.ts';
 
 export class OwnRead implements PeerRequest<ReplicaRead> {
   readonly to: string;
@@ -15,12 +15,12 @@ export class OwnRead implements PeerRequest<ReplicaRead> {
   readonly epoch: number;
   readonly deadline: number;
   readonly message: ReplicaRead;
-  /** Gets an answer that comes from the disk, after the call. */
+  /** Receives the reply if it arrives later, from the disk. */
   listener: Pick<PeerRequest, 'answered' | 'failed'> | undefined;
   #reply: ReplicaReadReply | undefined;
   #hasFailed = false;
 
-  /** Asks this member. `undefined`: its answer would not be enough. */
+  /** Starts the local read. Returns undefined if this member's answer would not be enough. */
   static begin(
     { self, peers }: CoordinatorDependencies,
     { plan, deadline }: RequestContext<RequestPlan>,
@@ -31,7 +31,11 @@ export class OwnRead implements PeerRequest<ReplicaRead> {
     return read;
   }
 
-  private constructor(self: string, { place: { partition, keyspaceId, key }, epoch }: RequestPlan, deadline: number) {
+  private constructor(
+    self: string,
+    { recordKey: { partition, keyspaceId, key }, epoch }: RequestPlan,
+    deadline: number,
+  ) {
     this.to = self;
     this.keyspaceId = keyspaceId;
     this.epoch = epoch;
@@ -39,7 +43,7 @@ export class OwnRead implements PeerRequest<ReplicaRead> {
     this.message = { type: 'replica-read', partition, key, want: 'value' };
   }
 
-  /** True while it waits, for the disk or for the end of a handover. */
+  /** True while the read waits for the disk or for the end of a handover. */
   get isPending(): boolean {
     return this.#reply === undefined && !this.#hasFailed;
   }
@@ -54,14 +58,17 @@ export class OwnRead implements PeerRequest<ReplicaRead> {
     this.listener?.failed(failure, reason);
   }
 
-  /** The result that a `ReadOperation` would give. `undefined`: it takes more, for example because the record is lost or damaged. */
+  /**
+   * Returns the result that a `ReadOperation` would give, or undefined if a full read is needed: for example, for a
+   * lost or damaged record.
+   */
   result(
     dependencies: CoordinatorDependencies,
     { plan, nowMs, startedAt }: RequestContext<RequestPlan>,
   ): StoredReadResult | undefined {
     if (this.#reply === undefined) return undefined;
     const held = heldIn(this.#reply);
-    // Where the bytes are gone before their time, others may still have them.
+    // This member dropped the value's bytes too early. Other owners may still have them.
     if (isLiveWithoutBytes(held, nowMs)) return undefined;
     const { self, clock, hedges } = dependencies;
     const { replicas, epoch, needed, down = [] } = plan;
@@ -71,7 +78,7 @@ export class OwnRead implements PeerRequest<ReplicaRead> {
     const answer = version === undefined ? ({ answer: 'absent' } as const) : ({ answer: 'held', version } as const);
     const answers: ReplicaAnswer[] = [{ replica: self, role: 'primary', ...answer, latencyMs }];
     for (const replica of down) answers.push({ replica, role: 'primary', answer: 'down' });
-    // An only owner is also the one that has to hold the answer.
+    // With a single owner, that owner is the one replica that must hold the result.
     const repairs =
       version === undefined ? noRepairs : { sent: 0, acknowledged: 0, needed: replicas.length === 1 ? 1 : 0, held: 1 };
     const receipt = { mode: 'strict', epoch, needed, got: 1, replicas: answers, repairs } as const;

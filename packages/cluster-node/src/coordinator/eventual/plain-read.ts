@@ -1,32 +1,30 @@
-/** Reads a key of a keyspace where the last write wins. */
-import { newerOf, type ReadEffect, type ReadOperation, type ReadResult, sameVersion, type Version } from '@kv/quorum';
+/** Reads a key of a last-write-wins keyspace from R replicas, with read repair. */
+import { newerOf, type ReadEffect, type ReadOperation, sameVersion, type Version } from '@kv/quorum';
 import { countStoredRead } from '../../base/count-requests.ts';
 import { heldIn, type HeldRecord, isLiveWithoutBytes, type StoredRecord } from '../../base/record.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
-import { ReadDriver } from '../request/read-driver.ts';
+import { ReadDriver, type StoredReadResult } from '../request/read-driver.ts';
 import type { Answer, ReplicaCall } from '../request/request-driver.ts';
 import type { OwnRead } from './own-read.ts';
 
-export type StoredReadResult = ReadResult<StoredRecord>;
-
 type Effect = ReadEffect<StoredRecord>;
 
-/** What the other owners hold, once they were asked for the bytes of a value. */
-interface OthersHold {
-  /** The newest version of which one of them has the bytes. */
+/** The result of asking the other owners for the bytes of a value. */
+interface OtherCopies {
+  /** The newest version whose bytes one of them has. */
   newest: Version | undefined;
-  /** Whether all of them answered. */
-  isWhole: boolean;
+  /** True if all of them answered. */
+  allAnswered: boolean;
 }
 
 export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
   protected machine!: ReadOperation<StoredRecord>;
-  /** Set once an owner answered with a value without its bytes. */
-  #others: Promise<OthersHold> | undefined;
-  /** Set while this read starts, if this member was asked before and has not answered yet. */
+  /** Set once an owner has returned a live value without its bytes. */
+  #others: Promise<OtherCopies> | undefined;
+  /** Set only during `startWith`, if the local read is still pending. */
   #own: OwnRead | undefined;
 
-  /** Starts, and takes over a read of this member's own copy that is under way: so the disk is not asked twice. */
+  /** Starts the read. It adopts a pending local read, so that the disk is not read twice. */
   startWith(own: OwnRead | undefined): void {
     if (own?.isPending === true) this.#own = own;
     this.start();
@@ -47,7 +45,7 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
   }
 
   protected execute(effect: Effect): void {
-    const { partition, key } = this.plan.place;
+    const { partition, key } = this.plan.recordKey;
     switch (effect.type) {
       case 'fetch':
         return this.ask(effect.from, { type: 'replica-read', partition, key, want: effect.want });
@@ -62,7 +60,7 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
     }
   }
 
-  protected heard({ to, message }: ReplicaCall, answer: Answer, now: number): readonly Effect[] {
+  protected onReply({ to, message }: ReplicaCall, answer: Answer, now: number): readonly Effect[] {
     if (answer.type === 'replica-write-reply') {
       this.dependencies.counters.repairsAcknowledged += 1;
       return this.machine.repaired(to, answer.version);
@@ -76,29 +74,29 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
   }
 
   /**
-   * The clock of the owner `from` is ahead, so it gave back the room of a value that still lives for this read. The value must not be
-   * called gone while another owner may have its bytes, so the others are asked for them:
-   * - One has them: the read goes on with what that one answered.
-   * - All answered and none has them: the value has expired for this read too.
-   * - Some did not answer: nobody knows, and `from` counts as an owner that refused.
+   * Handles an owner `from` whose clock is ahead: it has dropped the bytes of a value that is still live for this read.
+   * The value must not be reported as absent while another owner may have the bytes, so the other owners are asked:
+   * - If one has the bytes, the read continues with its reply.
+   * - If all answer and none has them, the value counts as expired for this read too.
+   * - If some do not answer, `from` counts as an owner that refused.
    */
   async #findBytes(from: string, held: HeldRecord): Promise<void> {
     const { machine } = this;
-    const { newest, isWhole } = await (this.#others ??= this.#askOthers(from));
+    const { newest, allAnswered } = await (this.#others ??= this.#askOthers(from));
     if (machine !== this.machine || sameVersion(newerOf(newest, held.version), newest)) return;
     const now = this.now();
-    this.run(isWhole ? machine.receive(from, held, now) : machine.fail(from, 'refused', 'VALUE_EXPIRED', now));
+    this.run(allAnswered ? machine.receive(from, held, now) : machine.fail(from, 'refused', 'VALUE_EXPIRED', now));
   }
 
-  async #askOthers(first: string): Promise<OthersHold> {
+  async #askOthers(first: string): Promise<OtherCopies> {
     const { machine, plan } = this;
     const { deadline, nowMs } = this.requestContext;
-    const { partition, keyspaceId, key } = plan.place;
+    const { partition, keyspaceId, key } = plan.recordKey;
     const message = { type: 'replica-read', partition, key, want: 'value' } as const;
-    const others: OthersHold = { newest: undefined, isWhole: true };
+    const others: OtherCopies = { newest: undefined, allAnswered: true };
     const ask = async (to: string): Promise<void> => {
       const answer = await this.dependencies.peers.call({ to, keyspaceId, epoch: plan.epoch, message, deadline });
-      if (answer.type === 'error') others.isWhole = false;
+      if (answer.type === 'error') others.allAnswered = false;
       if (answer.type === 'error' || machine !== this.machine) return;
       const held = heldIn(answer);
       if (isLiveWithoutBytes(held, nowMs)) return void this.#findBytes(to, held);
@@ -110,7 +108,12 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
     return others;
   }
 
-  protected lost({ to, message }: ReplicaCall, failure: PeerFailure, reason: string, now: number): readonly Effect[] {
+  protected onFailure(
+    { to, message }: ReplicaCall,
+    failure: PeerFailure,
+    reason: string,
+    now: number,
+  ): readonly Effect[] {
     if (message.type === 'replica-write') return this.machine.repairFailed(to);
     if (message.type === 'hint-read') return this.machine.hintFailed(to, failure, reason, now);
     return this.machine.fail(to, failure, reason, now);

@@ -1,4 +1,10 @@
-/** Writes a record to all owners of its key. For an owner that cannot take it now, another member keeps it as a hint. */
+/**
+ * Writes a record to all owners of its key. If an owner is down or late, a fallback stores the record as a hint (Dynamo
+ * §4.6).
+ *
+ * The decisions are made by `WriteOperation` in `@kv/quorum`. This driver turns its effects into messages, and the
+ * replies into its inputs.
+ */
 import type { ReplicaAnswer, Version, WriteEffect, WriteOperation, WriteResult } from '@kv/quorum';
 import type { ReplicaWrite } from '@kv/wire';
 import type { StoredRecord } from '../../base/record.ts';
@@ -9,7 +15,7 @@ import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import { type Answer, ReplicaCall, type RequestContext, RequestDriver } from '../request/request-driver.ts';
 import type { RequestPlan } from '../request/request-plan.ts';
 
-/** The same for every owner. */
+/** The version and the encoded record. All owners get the same ones. */
 export interface WrittenRecord {
   readonly version: Version;
   readonly record: StoredRecord;
@@ -28,7 +34,7 @@ export class PlainWrite extends RequestDriver<WriteEffect, PutResult> {
     done: (result: PutResult) => void,
   ) {
     super(dependencies, requestContext, done);
-    const { partition, key } = requestContext.plan.place;
+    const { partition, key } = requestContext.plan.recordKey;
     this.version = version;
     this.#message = { type: 'replica-write', partition, key, meta: record.meta, value: record.value };
   }
@@ -38,19 +44,21 @@ export class PlainWrite extends RequestDriver<WriteEffect, PutResult> {
     this.machine = strategies.writeOperation(this.plan, this.version, now);
     this.lateAt = now + options.hintAfterMs;
     this.#wasLate = false;
-    return this.#sendAway(this.machine.start());
+    return this.#sendToRemoteCentres(this.machine.start());
   }
 
-  /** It goes on after its answer, until every owner has it, or a hint for that one is kept. */
+  /**
+   * The write continues after the client has its answer, until each owner has the record or a hint is stored for it.
+   */
   protected override get isDone(): boolean {
     return this.machine.over;
   }
 
   /**
-   * Late owners may have much to do, and a hint would be one more write for them. So once the write is answered, they get one only after
-   * four times `hintAfterMs`.
+   * Tells the state machine which owners are late. A late owner may be overloaded, and a hint would add one more write
+   * to its load. So once the client has its answer, hints are stored only after four times `hintAfterMs`.
    */
-  protected override moment(now: number): void {
+  protected override onTimer(now: number): void {
     if (now < this.lateAt) return;
     const isVeryLate = this.#wasLate && this.machine.answered;
     this.lateAt = now + 3 * this.dependencies.options.hintAfterMs;
@@ -64,13 +72,13 @@ export class PlainWrite extends RequestDriver<WriteEffect, PutResult> {
     else this.ask(effect.to, { ...this.#message, type: 'hint-write', intendedOwner: effect.intendedOwner });
   }
 
-  protected heard({ to, message }: ReplicaCall, answer: Answer, now: number): readonly WriteEffect[] {
+  protected onReply({ to, message }: ReplicaCall, answer: Answer, now: number): readonly WriteEffect[] {
     if (answer.type !== 'replica-write-reply') return [];
     if (message.type === 'hint-write') return this.machine.hinted(to, message.intendedOwner, answer.version, now);
     return this.machine.acknowledge(to, answer.version, now);
   }
 
-  protected lost(
+  protected onFailure(
     { to, message }: ReplicaCall,
     failure: PeerFailure,
     reason: string,
@@ -80,28 +88,31 @@ export class PlainWrite extends RequestDriver<WriteEffect, PutResult> {
     return this.machine.hintFailed(to, message.intendedOwner, failure, reason, now);
   }
 
-  /** Sends the write to owners in one data centre: one of them gets it, and hands it on to the others. */
-  protected sendTogether(owners: readonly string[]): void {
-    const inquiries = owners.map((owner) => new ReplicaCall(this, owner, this.#message));
-    this.dependencies.peers.askViaRelay(inquiries, this.#message);
+  /** Sends the write once to a remote data centre. One of these owners gets it and relays it to the others. */
+  protected sendViaRelay(owners: readonly string[]): void {
+    const calls = owners.map((owner) => new ReplicaCall(this, owner, this.#message));
+    this.dependencies.peers.askViaRelay(calls, this.#message);
   }
 
-  /** Carries out what is to be sent to other data centres. @returns the other effects */
-  #sendAway(effects: readonly WriteEffect[]): readonly WriteEffect[] {
-    const { away } = this.plan;
-    if (away === undefined || away.length === 0) return effects;
+  /** Executes the sends to other data centres. @returns the remaining effects */
+  #sendToRemoteCentres(effects: readonly WriteEffect[]): readonly WriteEffect[] {
+    const { remoteGroups } = this.plan;
+    if (remoteGroups === undefined || remoteGroups.length === 0) return effects;
     const isSent = (owner: string): boolean => effects.some((effect) => effect.type === 'send' && effect.to === owner);
-    const groups = away.map((owners) => owners.filter(isSent));
-    for (const owners of groups) this.sendTogether(owners);
+    const groups = remoteGroups.map((owners) => owners.filter(isSent));
+    for (const owners of groups) this.sendViaRelay(owners);
     return effects.filter((effect) => effect.type !== 'send' || !groups.some((owners) => owners.includes(effect.to)));
   }
 
-  #answer(requestContext: WriteResult): void {
-    this.done(withTooOldReason(this.attempt === 0 ? requestContext : unknownIfRejected(requestContext)));
+  #answer(result: WriteResult): void {
+    this.done(withTooOldReason(this.attempt === 0 ? result : unknownIfRejected(result)));
   }
 }
 
-/** Of a write that was planned again: servers may hold it by an earlier plan, whatever comes of the last one. */
+/**
+ * Turns `rejected` into `unknown`. Use it if an earlier plan, or another data centre, may already have stored the
+ * write.
+ */
 export function unknownIfRejected(result: WriteResult): WriteResult {
   if (result.outcome !== 'rejected') return result;
   const reason = result.reason === 'refused' ? 'too-few-replicas' : result.reason;
@@ -109,9 +120,10 @@ export function unknownIfRejected(result: WriteResult): WriteResult {
 }
 
 /**
- * Owners refuse a write with a stamp below their purge watermark, because a deletion with a later stamp may already be forgotten. If every
- * owner refuses it, this attempt stored nothing and never will; an earlier attempt may have. A client that made no earlier attempt can
- * write again with a new stamp. If only some owners refuse, the others may hold the write.
+ * Adds the reason `write-too-old` if every owner refused the write for its age. Owners refuse stamps below their purge
+ * watermark, because a later deletion may already be purged. In that case this attempt stored nothing and never will,
+ * so a client that made no earlier attempt can write again with a new stamp. If only some owners refuse, the others may
+ * hold the write.
  */
 export function withTooOldReason(result: WriteResult): WriteResult {
   return result.outcome === 'unknown' && isTooOld(result) ? { ...result, reason: 'write-too-old' } : result;

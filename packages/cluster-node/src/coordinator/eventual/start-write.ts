@@ -1,6 +1,8 @@
 /**
- * Makes a write of a keyspace where the last write wins. At a level by data centre it is made in one data centre first, as if there were no
- * other. What is refused there is nowhere; the rest goes on to the others, and only `each-quorum` waits for them.
+ * Starts a write in a last-write-wins keyspace, and counts its outcome. Usually this is a single {@link PlainWrite}.
+ *
+ * At a per-data-centre level the write first runs in one data centre alone, so a rejected write is stored nowhere.
+ * Otherwise it then goes to the other data centres. Only `each-quorum` waits for them.
  */
 import { majority, newerOf, noRepairs, type Receipt, type Version } from '@kv/quorum';
 import { countRequest, writeCounters } from '../../base/count-requests.ts';
@@ -16,7 +18,7 @@ export function startWrite(
   { requestContext, write }: { readonly requestContext: RequestContext<RequestPlan>; readonly write: WrittenRecord },
   done: (result: PutResult) => void,
 ): void {
-  const told = (result: PutResult): void => {
+  const finish = (result: PutResult): void => {
     countRequest(
       dependencies,
       writeCounters[result.outcome],
@@ -27,23 +29,23 @@ export function startWrite(
   const first: PlainWrite = new PlainWrite(dependencies, requestContext, write, (result) => {
     const { others = [], inEach = false, keyspace } = first.plan;
     const isKnown = dependencies.topology().keyspaceById(keyspace.id) !== undefined;
-    if (others.length === 0 || !isKnown || result.outcome === 'rejected') return told(result);
+    if (others.length === 0 || !isKnown || result.outcome === 'rejected') return finish(result);
     const results = [result];
-    const heard = (other: PutResult): void => {
+    const onRemoteResult = (other: PutResult): void => {
       results.push(unknownIfRejected(other));
-      if (inEach && results.length > others.length) told(together(results));
+      if (inEach && results.length > others.length) finish(combineResults(results));
     };
     for (const centre of others) {
       const planAgain = (): RequestPlan => planIn(centre, first.plan, plans, dependencies);
-      const there = { ...requestContext, plan: planAgain(), planAgain, refused: undefined };
-      new PlainWrite(dependencies, there, write, heard).start();
+      const remote = { ...requestContext, plan: planAgain(), planAgain, refused: undefined };
+      new PlainWrite(dependencies, remote, write, onRemoteResult).start();
     }
-    if (!inEach) told(result);
+    if (!inEach) finish(result);
   });
   first.start();
 }
 
-/** @throws RequestError UNKNOWN_KEYSPACE */
+/** Plans the write for the owners in one other data centre. @throws RequestError UNKNOWN_KEYSPACE */
 function planIn(
   centre: string,
   plan: RequestPlan,
@@ -51,15 +53,15 @@ function planIn(
   { self, topology }: Pick<CoordinatorDependencies, 'self' | 'topology'>,
 ): RequestPlan {
   const keyspace = knownKeyspace(topology(), plan.keyspace.id);
-  const owners = plans.of(keyspace, plan.place.partition, centre);
-  const there = { ...plan, ...owners, keyspace, others: [] };
-  if (plan.inEach === true) return { ...there, needed: majority(owners.replicas.length) };
-  // Nobody waits for an answer. If the data centre is cut off, this member keeps the write for it.
-  return { ...there, needed: 1, sloppy: true, fallbacks: [...(owners.fallbacks ?? []), self] };
+  const owners = plans.of(keyspace, plan.recordKey.partition, centre);
+  const remote = { ...plan, ...owners, keyspace, others: [] };
+  if (plan.inEach === true) return { ...remote, needed: majority(owners.replicas.length) };
+  // The client does not wait for this write. If the data centre is unreachable, this member stores the hints.
+  return { ...remote, needed: 1, sloppy: true, fallbacks: [...(owners.fallbacks ?? []), self] };
 }
 
-/** What became of a write that each data centre has to have. */
-function together(results: readonly PutResult[]): PutResult {
+/** Combines the results of all data centres for an `each-quorum` write. */
+function combineResults(results: readonly PutResult[]): PutResult {
   const [first] = results as [PutResult];
   const missing = results.find(({ outcome }) => outcome === 'unknown');
   const winner = results.reduce((newest: Version | undefined, each) => newerOf(newest, each.winner), undefined);

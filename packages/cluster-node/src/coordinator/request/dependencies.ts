@@ -1,4 +1,4 @@
-/** The parts of a member that all kinds of requests use. */
+/** The parts of a member that the coordinator and its request drivers use. */
 import type { ReadOperation, ReplicaPlan, WriteOperation } from '@kv/quorum';
 import type { Factory, Uses } from '../../base/basics.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';

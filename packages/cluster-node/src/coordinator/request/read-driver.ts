@@ -1,19 +1,23 @@
 /**
- * What every read does where a member is slow (Dean, Barroso 2013): it asks one more than it needs, after as long as is usual for
- * those that it waits for, and within a budget that all reads of this member share. What it sees of their latencies tells the next
- * reads whom to ask first, and how long to wait.
+ * The base class of all reads. It adds hedged requests (Dean and Barroso, "The Tail at Scale", 2013): if a replica
+ * takes longer than usual, the read asks one more. All reads of a member share one budget for hedges. The measured
+ * latencies decide which replicas later reads ask first, and how long they wait.
  */
-import type { ReplicaPlan } from '@kv/quorum';
+import type { ReadResult, ReplicaPlan } from '@kv/quorum';
+import type { StoredRecord } from '../../base/record.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import type { CoordinatorDependencies, ReadDriverDependencies } from './dependencies.ts';
 import { type Answer, type Machine, type ReplicaCall, RequestDriver } from './request-driver.ts';
 import { nearestFirst, type RequestPlan } from './request-plan.ts';
 
-/** Below this, what looks slow is as likely a moment's pause of this process. */
-const minPatienceMs = 10;
+/** The result of a read, with the record as replicas store it. */
+export type StoredReadResult = ReadResult<StoredRecord>;
+
+/** A shorter delay is as likely a pause of this process as a slow replica. */
+const minHedgeDelayMs = 10;
 
 interface ReadMachine<Effect> extends Machine<Effect> {
-  /** Someone is slow: asks one more, if there is one. */
+  /** Hedges: asks one more replica, if there is one. */
   standIn(): readonly Effect[];
 }
 
@@ -24,29 +28,32 @@ export abstract class ReadDriver<
   Plan extends ReplicaPlan = RequestPlan,
 > extends RequestDriver<Effect, Result, Dependencies, Plan> {
   protected abstract override readonly machine: ReadMachine<Effect>;
-  /** Who was asked for what it holds, and has not answered. */
+  /** The read calls that have no reply yet. */
   #awaited: ReplicaCall[] = [];
-  /** In monotonic milliseconds; `undefined`: when those who are awaited take longer than usual. */
-  #standInAt: number | undefined;
-  /** A read may do so once, when half of its time is over. */
+  /**
+   * When to hedge, in monotonic milliseconds. Undefined until it is computed from the latencies of the awaited
+   * replicas.
+   */
+  #hedgeAt: number | undefined;
+  /** A read may exceed the hedge budget once, after half of its time. */
   #exceededBudget = false;
 
   override start(): void {
     this.#awaited = [];
-    this.#standInAt = undefined;
+    this.#hedgeAt = undefined;
     this.dependencies.hedges.earn();
     nearestFirst(this.plan, this.dependencies);
     super.start();
   }
 
-  /** Taken note of also where nobody waits for the answer any more. */
+  /** Records the latency, even if the read no longer needs the reply. */
   override answered(call: ReplicaCall, answer: Answer): void {
     const now = this.now();
     if (this.#endWait(call)) this.dependencies.latencies.record(call.to, now - call.askedAt, now);
     super.answered(call, answer);
   }
 
-  /** It will not answer any more: that tells nothing of how quick it is. */
+  /** A failure says nothing about the replica's speed, so no latency is recorded. */
   override failed(call: ReplicaCall, failure: PeerFailure, reason: string): void {
     this.#endWait(call);
     super.failed(call, failure, reason);
@@ -64,14 +71,14 @@ export abstract class ReadDriver<
     super.send(call);
   }
 
-  protected override moment(now: number): void {
-    if (this.#standInAt !== undefined && now >= this.#standInAt) this.#standIn(now);
-    super.moment(now);
+  protected override onTimer(now: number): void {
+    if (this.#hedgeAt !== undefined && now >= this.#hedgeAt) this.#hedge(now);
+    super.onTimer(now);
   }
 
-  protected override nextMoment(): number {
-    this.#standInAt ??= this.now() + this.#patienceMs();
-    return Math.min(this.#standInAt, super.nextMoment());
+  protected override nextWakeAt(): number {
+    this.#hedgeAt ??= this.now() + this.#hedgeDelayMs();
+    return Math.min(this.#hedgeAt, super.nextWakeAt());
   }
 
   #endWait(call: ReplicaCall): boolean {
@@ -80,17 +87,18 @@ export abstract class ReadDriver<
     return index >= 0;
   }
 
-  #standIn(now: number): void {
+  #hedge(now: number): void {
     const { hedges, counters, latencies, options } = this.dependencies;
-    // A member that has not answered by now takes at least this long. So the next reads ask others first.
+    // A replica that has not answered yet takes at least this long. Recording that makes later reads prefer others.
     for (const { to, askedAt } of this.#awaited) latencies.record(to, now - askedAt, now);
-    this.#standInAt = undefined;
+    this.#hedgeAt = undefined;
     const isInBudget = hedges.take();
-    // Otherwise a read would time out because of one owner that has died silently, although the others are enough.
+    // Without the one hedge beyond the budget, a single silently dead owner could time out a read that the others can
+    // serve.
     const halfTime = (this.requestContext.startedAt + this.requestContext.deadline) / 2;
     if (!isInBudget && (now < halfTime || this.#exceededBudget)) {
       counters.standInsRefused += 1;
-      if (now < halfTime) this.#standInAt = Math.min(now + this.#patienceMs(), halfTime);
+      if (now < halfTime) this.#hedgeAt = Math.min(now + this.#hedgeDelayMs(), halfTime);
       return;
     }
     const awaited = this.#awaited.length;
@@ -101,16 +109,16 @@ export abstract class ReadDriver<
       return;
     }
     if (isInBudget) hedges.giveBack();
-    this.#standInAt = now + options.hedgeAfterMs;
+    this.#hedgeAt = now + options.hedgeAfterMs;
   }
 
-  /** As long as one answer of a hundred takes of the slowest that is waited for. */
-  #patienceMs(): number {
+  /** The 99th percentile latency of the slowest awaited replica, between `minHedgeDelayMs` and `hedgeAfterMs`. */
+  #hedgeDelayMs(): number {
     const { latencies, options } = this.dependencies;
-    let patienceMs = minPatienceMs;
+    let delayMs = minHedgeDelayMs;
     for (const { to } of this.#awaited) {
-      patienceMs = Math.max(patienceMs, latencies.percentileMs(to) ?? options.hedgeAfterMs);
+      delayMs = Math.max(delayMs, latencies.percentileMs(to) ?? options.hedgeAfterMs);
     }
-    return Math.min(patienceMs, options.hedgeAfterMs);
+    return Math.min(delayMs, options.hedgeAfterMs);
   }
 }

@@ -1,4 +1,4 @@
-/** What a request must be before anything is sent for it. Each check names the limit and what was got. */
+/** Validates a request before anything is sent. Each error names the limit and the actual value. */
 import { answersNeeded, type AskedQuorum, isVersion, type Version } from '@kv/quorum';
 import type { KeyspaceMode, TopologyKeyspace } from '@kv/wire';
 import { asRequestError, RequestError } from '../../base/errors.ts';
@@ -32,19 +32,19 @@ export function checkContentType(contentType: string): void {
 }
 
 /** @throws RequestError INVALID_QUORUM */
-export function checkQuorum(asked: AskedQuorum, replicas: number): number {
+export function checkQuorum(requested: AskedQuorum, replicas: number): number {
   try {
-    return answersNeeded(asked, replicas);
+    return answersNeeded(requested, replicas);
   } catch (error) {
     throw asRequestError(error);
   }
 }
 
-/** @throws RequestError NOT_SUPPORTED where a number of replicas, a level or fallbacks are asked for in a strong keyspace */
+/** @throws RequestError NOT_SUPPORTED if a request to a strong keyspace sets `r`, `level` or `sloppy` */
 export function refuseQuorum(keyspace: string, { r, level, sloppy }: Pick<GetRequest, 'r' | 'level' | 'sloppy'>): void {
   if (r === undefined && level === undefined && sloppy !== true) return;
-  const asked = r !== undefined ? `r=${r}` : level !== undefined ? `level=${level}` : 'sloppy=true';
-  const message = `keyspace ${keyspace} is strong: a majority of its owners always answers, got ${asked}`;
+  const requested = r !== undefined ? `r=${r}` : level !== undefined ? `level=${level}` : 'sloppy=true';
+  const message = `keyspace ${keyspace} is strong: a majority of its owners always answers, got ${requested}`;
   throw new RequestError('NOT_SUPPORTED', message);
 }
 

@@ -1,6 +1,13 @@
 /**
- * A request under way: asks members what its machine wants, tells it their answers and the time, and ends once. Where a member
- * goes by a later topology, the request is planned again, and goes on with another machine and the same deadline.
+ * The base class of all requests. The protocols are pure state machines, mostly in `@kv/quorum`, and a driver connects
+ * one of them to the network and the clock:
+ *
+ * 1. `begin` creates the state machine for the plan, and returns its first effects.
+ * 2. `execute` performs one effect: it sends a {@link ReplicaCall}, or answers the client.
+ * 3. `onReply`, `onFailure` and `onTimer` pass events to the state machine, which returns further effects.
+ *
+ * If a replica refuses the plan as stale, the driver waits for the newer topology, replans, and starts a new state
+ * machine with the same deadline.
  */
 import type { ReplicaPlan } from '@kv/quorum';
 import type { AnswerTo, Question, Sleeper } from '@kv/wire';
@@ -9,40 +16,41 @@ import type { PeerFailure, PeerRequest } from '../../cluster/calls/peer-requests
 import type { CoordinatorDependencies, RequestDriverDependencies } from './dependencies.ts';
 import type { RequestPlan } from './request-plan.ts';
 
-/** Called in place of the answer: nothing was sent, or the keyspace was dropped meanwhile. */
+/** Called instead of `done` if nothing was sent, or if the keyspace was dropped meanwhile. */
 export type Refused = (error: RequestError) => void;
 
-/** What there is to drive. */
 export interface RequestContext<Plan extends ReplicaPlan> {
   readonly keyspaceId: number;
   readonly plan: Plan;
-  /** By the topology of the moment, in the very same keyspace. @throws RequestError when the request cannot be in it */
+  /**
+   * Plans the request with the current topology, in the same keyspace.
+   * @throws RequestError if it is no longer valid there
+   */
   readonly planAgain: (keyspaceId: number) => Plan;
-  /** When it was asked for, in monotonic milliseconds. */
+  /** When the request arrived, in monotonic milliseconds. */
   readonly startedAt: number;
   /** Monotonic milliseconds. */
   readonly deadline: number;
-  /** Milliseconds since 1970 that deadlines of values are held against: the same for the whole request. */
+  /** The wall time against which values expire, in milliseconds since 1970. It is fixed for the whole request. */
   readonly nowMs: number;
-  /** Of the span because of which it is asked. */
+  /** The W3C trace context of the span that caused the request. */
   readonly traceparent?: string | undefined;
-  /** Default: a request whose keyspace was dropped ends as if its owners had refused. */
+  /** If absent, a request whose keyspace was dropped ends as if its owners had refused. */
   readonly refused?: Refused | undefined;
 }
 
 export type Answer = AnswerTo<Question>;
 
-/** What decides: it says what is to be done, and is told what came of it. */
+/** The protocol's state machine: it takes replies and returns effects. */
 export interface Machine<Effect> {
-  /** Whether whoever asked has his answer. */
+  /** True once the client has its answer. */
   readonly answered: boolean;
-  /** Whoever has not answered by now is late. */
+  /** Marks the replicas that have not answered yet as late. */
   late?(): readonly Effect[];
-  /** The deadline has passed, or the request waits for no further answers. */
+  /** Ends the wait for replies, usually because the deadline has passed. */
   expire(): readonly Effect[];
 }
 
-/** A moment that does not come. */
 const never = Number.POSITIVE_INFINITY;
 
 export abstract class RequestDriver<
@@ -55,20 +63,20 @@ export abstract class RequestDriver<
   operationId = 0;
   wakesAt: number = never;
   readonly requestContext: RequestContext<Plan>;
-  /** The present one; `requestContext` has the first. */
+  /** The current plan. `requestContext.plan` is the first one. */
   plan: Plan;
-  /** How often it was planned again: what was asked before that is of no account any more. */
+  /** The number of times that the request was replanned. Replies to earlier attempts are ignored. */
   attempt = 0;
-  /** Of the last plan. */
+  /** The state machine of the current attempt. */
   protected abstract readonly machine: Machine<Effect>;
   protected readonly dependencies: Dependencies;
   protected readonly done: (result: Result) => void;
-  /** When the machine is to be told who is late, in monotonic milliseconds. */
+  /** When to call the state machine's `late`, in monotonic milliseconds. */
   protected lateAt: number = never;
-  /** Whether the request is over, whatever its machine says. */
+  /** True if the request was refused, whatever the state of its machine. */
   #isEnded = false;
 
-  /** `done` is called once, unless `requestContext.refused` is. */
+  /** `done` is called exactly once, unless `requestContext.refused` is called instead. */
   constructor(dependencies: Dependencies, requestContext: RequestContext<Plan>, done: (result: Result) => void) {
     this.dependencies = dependencies;
     this.requestContext = requestContext;
@@ -80,48 +88,48 @@ export abstract class RequestDriver<
     const { alarm } = this.dependencies;
     this.run(this.begin(this.now()));
     if (this.#isOver) return;
-    this.wakesAt = this.nextMoment();
+    this.wakesAt = this.nextWakeAt();
     if (this.operationId === 0) alarm.add(this);
     else alarm.heed(this);
   }
 
   wake(now: number): void {
     if (now >= this.requestContext.deadline) this.run(this.machine.expire());
-    else this.moment(now);
-    this.wakesAt = this.nextMoment();
+    else this.onTimer(now);
+    this.wakesAt = this.nextWakeAt();
   }
 
   answered(call: ReplicaCall, answer: Answer): void {
-    if (this.#waitsFor(call)) this.run(this.heard(call, answer, this.now()));
+    if (this.#waitsFor(call)) this.run(this.onReply(call, answer, this.now()));
   }
 
   failed(call: ReplicaCall, failure: PeerFailure, reason: string): void {
     const fail = (): void => {
-      if (this.#waitsFor(call)) this.run(this.lost(call, failure, reason, this.now()));
+      if (this.#waitsFor(call)) this.run(this.onFailure(call, failure, reason, this.now()));
     };
     if (isStalePlan(reason) && this.#waitsFor(call) && !this.machine.answered) this.#planAgain(fail);
     else fail();
   }
 
-  /** Makes the machine by the plan, and says what it does first. */
+  /** Creates the state machine for the current plan, and returns its first effects. */
   protected abstract begin(now: number): readonly Effect[];
   protected abstract execute(effect: Effect): void;
-  protected abstract heard(call: ReplicaCall, answer: Answer, now: number): readonly Effect[];
-  protected abstract lost(call: ReplicaCall, failure: PeerFailure, reason: string, now: number): readonly Effect[];
+  protected abstract onReply(call: ReplicaCall, answer: Answer, now: number): readonly Effect[];
+  protected abstract onFailure(call: ReplicaCall, failure: PeerFailure, reason: string, now: number): readonly Effect[];
 
-  /** Whether nothing more can come of the machine. */
+  /** True once the state machine needs no more events. */
   protected get isDone(): boolean {
     return this.machine.answered;
   }
 
-  /** Something before the deadline is due. */
-  protected moment(now: number): void {
+  /** Called when a timer is due before the deadline. */
+  protected onTimer(now: number): void {
     if (now < this.lateAt) return;
     this.lateAt = never;
     this.run(this.machine.late?.() ?? []);
   }
 
-  protected nextMoment(): number {
+  protected nextWakeAt(): number {
     return Math.min(this.lateAt, this.requestContext.deadline);
   }
 
@@ -129,7 +137,7 @@ export abstract class RequestDriver<
     this.send(new ReplicaCall(this, to, message));
   }
 
-  /** The answer may come within the call. */
+  /** The reply may arrive synchronously, if the recipient is this member. */
   protected send(call: ReplicaCall): void {
     this.dependencies.peers.ask(call);
   }
@@ -140,10 +148,10 @@ export abstract class RequestDriver<
       this.execute(effect);
       if (attempt !== this.attempt) return;
     }
-    if (this.#isOver) this.#leave();
+    if (this.#isOver) this.#cancelAlarm();
   }
 
-  /** Since it was asked for. */
+  /** Milliseconds since the request arrived. */
   protected get tookMs(): number {
     return this.now() - this.requestContext.startedAt;
   }
@@ -160,7 +168,10 @@ export abstract class RequestDriver<
     return attempt === this.attempt && !this.#isOver;
   }
 
-  /** Once the later topology is known here; `giveUp`: it does not come, or the request cannot be in it, or is answered. */
+  /**
+   * Replans once this member has the newer topology. Calls `giveUp` if that topology does not arrive, if the request is
+   * not valid in it, or if the client has its answer by then.
+   */
   #planAgain(giveUp: () => void): void {
     const { keyspaceId, planAgain, refused } = this.requestContext;
     const { attempt } = this;
@@ -172,7 +183,7 @@ export abstract class RequestDriver<
         if (!(error instanceof RequestError)) throw error;
         if (error.code !== 'UNKNOWN_KEYSPACE' || refused === undefined || this.#isEnded) return giveUp();
         this.#isEnded = true;
-        this.#leave();
+        this.#cancelAlarm();
         return refused(error);
       }
       this.attempt += 1;
@@ -181,19 +192,19 @@ export abstract class RequestDriver<
     this.dependencies.follower.hold(this.plan.epoch + 1, again, giveUp);
   }
 
-  #leave(): void {
+  #cancelAlarm(): void {
     if (this.operationId === 0) return;
     this.dependencies.alarm.delete(this);
     this.operationId = 0;
   }
 }
 
-type Caller = Pick<
+type CallingDriver = Pick<
   RequestDriver<unknown, never, RequestDriverDependencies, ReplicaPlan>,
   'requestContext' | 'plan' | 'attempt' | 'answered' | 'failed'
 >;
 
-/** What one member was asked: it waits for the answer itself, so that no function has to be made for it. */
+/** One message to one replica. The object is its own callback, so the hot path allocates no closures. */
 export class ReplicaCall implements PeerRequest {
   readonly to: string;
   readonly message: Question;
@@ -202,31 +213,31 @@ export class ReplicaCall implements PeerRequest {
   readonly deadline: number;
   readonly traceparent: string | undefined;
   readonly attempt: number;
-  /** Of a read's, in monotonic milliseconds. */
+  /** When the call was sent, in monotonic milliseconds. Only reads set it. */
   askedAt = 0;
-  readonly #drive: Caller;
+  readonly #driver: CallingDriver;
 
-  constructor(drive: Caller, to: string, message: Question, deadline: number = drive.requestContext.deadline) {
+  constructor(driver: CallingDriver, to: string, message: Question, deadline: number = driver.requestContext.deadline) {
     this.to = to;
     this.message = message;
-    this.keyspaceId = drive.requestContext.keyspaceId;
-    this.epoch = drive.plan.epoch;
+    this.keyspaceId = driver.requestContext.keyspaceId;
+    this.epoch = driver.plan.epoch;
     this.deadline = deadline;
-    this.traceparent = drive.requestContext.traceparent;
-    this.attempt = drive.attempt;
-    this.#drive = drive;
+    this.traceparent = driver.requestContext.traceparent;
+    this.attempt = driver.attempt;
+    this.#driver = driver;
   }
 
   answered(answer: Answer): void {
-    this.#drive.answered(this, answer);
+    this.#driver.answered(this, answer);
   }
 
   failed(failure: PeerFailure, reason: string): void {
-    this.#drive.failed(this, failure, reason);
+    this.#driver.failed(this, failure, reason);
   }
 }
 
-/** Whether this refusal means that the request was planned before the last change of its keyspace. */
+/** True if this refusal means that the request was planned before the last change of its keyspace. */
 export function isStalePlan(code: string): boolean {
   return code === 'EPOCH_TOO_OLD' || code === 'UNKNOWN_KEYSPACE';
 }

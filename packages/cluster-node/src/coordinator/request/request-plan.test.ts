@@ -67,7 +67,7 @@ describe('the plan of a partition', () => {
   });
 });
 
-it('a member that takes a range over is asked last, even if it is the coordinator', () => {
+it('the receiver of a handover is asked last, even if it is the coordinator', () => {
   const clock = { monotonicMs: () => 0, wallMs: () => 0 };
   const membership = { suspicionOf: () => 0 } as unknown as Membership;
   const nearness = { self: 'new', clock, membership, latencies: new LatencyTracker() };
@@ -112,7 +112,7 @@ describe('a get at R=1 of an owner', () => {
     await compare(owner!, 'key', ids);
   });
 
-  it('names who has gone down since the last one', async () => {
+  it('names the owners that have gone down since the last get', async () => {
     cluster = await TestCluster.start({ turn });
     await cluster.elapse(1000);
     const [a, b, c] = cluster.members as [TestMember, TestMember, TestMember];

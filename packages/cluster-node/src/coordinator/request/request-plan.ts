@@ -1,6 +1,7 @@
 /**
- * Plans which servers a request asks. All requests for a partition share one plan, which is kept until the topology or the state of a
- * member changes. The plan of a single request is made from it, and is carried through the request.
+ * Decides which members a request asks, and how many must answer. All requests for a partition share one cached plan,
+ * which lasts until the topology or the state of a member changes. A request's own plan adds the key and the quorum to
+ * it.
  */
 import { type AskedQuorum, majority, reachableServers, type ReplicaPlan } from '@kv/quorum';
 import { isCentreLevel, type KeyspaceMode, type TopologyKeyspace } from '@kv/wire';
@@ -17,28 +18,31 @@ import { checkKey, checkMode, checkQuorum, refuseQuorum } from './request-checks
 
 /** The plan that all requests for a partition share. */
 interface PartitionPlan extends Omit<ReplicaPlan, 'needed' | 'sloppy'> {
-  /** The owner that is taking the partition over from another member. */
+  /** The owner to which the range is being handed over, if any. */
   readonly receiver?: string | undefined;
-  /** Owners in other data centres, by data centre: one of them gets a write for all. Absent: each gets its own. */
-  readonly away?: readonly (readonly string[])[] | undefined;
+  /**
+   * The owners in other data centres, grouped by data centre. A write goes to one owner of each group, which relays it.
+   * If absent, each owner gets its own message.
+   */
+  readonly remoteGroups?: readonly (readonly string[])[] | undefined;
 }
 
-/** The owners that a request counts. */
-interface Counted {
+/** The owners that count towards a request's quorum. */
+interface QuorumOwners {
   readonly owners: PartitionPlan;
   /** How many of them must answer. */
   readonly needed: number;
-  /** For a write: data centres to which this member sends it once these owners have it. */
+  /** For a write: the other data centres, which get it after these owners have it. */
   readonly others?: readonly string[] | undefined;
-  /** Whether the write succeeds only if a majority of the owners in each of those data centres has it too. */
+  /** True if the write also needs a majority of the owners in each of those data centres. */
   readonly inEach?: boolean | undefined;
 }
 
-export interface RequestPlan extends ReplicaPlan, PartitionPlan, Omit<Counted, 'owners'> {
-  /** {@link nearestFirst} puts them in another order. */
+export interface RequestPlan extends ReplicaPlan, PartitionPlan, Omit<QuorumOwners, 'owners'> {
+  /** {@link nearestFirst} reorders them. */
   replicas: readonly string[];
   readonly keyspace: TopologyKeyspace;
-  readonly place: RecordKey;
+  readonly recordKey: RecordKey;
 }
 
 interface PlansParts extends Uses<'self'> {
@@ -46,19 +50,19 @@ interface PlansParts extends Uses<'self'> {
   readonly membership: Pick<Membership, 'stateOf' | 'changes'>;
 }
 
-/** Fallbacks in a plan, for each replica: more than one failure after another is provided for. */
+/** A plan has two fallbacks for each replica, because a fallback can fail too. */
 const fallbacksPerReplica = 2;
 /**
- * The highest number of answers in a receipt. Beside the fallbacks there may be one answer for each owner, and one for a hint that the
- * coordinator keeps for this owner.
+ * The maximum number of answers in a receipt. Besides the fallbacks, it may have one answer for each owner, and one for
+ * the hint that the coordinator stores for that owner.
  */
 export const maxAnswers = 32;
 
 export class PartitionPlans {
   readonly #parts: PlansParts;
-  /** By keyspace id, with the name of the data centre if the plan is for one only; then by partition. */
+  /** Keyed by keyspace id, plus the data centre if the plan covers only one. Each array is indexed by partition. */
   readonly #plans = new Map<number | string, PartitionPlan[]>();
-  /** The topology, and the number of changes of the membership, for which the plans were made. */
+  /** The cached plans are valid for this topology and this count of membership changes. */
   #topology: PlacedTopology | undefined;
   #changes = 0;
 
@@ -73,9 +77,11 @@ export class PartitionPlans {
   }
 
   /**
-   * @param mode the mode that the keyspace must have. A strong keyspace always has the level `quorum`, so a request must not name one.
-   * @param keyspaceId if the request was planned before: its keyspace may have been renamed, and another one may have the old name
-   * @throws RequestError when the key, the keyspace or the quorum is invalid
+   * Validates a request and returns its plan.
+   * @param mode the mode that the keyspace must have. A strong keyspace always uses the level `quorum`, so a request
+   *   must not name one
+   * @param keyspaceId set when replanning: the keyspace may have been renamed, and another one may have the old name
+   * @throws RequestError if the key, the keyspace or the quorum is invalid
    */
   ofRequest(request: RequestOptions, quorum: AskedQuorum, mode: KeyspaceMode, keyspaceId?: number): RequestPlan {
     const topology = this.#parts.topology();
@@ -85,9 +91,9 @@ export class PartitionPlans {
     const { number: r, level } = quorum;
     if (mode === 'strong') refuseQuorum(keyspace.name, { r, level, sloppy: request.sloppy });
     const partition = topology.partitionOf(request.key);
-    const place = { partition, keyspaceId: keyspace.id, key: request.key };
+    const recordKey = { partition, keyspaceId: keyspace.id, key: request.key };
     const { owners, needed, others, inEach } = this.count(keyspace, partition, quorum);
-    const { replicas, epoch, down, fallbacks, coordinator, receiver, away } = owners;
+    const { replicas, epoch, down, fallbacks, coordinator, receiver, remoteGroups } = owners;
     const kind = kindOf(keyspace);
     if (kind === 'siblings' && request.sloppy === true) {
       throw new RequestError(
@@ -96,7 +102,7 @@ export class PartitionPlans {
       );
     }
     const sloppy = kind === 'plain' && (request.sloppy ?? keyspace.sloppy);
-    // Every field by its name: a plan is made for each request, and copying an object whole takes ten times as long.
+    // The fields are listed by name: this runs for each request, and an object spread takes ten times as long.
     return {
       replicas,
       epoch,
@@ -104,35 +110,35 @@ export class PartitionPlans {
       fallbacks,
       coordinator,
       receiver,
-      away,
+      remoteGroups,
       needed,
       others,
       inEach,
       sloppy,
       keyspace,
-      place,
+      recordKey,
     } satisfies Required<RequestPlan>;
   }
 
   /**
-   * Tells which owners count for a request. A level such as `local-quorum` counts the owners of one data centre, or of each, if the
-   * keyspace has a number of copies for each data centre.
-   * @param keyspace of the current topology
+   * Returns the owners that count for a request, and how many must answer. If the keyspace has copies per data centre,
+   * a level such as `local-quorum` counts the owners of one data centre, or of each.
+   * @param keyspace a keyspace of the current topology
    * @throws RequestError INVALID_QUORUM
    */
-  count(keyspace: TopologyKeyspace, partition: number, asked: AskedQuorum): Counted {
-    const { name, number } = asked;
+  count(keyspace: TopologyKeyspace, partition: number, quorum: AskedQuorum): QuorumOwners {
+    const { name, number } = quorum;
     const usual = name === 'r' ? keyspace.readLevel : keyspace.writeLevel;
-    const level = asked.level ?? (number === undefined ? usual : undefined);
+    const level = quorum.level ?? (number === undefined ? usual : undefined);
     const owners = this.of(keyspace, partition);
     const all = { owners, needed: neededAnswers({ name, number, level }, keyspace, owners.replicas.length) };
     if (!isCentreLevel(level)) return all;
     const centres = Object.keys(centresOf(this.#parts.topology().state, keyspace) ?? {});
     const parts = centres.map((centre) => ({ centre, plan: this.of(keyspace, partition, centre) }));
-    // The first copies in a data centre may be yet to come.
+    // A data centre may not have received its first copies yet.
     const present = parts.filter(({ plan }) => plan.replicas.length > 0);
     const home = present.find(({ centre }) => centre === this.home);
-    const counted = ({ centre, plan }: (typeof present)[number]): Counted => ({
+    const counted = ({ centre, plan }: (typeof present)[number]): QuorumOwners => ({
       owners: plan,
       needed: level === 'local-one' ? 1 : majority(plan.replicas.length),
       others: present.flatMap((part) => (part.centre === centre ? [] : [part.centre])),
@@ -142,17 +148,19 @@ export class PartitionPlans {
     const [first] = present;
     if (first === undefined) return all;
     if (name === 'r' || kindOf(keyspace) === 'siblings') {
-      // So many owners always include a majority of each data centre.
-      return { owners, needed: owners.replicas.length - Math.min(...present.map(({ plan }) => spare(plan))) };
+      // Any set of this many owners includes a majority of each data centre.
+      return { owners, needed: owners.replicas.length - Math.min(...present.map(({ plan }) => spareOwners(plan))) };
     }
-    // If a data centre has too few owners that are up, it refuses the write. So the write begins there, before another data centre has it.
-    const short = present.find(({ plan }) => (plan.down?.length ?? 0) > spare(plan));
+    // A data centre with too few live owners rejects the write. So the write starts there, before any other data centre
+    // has it.
+    const short = present.find(({ plan }) => (plan.down?.length ?? 0) > spareOwners(plan));
     return counted(short ?? home ?? first);
   }
 
   /**
-   * @param keyspace of the current topology
-   * @param centre only the servers in this data centre; default: all
+   * Returns the cached plan of a partition.
+   * @param keyspace a keyspace of the current topology
+   * @param centre limits the plan to the members in this data centre
    */
   of(keyspace: TopologyKeyspace, partition: number, centre?: string): PartitionPlan {
     const { membership, topology } = this.#parts;
@@ -171,7 +179,8 @@ export class PartitionPlans {
   #make(keyspace: TopologyKeyspace, partition: number, centre: string | undefined): PartitionPlan {
     const { self, membership } = this.#parts;
     const topology = this.#parts.topology();
-    const isThere = (member: string): boolean => centre === undefined || topology.member(member)?.dataCentre === centre;
+    const isInCentre = (member: string): boolean =>
+      centre === undefined || topology.member(member)?.dataCentre === centre;
     const replicas =
       centre === undefined
         ? topology.owners(keyspace, partition)
@@ -180,17 +189,20 @@ export class PartitionPlans {
     const { phase, to } = topology.moveOf({ partition, keyspaceId: keyspace.id })?.step ?? {};
     const receiver = phase === 'handing-over' ? to : undefined;
     const down = replicas.filter((owner) => membership.stateOf(owner) === 'down');
-    // Members of version 0.1.0 do not pass writes on. A cluster whose topology has the field `elastic` has none of them.
-    const away = topology.state.elastic && groupByRemoteCentre(this.home, topology, replicas);
-    const others = topology.fallbacks(keyspace, partition).filter(isThere);
+    // Members of version 0.1.0 do not relay writes. A cluster whose topology has the field `elastic` has no such
+    // members.
+    const remoteGroups = topology.state.elastic && groupByRemoteCentre(this.home, topology, replicas);
+    const others = topology.fallbacks(keyspace, partition).filter(isInCentre);
     const inState = (...states: string[]): string[] =>
       others.filter((member) => states.includes(membership.stateOf(member)));
-    const most = Math.min(fallbacksPerReplica * replicas.length, maxAnswers - 2 * replicas.length);
-    // Only owners give dots. If an owner missed a write to a set, it gets the write by anti-entropy, not by a hint.
+    const maxFallbacks = Math.min(fallbacksPerReplica * replicas.length, maxAnswers - 2 * replicas.length);
+    // Only owners assign dots. An owner that missed a sibling write gets it by anti-entropy, not by a hint.
     const hasHints = kindOf(keyspace) !== 'siblings';
-    // Members that were not heard yet, or are suspect, come after those that are believed alive.
-    const fallbacks = hasHints ? [...inState('alive'), ...inState('unheard', 'suspect')].slice(0, most) : undefined;
-    return { replicas, epoch, receiver, down, away, fallbacks, coordinator: hasHints ? self : undefined };
+    // Members that are believed alive come before those that are suspect or not yet heard from.
+    const fallbacks = hasHints
+      ? [...inState('alive'), ...inState('unheard', 'suspect')].slice(0, maxFallbacks)
+      : undefined;
+    return { replicas, epoch, receiver, down, remoteGroups, fallbacks, coordinator: hasHints ? self : undefined };
   }
 }
 
@@ -203,29 +215,29 @@ export function knownKeyspace(topology: Topology, keyspace: string | number): To
   throw new RequestError('UNKNOWN_KEYSPACE', `there is no keyspace ${which}`);
 }
 
-/** How many owners may be missing. */
-function spare({ replicas }: PartitionPlan): number {
+/** The number of owners that a majority can do without. */
+function spareOwners({ replicas }: PartitionPlan): number {
   return replicas.length - majority(replicas.length);
 }
 
 /**
- * @param copies number of copies of the partition, which may be lower than that of the keyspace while that number changes
- * @throws RequestError when the quorum is invalid
+ * @param copies the partition's number of copies. It may differ from the keyspace's while that number changes
+ * @throws RequestError if the quorum is invalid
  */
-function neededAnswers(asked: AskedQuorum, { replicas }: TopologyKeyspace, copies: number): number {
-  const needed = checkQuorum(asked, replicas);
+function neededAnswers(quorum: AskedQuorum, { replicas }: TopologyKeyspace, copies: number): number {
+  const needed = checkQuorum(quorum, replicas);
   if (copies === replicas) return needed;
-  // If a read and a write would have an owner in common among all replicas, they must also have one in common among these copies.
+  // Read and write quorums that overlap among all replicas must also overlap among these copies.
   return needed < majority(replicas)
     ? Math.min(needed, copies)
     : Math.max(majority(copies), needed + copies - replicas);
 }
 
 /**
- * Puts the owners into the order in which they are asked: this member, then members that are believed alive, then the others. In each group
- * the nearest comes first, as far as that is known. A member that is taking the range over comes last, because it answers only when it has
- * the whole range.
- * @param plan changed in place, so no other request may have it yet
+ * Sorts the owners into the order in which they are asked: this member, then members that are believed alive, then the
+ * others. Within each group the lowest known latency comes first. The receiver of a handover comes last, because it
+ * answers only once it has the whole range.
+ * @param plan is changed in place, so it must not be shared with another request
  */
 export function nearestFirst(
   plan: { replicas: readonly string[]; readonly receiver?: string | undefined },
@@ -237,29 +249,30 @@ export function nearestFirst(
   for (const replica of plan.replicas) {
     let distance = Number.POSITIVE_INFINITY;
     if (replica !== plan.receiver) {
-      distance = replica === self ? -1 : membership.suspicionOf(replica) * doubtMs + latencies.usualMs(replica, now);
+      distance =
+        replica === self ? -1 : membership.suspicionOf(replica) * suspicionPenaltyMs + latencies.usualMs(replica, now);
     }
-    let place = replicas.length;
-    for (; place > 0 && (distances[place - 1] ?? 0) > distance; place -= 1) {
-      distances[place] = distances[place - 1] ?? 0;
-      replicas[place] = replicas[place - 1] ?? '';
+    let index = replicas.length;
+    for (; index > 0 && (distances[index - 1] ?? 0) > distance; index -= 1) {
+      distances[index] = distances[index - 1] ?? 0;
+      replicas[index] = replicas[index - 1] ?? '';
     }
-    distances[place] = distance;
-    replicas[place] = replica;
+    distances[index] = distance;
+    replicas[index] = replica;
   }
   plan.replicas = replicas;
 }
 
-/** Longer than any answer takes. */
-const doubtMs = 1e9;
+/** The penalty for a member that may be down. It exceeds any real latency. */
+const suspicionPenaltyMs = 1e9;
 
 /**
- * Refuses a write if so much waits to be sent to other members that fewer servers than it needs can get it now. A write that is refused
- * before it begins is certainly not made; one that began might be made at too few servers. Where too few servers are up, the write itself
- * finds that out.
+ * Applies backpressure: refuses a write if full send queues leave fewer members than it needs. A write that is refused
+ * before it starts is certainly not stored, whereas a started one might reach too few members. If too few members are
+ * up, the write itself reports that.
  * @throws RequestError BUSY
  */
-export function checkRoom(
+export function checkSendQueues(
   plan: RequestPlan,
   { peers, counters }: Uses<'counters'> & { readonly peers: PeerRequests },
 ): void {

@@ -73,7 +73,7 @@ describe('behind many deletions of a strong keyspace', () => {
     await cluster.elapse(1000);
   }
 
-  it('owners that agree tell few of them, and no key is read by itself', async () => {
+  it('owners that agree send few of them, and no key is read by itself', async () => {
     await start();
     await takeJobs();
     const asked = new Set<string>();
@@ -124,7 +124,7 @@ describe('behind many deletions of a strong keyspace', () => {
     expect(found).toEqual(read.outcome === 'found' ? [`${job(0)} job`] : []);
   });
 
-  it('members of an earlier version tell them all', async () => {
+  it('members of an earlier version send them all', async () => {
     await start();
     await takeJobs();
     greetAsEarlierVersion();
@@ -145,7 +145,7 @@ describe('behind many deletions of a keyspace with siblings', () => {
     }
   }
 
-  it('owners tell few of them, and a value that only one of them has is found', async () => {
+  it('owners send few of them, and a value that only one of them has is found', async () => {
     await start();
     await takeJobs();
     for (const member of owners) {
@@ -185,7 +185,7 @@ describe('behind many deletions of a keyspace with siblings', () => {
     });
   });
 
-  it('members of an earlier version tell them all, and no key is read by itself', async () => {
+  it('members of an earlier version send them all, and no key is read by itself', async () => {
     await start();
     await takeJobs();
     greetAsEarlierVersion();

@@ -21,7 +21,7 @@ function entryOf(key: string, number: number, values: boolean): ScannedEntry {
 const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
 describe('answers of several owners', () => {
-  it('come to the newest version of each key, up to where all of them tell', () => {
+  it('merge to the newest version of each key, as far as all of them reach', () => {
     fc.assert(
       fc.property(fc.array(owner, { minLength: 1, maxLength: 4 }), (owners) => {
         const answers = owners.map(({ held, sends, values }) => {
@@ -53,7 +53,7 @@ describe('answers of several owners', () => {
     );
   });
 
-  it('that leave out deletions are told up to the first value that one of them may know to be deleted', () => {
+  it('that leave out deletions are merged up to the first value that one of them may know to be deleted', () => {
     fc.assert(
       fc.property(fc.array(owner, { minLength: 1, maxLength: 4 }), (owners) => {
         const answers = owners.map(({ held, values }) => {

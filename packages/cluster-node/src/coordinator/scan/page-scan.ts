@@ -1,12 +1,12 @@
 /**
- * Coordinates scans, page by page. A page reads one partition after the other, until it has enough entries or bytes, or has taken long
- * enough.
+ * Coordinates scans, page by page. A page reads one partition after the other, until it reaches its limit of entries,
+ * bytes or time.
  *
- * Each stretch of a partition comes from R owners, which leave out deletions where they can. If only some of the owners send a key, or if
- * they left out different deletions, they are asked again from there on, with deletions. If their answers do not settle a key, the key is
- * read by a get.
+ * A stretch is the run of keys that one request to the owners returns. Each stretch comes from R owners, which leave
+ * out deletions where they can. If only some owners send a key, or if they left out different deletions, they are asked
+ * again from there, with deletions. If their answers do not settle a key, a get reads it.
  *
- * If a page fails after it has made progress, it ends there, and the next page continues from this place.
+ * If a page fails after it has made progress, it ends there, and the next page continues from that point.
  */
 import { type AskedQuorum, LatencyTracker, noRepairs, type ReplicaPlan } from '@kv/quorum';
 import { encodeScanCursor, type FramePool, maxScanEntries, type ReplicaScan } from '@kv/wire';
@@ -24,8 +24,8 @@ import { refuseQuorum } from '../request/request-checks.ts';
 import type { RequestContext } from '../request/request-driver.ts';
 import { knownKeyspace, PartitionPlans } from '../request/request-plan.ts';
 import type { MergedAnswers } from './merge-answers.ts';
-import { PartitionScan, type PartitionScanResult, SameCopies } from './partition-scan.ts';
-import { type EntryTerms, type PageEntry, scanEntry, stateOf, stateRead } from './scan-entry.ts';
+import { PartitionScan, type PartitionScanResult, TreeShortcut } from './partition-scan.ts';
+import { type EntryOptions, type PageEntry, scanEntry, stateOf, stateRead } from './scan-entry.ts';
 import { planScan, type ScanFailure, type ScanPlan, type ScanRequest, type ScanResult } from './scan-request.ts';
 
 interface ScannerParts extends CoordinatorDependencies, Uses<'timers'> {
@@ -33,17 +33,20 @@ interface ScannerParts extends CoordinatorDependencies, Uses<'timers'> {
   readonly trees: RangeTrees;
   readonly watermarks: Watermarks;
 }
-type PageScanParts = ScannerParts & { readonly plans: PartitionPlans; readonly sameCopies: SameCopies };
+type PageScanParts = ScannerParts & { readonly plans: PartitionPlans; readonly treeShortcut: TreeShortcut };
 
 export type PageResult = ScanResult<PageEntry>;
 
 export class Scanner {
-  /** Scans share the budget for stand-ins with all other reads, but have latencies of their own: many keys take longer than one. */
+  /**
+   * Scans share the hedge budget with all other reads. They track their own latencies, because many keys take longer
+   * than one.
+   */
   readonly #parts: PageScanParts;
 
   constructor(parts: ScannerParts) {
     const latencies = new LatencyTracker();
-    this.#parts = { ...parts, latencies, plans: new PartitionPlans(parts), sameCopies: new SameCopies(parts) };
+    this.#parts = { ...parts, latencies, plans: new PartitionPlans(parts), treeShortcut: new TreeShortcut(parts) };
   }
 
   /** @throws RequestError before anything is sent */
@@ -53,7 +56,10 @@ export class Scanner {
     });
   }
 
-  /** As `scan`. @param pool may give the memory of values, which the caller then gives back */
+  /**
+   * Like `scan`, but leaves plain entries encoded.
+   * @param pool may supply the memory for values, which the caller must then return
+   */
   page(request: ScanRequest, done: (result: PageResult) => void, pool?: FramePool): void {
     const { ready, topology, clock, clocks, codec, options, deadlineClock } = this.#parts;
     if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
@@ -79,84 +85,87 @@ export class Scanner {
   }
 }
 
-/** A page that is asked for. `nowMs` is in milliseconds since 1970, all other times are monotonic. */
-interface AskedPage
+/** The request for one page. `nowMs` is in milliseconds since 1970; all other times are monotonic. */
+interface PageRequest
   extends ScanPlan,
-    EntryTerms,
+    EntryOptions,
     Pick<RequestContext<ReplicaPlan>, 'startedAt' | 'deadline' | 'traceparent'> {
   readonly quorum: AskedQuorum;
-  /** After this no further stretch is begun. */
+  /** No new stretch starts after this time. */
   readonly until: number;
 }
 
-/** A stretch is asked for at least so many entries: some of them may be tombstones, which are none for the page. */
-const fewestEntries = 16;
+/** The minimum number of entries to request for a stretch. Some may be tombstones, which do not fill the page. */
+const minEntries = 16;
 
-/** Small partitions are asked for side by side: one after the other, each would cost a way to its owners and back. */
+/** Small partitions are requested concurrently. In sequence, each would cost a round trip. */
 const maxAtOnce = 16;
 
-/** Answers that need no other member must not keep the event loop for longer. */
-const turnMs = 5;
+/** Local answers arrive synchronously. A scan yields to the event loop after this long. */
+const yieldAfterMs = 5;
 
-/** Owners note what they passed for a time. Coordinators whose clocks differ a little should name the same one. */
+/**
+ * Owners cache the dead keys that they skipped, for a given `deadBy`. Rounding it lets coordinators with slightly
+ * different clocks share that.
+ */
 const deadByStepMs = 10_000;
 
 class PageScan {
   readonly #parts: PageScanParts;
-  readonly #page: AskedPage;
-  /** A page with so many bytes is full. */
-  readonly #mostBytes: number;
+  readonly #page: PageRequest;
+  /** A page with this many bytes is full. */
+  readonly #maxBytes: number;
   readonly #entries: PageEntry[] = [];
   #partition: number;
-  /** All up to this key is told. */
+  /** The page covers the partition up to and including this key. */
   #after: Uint8Array | undefined;
-  /** No key before it is left. */
+  /** No key before this one remains to be read. */
   #from: Uint8Array | undefined;
   #bytes = 0;
-  /** How many entries the partition's last stretch had if most of them were tombstones, else 0. */
+  /** The number of entries in the partition's last stretch if most were tombstones, else 0. */
   #dead = 0;
-  /** Whether deletions must be told, since owners differ in them. */
-  #isWhole = false;
-  /** The first stretches of partitions that are asked for already. */
-  readonly #ahead = new Map<number, Promise<PartitionScanResult>>();
+  /** True if the owners must send their deletions, because they disagree about them. */
+  #needsDeletions = false;
+  /** The prefetched first stretches, by partition. */
+  readonly #prefetched = new Map<number, Promise<PartitionScanResult>>();
 
-  constructor(parts: PageScanParts, page: AskedPage) {
+  constructor(parts: PageScanParts, page: PageRequest) {
     this.#parts = parts;
     this.#page = page;
-    this.#mostBytes = parts.options.scanPageBytes;
+    this.#maxBytes = parts.options.scanPageBytes;
     this.#partition = page.partition;
     this.#after = page.after;
   }
 
-  /** To be called once. */
+  /** Call it only once. */
   async run(): Promise<PageResult> {
     const { clock, timers, topology } = this.#parts;
-    let turnBegan = clock.monotonicMs();
+    let yieldedAt = clock.monotonicMs();
     try {
       while (this.#partition < this.#page.end && !this.#isFull) {
         const now = clock.monotonicMs();
-        if (now >= this.#page.until && this.#hasMoved) break;
-        if (now - turnBegan >= turnMs) {
+        if (now >= this.#page.until && this.#hasProgressed) break;
+        if (now - yieldedAt >= yieldAfterMs) {
           await new Promise<void>((resume) => void timers.set(0, resume));
-          turnBegan = clock.monotonicMs();
+          yieldedAt = clock.monotonicMs();
         }
         const stretch = await this.#nextStretch();
         const failure = stretch.outcome === 'scanned' ? await this.#take(stretch) : stretch;
-        if (failure !== undefined) return this.#hasMoved ? this.#told() : failure;
+        if (failure !== undefined) return this.#hasProgressed ? this.#result() : failure;
       }
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
-      // The topology has changed so that the scan cannot go on. The next request is told why.
+      // The topology has changed so that the scan cannot continue. The next request gets the error.
       const { epoch } = topology();
       const receipt = { mode: 'strict', epoch, needed: 0, got: 0, replicas: [], repairs: noRepairs } as const;
-      if (!this.#hasMoved) return { outcome: 'unavailable', receipt };
+      if (!this.#hasProgressed) return { outcome: 'unavailable', receipt };
     }
-    return this.#told();
+    return this.#result();
   }
 
   /**
-   * Who is asked for a partition, by the topology of the moment: a page may outlive one.
-   * @throws RequestError when the keyspace was dropped, or has too few replicas by now
+   * Plans a partition with the current topology, which may change during a page.
+   * @throws RequestError if the keyspace was dropped, or now has too few replicas
    */
   planOf(partition: number): ReplicaPlan {
     const keyspace = knownKeyspace(this.#parts.topology(), this.#page.keyspace.id);
@@ -164,22 +173,22 @@ class PageScan {
     return { ...owners, needed };
   }
 
-  /** Whether the next page would begin further on. */
-  get #hasMoved(): boolean {
+  /** True if the cursor has advanced. */
+  get #hasProgressed(): boolean {
     return this.#partition !== this.#page.partition || this.#after !== this.#page.after;
   }
 
   get #isFull(): boolean {
     const { length } = this.#entries;
-    return length >= this.#page.limit || (length > 0 && this.#bytes >= this.#mostBytes);
+    return length >= this.#page.limit || (length > 0 && this.#bytes >= this.#maxBytes);
   }
 
-  /** How many more partitions fit into the page, if they are like those that it has read to their end. */
+  /** Estimates how many more partitions fit into the page, from those that it has read completely. */
   get #atOnce(): number {
     const { partition, after, limit } = this.#page;
     const passed = this.#partition - partition - (after === undefined ? 0 : 1);
     const byEntries = (limit - this.#entries.length) / (this.#entries.length + 1);
-    const byBytes = (this.#mostBytes - this.#bytes) / (this.#bytes + 1);
+    const byBytes = (this.#maxBytes - this.#bytes) / (this.#bytes + 1);
     return Math.max(1, Math.min(maxAtOnce, Math.floor(passed * Math.min(byEntries, byBytes))));
   }
 
@@ -188,12 +197,12 @@ class PageScan {
     if (this.#after !== undefined || this.#from !== undefined) return this.#scan(partition);
     const end = Math.min(this.#page.end, partition + this.#atOnce);
     for (let next = partition; next < end; next += 1) {
-      if (!this.#ahead.has(next)) this.#ahead.set(next, this.#scan(next));
+      if (!this.#prefetched.has(next)) this.#prefetched.set(next, this.#scan(next));
     }
-    return this.#ahead.get(partition) as Promise<PartitionScanResult>;
+    return this.#prefetched.get(partition) as Promise<PartitionScanResult>;
   }
 
-  /** @throws RequestError as `planOf` */
+  /** @throws RequestError see `planOf` */
   #scan(partition: number): Promise<PartitionScanResult> {
     const { keyspace, kind, bounds, values, startedAt, deadline, nowMs, traceparent } = this.#page;
     const message: ReplicaScan = {
@@ -204,9 +213,9 @@ class PageScan {
       ...(this.#after !== undefined && { after: this.#after }),
       limit: this.#nextLimit,
       maxBytes: this.#parts.options.scanAnswerBytes,
-      // A register and a set tell only with their values what is in them.
+      // The meta of a register or a sibling set does not say what it contains, so its value is always needed.
       want: values || kind !== 'plain' ? 'value' : 'version',
-      ...(!this.#isWhole && { deadBy: nowMs - (nowMs % deadByStepMs) }),
+      ...(!this.#needsDeletions && { deadBy: nowMs - (nowMs % deadByStepMs) }),
     };
     const planAgain = (): ReplicaPlan => this.planOf(partition);
     const requestContext = {
@@ -221,7 +230,7 @@ class PageScan {
     return new Promise((done) => new PartitionScan(this.#parts, requestContext, keyspace, message, done).start());
   }
 
-  /** As any other read of the key, by owners alone. */
+  /** Reads one key with an ordinary strict get. */
   #read(key: Uint8Array): Promise<GetResult> {
     const { coordinator, clock, topology } = this.#parts;
     const { keyspace, quorum, deadline, traceparent } = this.#page;
@@ -233,12 +242,15 @@ class PageScan {
     return new Promise((done, refused) => coordinator.get(request, done, refused));
   }
 
-  /** What the page lacks; behind a stretch that was mostly tombstones, sixteen times as many entries as that had. */
+  /**
+   * The number of entries that the page still needs. After a stretch of mostly tombstones, sixteen times the size of
+   * that stretch.
+   */
   get #nextLimit(): number {
-    return Math.max(fewestEntries, this.#page.limit - this.#entries.length, Math.min(16 * this.#dead, maxScanEntries));
+    return Math.max(minEntries, this.#page.limit - this.#entries.length, Math.min(16 * this.#dead, maxScanEntries));
   }
 
-  /** Until the page is full. Waits for nothing but reads of single keys. */
+  /** Adds the entries of a stretch until the page is full. It waits only for gets of unsettled keys. */
   async #take({ entries, through, differ, doubtful }: MergedAnswers): Promise<ScanFailure | undefined> {
     const had = this.#entries.length;
     for (const entry of entries) {
@@ -257,39 +269,47 @@ class PageScan {
     }
     this.#from = doubtful;
     if (differ) {
-      this.#isWhole = true;
-      // The next stretch then has at least sixteen times `fewestEntries`, with deletions. That usually reaches the next key that owners do
-      // not leave out: they send one deletion in 64.
-      if (doubtful === undefined) this.#dead = fewestEntries;
-      this.#ahead.delete(this.#partition);
+      this.#needsDeletions = true;
+      // The next stretch then has at least sixteen times `minEntries`, with deletions. That usually reaches the next
+      // key that owners do not leave out: they send one deletion in 64.
+      if (doubtful === undefined) this.#dead = minEntries;
+      this.#prefetched.delete(this.#partition);
       this.#after = through ?? this.#after;
       return undefined;
     }
     const isMostlyDead = 2 * (this.#entries.length - had) < entries.length;
-    // If a stretch that told deletions had mostly those, the next one leaves them out again: few entries will do.
-    this.#dead = isMostlyDead && !this.#isWhole && through !== undefined ? entries.length : 0;
-    this.#isWhole &&= !isMostlyDead;
+    // If a stretch with deletions consisted mostly of them, the next one leaves them out again, so a small limit is
+    // enough.
+    this.#dead = isMostlyDead && !this.#needsDeletions && through !== undefined ? entries.length : 0;
+    this.#needsDeletions &&= !isMostlyDead;
     this.#after = through;
     if (through === undefined) this.#partition += 1;
     return undefined;
   }
 
-  /** False: there is no room. An entry that is large by itself is the first of its page: alone it fits into a frame. */
+  /**
+   * Returns false if the entry does not fit. A very large entry must be the first of its page: alone it fits into a
+   * frame.
+   */
   #add(entry: PageEntry): boolean {
     const bytes = entry.key.length + valueBytesOf(entry);
-    const fits = this.#entries.length === 0 || bytes <= 2 * this.#mostBytes;
+    const fits = this.#entries.length === 0 || bytes <= 2 * this.#maxBytes;
     if (fits) this.#entries.push(entry);
     // An entry that does not fit makes the page full too.
     this.#bytes += bytes;
     return fits;
   }
 
-  #told(): PageResult {
+  #result(): PageResult {
     const { keyspace, filter, end } = this.#page;
     const [entries, after, partition] = [this.#entries, this.#after, this.#partition];
     if (partition >= end) return { outcome: 'page', entries };
-    const place = { keyspaceId: keyspace.id, filter, partition };
-    return { outcome: 'page', entries, cursor: encodeScanCursor(after === undefined ? place : { ...place, after }) };
+    const position = { keyspaceId: keyspace.id, filter, partition };
+    return {
+      outcome: 'page',
+      entries,
+      cursor: encodeScanCursor(after === undefined ? position : { ...position, after }),
+    };
   }
 }
 

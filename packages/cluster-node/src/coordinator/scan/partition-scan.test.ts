@@ -14,7 +14,7 @@ const started = (needed = 2) => {
 const ask = (from: string, want: 'value' | 'version' = 'value') => ({ type: 'fetch', from, want });
 
 describe('the answers of R owners', () => {
-  it('are asked of the nearest, values of the first of them alone', () => {
+  it('are requested from the nearest owners, with values only from the first', () => {
     expect(started().asked).toEqual([ask('a'), ask('b', 'version')]);
     expect(started(1).asked).toEqual([ask('a')]);
   });
@@ -28,7 +28,7 @@ describe('the answers of R owners', () => {
     expect([answers.standIn(), answers.expire(), answers.fail('b', 'refused', 'X', 1)]).toEqual([[], [], []]);
   });
 
-  it('come from the next owner when one fails or is slow, who is asked for values', () => {
+  it('come from the next owner, with values, when one fails or is slow', () => {
     const { answers } = started();
     expect(answers.fail('a', 'refused', 'NOT_READY', 110)).toEqual([ask('c')]);
     expect(answers.standIn()).toEqual([]);
@@ -41,7 +41,7 @@ describe('the answers of R owners', () => {
     expect(slow.fail('a', 'unreachable', 'LINK_LOST', 110)).toEqual([]);
   });
 
-  it('are too few when R owners cannot answer any more, or have not by the deadline: the receipt tells who', () => {
+  it('are too few if R owners cannot answer, or miss the deadline: the receipt names them', () => {
     const { answers } = started();
     answers.receive('b', reply, 105);
     answers.fail('a', 'refused', 'NOT_READY', 110);
@@ -63,13 +63,13 @@ describe('the answers of R owners', () => {
     expect(silent.expire()).toMatchObject([{ result: { outcome: 'timed-out', receipt: { got: 0 } } }]);
   });
 
-  it('are not asked for where too few owners are up: the receipt tells how many are, and who is not', () => {
+  it('are not requested if too few owners are up: the receipt counts them, and names those that are down', () => {
     const told = new OwnerAnswers({ ...plan, needed: 3, down: ['b'] }, 100).start();
     const receipt = { needed: 3, got: 2, replicas: [{ replica: 'b', role: 'primary', answer: 'down' }] };
     expect(told).toMatchObject([{ result: { outcome: 'unavailable', receipt } }]);
   });
 
-  it('ignores who was not asked, and a failure after an answer', () => {
+  it('ignore an owner that was not asked, and a failure after an answer', () => {
     const { answers } = started();
     expect(answers.receive('c', other, 110)).toEqual([]);
     answers.receive('a', reply, 110);

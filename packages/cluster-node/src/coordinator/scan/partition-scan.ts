@@ -1,4 +1,4 @@
-/** Reads one stretch of one partition from as many of its owners as must answer. */
+/** Reads one stretch of one partition from R of its owners. */
 import { compareKeys, fanOut } from '@kv/anti-entropy';
 import { primary, QuorumRead, type QuorumReadEffect, type ReplicaPlan } from '@kv/quorum';
 import { features, type ReplicaScan, type ReplicaScanReply, type TopologyKeyspace, type TreeCompare } from '@kv/wire';
@@ -22,7 +22,7 @@ export type PartitionScanResult = ({ readonly outcome: 'scanned' } & MergedAnswe
 
 interface PartitionScanDependencies extends ReadDriverDependencies {
   readonly handshake: Handshake;
-  readonly sameCopies: SameCopies;
+  readonly treeShortcut: TreeShortcut;
 }
 
 type Effect = QuorumReadEffect<never>;
@@ -32,15 +32,15 @@ export class PartitionScan extends ReadDriver<Effect, PartitionScanResult, Parti
   readonly #message: ReplicaScan;
   readonly #records: RangeRecords;
   readonly #kind: KeyspaceKind;
-  /** Whether owners may leave out what is dead. */
+  /** True if owners may leave out deleted and expired records. */
   #isSparse = false;
-  /** What the other owners are asked first; `undefined`: for their entries. */
+  /** The hash tree comparison that the other owners get first. If undefined, they are asked for their entries. */
   #tree: TreeCompare | undefined;
-  /** Owners that hold the same as this member, which has not told yet what that is. */
-  #alike: string[] = [];
+  /** Owners whose tree equals this member's. They count once this member's own answer has arrived. */
+  #equalOwners: string[] = [];
   #hasOwn = false;
 
-  /** @param message to the nearest owner; the others are only asked for versions */
+  /** @param message the request to the nearest owner. The others are asked only for versions */
   constructor(
     dependencies: PartitionScanDependencies,
     requestContext: RequestContext<ReplicaPlan>,
@@ -55,7 +55,7 @@ export class PartitionScan extends ReadDriver<Effect, PartitionScanResult, Parti
   }
 
   protected begin(now: number): readonly Effect[] {
-    const { self, sameCopies } = this.dependencies;
+    const { self, treeShortcut } = this.dependencies;
     const { plan } = this;
     const range = { partition: this.#message.partition, keyspaceId: this.requestContext.keyspaceId };
     this.machine = new OwnerAnswers(plan, now);
@@ -63,8 +63,8 @@ export class PartitionScan extends ReadDriver<Effect, PartitionScanResult, Parti
     this.#isSparse = this.#message.deadBy !== undefined && (this.#kind === 'plain' || asked.every(this.#leavesOut));
     // A member of version 0.1.0 compares registers too, but cannot read them, and so does not count.
     const isCompared = plan.replicas[0] === self && plan.needed > 1 && !this.#records.areRegisters;
-    this.#tree = isCompared ? sameCopies.question(range) : undefined;
-    this.#alike = [];
+    this.#tree = isCompared ? treeShortcut.question(range) : undefined;
+    this.#equalOwners = [];
     this.#hasOwn = false;
     return this.machine.start();
   }
@@ -90,74 +90,81 @@ export class PartitionScan extends ReadDriver<Effect, PartitionScanResult, Parti
   #ask(owner: string, want: ReplicaScan['want']): void {
     const { replicas, needed } = this.plan;
     if (replicas.indexOf(owner) >= needed) {
-      // Somebody is slow or has failed. It may be this member: then what the others were compared with is not to be had.
+      // This is an extra request, so an owner is slow or has failed. If that is this member, equal trees are of no use.
       this.#tree = undefined;
-      for (const alike of this.#alike.splice(0)) this.#askForEntries(alike, 'version');
+      for (const alike of this.#equalOwners.splice(0)) this.#askForEntries(alike, 'version');
     }
-    // A member of version 0.1.0 does not tell by its tree that it has lost something.
-    const isCompared = owner !== this.dependencies.self && this.#knows(owner, features.sparseScans);
+    // The tree of a member of version 0.1.0 does not reveal that it has lost records.
+    const isCompared = owner !== this.dependencies.self && this.#supports(owner, features.sparseScans);
     if (isCompared && this.#tree !== undefined) this.ask(owner, this.#tree);
     else this.#askForEntries(owner, want);
   }
 
   #askForEntries(owner: string, want: ReplicaScan['want']): void {
-    const { deadBy, want: most, ...message } = this.#message;
+    const { deadBy, want: maxWant, ...message } = this.#message;
     const isSparse = deadBy !== undefined && this.#isSparse && this.#leavesOut(owner);
-    this.ask(owner, { ...message, want: want === 'value' ? most : want, ...(isSparse && { deadBy }) });
+    this.ask(owner, { ...message, want: want === 'value' ? maxWant : want, ...(isSparse && { deadBy }) });
   }
 
-  /** Whether the owner can leave out what is dead. */
+  /** True if the owner supports leaving out dead records. */
   readonly #leavesOut = (owner: string): boolean =>
-    this.#knows(owner, this.#kind === 'plain' ? features.sparseScans : features.allSparseScans);
+    this.#supports(owner, this.#kind === 'plain' ? features.sparseScans : features.allSparseScans);
 
-  #knows(owner: string, feature: number): boolean {
+  #supports(owner: string, feature: number): boolean {
     return this.dependencies.handshake.knowsFeature(owner, feature, false);
   }
 
-  protected heard({ to }: ReplicaCall, answer: Answer, now: number): readonly Effect[] {
+  protected onReply({ to }: ReplicaCall, answer: Answer, now: number): readonly Effect[] {
     if (answer.type === 'tree-compare-reply') return this.#compared(to, answer.differing.length === 0, now);
-    const isSound = answer.type === 'replica-scan-reply' && isAnswerTo(this.#message, answer, this.#records);
-    if (!isSound) return this.machine.fail(to, 'unreachable', 'MALFORMED', now);
+    const isValid = answer.type === 'replica-scan-reply' && isAnswerTo(this.#message, answer, this.#records);
+    if (!isValid) return this.machine.fail(to, 'unreachable', 'MALFORMED', now);
     const effects = this.machine.receive(to, answer, now);
     if (to !== this.dependencies.self) return effects;
     this.#hasOwn = true;
-    return [...effects, ...this.#alike.splice(0).flatMap((owner) => this.machine.receive(owner, undefined, now))];
+    return [...effects, ...this.#equalOwners.splice(0).flatMap((owner) => this.machine.receive(owner, undefined, now))];
   }
 
-  /** That an owner holds the same says something only beside what this member holds. */
+  /** An equal tree counts as an answer only together with this member's own entries. */
   #compared(owner: string, isSame: boolean, now: number): readonly Effect[] {
-    this.dependencies.sameCopies.told(isSame);
+    this.dependencies.treeShortcut.record(isSame);
     if (isSame && this.#hasOwn) return this.machine.receive(owner, undefined, now);
-    if (isSame && this.#tree !== undefined) this.#alike.push(owner);
+    if (isSame && this.#tree !== undefined) this.#equalOwners.push(owner);
     else this.#askForEntries(owner, 'version');
     return [];
   }
 
-  protected lost({ to, message }: ReplicaCall, failure: PeerFailure, reason: string, now: number): readonly Effect[] {
+  protected onFailure(
+    { to, message }: ReplicaCall,
+    failure: PeerFailure,
+    reason: string,
+    now: number,
+  ): readonly Effect[] {
     if (message.type === 'tree-compare' && failure === 'refused') return this.#compared(to, false, now);
     return this.machine.fail(to, failure, reason, now);
   }
 }
 
-/** All nodes of level 1: together they count the whole range. */
+/** All nodes of level 1. Together they cover the whole range. */
 const nodes = Array.from({ length: fanOut }, (_, node) => node);
 
-/** How many stretches at most are read without a comparison of trees after owners differed. */
-const longestPause = 64;
+/** The maximum number of stretches that skip the tree comparison after owners differed. */
+const maxBackoff = 64;
 
 /**
- * Owners of a range mostly have the same records. If the hash tree of an owner equals that of this member, the owner need not read and send
- * its records.
+ * The owners of a range usually have the same records. An owner whose hash tree equals this member's need not read and
+ * send its records. This class decides when that comparison is worth trying.
  */
-export class SameCopies {
+export class TreeShortcut {
   readonly #parts: {
     readonly topology: () => PlacedTopology;
     readonly trees: RangeTrees;
     readonly watermarks: Watermarks;
   };
-  /** Owners differ while much is written. Then it takes longer to ask for their trees first, so this is tried less and less often. */
-  #pause = 0;
-  /** How many of the next stretches are read without a comparison of trees; 0 or less: none. */
+  /**
+   * Owners differ under heavy writes, and the comparison then only adds a round trip. So it backs off exponentially.
+   */
+  #backoff = 0;
+  /** The number of stretches that still skip the comparison; none if 0 or less. */
   #left = 0;
 
   constructor(parts: {
@@ -169,12 +176,12 @@ export class SameCopies {
   }
 
   /**
-   * The question to the other owners; `undefined`: they have to send their records. This member must begin to read the range in the same
-   * call, so that it reads all that its tree counts.
+   * Returns the comparison to send to the other owners, or undefined if they must send their records. This member must
+   * start its own read of the range synchronously, so that it reads everything that its tree covers.
    */
   question(range: Range): TreeCompare | undefined {
     const { topology, trees, watermarks } = this.#parts;
-    // While copies move, a member that gave up the range still answers comparisons, although it is no owner any more.
+    // During a rebalance, a member that gave up the range still answers comparisons, although it is no longer an owner.
     const isMoving = (topology().state.elastic?.moving ?? []).length > 0;
     const counted = trees.of(range);
     this.#left -= 1;
@@ -183,22 +190,23 @@ export class SameCopies {
     return { type: 'tree-compare', partition: range.partition, ...whole, watermark: watermarks.of(range).watermark };
   }
 
-  told(isSame: boolean): void {
-    this.#pause = isSame ? 0 : Math.min(longestPause, 2 * this.#pause + 1);
-    this.#left = this.#pause;
+  record(isSame: boolean): void {
+    this.#backoff = isSame ? 0 : Math.min(maxBackoff, 2 * this.#backoff + 1);
+    this.#left = this.#backoff;
   }
 }
 
 /**
- * Collects the answers of R owners. The nearest is asked for values, the others for versions. An owner that stands in for one that failed or
- * is slow is asked for values too, so one of the R answers always has them.
+ * Collects the answers of R owners. The nearest is asked for values, the others for versions. An owner that replaces a
+ * failed or slow one is asked for values too, so one of the R answers always has them.
  */
 export class OwnerAnswers extends QuorumRead<never, never> {
   readonly answers: ReplicaScanReply[] = [];
 
   /**
-   * The last of the R answers ends the read as `absent`, because a scan repairs nothing. The scan takes the records from `answers`.
-   * @param answer `undefined`: the owner has the same records as this member
+   * The last of the R answers ends the read as `absent`, because a scan repairs nothing. The scan takes the records
+   * from `answers`.
+   * @param answer undefined if the owner has the same records as this member
    */
   receive(name: string, answer: ReplicaScanReply | undefined, now: number): Effect[] {
     const owner = this.ownerThat(name);
@@ -209,7 +217,7 @@ export class OwnerAnswers extends QuorumRead<never, never> {
     return this.advance();
   }
 
-  /** An answer that has come stays. */
+  /** Ignores a failure of an owner that has already answered. */
   override fail(name: string, ...why: ['refused' | 'unreachable', string, number]): Effect[] {
     return this.ownerThat(name)?.state === 'told' ? [] : super.fail(name, ...why);
   }
@@ -223,10 +231,10 @@ export class OwnerAnswers extends QuorumRead<never, never> {
   }
 }
 
-/** Ascending keys that were asked for, with metas that this member understands. */
+/** True if the keys are ascending and within the requested bounds, and this member can decode their metas. */
 function isAnswerTo(asked: ReplicaScan, reply: ReplicaScanReply, records: RangeRecords): boolean {
-  const isTold = reply.entries.length > 0 || !reply.truncated;
-  if (!isTold || (reply.registers === true) !== records.areRegisters) return false;
+  const isProgress = reply.entries.length > 0 || !reply.truncated;
+  if (!isProgress || (reply.registers === true) !== records.areRegisters) return false;
   let before = asked.after;
   for (const { key, meta } of reply.entries) {
     if (before !== undefined && compareKeys(key, before) <= 0) return false;

@@ -1,4 +1,4 @@
-/** What a page tells of a key: from the answers of its owners where they settle it, else from a read of its own. */
+/** Builds the entry of a page for one key: from the owners' answers if they settle it, else from a get. */
 import type { Codec } from '@kv/lsm-storage/core';
 import {
   decodeRecordMeta,
@@ -19,69 +19,69 @@ import { foundIn } from '../siblings/stored-set.ts';
 import type { MergedEntry } from './merge-answers.ts';
 import type { ScanEntry, ScannedValue, ScanPlan } from './scan-request.ts';
 
-export interface EntryTerms extends Pick<ScanPlan, 'keyspace' | 'values'> {
+export interface EntryOptions extends Pick<ScanPlan, 'keyspace' | 'values'> {
   readonly kind: KeyspaceKind;
   readonly codec: Codec;
-  /** Gives the memory for plain values that were stored compressed. */
+  /** Supplies the memory for decompressing plain values. */
   readonly pool?: FramePool | undefined;
-  /** Milliseconds since 1970, what deadlines are held against. */
+  /** The wall time against which values expire, in milliseconds since 1970. */
   readonly nowMs: number;
 }
 
-/** An entry of a page. A plain value is told as clients are sent it: nobody else needs to look into its meta. */
+/** An entry of a page. A plain value stays in the form in which clients receive it, so its meta need not be decoded. */
 export type PageEntry = ScannedEntry | ScanEntry;
 
-/** `unsettled`: the key is to be read as a get would read it. */
+/** `unsettled` means that the key must be read by a get. */
 type KeyState = PageEntry | 'absent' | 'unsettled';
 
 /**
- * The newest of several records settles it where the last write wins. Sets are to be merged, and what not a majority has accepted
- * may never count: there all who answered must hold the same.
+ * In a last-write-wins keyspace the newest record settles a key. Sibling sets need merging, and a register value
+ * without a majority may never be chosen. So for those, all owners that answered must hold the same record.
  */
-export function stateOf(entry: MergedEntry, terms: EntryTerms): KeyState {
-  const { kind } = terms;
-  if (kind === 'plain') return recordState(entry, terms);
-  // Of several sets the one that was taken is empty only where all are.
+export function stateOf(entry: MergedEntry, options: EntryOptions): KeyState {
+  const { kind } = options;
+  if (kind === 'plain') return recordState(entry, options);
+  // The merge picks an empty set only if all sets are empty.
   if (kind === 'siblings' && isDeletion(entry.meta)) return 'absent';
   if (entry.contested) return 'unsettled';
   try {
-    return kind === 'strong' ? registerState(entry, terms) : setState(entry, terms);
+    return kind === 'strong' ? registerState(entry, options) : setState(entry, options);
   } catch (error) {
     if (error instanceof WireError) return 'unsettled';
     throw error;
   }
 }
 
-/** The same of what a read found. */
+/** Builds the entry from the result of a get. */
 export function stateRead(
   key: Uint8Array,
   result: Extract<GetResult, { readonly outcome: 'found' | 'siblings' }>,
-  { kind, values }: Pick<EntryTerms, 'kind' | 'values'>,
+  { kind, values }: Pick<EntryOptions, 'kind' | 'values'>,
 ): ScanEntry {
   const found = result.outcome === 'found' ? [result] : result.siblings;
   if (kind === 'siblings') return entryOfSiblings(key, found, result.context, values);
   return { key, ...described(found[0] as FoundValue, values) };
 }
 
-function recordState(entry: ScannedEntry, { values, codec, nowMs, pool }: EntryTerms): KeyState {
+function recordState(entry: ScannedEntry, { values, codec, nowMs, pool }: EntryOptions): KeyState {
   const { key, meta, value } = entry;
   if (isTombstoneMeta(meta) || isExpired({ meta }, nowMs)) return 'absent';
   if (!values) return { key, meta: plainMeta(meta) };
-  // An owner gave back the room of its bytes, or told only its version.
-  const told = value && plainRecord({ meta, value }, codec, nowMs, pool);
-  return told === undefined ? 'unsettled' : { key, ...told };
+  // The owner has dropped the bytes, or sent only the version.
+  const record = value && plainRecord({ meta, value }, codec, nowMs, pool);
+  return record === undefined ? 'unsettled' : { key, ...record };
 }
 
-/** Who finds that a value has expired has its deletion agreed on first: then it is gone for everybody. */
-function registerState({ key, meta, value }: MergedEntry, terms: EntryTerms): KeyState {
+/** An expired value is unsettled: the get agrees on its deletion first, so that it is gone for all readers. */
+function registerState({ key, meta, value }: MergedEntry, options: EntryOptions): KeyState {
   const { accepted, deleted } = decodeRegisterMeta(meta);
   if (accepted === undefined || deleted) return 'absent';
   if (value === undefined) return 'unsettled';
   const record: StoredRecord = decodeRegisterValue(value);
-  return isExpired(record, terms.nowMs) ? 'unsettled' : recordState({ key, ...record }, terms);
+  return isExpired(record, options.nowMs) ? 'unsettled' : recordState({ key, ...record }, options);
 }
 
-function setState({ key, meta, value }: MergedEntry, { keyspace, values, codec, nowMs }: EntryTerms): KeyState {
+function setState({ key, meta, value }: MergedEntry, { keyspace, values, codec, nowMs }: EntryOptions): KeyState {
   if (isExpired({ meta }, nowMs)) return 'absent';
   if (value === undefined) return 'unsettled';
   const set = decodeSiblings({ meta, value });
@@ -107,7 +107,7 @@ function described({ version, contentType, deadline, value }: FoundValue, values
   return values ? { ...known, value } : known;
 }
 
-/** As programs read it. */
+/** Decodes an entry for callers of `scan`. */
 export function scanEntry(entry: PageEntry): ScanEntry {
   if (!('meta' in entry)) return entry;
   const { key, meta, value } = entry;

@@ -85,7 +85,7 @@ describe('a scan of a strong keyspace', () => {
     expect(await valueAt(b, 'key')).toBe(textOf(entry?.value));
   });
 
-  it('has the deletion of what has expired agreed on, so that it is gone for everybody', async () => {
+  it('deletes expired values by agreement, so that they are gone for all readers', async () => {
     await start();
     const to = {
       type: 'put',

@@ -1,4 +1,4 @@
-/** What a scan is asked for, and what a page of it answers. */
+/** The request and the result of a scan, and the validation of the request. */
 import { hashTag } from '@kv/hash-ring';
 import type { ReadFailure, Receipt } from '@kv/quorum';
 import {
@@ -19,41 +19,41 @@ import { knownKeyspace } from '../request/request-plan.ts';
 export interface ScanRequest extends Omit<GetRequest, 'key' | 'r' | 'sloppy'> {
   /** Only keys that begin with these bytes. Default: any. */
   readonly prefix?: Uint8Array | undefined;
-  /** Only keys that are not before this one, in byte order. */
+  /** Only keys at or after this one, in byte order. */
   readonly gte?: Uint8Array | undefined;
   /** Only keys before this one. */
   readonly lt?: Uint8Array | undefined;
-  /** Entries at most, 1 to 1024. Default 100. */
+  /** The maximum number of entries, 1 to 1024. Default 100. */
   readonly limit?: number | undefined;
-  /** As the page before gave it. Default: from the beginning. */
+  /** The cursor of the previous page. Default: start at the beginning. */
   readonly cursor?: Uint8Array | undefined;
-  /** Whether values are read. Default true. */
+  /** False returns keys and metadata only. Default true. */
   readonly values?: boolean | undefined;
-  /** Owners of each partition that must answer, 1..N. Default: as the keyspace says of reads. */
+  /** Owners of each partition that must answer, 1..N. Default: the keyspace's setting for reads. */
   readonly r?: number | undefined;
 }
 
 export interface ScannedValue extends Omit<FoundValue, 'value'> {
-  /** Bytes of the value. */
+  /** The size of the value in bytes. */
   readonly length: number;
-  /** Absent where values were not wanted. */
+  /** Absent if the request set `values` to false. */
   readonly value?: Uint8Array;
 }
 
-/** In a keyspace with siblings its own fields are those of the newest of them. */
+/** In a keyspace with siblings, the entry's own fields describe the newest sibling. */
 export interface ScanEntry extends ScannedValue {
   readonly key: Uint8Array;
-  /** In a keyspace with siblings all of them, in the order of their versions: one at least. */
+  /** In a keyspace with siblings: all of them, at least one, ordered by version. */
   readonly siblings?: readonly ScannedValue[];
-  /** To be passed back by a write that replaces them. */
+  /** Pass it to a write that replaces these siblings. */
   readonly context?: Uint8Array;
 }
 
 interface ScanPage<Entry> {
   readonly outcome: 'page';
-  /** Partition by partition, and in byte order of the keys within each. May be none though there are more. */
+  /** Ordered by partition, then by key in byte order. A page may be empty even if more pages follow. */
   readonly entries: readonly Entry[];
-  /** Where the next page goes on; absent at the end. */
+  /** The position of the next page. Absent on the last page. */
   readonly cursor?: Uint8Array;
 }
 
@@ -65,18 +65,18 @@ export interface ScanFailure {
 
 export type ScanResult<Entry = ScanEntry> = ScanPage<Entry> | ScanFailure;
 
-/** A scan whose request is in order. */
+/** A validated scan request. */
 export interface ScanPlan {
   readonly keyspace: TopologyKeyspace;
   readonly bounds: ScanBounds;
   readonly filter: number;
   readonly limit: number;
-  /** Whether the page has values. */
+  /** True if the page includes values. */
   readonly values: boolean;
-  /** Where to begin. */
+  /** The partition in which the page starts. */
   readonly partition: number;
   readonly after: Uint8Array | undefined;
-  /** The partition behind the last one. */
+  /** The end of the partitions to scan, exclusive. */
   readonly end: number;
 }
 
@@ -110,7 +110,9 @@ function boundsOf({ prefix = new Uint8Array(0), gte, lt }: ScanRequest): ScanBou
   return { prefix, ...(gte !== undefined && { gte }), ...(lt !== undefined && { lt }) };
 }
 
-/** From one partition to another, excluded: only one where the prefix holds the hash tag of every key that has it. */
+/**
+ * The partitions to scan, as a half-open interval. A prefix that contains a whole hash tag needs only one partition.
+ */
 function partitionsOf(topology: Topology, prefix: Uint8Array): readonly [number, number] {
   if (hashTag(prefix).length === prefix.length) return [0, topology.state.partitions];
   const partition = topology.partitionOf(prefix);

@@ -84,7 +84,7 @@ describe('a scan', () => {
     expect(keysOf(await scanAll(() => c, { prefix: Buffer.from('user:') })).sort()).toEqual([...keys].sort());
   });
 
-  it('leaves out what was deleted or has expired, and tells deadlines, with values and without', async () => {
+  it('leaves out deleted and expired keys, and reports deadlines, with values and without', async () => {
     await start();
     for (const key of ['stays', 'deleted', 'expired', 'mortal']) await cluster.put(a, key, 'value');
     await cluster.delete(b, 'deleted');
@@ -113,7 +113,7 @@ describe('a scan', () => {
       cluster.tap((message) => void (message.type === 'replica-scan-reply' && told.push(message.entries.length)));
     });
 
-    it('is told none of them', async () => {
+    it('receives none of them', async () => {
       for (const member of [a, b, c]) {
         expect(keysOf((await page(member, { prefix, limit: 1 })).entries)).toEqual([number(1500)]);
       }
@@ -129,7 +129,7 @@ describe('a scan', () => {
       expect(Math.max(...told), 'only what lies behind that key').toBe(16);
     });
 
-    it('is told them in few answers by members of version 0.1.0, which leave out none', async () => {
+    it('receives them in few answers from members of version 0.1.0, which leave out none', async () => {
       for (const { node } of [a, c]) b.node!.checkHello({ ...node!.hello('node'), features: 0 });
       b.intercept = (frame, from) => {
         if (decodeFrame(frame).message.type !== 'replica-write') b.node!.receive(from, frame);
@@ -215,7 +215,7 @@ describe('a scan', () => {
 });
 
 describe('with replicas that differ', () => {
-  it('gives the newest version of each key, fetched from whoever has it', async () => {
+  it('gives the newest version of each key, fetched from the owner that has it', async () => {
     await start({ options: { repairIntervalMs: 24 * 60 * minute } });
     const keys = Array.from({ length: 12 }, (_, i) => `key ${i}`);
     for (const key of keys.slice(0, 8)) await cluster.put(a, key, 'old', { w: 3 });
@@ -234,7 +234,7 @@ describe('with replicas that differ', () => {
     }
   });
 
-  it('tells a key that one of them cannot store while another is away', async () => {
+  it('returns a key that one of them cannot store while another is away', async () => {
     await start();
     b.disk.observe(({ operation }) => {
       if (operation === 'write' || operation === 'create') throw new StorageError('DISK_FULL', 'no space');
@@ -269,7 +269,7 @@ describe('with replicas that differ', () => {
     cluster.heal();
   });
 
-  it('is refused at once where too few owners are up: the receipt tells how many are, and who is not', async () => {
+  it('is refused at once if too few owners are up: the receipt counts them, and names those that are down', async () => {
     await start();
     await cluster.kill(b);
     await cluster.elapse(2 * minute);
@@ -347,7 +347,7 @@ describe('where all owners hold the same', () => {
     expect(asked.filter((type) => type === 'replica-scan')).toHaveLength(4);
   });
 
-  it('who does not answer is not asked first the next time', async () => {
+  it('an owner that does not answer is not asked first the next time', async () => {
     const silent: TestMember[] = [];
     for (const member of [b, c]) {
       member.intercept = (frame, from) => {
@@ -415,7 +415,7 @@ describe('while the topology changes', () => {
     expect(cluster.members.map(({ node }) => node!.topology.epoch)).toEqual([2, 2, 2]);
   });
 
-  it('the member that takes a range over is asked last, also by itself', async () => {
+  it('the receiver of a handover is asked last, also by itself', async () => {
     await start();
     const planOf = Reflect.get<PartitionPlans, 'of'>(PartitionPlans.prototype, 'of');
     const plans = vi.spyOn(PartitionPlans.prototype, 'of').mockImplementation(function (
@@ -443,7 +443,7 @@ describe('while the topology changes', () => {
   });
 });
 
-describe('a scan that cannot be', () => {
+describe('an invalid scan', () => {
   it('is refused before anything is sent', async () => {
     await start();
     const sent: string[] = [];
@@ -485,7 +485,7 @@ describe('a scan that cannot be', () => {
 });
 
 describe('frames of clients', () => {
-  it('are served a page, and told when it fails', async () => {
+  it('get a page, or the reason why it failed', async () => {
     await start();
     await cluster.put(a, '{t}a', 'value', { ttlMs: minute });
     const ask = async (message: Message): Promise<Message> => {

@@ -1,7 +1,7 @@
 /**
- * Makes a write beside others at the owner that gives it its dot. First this member stores its own set with the write. When that is
- * on its disk, it sends the set to the other owners, and answers when W owners have it. So no other member knows a dot that this
- * one could still forget.
+ * Makes a sibling write at the owner that assigns its dot. This member first stores its own set with the write. Once
+ * that is durable, it sends the set to the other owners, and answers when W owners have it. So no other member learns
+ * of a dot that this one could still lose.
  */
 import {
   believedContext,
@@ -26,7 +26,7 @@ import { PlainWrite } from '../eventual/plain-write.ts';
 import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import type { Answer, ReplicaCall, RequestContext } from '../request/request-driver.ts';
 import type { RequestPlan } from '../request/request-plan.ts';
-import { livingIn, rawBytes } from './stored-set.ts';
+import { rawBytes, withoutExpiredSiblings } from './stored-set.ts';
 
 export const dotRequirements: Requirements = { ...atOwner, kinds: ['siblings'], needsIntact: true };
 
@@ -48,7 +48,7 @@ export function writeWithDot(
     return reply(refusal('MALFORMED', `the context is not one of this key: ${error.message}`));
   }
   /** After `STORAGE_FAILED` the write may still be on the disk. */
-  const notMade = (code: string): void => {
+  const fail = (code: string): void => {
     const reason = reasons[code];
     if (code === 'TOO_MANY_SIBLINGS') counters.siblingsRefused += 1;
     if (reason === undefined) return reply(refusal(code, 'this owner could not make the write'));
@@ -59,8 +59,8 @@ export function writeWithDot(
     reply({ type: 'sibling-write-reply', outcome, version, reason, receipt });
   };
   const forward = (made: DottedWrite | Refusal): void => {
-    if ('code' in made) return notMade(made.code);
-    const siblings = visibleSiblings(livingIn(made.set, deadlineClock())).length;
+    if ('code' in made) return fail(made.code);
+    const siblings = visibleSiblings(withoutExpiredSiblings(made.set, deadlineClock())).length;
     const done = ({ outcome, reason, receipt }: PutResult): void => {
       if (outcome === 'superseded') throw new TypeError('a write beside others is superseded by none');
       const more = { ...(outcome === 'applied' && { siblings }), ...(reason !== undefined && { reason }) };
@@ -69,22 +69,22 @@ export function writeWithDot(
     new SetWrite(dependencies, requestContext, { version, record: made.record }, done).start();
   };
   const make = ({ ms: clockMs }: { readonly ms: number }): void => {
-    const asked = { from: undefined, keyspaceId, epoch: plan.epoch, message, deadline, traceparent, isRepair: false };
-    // The topology may have changed since the request came.
-    const refused = refusalOf(dependencies, asked, dotRequirements);
-    if (refused !== undefined) return notMade(refused.code);
+    const request = { from: undefined, keyspaceId, epoch: plan.epoch, message, deadline, traceparent, isRepair: false };
+    // The topology may have changed since the request arrived.
+    const refused = refusalOf(dependencies, request, dotRequirements);
+    if (refused !== undefined) return fail(refused.code);
     const change = (set: SiblingSet<SiblingValue>): SiblingSet<SiblingValue> => {
       const after = withWrite(dependencies, { id: version, context, value }, set, clockMs);
       if (value !== undefined && after !== set) checkSize(after, plan.keyspace.replicas);
       return after;
     };
-    const place = { ...plan.place, deadlineMs: requestContext.deadline };
-    replica.writeSibling(place, { id: version, makesRoom: value === undefined }, change, forward, notMade);
+    const recordKey = { ...plan.recordKey, deadlineMs: requestContext.deadline };
+    replica.writeSibling(recordKey, { id: version, makesRoom: value === undefined }, change, forward, fail);
   };
-  stamps.issue(make, ({ code }) => notMade(code), value === undefined);
+  stamps.issue(make, ({ code }) => fail(code), value === undefined);
 }
 
-/** `undefined`: it is a deletion. */
+/** Returns undefined for a deletion. */
 function valueIn({ content, deadline }: SiblingWriteRequest): SiblingValue | undefined {
   if (content === undefined) return undefined;
   const { value: bytes, ...described } = content;
@@ -99,41 +99,41 @@ const reasons: Readonly<Record<string, WriteFailure>> = {
 };
 
 /**
- * The set with the write; the very same set if it has a write of this id already.
- * @param above the time of this member's clock: the new dot has a higher number. So none is given twice, even if the set was forgotten
+ * Returns the set with the write added, or the same object if the set already has a write with this id.
+ * @param above this member's clock. The new dot is higher, so no dot is assigned twice, even if the set was purged
  * @throws SiblingError
  */
 function withWrite(
   { dotActor: actor, strategies, topology, clocks, hlc }: CoordinatorDependencies,
-  { id, context: asked, value }: Pick<SiblingWrite<SiblingValue>, 'id' | 'context' | 'value'>,
+  { id, context: claimed, value }: Pick<SiblingWrite<SiblingValue>, 'id' | 'context' | 'value'>,
   set: SiblingSet<SiblingValue>,
   above: number,
 ): SiblingSet<SiblingValue> {
   const { elastic } = topology().state;
-  // The answer has the stamp of this clock, which is now above the last write of the key. So if this write is too old, its sender can stamp
-  // it again, and that stamp is high enough.
+  // The reply carries this clock's stamp, which is now above the key's last write. So if this write is too old, its
+  // sender can stamp it again, and the new stamp is high enough.
   const last = set.writes.at(-1);
   if (last !== undefined) hlc.merge(last.id);
   const isActor = (other: string): boolean => {
     const member = memberOfActor(other);
     return topology().member(member) !== undefined || elastic?.former.includes(member) === true;
   };
-  const context = believedContext(asked, set, { actor, isActor, above });
+  const context = believedContext(claimed, set, { actor, isActor, above });
   // The write removes expired siblings at all owners. So the certain time decides what has expired: a clock may be ahead.
-  const living = livingIn(set, clocks.certain.nowMs());
+  const living = withoutExpiredSiblings(set, clocks.certain.nowMs());
   const after = strategies.siblings.write(living, { actor, id, context, value, above });
   return after === living ? set : after;
 }
 
 function checkSize(set: SiblingSet<SiblingValue>, replicas: number): void {
-  const most = maxSetBytesFor(replicas);
+  const maxBytes = maxSetBytesFor(replicas);
   const bytes = rawBytes(set);
-  if (bytes <= most) return;
-  const message = `the siblings of a key have at most ${most} bytes together, this write makes it ${bytes}`;
+  if (bytes <= maxBytes) return;
+  const message = `the siblings of a key have at most ${maxBytes} bytes together, this write makes it ${bytes}`;
   throw new SiblingError('TOO_MANY_SIBLINGS', `${message}: read the key, merge its values, write the result`);
 }
 
-/** Hands the set with the write to the other owners. Nobody keeps hints of sets, so it is over with its answer. */
+/** Replicates the new set to the other owners. Sets have no hints, so the write ends with its answer. */
 class SetWrite extends PlainWrite {
   protected override get isDone(): boolean {
     return this.machine.answered;
@@ -141,10 +141,10 @@ class SetWrite extends PlainWrite {
 
   protected override execute(effect: WriteEffect): void {
     const { self } = this.dependencies;
-    const { away = [], replicas } = this.plan;
+    const { remoteGroups = [], replicas } = this.plan;
     // At a level that counts only the owners in this data centre, the write does not wait for the other data centres.
-    const others = effect.type === 'answer' ? away : [];
-    for (const owners of others) this.sendTogether(owners.filter((owner) => !replicas.includes(owner)));
+    const others = effect.type === 'answer' ? remoteGroups : [];
+    for (const owners of others) this.sendViaRelay(owners.filter((owner) => !replicas.includes(owner)));
     // This member has just stored the set. If the write is planned again, it is asked too: it may have given its copy away since.
     const isMade = effect.type === 'send' && effect.to === self && this.attempt === 0;
     if (isMade) this.run(this.machine.acknowledge(self, this.version, this.now()));
@@ -152,7 +152,7 @@ class SetWrite extends PlainWrite {
   }
 
   /** An owner answers when it has merged this set into its own: then it holds this write, or a write that replaced it. */
-  protected override heard({ to }: ReplicaCall, _: Answer, now: number): readonly WriteEffect[] {
+  protected override onReply({ to }: ReplicaCall, _: Answer, now: number): readonly WriteEffect[] {
     return this.machine.acknowledge(to, this.version, now);
   }
 }

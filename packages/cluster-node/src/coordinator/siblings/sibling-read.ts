@@ -1,4 +1,4 @@
-/** Reads a key of a keyspace whose writes stand beside each other. */
+/** Reads a key of a keyspace with siblings: merges the sets of R owners, with read repair. */
 import { SiblingRead as SiblingReadOperation, type SiblingReadEffect, type SiblingReadResult } from '@kv/quorum';
 import { encodeContext, WireError } from '@kv/wire';
 import { countRead } from '../../base/count-requests.ts';
@@ -21,7 +21,7 @@ export class SiblingRead extends ReadDriver<Effect, GetResult> {
   }
 
   protected execute(effect: Effect): void {
-    const { partition, key } = this.plan.place;
+    const { partition, key } = this.plan.recordKey;
     switch (effect.type) {
       case 'fetch':
         return this.ask(effect.from, { type: 'replica-read', partition, key, want: effect.want });
@@ -29,14 +29,14 @@ export class SiblingRead extends ReadDriver<Effect, GetResult> {
         this.dependencies.counters.repairsSent += 1;
         return this.ask(effect.to, { type: 'replica-write', partition, key, ...effect.set.content.record });
       case 'answer': {
-        const result = this.#told(effect.result);
+        const result = this.#toGetResult(effect.result);
         countRead(this.dependencies, result.outcome, this.tookMs);
         return this.done(result);
       }
     }
   }
 
-  protected heard({ to, message }: ReplicaCall, answer: Answer, now: number): readonly Effect[] {
+  protected onReply({ to, message }: ReplicaCall, answer: Answer, now: number): readonly Effect[] {
     try {
       if (answer.type === 'replica-read-reply') return this.machine.receive(to, knownSet(heldIn(answer)), now);
       if (message.type !== 'replica-write') return [];
@@ -48,14 +48,14 @@ export class SiblingRead extends ReadDriver<Effect, GetResult> {
     }
   }
 
-  protected lost({ to }: ReplicaCall, failure: PeerFailure, reason: string, now: number): readonly Effect[] {
+  protected onFailure({ to }: ReplicaCall, failure: PeerFailure, reason: string, now: number): readonly Effect[] {
     return this.machine.fail(to, failure, reason, now);
   }
 
-  #told(result: SiblingReadResult<StoredSet>): GetResult {
+  #toGetResult(result: SiblingReadResult<StoredSet>): GetResult {
     if (result.outcome !== 'found') return result;
     const { receipt, set } = result;
-    const { keyspaceId, key } = this.plan.place;
+    const { keyspaceId, key } = this.plan.recordKey;
     const context = encodeContext(set.content.set.context, keyspaceId, key);
     const siblings = foundIn(set.content.set, this.dependencies.codec, this.requestContext.nowMs);
     const [only] = siblings;

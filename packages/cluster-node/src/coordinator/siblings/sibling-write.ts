@@ -1,6 +1,7 @@
 /**
- * Has an owner of the key make a write beside others: this member if it is one, else the nearest that is alive. An owner that
- * refused did nothing, and another one is asked; one that was lost may have made it, and then nobody else must make it again.
+ * Routes a sibling write to one owner, which assigns its dot (see dot-write.ts): this member if it is an owner, else
+ * the nearest live one. An owner that refuses has done nothing, so the next one is asked. An owner that does not answer
+ * may have made the write, so no other owner may be asked.
  */
 import { noCodec } from '@kv/lsm-storage/core';
 import { primary, reachableServers, RequestLedger, type Version, type WriteFailure } from '@kv/quorum';
@@ -22,20 +23,20 @@ import { nearestFirst, type RequestPlan } from '../request/request-plan.ts';
 /** The fields of the request to the owner that makes the write, without the id of the write. */
 type NewSibling = Pick<SiblingWriteRequest, 'context' | 'content' | 'deadline'>;
 
-/** Who gave the write its id. A write that this member stamped was tried nowhere else. */
+/** The origin of the write's id. A write that this member stamped has not been tried elsewhere. */
 type Stamped = 'by client' | 'by client, retried' | 'here' | 'here again';
 
 /** The owner's deadline is this much earlier than this member's, so that its answer still arrives in time. */
 const headStartMs = 50;
 
-/** Each effect is the id of an owner that is to be asked. */
+/** Each effect is the id of the owner to ask. */
 export class SiblingWrite extends RequestDriver<string, PutResult> {
   protected readonly machine = { answered: false, expire: (): string[] => this.#end('unknown', 'deadline') };
   readonly #write: NewSibling;
-  /** Under which it is the same write, however often it is tried. */
+  /** The id of the write. It identifies the write across retries. */
   #version: Version;
   #stamped: Stamped;
-  /** The owners that are still to be asked. The first is the one that is asked now. */
+  /** The owners that remain to be asked. The first is the current one. */
   #owners: string[] = [];
   #ledger!: RequestLedger;
 
@@ -56,7 +57,7 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
   protected begin(now: number): readonly string[] {
     const { losses, self } = this.dependencies;
     nearestFirst(this.plan, this.dependencies);
-    const { replicas, down = [], place, needed } = this.plan;
+    const { replicas, down = [], recordKey, needed } = this.plan;
     const reachable = reachableServers(this.plan);
     this.#ledger = new RequestLedger(this.plan, now);
     // Only the owner that made a write recognises its retry. Any other owner would make it a second time, and the second copy would
@@ -64,14 +65,14 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
     const staysHere =
       this.#stamped === 'by client, retried' || (this.#stamped === 'by client' && replicas.includes(self));
     const canMake = (owner: string): boolean =>
-      owner === self ? !losses.covers(place) : !staysHere && !down.includes(owner);
+      owner === self ? !losses.covers(recordKey) : !staysHere && !down.includes(owner);
     this.#owners = replicas.filter(canMake);
     return reachable < needed ? this.#end('rejected', 'too-few-replicas', reachable) : this.#next();
   }
 
   protected execute(owner: string): void {
-    const { place, needed, others } = this.plan;
-    const { partition, key } = place;
+    const { recordKey, needed, others } = this.plan;
+    const { partition, key } = recordKey;
     const w = packQuorum(needed, others === undefined ? undefined : 'local-quorum');
     const message = { type: 'sibling-write', partition, key, version: this.#version, w, ...this.#write } as const;
     const { deadline } = this.requestContext;
@@ -80,10 +81,10 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
     this.send(new ReplicaCall(this, owner, message, endsBefore));
   }
 
-  protected heard({ to }: ReplicaCall, answer: Answer, now: number): readonly string[] {
+  protected onReply({ to }: ReplicaCall, answer: Answer, now: number): readonly string[] {
     if (answer.type !== 'sibling-write-reply') return [];
     const { outcome, reason, siblings, receipt } = answer;
-    // Only what was stamped here, and so tried nowhere else, is certain not to be made already.
+    // Only a write that was stamped here is certain not to have been made elsewhere already.
     if (reason === 'write-too-old' && this.#stamped === 'here') return this.#stampAgain();
     // An owner of version 0.1.0 answers like this when it refuses.
     if (outcome === 'rejected' && reason === 'refused') {
@@ -94,10 +95,10 @@ export class SiblingWrite extends RequestDriver<string, PutResult> {
     return this.#answer({ outcome, receipt, ...known, ...(siblings !== undefined && { siblings }) });
   }
 
-  protected lost({ to }: ReplicaCall, answer: PeerFailure, reason: string, now: number): readonly string[] {
+  protected onFailure({ to }: ReplicaCall, answer: PeerFailure, reason: string, now: number): readonly string[] {
     if (answer === 'refused') return this.#refused(to, reason, now);
     this.#ledger.answered(primary(to), { answer, reason }, now);
-    // The owner's time is over a little earlier than that of this write.
+    // The owner's deadline passes a little earlier than this write's.
     return this.#end('unknown', reason === deadlinePassed ? 'deadline' : 'too-few-replicas');
   }
 
@@ -150,16 +151,18 @@ function knownReason(reason: string | undefined): WriteFailure {
 }
 
 /**
- * @param value `undefined`: a deletion
- * @throws RequestError INVALID_CONTEXT, VALUE_TOO_LARGE, NOT_SUPPORTED for a deadline that an owner would not understand
+ * Validates and encodes the content of a sibling write.
+ * @param value undefined for a deletion
+ * @throws RequestError INVALID_CONTEXT, VALUE_TOO_LARGE; NOT_SUPPORTED for a deadline that an owner would not
+ *   understand
  */
 export function newSibling(
   { handshake, codec }: Uses<'codec'> & { readonly handshake: Handshake },
-  { replicas, keyspace, place }: RequestPlan,
+  { replicas, keyspace, recordKey }: RequestPlan,
   context: Uint8Array | undefined,
   value: WrittenValue | undefined,
 ): NewSibling {
-  if (context !== undefined) checkContext(context, place);
+  if (context !== undefined) checkContext(context, recordKey);
   if (value === undefined) {
     if (context !== undefined) return { context };
     const message = 'a deletion needs the context of a read: without it, nothing would be deleted';
@@ -182,7 +185,7 @@ export function newSibling(
   };
 }
 
-function checkContext(context: Uint8Array, { keyspaceId, key }: RequestPlan['place']): void {
+function checkContext(context: Uint8Array, { keyspaceId, key }: RequestPlan['recordKey']): void {
   try {
     decodeContext(context, keyspaceId, key);
   } catch (error) {

@@ -1,4 +1,4 @@
-/** Sets of siblings between records, as replicas hold them, and values, as clients read them. */
+/** Converts sibling sets between the records that replicas store and the values that clients read. */
 import type { Codec } from '@kv/lsm-storage/core';
 import { type KnownSet, type MergeSets, sameVersion, type SiblingSet, visibleSiblings } from '@kv/quorum';
 import { decodeRecordMeta, decodeSiblings, encodeSiblings, type SiblingValue, WireError } from '@kv/wire';
@@ -6,13 +6,13 @@ import { type HeldRecord, isPast, type StoredRecord, unpackValue } from '../../b
 import type { FoundValue } from '../../base/requests.ts';
 import { maxSetBytes, type SiblingStrategies } from '../../replica/sibling-decisions.ts';
 
-/** A set in both of its forms. */
+/** A set, both decoded and encoded. */
 export interface StoredSet {
   readonly set: SiblingSet<SiblingValue>;
   readonly record: StoredRecord;
 }
 
-/** @throws WireError when a replica answered with anything but a set that could be */
+/** @throws WireError if the replica's answer is not a valid set */
 export function knownSet({ meta, value }: HeldRecord): KnownSet<StoredSet> | undefined {
   if (meta === undefined) return undefined;
   if (value === undefined) return describedBy(meta);
@@ -21,7 +21,7 @@ export function knownSet({ meta, value }: HeldRecord): KnownSet<StoredSet> | und
   return { content: { set, record: value }, ...describedBy(meta) };
 }
 
-/** Both sets together. @throws WireError when that is more than a record can hold */
+/** Returns the function that merges two sets. It throws a WireError if the result does not fit into a record. */
 export function mergingSets({ merge }: SiblingStrategies): MergeSets<StoredSet> {
   return (a, b) => {
     const set = merge(a.content.set, b.content.set);
@@ -31,9 +31,9 @@ export function mergingSets({ merge }: SiblingStrategies): MergeSets<StoredSet> 
   };
 }
 
-/** What a client reads: each write once, as it was written, until its time is over. */
+/** The values that a client reads: each unexpired write once, decompressed. */
 export function foundIn(set: SiblingSet<SiblingValue>, codec: Codec, nowMs: number): FoundValue[] {
-  return visibleSiblings(livingIn(set, nowMs)).map(({ id, value }) => {
+  return visibleSiblings(withoutExpiredSiblings(set, nowMs)).map(({ id, value }) => {
     const { contentType, deadline } = value;
     const found = { version: id, contentType, value: unpackValue(value, codec) };
     return deadline === undefined ? found : { deadline, ...found };
@@ -41,21 +41,24 @@ export function foundIn(set: SiblingSet<SiblingValue>, codec: Codec, nowMs: numb
 }
 
 /**
- * The set as if what has expired had been replaced: no other set brings it back, nor what it replaced. Of two deadlines for one write
- * the earlier counts. The same set where nothing has expired.
+ * Removes expired siblings as if a write had replaced them. So no merge brings them back, nor the siblings that they
+ * replaced. If one write has two deadlines, the earlier one counts. Returns the same object if nothing has expired.
  */
-export function livingIn(set: SiblingSet<SiblingValue>, nowMs: number): SiblingSet<SiblingValue> {
+export function withoutExpiredSiblings(set: SiblingSet<SiblingValue>, nowMs: number): SiblingSet<SiblingValue> {
   const expired = set.siblings.filter(({ value }) => isPast(value.deadline, nowMs));
   if (expired.length === 0) return set;
   return { ...set, siblings: set.siblings.filter(({ id }) => !expired.some((other) => sameVersion(other.id, id))) };
 }
 
-/** Bytes of all values in a set, decompressed: what a client is sent must fit as well as what a replica is. */
+/**
+ * The total size of a set's values, compressed or not, whichever is larger: the set must fit into a frame for clients
+ * and for replicas.
+ */
 export function rawBytes({ siblings }: SiblingSet<SiblingValue>): number {
   return siblings.reduce((bytes, { value }) => bytes + Math.max(value.rawLength, value.bytes.length), 0);
 }
 
-/** @throws WireError for the meta of anything but a set */
+/** @throws WireError if the meta is not that of a sibling set */
 export function describedBy(meta: Uint8Array): KnownSet<StoredSet> {
   const described = decodeRecordMeta(meta);
   if (described.kind === 'sibling-set') return { digest: described.digest, version: described.version };

@@ -1,4 +1,4 @@
-/** Between a change on the wire and as the coordinator is asked for it. */
+/** Converts between the wire messages of a change and the coordinator's request and result. */
 import { type Change, type ChangeReply, encodeRecordMeta, type Put, valueCodecs } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import type { ChangeRequest, ChangeResult, RequestOptions } from '../../base/requests.ts';
@@ -22,7 +22,7 @@ export function changeReply(result: ChangeResult, wantCurrent: boolean): ChangeR
 }
 
 /**
- * Compressed values from clients come with the negotiation of codecs; until then the hello names none.
+ * Clients must send values uncompressed, because the hello offers them no codec.
  * @throws RequestError NOT_SUPPORTED
  */
 export function checkPlain({ codec, rawLength, value }: Pick<Put, 'codec' | 'rawLength' | 'value'>): void {

@@ -4,14 +4,14 @@ import { describe, expect, it } from 'vitest';
 import { tombstoneRecord } from '../../base/record.ts';
 import type { PeerRequest } from '../../cluster/calls/peer-requests.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
+import type { StampedChange, StrongDependencies, StrongRequest } from './dependencies.ts';
 import { forward } from './forward-change.ts';
 import type { PlannedChange } from './plan-change.ts';
-import type { StampedChange, StrongDependencies, StrongRequest } from './strong-coordinator.ts';
 
 const stamp: Version = { ms: 7, counter: 0, actor: 'a'.repeat(32) };
 
 /** The second owner of a key stamps a change, and hands it on to the first owner. */
-function handedOn(timeoutMs = 5000, answeredAt = new Map<string, number>(), usualMs = new Map<string, number>()) {
+function forwarded(timeoutMs = 5000, answeredAt = new Map<string, number>(), usualMs = new Map<string, number>()) {
   const time = new VirtualTime();
   const asked: PeerRequest[] = [];
   const made: (StampedChange & { mayBeMade: boolean })[] = [];
@@ -44,24 +44,24 @@ function handedOn(timeoutMs = 5000, answeredAt = new Map<string, number>(), usua
 }
 
 describe('a change that the first owner of its key does not make', () => {
-  it('is made by who was asked for it, under the same stamp, and may be made already unless the owner refused', () => {
-    const refused = handedOn();
+  it('is made by the coordinator under the same stamp, and may be made already unless the owner refused', () => {
+    const refused = forwarded();
     refused.question.failed('refused', 'BUSY');
     expect(refused.made).toEqual([{ ...refused.stamped, mayBeMade: false }]);
-    const lost = handedOn();
-    lost.question.failed('unreachable', 'LINK_LOST');
-    expect(lost.made).toEqual([{ ...lost.stamped, mayBeMade: true }]);
+    const unreachable = forwarded();
+    unreachable.question.failed('unreachable', 'LINK_LOST');
+    expect(unreachable.made).toEqual([{ ...unreachable.stamped, mayBeMade: true }]);
   });
 
   it('gets another stamp at once if the first owner has forgotten the present one', () => {
-    const { stamped, made, anew, results, question } = handedOn();
+    const { stamped, made, anew, results, question } = forwarded();
     question.answered({ type: 'change-reply', outcome: 'unknown', reason: 'forgotten', receipt: {} as Receipt });
     expect([made, anew, results]).toEqual([[], [stamped.change], []]);
   });
 
   it('waits as long as the owner answers others: it is busy, not gone', () => {
     const answeredAt = new Map<string, number>();
-    const { time, made } = handedOn(5000, answeredAt);
+    const { time, made } = forwarded(5000, answeredAt);
     for (let waited = 0; waited < 2000; waited += 200) {
       answeredAt.set('first', waited);
       time.advance(200);
@@ -73,13 +73,13 @@ describe('a change that the first owner of its key does not make', () => {
 
   it('does not wait for an owner that answers only that it failed', () => {
     const answeredAt = new Map<string, number>();
-    const { made, results, question } = handedOn(5000, answeredAt);
+    const { made, results, question } = forwarded(5000, answeredAt);
     question.answered({ type: 'change-reply', outcome: 'unavailable', reason: 'deadline', receipt: {} as Receipt });
     expect([answeredAt.size, made.length, results]).toEqual([0, 1, []]);
   });
 
   it('does not wait for the next tick once its time is over, and is made once', () => {
-    const { time, stamped, made, question } = handedOn(100);
+    const { time, stamped, made, question } = forwarded(100);
     time.advance(99);
     expect(made).toEqual([]);
     time.advance(1);
@@ -93,7 +93,7 @@ describe('a first owner behind a slow network or disk', () => {
   function makersOf(answersAfterMs: readonly number[], timeoutMs = 5000): string[] {
     const usualMs = new Map<string, number>();
     return answersAfterMs.map((ms) => {
-      const { time, made, results, question } = handedOn(timeoutMs, new Map(), usualMs);
+      const { time, made, results, question } = forwarded(timeoutMs, new Map(), usualMs);
       time.advance(ms);
       question.answered({ type: 'change-reply', outcome: 'applied', version: stamp, receipt: {} as Receipt });
       expect(made.length + results.length).toBe(1);

@@ -1,43 +1,59 @@
 /**
- * Changes of a key are quickest where all of them are made: at its first owner that is up, which needs no promises as long as
- * nobody else proposes. So the other members hand theirs on to it, and make them themselves where it does not.
+ * Forwards a change to the first live owner of its key. A single proposer can skip the prepare phase, so changes are
+ * fastest if one member makes them all. If that owner does not make the change, the forwarding member makes it itself.
  */
 import { type Change, type ChangeReply, decodeRecordMeta, features, type Sleeper } from '@kv/wire';
 import type { ChangeResult } from '../../base/requests.ts';
-import type { StampedChange, StrongCoordinator, StrongDependencies } from './strong-coordinator.ts';
-
-/** After its link was lost, a member is handed no changes for this long: if one got lost, nobody would know whether it was made. */
-const doubtMs = 10_000;
+import type { StampedChange, StrongDependencies, StrongRequest } from './dependencies.ts';
+import type { PlannedChange } from './plan-change.ts';
 
 /**
- * The first owner may be silent at least so long before this member makes the change itself. The change has the same stamp at both, so it
- * is made only once. But the two outbid each other: an owner that answers other changes has much to do, and would have more.
+ * A member gets no forwarded changes for this long after its link was lost: the outcome of a change that is lost on the
+ * way is unknown.
  */
-const minPatienceMs = 300;
-/** Over a slow network or disk every change takes longer than that. So an owner gets this multiple of the time that it usually takes. */
-const patienceFactor = 2;
-/** The usual time rises to that of a slower answer at once, and falls by this share of the difference with a quicker one. */
+const linkDistrustMs = 10_000;
+
+/**
+ * The minimum time to wait for the first owner before this member makes the change itself. The change has the same
+ * stamp at both, so it is applied only once. But the two outbid each other, which adds load to an owner that may just
+ * be busy.
+ */
+const minTimeoutMs = 300;
+/**
+ * With a slow network or disk every change takes longer than the minimum. So an owner gets this multiple of its usual
+ * time.
+ */
+const timeoutFactor = 2;
+/**
+ * The usual time rises to a slower answer's at once, and falls towards a faster one's by this share of the difference.
+ */
 const fallRate = 0.2;
 
-/** Of other members, in monotonic milliseconds. */
+/** Times for each other member, in monotonic milliseconds. */
 export interface LinkTimes {
-  /** When the link to them was lost last. */
+  /** When the link to the member was last lost. */
   readonly lostAt: Map<string, number>;
-  /** When they last settled a change that was handed on to them, or had too much to do for it. */
+  /** When the member last settled a forwarded change, or refused one as busy. */
   readonly answeredAt: Map<string, number>;
-  /** How long they usually take to settle such a change. */
+  /** How long the member usually takes to settle a forwarded change. */
   readonly usualMs: Map<string, number>;
 }
 
+/** The two methods of `StrongCoordinator` that make a change at this member. */
+interface LocalProposer {
+  change(request: StrongRequest, change: PlannedChange, done: StampedChange['done'], isHere: boolean): void;
+  make(stamped: StampedChange, mayBeMade: boolean): void;
+}
+
 /**
- * Hands a change on to the first owner of its key that is up. False: this member has to make the change.
- * @param here makes the change at this member if the other one did not make it, or may not have made it
+ * Forwards a change to the first live owner of its key. Returns false if this member must make the change itself.
+ * @param here makes the change at this member if the owner did not make it, or may not have made it
  */
 export function forward(
   dependencies: StrongDependencies,
   { lostAt, answeredAt, usualMs }: LinkTimes,
   stamped: StampedChange,
-  here: Pick<StrongCoordinator, 'change' | 'make'>,
+  here: LocalProposer,
 ): boolean {
   const { request, change, operation, done } = stamped;
   const { self, membership, handshake, clock, alarm, peers } = dependencies;
@@ -45,27 +61,27 @@ export function forward(
   const now = clock.monotonicMs();
   const isUp = (owner: string): boolean =>
     membership.stateOf(owner) === 'alive' &&
-    now - (lostAt.get(owner) ?? Number.NEGATIVE_INFINITY) >= doubtMs &&
+    now - (lostAt.get(owner) ?? Number.NEGATIVE_INFINITY) >= linkDistrustMs &&
     handshake.knowsFeature(owner, change.needs ?? features.increments, false);
   const first = plan.replicas.find((owner) => owner === self || isUp(owner));
   if (change.message === undefined || first === undefined || first === self) return false;
   const message: Change = { operation, ...change.message() };
   // If the owner has died, this member needs the other half of the time.
-  const slowMs = Math.min(patienceFactor * (usualMs.get(first) ?? 0), (deadline - now) / 2);
-  const patienceMs = Math.max(minPatienceMs, slowMs);
-  // The next tick would find out too that there is no answer, but perhaps long after the deadline.
-  const patience: Sleeper = {
+  const slowMs = Math.min(timeoutFactor * (usualMs.get(first) ?? 0), (deadline - now) / 2);
+  const timeoutMs = Math.max(minTimeoutMs, slowMs);
+  // The next tick would also notice the missing answer, but perhaps long after the deadline.
+  const timeout: Sleeper = {
     operationId: 0,
     get wakesAt() {
-      return Math.min(Math.max(now, answeredAt.get(first) ?? 0) + patienceMs, deadline);
+      return Math.min(Math.max(now, answeredAt.get(first) ?? 0) + timeoutMs, deadline);
     },
     wake: () => end(() => here.make(stamped, true)),
   };
-  const end = (goOn: () => void): void => {
-    if (patience.operationId === 0) return;
-    alarm.delete(patience);
-    patience.operationId = 0;
-    goOn();
+  const end = (next: () => void): void => {
+    if (timeout.operationId === 0) return;
+    alarm.delete(timeout);
+    timeout.operationId = 0;
+    next();
   };
   const take = (reply: ChangeReply): void => {
     const reason = 'reason' in reply ? reply.reason : undefined;
@@ -75,14 +91,14 @@ export function forward(
     // This member may reach more owners, and has more time.
     else here.make(stamped, reply.outcome === 'unknown');
   };
-  alarm.add(patience);
+  alarm.add(timeout);
   peers.ask({
     to: first,
     keyspaceId,
     epoch: plan.epoch,
     message,
     traceparent,
-    // A little earlier, so that the owner's own account of a deadline comes in time.
+    // Slightly earlier, so that the owner's own timeout reply arrives in time.
     deadline: deadline - (deadline - now) / 10,
     answered: (reply) => {
       // An owner that reaches too few others answers too, but makes no changes.

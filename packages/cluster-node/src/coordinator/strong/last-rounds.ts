@@ -1,30 +1,30 @@
 /**
- * What this member's last rounds for keys came to, so that the next one of a key needs no promises. The acceptors remain the only
- * truth: they refuse what follows from an older value.
+ * Caches the result of this member's last round for each key, so that the next round can skip the prepare phase. A
+ * stale entry is safe: acceptors refuse a proposal that builds on an older value.
  */
 import type { Accepted, Ballot } from '@kv/quorum';
 import { decodeRegisterValue, type RegisterValue } from '@kv/wire';
 
 export interface LastRound {
   readonly ballot: Ballot;
-  /** As acceptors store it: objects that live long cost the collector more than it costs to read them. */
+  /** Encoded as acceptors store it. Long-lived decoded objects cost the garbage collector more than decoding costs. */
   readonly value: Uint8Array;
-  /** Of the topology, which says whose word counts. */
+  /** The epoch of the topology, which determines whose votes count. */
   readonly epoch: number;
 }
 
 const maxBytes = 32 * 1024 * 1024;
-/** What is larger is not worth its room: next to the value, the promises are little. */
-const largestValue = 16 * 1024;
-/** That an entry takes beside its key and its value. */
-const entryBytes = 512;
+/** Larger values are not cached: the prepare phase costs little compared with sending them. */
+const maxValueBytes = 16 * 1024;
+/** The memory that an entry takes in addition to its key and value. */
+const entryOverheadBytes = 512;
 
 export class LastRounds {
-  /** The oldest first. */
+  /** Ordered from oldest to newest. */
   readonly #rounds = new Map<string, LastRound>();
   #bytes = 0;
 
-  /** For one round: it is then for that to say what came last. */
+  /** Removes and returns the entry. It is valid for one round, which calls `keep` if it succeeds. */
   take(key: string, epoch: number): Accepted<RegisterValue> | undefined {
     const round = this.#rounds.get(key);
     if (round === undefined) return undefined;
@@ -39,9 +39,9 @@ export class LastRounds {
   }
 
   keep(key: string, round: LastRound): void {
-    if (round.value.length > largestValue) return;
+    if (round.value.length > maxValueBytes) return;
     this.#rounds.set(key, round);
-    this.#bytes += entryBytes + key.length + round.value.length;
+    this.#bytes += entryOverheadBytes + key.length + round.value.length;
     for (const [oldest, its] of this.#rounds) {
       if (this.#bytes <= maxBytes) return;
       this.#drop(oldest, its);
@@ -50,6 +50,6 @@ export class LastRounds {
 
   #drop(key: string, { value }: LastRound): void {
     this.#rounds.delete(key);
-    this.#bytes -= entryBytes + key.length + value.length;
+    this.#bytes -= entryOverheadBytes + key.length + value.length;
   }
 }

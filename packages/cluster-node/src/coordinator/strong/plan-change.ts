@@ -1,4 +1,4 @@
-/** A change as it was asked for, made ready for any number of attempts: its value is compressed once. */
+/** Validates a change and prepares it for any number of attempts, so that its value is compressed only once. */
 import { type Codec, noCodec } from '@kv/lsm-storage/core';
 import type { Version } from '@kv/quorum';
 import { type Change, deadlineOfMeta, features, isTombstoneMeta, type TopologyKeyspace } from '@kv/wire';
@@ -13,21 +13,21 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
 export interface PlannedChange extends Pick<KeyChange, 'condition' | 'record' | 'sumIn'> {
-  /** As the client stamped it; `undefined`: the client cannot try it again, and this member stamps it. */
+  /** The client's stamp. If undefined, the client cannot retry the change, and this member stamps it. */
   readonly operation: Version | undefined;
-  /** Of the value. */
+  /** The size of the value. */
   readonly bytes: number;
-  /** Makes what hands it on to another member; absent where its condition cannot be told. */
+  /** Builds the message that forwards the change. Absent if the condition is a function, which cannot be sent. */
   readonly message?: (() => Change) | undefined;
   /** The `features` that a member needs to make it. Default: `increments`. */
   readonly needs?: number | undefined;
-  /** The deadline of the value that it puts, for the answer. */
+  /** The deadline of the new value, which the answer reports. */
   readonly deadline?: number | undefined;
 }
 
 /**
  * @param nowMs milliseconds since 1970, from which a time to live is counted
- * @throws RequestError for a value, a content type, a time to live or a version that cannot be
+ * @throws RequestError for an invalid value, content type, time to live or version
  */
 export function planChange(
   { codec, options }: Uses<'codec' | 'options'>,
@@ -40,7 +40,7 @@ export function planChange(
   const message =
     condition.type === 'test'
       ? undefined
-      : (): Change => ({ type: 'change', key, condition, wantCurrent: true, ...handedOn(to, deadline) });
+      : (): Change => ({ type: 'change', key, condition, wantCurrent: true, ...toForward(to, deadline) });
   if (to.type === 'delete') return { operation, condition, record: tombstoneRecord, bytes: 0, message };
   if (to.type === 'add') {
     const record = sumsOf(to.by, deadline, codec);
@@ -54,15 +54,18 @@ export function planChange(
   return { operation, condition, record, bytes: value.length, message, deadline };
 }
 
-/** The deadline of a value is fixed here, or that it has none; a number that begins with an addition gets its own there. */
-function handedOn(to: ChangeRequest['to'], deadline: number | undefined): Pick<Change, 'to' | 'deadline'> {
+/**
+ * This member fixes the deadline of a put, or its absence. The owner computes the deadline of a number that an addition
+ * creates.
+ */
+function toForward(to: ChangeRequest['to'], deadline: number | undefined): Pick<Change, 'to' | 'deadline'> {
   if (to.type !== 'put') return { to };
   const { value, contentType } = to;
   const plain = { type: 'put', contentType, codec: 0, rawLength: value.length, value, ttlMs: 0 } as const;
   return deadline === undefined ? { to: plain } : { to: plain, deadline };
 }
 
-/** A number lives as long as it would have without the addition; `deadline` is for one that begins with it. */
+/** An addition keeps the number's deadline. `deadline` applies only if the addition creates the number. */
 function sumsOf(by: number, deadline: number | undefined, codec: Codec): PlannedChange['record'] {
   return (version, current) => {
     const before = numberIn(current, codec);
@@ -77,18 +80,18 @@ function sumsOf(by: number, deadline: number | undefined, codec: Codec): Planned
   };
 }
 
-/** The longest that JSON makes of a number has 25 characters. */
-const longestNumber = 64;
+/** `JSON.stringify` writes a number with at most 25 characters. */
+const maxNumberLength = 64;
 
 /**
- * `undefined`: the key has something else, be it a number such as 1e999, which is too large for any to hold.
- * @param held its deadline was judged already: what has expired is a tombstone here
+ * Returns 0 for an absent key, and undefined if the value is not a finite number (such as 1e999).
+ * @param held already checked for expiry: an expired value is a tombstone here
  */
 function numberIn(held: StoredRecord | undefined, codec: Codec): number | undefined {
   if (held !== undefined && isDropped(held)) return undefined;
   const value = held && openRecord(held, codec, Number.NEGATIVE_INFINITY)?.value;
   if (value === undefined) return 0;
-  if (value.length > longestNumber) return undefined;
+  if (value.length > maxNumberLength) return undefined;
   try {
     const found: unknown = JSON.parse(decoder.decode(value));
     return typeof found === 'number' && Number.isFinite(found) ? found : undefined;

@@ -5,8 +5,8 @@ import { createCounters } from '../../base/counters.ts';
 import { tombstoneRecord } from '../../base/record.ts';
 import type { PeerRequest } from '../../cluster/calls/peer-requests.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
+import type { StrongDependencies, StrongRequest } from './dependencies.ts';
 import { ProposalQueue } from './proposal-queue.ts';
-import type { StrongDependencies, StrongRequest } from './strong-coordinator.ts';
 
 const value = { ...tombstoneRecord({ ms: 1, counter: 0, actor: '0'.repeat(32) }), memory: noOperations };
 const promised = { type: 'prepare-reply', outcome: 'promised' } as const;
@@ -33,8 +33,8 @@ function start() {
     membership: { reachable: (members: readonly string[]) => members },
     peers: { ask: (request: PeerRequest) => asked.push(request) },
   } as unknown as StrongDependencies;
-  const place = { partition: 0, keyspaceId: 1, key: Uint8Array.of(1) };
-  const plan = { replicas: ['a', 'b', 'c'], needed: 2, epoch: 1, place };
+  const recordKey = { partition: 0, keyspaceId: 1, key: Uint8Array.of(1) };
+  const plan = { replicas: ['a', 'b', 'c'], needed: 2, epoch: 1, recordKey };
   const request = { keyspaceId: 1, plan, deadline: 60_000 } as unknown as StrongRequest;
   return { time, asked, pauses, request, lines: new ProposalQueue(dependencies) };
 }

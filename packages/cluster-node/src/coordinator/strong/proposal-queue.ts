@@ -1,6 +1,7 @@
 /**
- * The changes of each key that this member makes, in line: two rounds at a time would only outbid each other. All that wait
- * while a round is under way go out together in the next. What waits is bounded, in number for each key and in bytes for all.
+ * Queues the changes that this member proposes, per key: two concurrent rounds would only outbid each other. The
+ * changes that arrive during a round are batched into the next one. The queue is bounded in changes per key, and in
+ * bytes over all keys.
  */
 import {
   type Change,
@@ -28,10 +29,10 @@ import { RoundTimer } from '../../cluster/clocks/round-timer.ts';
 import { type AskVoter, driveRegister } from '../../cluster/consensus/register-driver.ts';
 import { isStalePlan } from '../request/request-driver.ts';
 import type { RequestPlan } from '../request/request-plan.ts';
+import type { StrongDependencies, StrongRequest } from './dependencies.ts';
 import { type LastRound, LastRounds } from './last-rounds.ts';
-import type { StrongDependencies, StrongRequest } from './strong-coordinator.ts';
 
-/** `busy`: too much waits for its turn already. */
+/** `busy` means that the queue is full. */
 export type ProposalFailure = RegisterFailure | 'busy';
 
 export interface Proposal {
@@ -41,28 +42,30 @@ export interface Proposal {
    * itself. It is called once in each attempt of a round (see `RegisterOperation`), and has to remember the result of its last call.
    */
   readonly change: (current: RegisterValue | undefined) => RegisterValue | undefined;
-  /** That it holds while it waits for its turn. */
+  /** The memory that the proposal holds while it is queued. */
   readonly bytes: number;
-  /** It is a deletion. */
+  /** True for a deletion. */
   readonly deletes: boolean;
   /**
-   * Called once, by the deadline at the latest, unless `refused` of the request is called.
-   * @param failure `undefined`: a majority has accepted the result of the round
+   * Called once, by the deadline at the latest, unless the request's `refused` is called.
+   * @param failure undefined if a majority has accepted the result of the round
    * @param held the value that the last call of `change` returned; later changes in the same round may have replaced it
    */
   readonly done: (failure: ProposalFailure | undefined, receipt: Receipt, held?: RegisterValue) => void;
 }
 
-/** Sleeps until its deadline. */
+/** A queued proposal. The alarm wakes it at its deadline. */
 interface Waiting extends Sleeper {
   readonly job: Proposal;
   held: RegisterValue | undefined;
 }
 
-/** That may wait for one key. More: longer waits, fewer refusals. */
+/** The queue length per key. A higher limit means longer waits and fewer refusals. */
 const maxWaiting = 128;
 const maxWaitingBytes = 64 * 1024 * 1024;
-/** A value remembers two rounds, so that a change whose answer is lost can be tried again. */
+/**
+ * A register can remember the operations of two rounds of this size, so a change whose answer is lost can be retried.
+ */
 const maxInRound = 31;
 
 /** One operation on the register of a key. */
@@ -71,37 +74,37 @@ class Round {
    * The changes that the round makes, one after the other. If the deadline of a change passes first, the change is removed, unless it is
    * the last one.
    */
-  readonly made: Waiting[];
+  readonly batch: Waiting[];
   /** Changes for the next round. */
-  readonly behind: Waiting[];
-  /** The plan with the latest epoch of all plans of its changes. */
+  readonly queued: Waiting[];
+  /** The newest plan of any of its changes. */
   readonly plan: RequestPlan;
   readonly startedAt: number;
   /**
    * The receipt of the last request to the voters. A voter that has not answered this request may have accepted it, whatever it answered
    * before.
    */
-  receipt: () => Receipt = () => receiptOfNobody(this.plan);
+  receipt: () => Receipt = () => emptyReceipt(this.plan);
   isAsked = false;
   /** The ballot and the value that the voters are asked to accept. */
   offered: LastRound | undefined;
-  /** Whether a voter refused the round because it was planned before the last change of the keyspace. */
+  /** True if a voter refused the round because it was planned before the last change of the keyspace. */
   isFenced = false;
-  /** Ends the round. To be called when the deadline of its last change has passed. */
+  /** Ends the round. Call it when the deadline of its last change has passed. */
   expire: () => void = () => undefined;
 
   /** @param waiting at least one change */
   constructor(waiting: readonly Waiting[], startedAt: number) {
-    this.made = waiting.slice(0, maxInRound);
-    this.behind = waiting.slice(maxInRound);
-    const plans = this.made.map(({ job }) => job.request.plan);
+    this.batch = waiting.slice(0, maxInRound);
+    this.queued = waiting.slice(maxInRound);
+    const plans = this.batch.map(({ job }) => job.request.plan);
     this.plan = plans.reduce((latest, plan) => (plan.epoch > latest.epoch ? plan : latest));
     this.startedAt = startedAt;
   }
 
   change(current: RegisterValue | undefined): Change<RegisterValue, undefined> {
     let value = current;
-    for (const waiting of this.made) {
+    for (const waiting of this.batch) {
       value = waiting.job.change(value);
       waiting.held = value;
     }
@@ -111,10 +114,10 @@ class Round {
 
 export class ProposalQueue {
   readonly #dependencies: StrongDependencies;
-  /** The round under way for each key. Changes that come meanwhile wait behind it. */
+  /** The current round of each key. Changes that arrive meanwhile wait behind it. */
   readonly #rounds = new Map<string, Round>();
   readonly #lastRounds = new LastRounds();
-  readonly #pace = new RoundTimer();
+  readonly #roundTimer = new RoundTimer();
   #waitingBytes = 0;
 
   constructor(dependencies: StrongDependencies) {
@@ -124,27 +127,30 @@ export class ProposalQueue {
   run(job: Proposal): void {
     const { request, bytes } = job;
     const { alarm, counters } = this.#dependencies;
-    const key = nameOfKey(request.plan.place);
+    const key = nameOfKey(request.plan.recordKey);
     const round = this.#rounds.get(key);
     const hasRoom =
-      round === undefined || (round.behind.length < maxWaiting && this.#waitingBytes + bytes <= maxWaitingBytes);
+      round === undefined || (round.queued.length < maxWaiting && this.#waitingBytes + bytes <= maxWaitingBytes);
     const failure = !this.isReachable(request.plan) ? 'too-few-voters' : hasRoom ? undefined : 'busy';
     if (failure === 'busy') counters.busyRefusals += 1;
-    if (failure !== undefined) return job.done(failure, receiptOfNobody(request.plan));
+    if (failure !== undefined) return job.done(failure, emptyReceipt(request.plan));
     const wake = (): void => this.#expire(key, waiting);
     const waiting: Waiting = { job, held: undefined, operationId: 0, wakesAt: request.deadline, wake };
     alarm.add(waiting);
     this.#waitingBytes += bytes;
     if (round === undefined) this.#begin(key, [waiting]);
-    else round.behind.push(waiting);
+    else round.queued.push(waiting);
   }
 
-  /** Owners are asked for promises first from now on: if these do not come, it is certain that nothing was changed. */
+  /**
+   * Makes the next round of every key start with a prepare phase. If that phase fails, it is certain that nothing was
+   * changed.
+   */
   linkLost(): void {
     this.#lastRounds.clear();
   }
 
-  /** Whether enough of the key's owners may answer. */
+  /** True if enough of the key's owners are believed reachable. */
   isReachable({ replicas, needed }: RequestPlan): boolean {
     return this.#dependencies.membership.reachable(replicas).length >= needed;
   }
@@ -153,11 +159,11 @@ export class ProposalQueue {
     if (waiting.length === 0) return void this.#rounds.delete(key);
     const { ballots, clock, random, timers } = this.#dependencies;
     const round = new Round(waiting, clock.monotonicMs());
-    const { made, plan } = round;
-    for (const { job } of made) this.#waitingBytes -= job.bytes;
+    const { batch, plan } = round;
+    for (const { job } of batch) this.#waitingBytes -= job.bytes;
     this.#rounds.set(key, round);
     const last = this.#lastRounds.take(key, plan.epoch);
-    const options = { random, pauseMs: 2 * this.#pace.roundMs, last, ...ballots.next() };
+    const options = { random, pauseMs: 2 * this.#roundTimer.roundMs, last, ...ballots.next() };
     const operation = new RegisterOperation(new Voters(plan.replicas), (current) => round.change(current), options);
     round.expire = driveRegister({
       operation,
@@ -169,9 +175,9 @@ export class ProposalQueue {
 
   #ask(round: Round, request: RegisterRequest<RegisterValue>): AskVoter<RegisterValue> {
     const { clock, counters, handshake, peers } = this.#dependencies;
-    const { made, plan, startedAt } = round;
-    const { epoch, place, needed } = plan;
-    const { partition, keyspaceId, key } = place;
+    const { batch, plan, startedAt } = round;
+    const { epoch, recordKey, needed } = plan;
+    const { partition, keyspaceId, key } = recordKey;
     const { ballot } = request;
     const proposed = request.type === 'accept' ? request.value : undefined;
     if (proposed === undefined && round.isAsked) counters.operationsOutbid += 1;
@@ -181,9 +187,9 @@ export class ProposalQueue {
       round.offered === undefined
         ? { type: 'prepare', partition, key, ballot }
         : { type: 'accept', partition, key, ballot, value: round.offered.value };
-    const deletes = proposed === undefined && made.every(({ job }) => job.deletes);
-    const deadline = Math.max(...made.map(({ job }) => job.request.deadline));
-    const traceparent = made.find(({ job }) => job.request.traceparent !== undefined)?.job.request.traceparent;
+    const deletes = proposed === undefined && batch.every(({ job }) => job.deletes);
+    const deadline = Math.max(...batch.map(({ job }) => job.request.deadline));
+    const traceparent = batch.find(({ job }) => job.request.traceparent !== undefined)?.job.request.traceparent;
     const ledger = new RequestLedger(plan, startedAt);
     const askedAt = clock.monotonicMs();
     /** The number of voters that promised or accepted. */
@@ -194,15 +200,15 @@ export class ProposalQueue {
       const voter = primary(to);
       ledger.asked(voter);
       // On a full disk a member promises only for deletions. So the request says that it is for one.
-      const isTold = deletes && handshake.knowsFeature(to, features.increments, false);
-      // Every field by its name: copying an object whole takes ten times as long.
+      const marksDeletion = deletes && handshake.knowsFeature(to, features.increments, false);
+      // The fields are listed by name: an object spread takes ten times as long.
       peers.ask<Prepare | Accept>({
         to,
         keyspaceId,
         epoch,
         deadline,
         traceparent,
-        message: isTold && message.type === 'prepare' ? { ...message, deletes } : message,
+        message: marksDeletion && message.type === 'prepare' ? { ...message, deletes } : message,
         answered: (reply) => {
           const now = clock.monotonicMs();
           if (reply.outcome === 'outbid') {
@@ -210,8 +216,8 @@ export class ProposalQueue {
             return answered({ type: 'outbid', promised: reply.promised });
           }
           agreed += 1;
-          // A late answer to an attempt that is over does not tell how long rounds take.
-          if (agreed === needed && round.receipt === receipt) this.#pace.record(now - askedAt);
+          // A late answer to a finished attempt says nothing about how long rounds take.
+          if (agreed === needed && round.receipt === receipt) this.#roundTimer.record(now - askedAt);
           const isPromise = reply.outcome === 'promised';
           const answer = isPromise ? 'held' : 'applied';
           const value = isPromise ? reply.accepted?.value : proposed;
@@ -229,20 +235,23 @@ export class ProposalQueue {
   }
 
   #ended(key: string, round: Round, failure: RegisterFailure | undefined): void {
-    const { made, offered, isFenced } = round;
+    const { batch, offered, isFenced } = round;
     if (failure === undefined && offered !== undefined) this.#lastRounds.keep(key, offered);
     const receipt = round.receipt();
-    this.#begin(key, round.behind);
-    for (const waiting of made) {
+    this.#begin(key, round.queued);
+    for (const waiting of batch) {
       this.#dependencies.alarm.delete(waiting);
       const { job, held } = waiting;
-      // What was proposed may be accepted yet: the change knows itself again when it is made once more.
+      // The proposal may still be accepted. Replanning is safe, because the register recognises a repeated change.
       if (failure === undefined || !isFenced) job.done(failure, receipt, held);
       else this.#planAgain(job, () => job.done(failure, receipt, held));
     }
   }
 
-  /** Once the later topology is known here; `giveUp`: it does not come, or the change cannot be in it. */
+  /**
+   * Replans once this member has the newer topology. Calls `giveUp` if it does not arrive, or if the change is not
+   * valid in it.
+   */
   #planAgain(job: Proposal, giveUp: () => void): void {
     const { request } = job;
     const again = (): void => {
@@ -259,24 +268,24 @@ export class ProposalQueue {
     this.#dependencies.follower.hold(request.plan.epoch + 1, again, giveUp);
   }
 
-  /** Its own time is over; that of others in the round may not be. */
+  /** Ends one change at its deadline. Other changes in the round may have more time. */
   #expire(key: string, expired: Waiting): void {
     const round = this.#rounds.get(key);
     if (round === undefined) return;
-    const { made, behind } = round;
-    const isMade = made.includes(expired);
-    // The end of the round answers the change. If the plan of the round was too old, the change is planned again.
-    if (isMade && made.length === 1) return round.expire();
+    const { batch, queued } = round;
+    const isInBatch = batch.includes(expired);
+    // The end of the round answers the change, or replans it if the round's plan was stale.
+    if (isInBatch && batch.length === 1) return round.expire();
     const { job } = expired;
-    const line = isMade ? made : behind;
-    line.splice(line.indexOf(expired), 1);
+    const queue = isInBatch ? batch : queued;
+    queue.splice(queue.indexOf(expired), 1);
     this.#dependencies.alarm.delete(expired);
-    if (!isMade) this.#waitingBytes -= job.bytes;
-    job.done('deadline', isMade ? round.receipt() : receiptOfNobody(job.request.plan));
+    if (!isInBatch) this.#waitingBytes -= job.bytes;
+    job.done('deadline', isInBatch ? round.receipt() : emptyReceipt(job.request.plan));
   }
 }
 
-/** Of a request for which nobody was asked. */
-export function receiptOfNobody(plan: RequestPlan): Receipt {
+/** The receipt of a request that was sent to no replica. */
+export function emptyReceipt(plan: RequestPlan): Receipt {
   return new RequestLedger(plan, 0).receipt({ mode: 'strict', got: reachableServers(plan) });
 }

@@ -43,7 +43,7 @@ describe('a change of a register', () => {
     });
   });
 
-  it('is made where its condition holds, and is else a conflict that names what stood in the way', () => {
+  it('is made if its condition holds, and is otherwise a conflict that names the present value', () => {
     const current = after(change(version(5)));
     const ask = (condition: RequestCondition, ...[of]: [RegisterValue?]) =>
       changeOnce(change(version(6), { condition }))(of).result;
@@ -96,7 +96,7 @@ describe('a change of a register', () => {
     expect(changeOnce(change(version(11)))(current).result).toMatchObject({ outcome: 'applied' });
   });
 
-  it('deletes a value whose deadline has passed, whatever it then comes to', () => {
+  it('deletes an expired value, whatever its own outcome', () => {
     const current = after(change(version(5), { record: value('short', 100) }));
     const stands = { nowMs: 99 };
     const over = { nowMs: 100 };

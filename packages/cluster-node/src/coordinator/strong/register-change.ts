@@ -1,7 +1,6 @@
 /**
- * What a change makes of the value of a key, as a function of the value alone: proposers may call it several times. The
- * value remembers the operations that were made last, so that one that is tried again, through whichever member, is made
- * once.
+ * Expresses a change as a pure function of the key's current value, because a proposer may call it several times. The
+ * value remembers the latest operations, so a retry through any member is applied only once.
  */
 import {
   type Change,
@@ -26,12 +25,15 @@ import type { RequestCondition } from '../../base/requests.ts';
 export const rememberedOperations: MemoryLimits = { few: 16, many: 64, crowdedMs: 10_000 };
 
 export interface KeyChange {
-  /** Stamped once, by whoever asked for the change: the same for each try. */
+  /** The stamp that identifies the change. It is the same for every retry. */
   readonly operation: Version;
   readonly condition: RequestCondition;
-  /** `undefined`: it cannot be made of what is there now, which is a conflict. */
+  /** Builds the new record. Returns undefined if the change does not apply to the current one, which is a conflict. */
   readonly record: (version: Version, current: StoredRecord | undefined) => StoredRecord | undefined;
-  /** Milliseconds since 1970 that it surely is, by which deadlines are judged: once for all attempts. */
+  /**
+   * A time that has certainly passed, in milliseconds since 1970. All attempts use it to decide whether the value has
+   * expired.
+   */
   readonly nowMs: number;
   /** Only an addition has this: it reads the number in a record. */
   readonly sumIn?: ((record: StoredRecord) => number | undefined) | undefined;
@@ -41,13 +43,14 @@ export interface KeyChange {
 
 export type ChangeOutcome =
   /**
-   * The version is above the one before, and that of the operation if that is above it: versions are in real order. `sum` is the number
-   * that this addition made, never a later one; absent if the register does not know it any more.
+   * The version is the operation's stamp, raised above the previous version if necessary, so versions follow the real
+   * order of changes. `sum` is the result of this addition, never of a later one. It is absent if the register no
+   * longer knows it.
    */
   | { readonly outcome: 'applied'; readonly version: Version; readonly sum?: number }
-  /** Of the value that stood in the way, if there was one; with the value if that is what is there now. */
+  /** `version` is that of the conflicting value, if there was one. `current` is that value, if the key still has it. */
   | { readonly outcome: 'conflict'; readonly version?: Version; readonly current?: StoredRecord }
-  /** Operations up to this stamp are forgotten: it may have been made. */
+  /** The register has forgotten operations up to this stamp, so the change may have been applied. */
   | { readonly outcome: 'forgotten'; readonly forgotten: Stamp };
 
 type ChangeStep = Change<RegisterValue, ChangeOutcome>;
@@ -66,7 +69,7 @@ export function changeOnce(change: KeyChange): (current: RegisterValue | undefin
       return { next: kept, result: { outcome: 'forgotten', forgotten: memory.forgotten ?? operation } };
     }
     const before = live && versionOfMeta(live.meta);
-    /** `undefined`: the key has no value, or its value was deleted. */
+    /** Undefined if the key has no value, or its value was deleted. */
     const found = live === undefined || isTombstoneMeta(live.meta) ? undefined : before;
     if (known.kind === 'done') return { next: kept, result: recalled(known.result, live, found, sumIn) };
     const version = versionAbove(operation, before);
@@ -100,7 +103,7 @@ export function withoutExpired(current: RegisterValue | undefined, nowMs: number
   return { memory: current.memory, ...tombstoneRecord(versionOfMeta(current.meta)) };
 }
 
-/** @param version the version of the value; `undefined`: the key has no value */
+/** @param version the version of the value, or undefined if the key has no value */
 function holds(condition: RequestCondition, version: Version | undefined): boolean {
   switch (condition.type) {
     case 'none':
@@ -115,8 +118,8 @@ function holds(condition: RequestCondition, version: Version | undefined): boole
 }
 
 /**
- * The outcome of an operation that an earlier try has made. If the register has no sum for an addition, the value still tells it until the
- * next change.
+ * The outcome of an operation that an earlier try has applied. If the register has no sum for an addition, the value
+ * itself gives the sum until the next change.
  * @param found the version of the present value
  */
 function recalled(

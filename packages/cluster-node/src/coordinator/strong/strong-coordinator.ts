@@ -1,60 +1,31 @@
 /**
- * Coordinates the requests for strong keyspaces: each key is a register that its owners agree on (CASPaxos, Rystsov 2018).
- * A change is a function of the current value, made once however often it is tried; a read takes one round where a majority
- * holds the same value, and confirms one first where it does not.
+ * Coordinates requests for strong keyspaces. Each key is a register that its owners agree on (CASPaxos, Rystsov 2018).
+ *
+ * A change is a function of the current value, and is applied once however often it is tried. It is forwarded to the
+ * key's first owner (forward-change.ts), which runs the rounds (proposal-queue.ts). A read takes one round trip if a
+ * majority holds the same value (strong-read.ts). Otherwise a full round confirms a value first.
  */
-import type { Receipt, RegisterRead, Version, Voters } from '@kv/quorum';
+import type { Receipt, Version } from '@kv/quorum';
 import { features, type RegisterValue, versionOfMeta } from '@kv/wire';
-import type { Uses } from '../../base/basics.ts';
 import { changeCounters, countRequest, countStoredRead } from '../../base/count-requests.ts';
 import { openRecord, tombstoneRecord } from '../../base/record.ts';
 import type { ChangeResult } from '../../base/requests.ts';
-import type { Handshake } from '../../cluster/calls/handshake.ts';
-import type { BallotSource } from '../../cluster/clocks/ballot-source.ts';
-import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
-import type { StampSource } from '../../cluster/clocks/stamp-source.ts';
-import type { PlacedTopology } from '../../cluster/topology/topology.ts';
-import type { StoredReadResult } from '../eventual/plain-read.ts';
-import type { ReadDriverDependencies } from '../request/dependencies.ts';
-import type { RequestContext } from '../request/request-driver.ts';
-import type { RequestPlan } from '../request/request-plan.ts';
+import type { StoredReadResult } from '../request/read-driver.ts';
+import type { StampedChange, StrongDependencies, StrongRequest } from './dependencies.ts';
 import { forward, type LinkTimes } from './forward-change.ts';
 import type { PlannedChange } from './plan-change.ts';
-import { type Proposal, type ProposalFailure, ProposalQueue, receiptOfNobody } from './proposal-queue.ts';
-import { type changeOnce, type ChangeOutcome, withoutExpired } from './register-change.ts';
+import { emptyReceipt, type Proposal, type ProposalFailure, ProposalQueue } from './proposal-queue.ts';
+import { type ChangeOutcome, withoutExpired } from './register-change.ts';
 import { StrongRead } from './strong-read.ts';
-
-export interface StrongDependencies
-  extends ReadDriverDependencies,
-    Uses<'codec' | 'durations' | 'hlc' | 'random' | 'timers'> {
-  readonly ballots: BallotSource;
-  readonly clocks: MemberClocks;
-  readonly handshake: Handshake;
-  readonly stamps: StampSource;
-  readonly strategies: {
-    readonly changeOnce: typeof changeOnce;
-    readonly registerRead: <Value>(voters: Voters) => RegisterRead<Value>;
-  };
-  readonly topology: () => PlacedTopology;
-}
-
-export type StrongRequest = RequestContext<RequestPlan>;
-
-export interface StampedChange {
-  readonly request: StrongRequest;
-  readonly change: PlannedChange;
-  /** The stamp of the change. All members recognise the change by it. */
-  readonly operation: Version;
-  readonly done: (result: ChangeResult) => void;
-}
 
 export class StrongCoordinator {
   readonly #dependencies: StrongDependencies;
-  readonly #lines: ProposalQueue;
+  readonly #queue: ProposalQueue;
   readonly #links: LinkTimes = { lostAt: new Map(), answeredAt: new Map(), usualMs: new Map() };
   /**
-   * No sum is stored while a member runs an older release, so that an upgrade that is under way can be taken back. A member that was not
-   * heard yet does not count: else one member that is down would cost the sums just when clients retry.
+   * No sum is stored while a member runs an older release, so that a rolling upgrade can be rolled back. A member that
+   * has not been heard from counts as new enough. Otherwise one member that is down would disable the sums just when
+   * clients retry.
    */
   readonly #remembersSum = (): boolean => {
     const { handshake, topology } = this.#dependencies;
@@ -63,12 +34,13 @@ export class StrongCoordinator {
 
   constructor(dependencies: StrongDependencies) {
     this.#dependencies = dependencies;
-    this.#lines = new ProposalQueue(dependencies);
+    this.#queue = new ProposalQueue(dependencies);
   }
 
   /**
-   * Calls `done`, or `refused` of the request: also if this member cannot issue a stamp.
-   * @param isHere whether this member has to make the change: another member handed it on, or did not make it
+   * Calls `done` or the request's `refused`. The latter is also called if this member cannot issue a stamp.
+   * @param isHere true if the change must not be forwarded: it was forwarded to this member, or the first owner did not
+   *   make it
    */
   change(request: StrongRequest, change: PlannedChange, done: StampedChange['done'], isHere = false): void {
     const begin = (operation: Version): void => {
@@ -82,10 +54,12 @@ export class StrongCoordinator {
 
   linkLost(member: string): void {
     this.#links.lostAt.set(member, this.#dependencies.clock.monotonicMs());
-    this.#lines.linkLost();
+    this.#queue.linkLost();
   }
 
-  /** `nowMs`: milliseconds since 1970 that the deadline was held against, and is to be by whoever gets the answer. */
+  /**
+   * `done` also gets the wall time that decided expiry, in milliseconds since 1970. The caller must use the same time.
+   */
   get(request: StrongRequest, done: (result: StoredReadResult, nowMs: number) => void): void {
     const { clock, clocks, counters } = this.#dependencies;
     const nowMs = clocks.certainMs();
@@ -94,7 +68,7 @@ export class StrongCoordinator {
       countStoredRead(this.#dependencies, result, nowMs, clock.monotonicMs() - request.startedAt);
       done(result, nowMs);
     };
-    if (!this.#lines.isReachable(request.plan)) return answer('too-few-voters', receiptOfNobody(request.plan));
+    if (!this.#queue.isReachable(request.plan)) return answer('too-few-voters', emptyReceipt(request.plan));
     const read = new StrongRead(this.#dependencies, request, ({ result, receipt }) => {
       if (result.outcome === 'unavailable') return answer(result.reason, receipt);
       const value = result.outcome === 'done' ? result.accepted?.value : undefined;
@@ -106,23 +80,23 @@ export class StrongCoordinator {
   }
 
   /**
-   * Has a majority of the owners agree on the newest value of the key. Repair uses this too.
+   * Makes a majority of the owners agree on the newest value of the key. Repair uses this too.
    * @param nowMs milliseconds since 1970: a value that has expired by then is deleted
    */
   confirm(request: StrongRequest, done: Proposal['done'], nowMs: number = this.#dependencies.clocks.certainMs()): void {
     const change: Proposal['change'] = (current) => withoutExpired(current, nowMs);
-    this.#lines.run({ request, change, bytes: 0, deletes: false, done });
+    this.#queue.run({ request, change, bytes: 0, deletes: false, done });
   }
 
   /**
    * Makes the change as one operation on the register of its key.
-   * @param mayBeMade whether another member may have made the change already
+   * @param mayBeMade true if another member may have made the change already
    */
   make({ request, change, operation, done }: StampedChange, mayBeMade: boolean): void {
     const { clock, clocks, codec, hlc, strategies } = this.#dependencies;
     const { condition, record, bytes, sumIn, deadline } = change;
     const nowMs = clocks.certainMs();
-    const judge = strategies.changeOnce({
+    const applyChange = strategies.changeOnce({
       operation,
       condition,
       record,
@@ -131,10 +105,10 @@ export class StrongCoordinator {
       remembersSum: this.#remembersSum,
     });
     let made!: ChangeOutcome;
-    // Whether an acceptor may have been asked to accept the result of this change, by this try or an earlier one.
+    // True if an acceptor may have been asked to accept the result of this change, by this try or an earlier one.
     let isProposed = mayBeMade;
     const make: Proposal['change'] = (current) => {
-      const step = judge(current);
+      const step = applyChange(current);
       made = step.result;
       // The clock of this member must not be behind a version that the member sends.
       if (made.outcome === 'applied') hlc.merge(made.version);
@@ -151,12 +125,12 @@ export class StrongCoordinator {
         answer({ outcome: isProposed ? 'unknown' : 'unavailable', reason, receipt });
       } else if (made.outcome === 'applied') {
         const { outcome, version, sum: count } = made;
-        const told = count === undefined ? deadline !== undefined && { deadline } : { count };
-        answer({ outcome, version, receipt, ...told });
+        const details = count === undefined ? deadline !== undefined && { deadline } : { count };
+        answer({ outcome, version, receipt, ...details });
       } else if (made.outcome === 'forgotten') {
         // No later stamp of this member may be behind this one.
         hlc.merge(made.forgotten);
-        // This member stamped the change, and nobody has proposed it. So the change can get another stamp.
+        // This member stamped the change, and no member has proposed it. So the change can get another stamp.
         if (change.operation === undefined && !isProposed) this.change(request, change, done, true);
         else answer({ outcome: 'unknown', reason: isProposed ? 'outbid' : 'forgotten', receipt });
       } else {
@@ -165,11 +139,11 @@ export class StrongCoordinator {
         answer({ receipt, ...conflict, ...(opened !== undefined && { current: opened }) });
       }
     };
-    this.#lines.run({ request, change: make, bytes, deletes: record === tombstoneRecord, done: ended });
+    this.#queue.run({ request, change: make, bytes, deletes: record === tombstoneRecord, done: ended });
   }
 }
 
-/** @param value `undefined`: the key never had one */
+/** @param value undefined if the key never had a value */
 function readResult(failure: ProposalFailure | undefined, receipt: Receipt, value?: RegisterValue): StoredReadResult {
   if (failure !== undefined) return { outcome: failure === 'deadline' ? 'timed-out' : 'unavailable', receipt };
   if (value === undefined) return { outcome: 'absent', receipt };

@@ -1,4 +1,7 @@
-/** Reads a key of a strong keyspace in one round: what a majority of its owners has accepted alike. */
+/**
+ * Reads a key of a strong keyspace in one round trip. This succeeds if a majority of the owners has accepted the same
+ * value.
+ */
 import {
   primary,
   type Receipt,
@@ -12,7 +15,7 @@ import type { RegisterValue } from '@kv/wire';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import { ReadDriver } from '../request/read-driver.ts';
 import type { Answer, ReplicaCall } from '../request/request-driver.ts';
-import type { StrongDependencies } from './strong-coordinator.ts';
+import type { StrongDependencies } from './dependencies.ts';
 
 type Effect = RegisterReadEffect<RegisterValue>;
 
@@ -21,16 +24,16 @@ interface RegisterAnswer {
   readonly receipt: Receipt;
 }
 
-/** The value is asked from the first replica of the plan. */
+/** Only the first replica of the plan is asked for the value. */
 export class StrongRead extends ReadDriver<Effect, RegisterAnswer, StrongDependencies> {
   protected machine!: RegisterRead<RegisterValue>;
   #ledger!: RequestLedger;
-  readonly #told = new Set<string>();
+  readonly #responders = new Set<string>();
 
   protected begin(now: number): readonly Effect[] {
     this.machine = this.dependencies.strategies.registerRead(new Voters(this.plan.replicas));
     this.#ledger = new RequestLedger(this.plan, now);
-    this.#told.clear();
+    this.#responders.clear();
     // If the owners that answer disagree, a round must follow. So a silent owner gets at most half of the time that is left.
     this.lateAt = now + Math.min(this.dependencies.options.hedgeAfterMs, (this.requestContext.deadline - now) / 2);
     return this.machine.start();
@@ -38,13 +41,13 @@ export class StrongRead extends ReadDriver<Effect, RegisterAnswer, StrongDepende
 
   protected execute(effect: Effect): void {
     if (effect.type === 'answer') {
-      const got = Math.min(this.#told.size, this.plan.needed);
+      const got = Math.min(this.#responders.size, this.plan.needed);
       return this.done({ result: effect.result, receipt: this.#ledger.receipt({ mode: 'strict', got }) });
     }
     const { to, want } = effect;
-    const { partition, key } = this.plan.place;
+    const { partition, key } = this.plan.recordKey;
     this.#ledger.asked(primary(to));
-    // Where those who are there do not agree, nobody must wait for what one would say who is not.
+    // An owner that is down fails at once, so that the read does not wait for it when the others disagree.
     if (this.dependencies.membership.stateOf(to) !== 'down') {
       return this.ask(to, { type: 'register-query', partition, key, want });
     }
@@ -52,16 +55,16 @@ export class StrongRead extends ReadDriver<Effect, RegisterAnswer, StrongDepende
     this.run(this.machine.fail(to));
   }
 
-  protected heard({ to }: ReplicaCall, answer: Answer, now: number): readonly Effect[] {
+  protected onReply({ to }: ReplicaCall, answer: Answer, now: number): readonly Effect[] {
     if (answer.type !== 'register-query-reply') return [];
     const { accepted } = answer;
-    this.#told.add(to);
+    this.#responders.add(to);
     if (accepted === undefined) this.#ledger.answered(primary(to), { answer: 'absent' }, now);
     else this.#ledger.answered(primary(to), { answer: 'held', version: accepted.version }, now);
     return this.machine.receive(to, { accepted });
   }
 
-  protected lost({ to }: ReplicaCall, answer: PeerFailure, reason: string, now: number): readonly Effect[] {
+  protected onFailure({ to }: ReplicaCall, answer: PeerFailure, reason: string, now: number): readonly Effect[] {
     this.#ledger.answered(primary(to), { answer, reason }, now);
     return this.machine.fail(to);
   }

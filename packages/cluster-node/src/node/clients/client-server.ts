@@ -26,7 +26,7 @@ import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import { clientView, clientViewWithSpread, levelOf } from '../../cluster/topology/client-view.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
-import type { StoredReadResult } from '../../coordinator/eventual/plain-read.ts';
+import type { StoredReadResult } from '../../coordinator/request/read-driver.ts';
 import type { Refused } from '../../coordinator/request/request-driver.ts';
 import { knownKeyspace } from '../../coordinator/request/request-plan.ts';
 import type { PageResult, Scanner } from '../../coordinator/scan/page-scan.ts';

@@ -131,7 +131,7 @@ describe('the tokens of a cluster', () => {
     }
   };
 
-  it('are asked for each request: one that was revoked is of no use at once', () => {
+  it('are checked for each request, so a revoked one stops working at once', () => {
     expect(codeOf(get)).toBe('allowed');
     expect(codeOf({ ...get, verbs: ['get', 'put'] })).toBe('FORBIDDEN');
     expect([access.forbidden, met]).toEqual([1, [{ reason: 'forbidden', ...caller }]]);
@@ -148,7 +148,7 @@ describe('the tokens of a cluster', () => {
     expect(changed({ kind: 'revoke', id: entry.id })).toBe('epoch 3');
   });
 
-  it('are replaced by others with the same rights, for as long, and valid a while beside them', () => {
+  it('are rotated to tokens with the same rights and lifetime, and overlap with them for a while', () => {
     state = { ...state, access: [{ ...shop, expiresMs: 6000 }] };
     const to = { id: 'next0000', sha256: '1'.repeat(64), createdMs: 4000 };
     expect(changed({ kind: 'rotate', id: shop.id, to, untilMs: 5000 })).toBe('epoch 2');
@@ -182,7 +182,7 @@ describe('the tokens of a cluster', () => {
     expect(rotate('1000', 'next0000')).toBe('epoch 4');
   });
 
-  it('are so many that a topology fits into a frame', () => {
+  it('are limited so that a topology fits into a frame', () => {
     const many = (count: number, each = shop): AccessEntry[] =>
       Array.from({ length: count }, (_, n) => ({ ...each, id: String(n) }));
     const entry = { ...shop, id: 'last' };
@@ -195,7 +195,7 @@ describe('the tokens of a cluster', () => {
     expect(changed({ kind: 'create', entry: { ...entry, sha256: 'none' } })).toBe('INVALID_TOKEN');
   });
 
-  it('are taken for a while by a member that is cut off, which says for how long it is', () => {
+  it('are accepted for a while by a member that is cut off, which reports for how long', () => {
     access.tick();
     expect(access.cutOffForMs).toBeUndefined();
     heard = ['a'];

@@ -1,6 +1,6 @@
 /**
- * Who may do what. The current epoch is asked for each request, so that a token which was revoked is of no use any more on
- * connections that are open either.
+ * Authorises requests. Each request is checked against the current topology, so revoking a token also affects open
+ * connections.
  */
 import type { AccessEntry, Verb } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
@@ -12,15 +12,15 @@ import type { Service } from '../../cluster/service.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { type AccessChange, changeAccess } from './change-access.ts';
 
-/** The caller: the name in its certificate, which allows everything, or the id of its token and where that came from. */
+/** The name in the caller's certificate, which allows everything; or the id of its token, with its address. */
 export type Caller =
   | { readonly certificate: string }
   | { readonly token: string; readonly address?: string | undefined };
 
 export type Permission =
-  /** To do all of that with a key, or with all keys that begin with these bytes. */
+  /** The right to use all these verbs on a key, or on all keys with this prefix. */
   | { readonly verbs: readonly Verb[]; readonly keyspace: string; readonly key: Uint8Array }
-  /** `any`: what every token may. `metrics`: to see how the cluster is. */
+  /** Every token has `any`. `metrics` allows reading the status and the metrics. */
   | { readonly power: 'any' | 'metrics' | 'admin' };
 
 export interface AccessParts extends Uses<'corrected' | 'faults' | 'log' | 'options' | 'ready'> {
@@ -35,7 +35,10 @@ export class AccessControl implements Service {
   readonly #parts: AccessParts;
   /** In monotonic milliseconds. */
   #cutOffSince: number | undefined;
-  /** Whether this member has heard from a majority since it started. Until then it may have been away for any time. */
+  /**
+   * True once this member has heard from a majority since it started. Before that, it may have been away for any length
+   * of time.
+   */
   #hasHeard = false;
 
   constructor(parts: AccessParts) {
@@ -43,8 +46,8 @@ export class AccessControl implements Service {
   }
 
   /**
-   * For how long this member has heard from too few voters to know of each token that was revoked; undefined: it hears from a
-   * majority.
+   * How long this member has been out of contact with a majority of the voters, and so may have missed revocations.
+   * Undefined while it is in contact.
    */
   get cutOffForMs(): number | undefined {
     return this.#cutOffSince === undefined ? undefined : this.#parts.corrected.monotonicMs() - this.#cutOffSince;
@@ -54,13 +57,13 @@ export class AccessControl implements Service {
     const { topology, membership, corrected } = this.#parts;
     const { voters } = topology().state;
     const heard = voters.filter((voter) => membership.stateOf(voter) === 'alive');
-    const hearsMost = 2 * heard.length > voters.length;
-    this.#hasHeard ||= hearsMost;
-    if (hearsMost) this.#cutOffSince = undefined;
+    const hearsMajority = 2 * heard.length > voters.length;
+    this.#hasHeard ||= hearsMajority;
+    if (hearsMajority) this.#cutOffSince = undefined;
     else this.#cutOffSince ??= corrected.monotonicMs();
   }
 
-  /** By which tokens expire, in whole milliseconds. */
+  /** The time against which tokens expire, in whole milliseconds since 1970. */
   get nowMs(): number {
     return Math.floor(this.#parts.corrected.wallMs());
   }
@@ -70,14 +73,14 @@ export class AccessControl implements Service {
     return (this.#parts.topology().state.access ?? []).filter((entry) => this.#isValid(entry));
   }
 
-  /** Undefined: there is no such token, or it has expired. */
+  /** Returns undefined if there is no such token, or if it has expired. */
   find(id: string): AccessEntry | undefined {
     const entry = this.#parts.topology().state.access?.find((each) => each.id === id);
     return entry !== undefined && this.#isValid(entry) ? entry : undefined;
   }
 
   /** @throws RequestError UNAUTHENTICATED, FORBIDDEN, NOT_READY */
-  check(caller: Caller, asked: Permission): void {
+  check(caller: Caller, permission: Permission): void {
     if ('certificate' in caller) return;
     const { token: id, address } = caller;
     if (!this.#hasHeard) this.tick();
@@ -90,18 +93,18 @@ export class AccessControl implements Service {
     if (entry === undefined) {
       throw new RequestError('UNAUTHENTICATED', `token ${id} is not valid any more: it has expired, or was revoked`);
     }
-    if (may(entry, asked)) return;
+    if (may(entry, permission)) return;
     this.forbidden += 1;
     this.#parts.faults.report('access-refused', { reason: 'forbidden', token: id }, { address });
-    throw new RequestError('FORBIDDEN', `token ${id} (${entry.name}) may not ${describe(asked)}`);
+    throw new RequestError('FORBIDDEN', `token ${id} (${entry.name}) may not ${describe(permission)}`);
   }
 
-  /** Writes down that somebody administered the cluster. Names are in it, and never keys, values or tokens. */
+  /** Writes an administrative action to the audit log. The fields may hold names, but never keys, values or tokens. */
   note(caller: Caller, action: string, fields: LogFields): void {
     this.#parts.log.info('audit', { ...caller, action, ...fields });
   }
 
-  /** Has the list changed, for all members. @throws RequestError NOT_READY */
+  /** Changes the tokens of the whole cluster. @throws RequestError NOT_READY */
   change(change: AccessChange, timeoutMs: number, done: (result: TopologyChangeResult) => void): void {
     const { ready, agree } = this.#parts;
     if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
@@ -113,19 +116,19 @@ export class AccessControl implements Service {
   }
 }
 
-/** Whether a token with these rights may do that. */
+/** True if a token with these rights has the permission. */
 export function may(
   { admin, metrics, grants }: Pick<AccessEntry, 'admin' | 'metrics' | 'grants'>,
-  asked: Permission,
+  permission: Permission,
 ): boolean {
   if (admin) return true;
-  if ('power' in asked) return asked.power === 'any' || (asked.power === 'metrics' && metrics);
-  const { verbs, keyspace, key } = asked;
+  if ('power' in permission) return permission.power === 'any' || (permission.power === 'metrics' && metrics);
+  const { verbs, keyspace, key } = permission;
   const fitting = grants.filter((grant) => ['', keyspace].includes(grant.keyspace) && begins(key, grant.prefix));
   return verbs.every((verb) => fitting.some((grant) => grant.verbs.includes(verb)));
 }
 
-/** Whether the key begins with the bytes that these hexadecimal digits stand for. */
+/** True if the key begins with this prefix, which is given in hexadecimal. */
 function begins(key: Uint8Array, digits: string): boolean {
   for (let at = 0; at < digits.length; at += 2) {
     if (key[at / 2] !== Number.parseInt(digits.slice(at, at + 2), 16)) return false;
@@ -133,8 +136,8 @@ function begins(key: Uint8Array, digits: string): boolean {
   return true;
 }
 
-function describe(asked: Permission): string {
-  if ('power' in asked) return asked.power === 'admin' ? 'administer the cluster' : 'see how the cluster is';
-  const { verbs, keyspace } = asked;
+function describe(permission: Permission): string {
+  if ('power' in permission) return permission.power === 'admin' ? 'administer the cluster' : 'see how the cluster is';
+  const { verbs, keyspace } = permission;
   return `${verbs.join(' and ')} ${verbs.includes('scan') ? 'these keys' : 'this key'} of keyspace ${keyspace}`;
 }

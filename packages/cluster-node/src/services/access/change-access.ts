@@ -1,4 +1,4 @@
-/** What a change of the tokens makes of the topology: the next epoch, or why there is none. */
+/** Computes the next topology when an access token is created, revoked or rotated. */
 import { type AccessEntry, bytesOfAccess, type TopologyState } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import { accessProblems, maxTokens } from '../../cluster/topology/token-limits.ts';
@@ -6,7 +6,7 @@ import { accessProblems, maxTokens } from '../../cluster/topology/token-limits.t
 export type AccessChange =
   | { readonly kind: 'create'; readonly entry: AccessEntry }
   | { readonly kind: 'revoke'; readonly id: string }
-  /** Another token gets the same rights, for as long; the one before is valid until then. */
+  /** Issues a new token with the same rights and lifetime. The old one stays valid until `untilMs`. */
   | {
       readonly kind: 'rotate';
       readonly id: string;
@@ -14,7 +14,7 @@ export type AccessChange =
       readonly untilMs: number;
     };
 
-/** A topology travels in one frame. */
+/** A topology must fit into one frame. */
 const maxBytes = 256 * 1024;
 
 /**
@@ -62,8 +62,8 @@ function rotated(
 }
 
 /**
- * Whether the token has the rights of one that was made before, and lives longer. Replacing the earlier one again would give a token
- * that lives only as long as it overlaps.
+ * True if `entry` is the successor of `before`: it is newer, has the same rights, and has a longer lifetime. Rotating
+ * `before` again would give a token that lives only as long as the overlap.
  */
 function replaces(entry: AccessEntry, before: AccessEntry): boolean {
   const lifetimeOf = ({ createdMs, expiresMs = Number.POSITIVE_INFINITY }: AccessEntry): number =>

@@ -1,7 +1,8 @@
 /**
- * Compares a range with another owner and repairs the differences, or answers an owner that does so. The newer version goes to the owner
- * that has an older one or none. So the newest version stays, in whatever order things happen. Two sets of siblings may each have writes
- * that the other lacks. Then the set of the other owner is merged here, and the result is merged there.
+ * Runs both sides of an exchange: two owners compare the hash trees (Merkle trees) of a range, and repair the
+ * differences. The newer version goes to the owner that has an older one or none, so the newest version survives in any
+ * order of events. Two sibling sets may each have writes that the other lacks. The peer's set is then merged here, and
+ * the result is merged there.
  */
 import {
   AntiEntropyError,
@@ -34,19 +35,20 @@ export interface ExchangeParts extends Uses<'counters' | 'self'> {
   readonly watermarks: Watermarks;
 }
 
-/** Repairs under way at once: repair is never urgent enough to be in the way. */
+/** The limit of concurrent repairs. It is low, because repair must not slow clients down. */
 const repairsAtOnce = 8;
 
-/** `undefined`: there is none. */
+/** An undefined version means that the owner has no record. */
 export function isNewerVersion(ours: Uint8Array | undefined, theirs: Uint8Array | undefined): boolean {
   return theirs === undefined || (ours !== undefined && compareKeys(ours, theirs) > 0);
 }
 
 /**
- * Finds what differs in the range at another member. False: it could not be compared to the end.
- * @param ask has the other member answer
- * @param take gets the differences, and the purge watermark that the other told first; it may have a higher one by now
- * @throws StorageError when what it has to list is damaged here
+ * Finds the keys of a range that differ at another member. Returns false if the comparison could not finish.
+ * @param ask sends a request to the other member
+ * @param take receives the differences, and the purge watermark that the other member reported first, which may have
+ *   risen since
+ * @throws StorageError if the local keys that it must list are damaged
  */
 export async function compareRange(
   { trees, watermarks }: { readonly trees: RangeTrees; readonly watermarks: Watermarks },
@@ -55,9 +57,9 @@ export async function compareRange(
   take: (differences: readonly Difference[], theirWatermark: Stamp) => Promise<void>,
 ): Promise<boolean> {
   const { partition } = range;
-  const counted = trees.of(range);
-  if (counted?.complete !== true) return false;
-  const { tree } = counted;
+  const rangeTree = trees.of(range);
+  if (rangeTree?.complete !== true) return false;
+  const { tree } = rangeTree;
   const exchange = new Exchange(tree);
   let theirWatermark = zeroStamp;
   for (let effects = exchange.start(); ; ) {
@@ -84,8 +86,9 @@ export async function compareRange(
 }
 
 /**
- * Compares the range with another owner, and repairs what differs. Whether all that was written before the call is with both.
- * @throws StorageError when what it has to list is damaged here
+ * Compares the range with another owner, and repairs the differences. Returns true if both now have every write made
+ * before the call.
+ * @throws StorageError if the local keys that it must list are damaged
  */
 export async function repairWith(parts: ExchangeParts, range: Range, peer: string): Promise<boolean> {
   const { counters, peers, records, self, strategies, topology, watermarks } = parts;
@@ -104,16 +107,16 @@ export async function repairWith(parts: ExchangeParts, range: Range, peer: strin
       if (ours !== undefined && theirs !== undefined && differInCountingDeadlines(ours, theirs)) return true;
       return strategies.isNewer(ours, theirs) ? send(key) : take(key, theirWatermark);
     }
-    // Once their set is merged with ours they lack something, unless theirs was all of it.
+    // After the merge the peer needs the result, unless it equals the peer's own set.
     if (!(await take(key, theirWatermark))) return false;
     return (await records.holds(self, recordKeyOf(key), theirs)) || send(key);
   };
   const repairAll = async (differences: readonly Difference[], theirWatermark: Stamp): Promise<void> => {
     const left = differences.values();
-    const repairOn = async (): Promise<void> => {
+    const repairWorker = async (): Promise<void> => {
       for (const difference of left) if (!(await repair(difference, theirWatermark))) isRepaired = false;
     };
-    await Promise.all(Array.from({ length: repairsAtOnce }, repairOn));
+    await Promise.all(Array.from({ length: repairsAtOnce }, repairWorker));
   };
   const ask = async (message: TreeCompare | TreeList): Promise<Message> => {
     const answer = await peers.call({ to: peer, keyspaceId: range.keyspaceId, message });
@@ -132,11 +135,11 @@ export interface AnswerParts extends Uses<'hlc'> {
 
 /** Answers another owner that compares its tree with this member's. @throws StorageError when the keys cannot be read */
 export async function answerTree(parts: AnswerParts, range: Range, message: TreeCompare | TreeList): Promise<Message> {
-  const counted = parts.trees.of(range);
-  if (counted?.complete !== true) return refusal('NOT_READY', 'this member has not counted all that it stores');
+  const rangeTree = parts.trees.of(range);
+  if (rangeTree?.complete !== true) return refusal('NOT_READY', 'this member has not counted all that it stores');
   try {
-    if (message.type === 'tree-compare') return compared(parts, range, message, counted.tree);
-    return await listed(parts, range, message, counted.tree);
+    if (message.type === 'tree-compare') return compared(parts, range, message, rangeTree.tree);
+    return await listed(parts, range, message, rangeTree.tree);
   } catch (error) {
     if (error instanceof AntiEntropyError) return refusal('MALFORMED', error.message);
     throw error;
@@ -148,8 +151,8 @@ function compared({ losses, watermarks }: AnswerParts, range: Range, message: Tr
   // After a comparison both owners use the higher watermark, so that neither of them brings back purged records.
   watermarks.raise(range, message.watermark);
   const { levels, differing } = compareWith({ ...message, type: 'compare' }, tree);
-  // A scan takes equal trees for equal copies, but this tree does not count lost records. So at level 1 all nodes are reported as
-  // different. Repair finds the real differences one level further down.
+  // A scan treats equal trees as equal copies, but this tree does not cover lost records. So at level 1 all nodes are
+  // reported as different. Repair finds the real differences one level further down.
   const isLacking = message.level === 1 && losses.of(range).length > 0;
   return { type: 'tree-compare-reply', levels, differing: isLacking ? message.nodes : differing, watermark };
 }

@@ -1,4 +1,6 @@
-/** How a record goes from one owner of a range to another, so that what is newer stays, whatever happens meanwhile. */
+/**
+ * Copies single records between the owners of a range. A newer record is never overwritten, even by a concurrent copy.
+ */
 import { compareKeys } from '@kv/anti-entropy';
 import { type Ballot, compareBallots, majority, type Stamp } from '@kv/quorum';
 import { type AnswerTo, type Question, type Refusal, type RegisterValue, versionBytesOfMeta } from '@kv/wire';
@@ -28,13 +30,13 @@ export class RecordCopy {
   }
 
   /**
-   * Copies a record from one member to another. True: `to` now has this record, or a newer one.
+   * Copies a record from one member to another. Returns true if `to` now has this record or a newer one.
    * @param readUnder the purge watermark of `from` when the comparison began; it may be higher by now
    */
-  async copy(place: PlannedKey, from: string, to: string, readUnder: Stamp): Promise<boolean> {
-    if (kindIn(this.#parts.topology(), place) === 'strong') return this.#copyRegister(place, from, to);
-    const { partition, key } = place;
-    const held = await this.#ask(from, place, {
+  async copy(recordKey: PlannedKey, from: string, to: string, readUnder: Stamp): Promise<boolean> {
+    if (kindIn(this.#parts.topology(), recordKey) === 'strong') return this.#copyRegister(recordKey, from, to);
+    const { partition, key } = recordKey;
+    const held = await this.#ask(from, recordKey, {
       type: 'replica-read',
       partition,
       key,
@@ -42,19 +44,20 @@ export class RecordCopy {
       background: true,
     });
     if (held.type === 'error') return false;
-    // Nothing there any more: then there is nothing to repair either.
+    // The record is gone, so there is nothing to repair.
     if (held.found !== 'value') return true;
-    // Expired by a clock that is ahead: whoever still has the bytes may bring them, and until then this is owed.
+    // A clock that is ahead expired the value too early. The range stays unconfirmed until an owner that has the bytes
+    // repairs it.
     if (isDropped(held) && !isExpired(held, this.#parts.deadlineClock())) return false;
     const { meta, value } = held;
-    // The receiver judges this record as it judges any other write.
+    // The receiver checks this record like any other write.
     const write = { type: 'repair-write', partition, key, meta, value, watermark: readUnder } as const;
-    return (await this.#ask(to, place, write)).type !== 'error';
+    return (await this.#ask(to, recordKey, write)).type !== 'error';
   }
 
-  async #copyRegister(place: PlannedKey, from: string, to: string): Promise<boolean> {
-    const { partition, key } = place;
-    const held = await this.#ask(from, place, {
+  async #copyRegister(recordKey: PlannedKey, from: string, to: string): Promise<boolean> {
+    const { partition, key } = recordKey;
+    const held = await this.#ask(from, recordKey, {
       type: 'register-query',
       partition,
       key,
@@ -64,10 +67,10 @@ export class RecordCopy {
     if (held.type === 'error') return false;
     if (held.accepted?.value === undefined) return held.accepted === undefined;
     const { ballot, value } = held.accepted;
-    const taken = await this.#ask(to, place, { type: 'accept', partition, key, ballot, value });
+    const taken = await this.#ask(to, recordKey, { type: 'accept', partition, key, ballot, value });
     if (taken.type === 'error' || taken.outcome === 'accepted') return taken.type !== 'error';
-    await this.#confirm(place);
-    const after = await this.#ask(to, place, {
+    await this.#confirm(recordKey);
+    const after = await this.#ask(to, recordKey, {
       type: 'register-query',
       partition,
       key,
@@ -77,10 +80,10 @@ export class RecordCopy {
     return after.type !== 'error' && after.accepted !== undefined && compareBallots(after.accepted.ballot, ballot) >= 0;
   }
 
-  /** Whether the owner's record of the key has exactly this version, as hash trees count it; false also if the owner does not answer. */
-  async holds(owner: string, place: PlannedKey, version: Uint8Array): Promise<boolean> {
-    const { partition, key } = place;
-    const held = await this.#ask(owner, place, {
+  /** True if the owner answers, and its record has exactly this version, encoded as in hash trees. */
+  async holds(owner: string, recordKey: PlannedKey, version: Uint8Array): Promise<boolean> {
+    const { partition, key } = recordKey;
+    const held = await this.#ask(owner, recordKey, {
       type: 'replica-read',
       partition,
       key,
@@ -92,33 +95,35 @@ export class RecordCopy {
   }
 
   /**
-   * Takes a register from a copy that is being dropped. True once the owners that stay can do without that copy's value.
+   * Takes a register from a copy that is being dropped. Returns true once the remaining owners no longer need that
+   * copy's value.
    *
-   * The value is offered as the accept that its proposer sent, or would have sent. If a promise forbids that, the owners agree on the key
-   * anew, and their majority knows whether the value was ever chosen. If too many places are vacant for a majority, no round can succeed
-   * before they are filled, so no promise can matter. This member then takes the newer value, as a member does that fills a place.
+   * The value is offered as the accept that its proposer sent, or would have sent. If a promise forbids that, the
+   * owners run a new round, and their majority knows whether the value was ever chosen. If too many places are vacant
+   * for a majority, no round can succeed before they are filled, so no promise can matter. This member then takes the
+   * newer value, as it would when filling a place.
    */
   async takeFromDropped(at: RecordKey, ballot: Ballot, value: RegisterValue): Promise<boolean> {
     const { acceptors, self, topology } = this.#parts;
-    const place = { epoch: topology().epoch, ...at };
+    const recordKey = { epoch: topology().epoch, ...at };
     const request = { type: 'accept', partition: at.partition, key: at.key, ballot, value } as const;
     const owners = ownersIn(topology(), at);
     if (owners.filter((owner) => !isVacant(owner)).length < majority(owners.length)) {
-      return new Promise((done) => acceptors.takeIfNewer(place, request, done));
+      return new Promise((done) => acceptors.takeIfNewer(recordKey, request, done));
     }
-    const taken = await this.#ask(self, place, request);
-    return taken.type !== 'error' && (taken.outcome === 'accepted' || this.#confirm(place));
+    const taken = await this.#ask(self, recordKey, request);
+    return taken.type !== 'error' && (taken.outcome === 'accepted' || this.#confirm(recordKey));
   }
 
   /** Runs a round that changes nothing, to get past a promise that its proposer may never use. True if a majority agreed. */
-  async #confirm(place: PlannedKey): Promise<boolean> {
+  async #confirm(recordKey: PlannedKey): Promise<boolean> {
     const { topology, strong, clock, deadlineClock, options } = this.#parts;
-    const { partition, keyspaceId } = place;
+    const { partition, keyspaceId } = recordKey;
     if (topology().keyspaceById(keyspaceId) === undefined) return false;
     const planAgain = (): RequestPlan => {
       const keyspace = knownKeyspace(topology(), keyspaceId);
       const replicas = topology().owners(keyspace, partition);
-      return { keyspace, place, replicas, needed: majority(replicas.length), epoch: topology().epoch };
+      return { keyspace, recordKey, replicas, needed: majority(replicas.length), epoch: topology().epoch };
     };
     const startedAt = clock.monotonicMs();
     const times = { startedAt, deadline: startedAt + options.requestTimeoutMs, nowMs: deadlineClock() };

@@ -55,7 +55,7 @@ describe('anti-entropy', () => {
     expect(a.node!.counters.repairsSent).toBe(0);
   });
 
-  it('finds nothing to do where nothing is missing, also after a restart, when the tree is counted anew', async () => {
+  it('finds nothing to do if nothing is missing, also after a restart rebuilds the tree', async () => {
     const [a, b, c] = (await start()) as [TestMember, TestMember, TestMember];
     for (let i = 0; i < 60; i += 1) await cluster.put(a, `key ${i}`, 'value', { w: 3 });
     await c.node!.close();
@@ -95,7 +95,7 @@ describe('anti-entropy', () => {
     expect(listed).toBe(0);
   });
 
-  it('owes nothing while all is well, and names who holds it back', async () => {
+  it('has no debt while all is well, and names the owner that causes one', async () => {
     const [a, b, c] = (await start()) as [TestMember, TestMember, TestMember];
     await cluster.elapse(5000);
     expect(a.node!.status().repairDebt!.ageMs).toBeLessThan(2500);
@@ -110,7 +110,7 @@ describe('anti-entropy', () => {
     expect(a.node!.status().repairDebt!.ageMs).toBeLessThan(5000);
   });
 
-  it('owes nothing to the place of a member that was removed, however long it takes to fill it', async () => {
+  it('has no debt to the place of a removed member, however long it takes to fill it', async () => {
     const [a, b, c, d] = (await start({ members: 4 })) as [TestMember, TestMember, TestMember, TestMember];
     await cluster.kill(d);
     await cluster.elapse(20_000);
@@ -127,7 +127,7 @@ describe('anti-entropy', () => {
     expect(debt.ageMs).toBeLessThan(10_000);
   });
 
-  it('still owes after a restart what it owed before, and what was written while it was away', async () => {
+  it('keeps its debt over a restart, and adds the time that it was away', async () => {
     const [a, b, c] = (await start()) as [TestMember, TestMember, TestMember];
     await cluster.elapse(12_000);
     for (const other of [a, b]) cluster.cut(other, c);
@@ -142,7 +142,7 @@ describe('anti-entropy', () => {
     expect(a.node!.status().repairDebt!.ageMs).toBeLessThan(5000);
   });
 
-  it('has caught up after a restart when every owner that is up was compared, and then whoever comes back', async () => {
+  it('has caught up after a restart once every live owner was compared, and stays so when another returns', async () => {
     const [a, b, c] = (await start()) as [TestMember, TestMember, TestMember];
     expect(a.node!.status().caughtUp).toBe(true);
     await cluster.elapse(12_000);
@@ -185,7 +185,7 @@ describe('anti-entropy', () => {
     expect(a.node!.status().repairDebt).toBeUndefined();
   });
 
-  it('refuses what does not belong to it or cannot be, and goes on', async () => {
+  it('refuses foreign ranges and malformed requests, and continues', async () => {
     const [a, b] = (await start()) as [TestMember, TestMember];
     b.intercept = () => undefined;
     const header = { operationId: 77, keyspaceId: 1, epoch: 1, deadlineMs: 1000, stamp: { ms: 1, counter: 0 } };

@@ -1,6 +1,6 @@
 /**
- * Anti-entropy (Dynamo §4.7): keeps the ranges of this member in step with every other owner, continuously and at low
- * priority, whether anybody reads them or not.
+ * Schedules anti-entropy (Dynamo §4.7). It compares each range of this member with every other owner, continuously and
+ * at low priority, so that keys converge even if no client reads them.
  */
 import { RepairSchedule } from '@kv/anti-entropy';
 import type { BatchOperation } from '@kv/lsm-storage/core';
@@ -24,38 +24,46 @@ interface RepairerParts
   readonly ownership: RangeOwnership;
 }
 
-/** The range and the owner with whom it was compared the longest ago. */
+/** The range and owner whose last comparison is the oldest. */
 export interface RepairDebt extends Range {
   readonly peer: string;
-  /** Milliseconds since everything was last known to be with both, since this member had the range if never; over its restarts too. */
+  /**
+   * Milliseconds since both were last known to be in sync, or since this member got the range. It survives restarts.
+   */
   readonly ageMs: number;
 }
 
-/** What could not be read is read again after so many milliseconds. */
+/** The interval at which unreadable parts of a range are read again. */
 const rereadMs = 60_000;
 
-/** All pairings are looked through for the oldest one. */
+/** The interval at which the repair debt is computed for storing. That scans all pairs of range and owner. */
 const noteEveryMs = 5000;
 const confirmedKey = systemKey('confirmed-time');
-/** It is written anew when so many milliseconds were gained: a restart may count so much too much. */
+/** The confirmed time is stored again once it has moved this far. So a restart may overstate the debt by this much. */
 const writeEveryMs = 10_000;
 
-/** A member that hears no other owner for so long after its start counts as caught up: the others may be down for good. */
+/**
+ * A member that hears no other owner for this long after its start counts as caught up: the others may be down for
+ * good.
+ */
 const aloneMs = 60_000;
 
-/** While this member serves requests, it counts hash trees only for so many milliseconds in each tick. */
-const busyCountMs = 20;
+/** While this member serves requests, it builds hash trees for at most this long in each tick. */
+const busyBuildMs = 20;
 
 export class Repairer {
   readonly #parts: RepairerParts;
   readonly #schedule: RepairSchedule;
   #rereadAt = 0;
   #noteAt = 0;
-  /** Monotonic milliseconds; `undefined`: it has not begun. */
+  /** In monotonic milliseconds. Undefined before `start`. */
   #startedAt: number | undefined;
   #caughtUp = false;
-  #isCounting = false;
-  /** Milliseconds since 1970: up to then everything was known to be with all other owners; `undefined`: nothing was ever compared. */
+  #isBuilding = false;
+  /**
+   * All writes before this time are known to be at all other owners, in milliseconds since 1970. Undefined before any
+   * comparison.
+   */
   #confirmedMs: number | undefined;
 
   constructor(parts: RepairerParts) {
@@ -72,19 +80,19 @@ export class Repairer {
     this.#startedAt = startedAt;
   }
 
-  /** The ranges with these numbers may have other owners than before. */
+  /** Updates the schedule. @param changed the numbers of the ranges whose owners may have changed */
   follow(topology: Topology, changed: Iterable<number>): void {
     const { self, clock, corrected } = this.#parts;
     const now = clock.monotonicMs();
     const wallMs = corrected.wallMs();
-    const owedMs = this.#startedAt === undefined ? Math.max(0, wallMs - (this.#confirmedMs ?? wallMs)) : 0;
-    // What was owed before a restart is owed after it as well. A range that comes while this member runs owes nothing yet.
+    const debtMs = this.#startedAt === undefined ? Math.max(0, wallMs - (this.#confirmedMs ?? wallMs)) : 0;
+    // The debt survives a restart. A range that arrives while this member runs starts without debt.
     for (const range of Array.from(changed, rangeNumbered)) {
       const owners = ownersIn(topology, range);
       // The member that fills a vacant place copies the whole range. Until then the other owners owe it nothing.
       const others = owners.filter((owner) => owner !== self && !isVacant(owner));
       const peers = owners.includes(self) ? others : [];
-      this.#schedule.setPeers(nameOfRange(range), peers, now, now - owedMs);
+      this.#schedule.setPeers(nameOfRange(range), peers, now, now - debtMs);
     }
   }
 
@@ -95,21 +103,21 @@ export class Repairer {
       this.#rereadAt = now + rereadMs;
       trees.retryUnreadable();
     }
-    if (!this.#isCounting) void this.#count(now + busyCountMs);
+    if (!this.#isBuilding) void this.#buildTrees(now + busyBuildMs);
     this.#begin();
     this.#noteConfirmed();
   }
 
-  /** An idle member counts until all trees are complete, a busy one until the monotonic time `busyUntil`. */
-  async #count(busyUntil: number): Promise<void> {
+  /** An idle member builds until all trees are complete, a busy one until the monotonic time `busyUntil`. */
+  async #buildTrees(busyUntil: number): Promise<void> {
     const { clock, throttle, ready, trees } = this.#parts;
     const hasTime = (): boolean => clock.monotonicMs() < busyUntil || throttle.busyForMs() === 0;
-    this.#isCounting = true;
+    this.#isBuilding = true;
     while (ready() && hasTime() && (await trees.buildNext()));
-    this.#isCounting = false;
+    this.#isBuilding = false;
   }
 
-  /** The owner is known to miss something of the range: its comparison comes before all that are not marked. */
+  /** Records that the owner lacks writes of the range. Marked comparisons run before all others. */
   mark(range: Range, peer: string): void {
     this.#schedule.mark({ range: nameOfRange(range), peer });
   }
@@ -119,7 +127,9 @@ export class Repairer {
     return debt && { ...rangeNamed(debt.range), peer: debt.peer, ageMs: debt.ageMs };
   }
 
-  /** Whether each range was compared, since this member started, with every other owner that was up. Once true it stays so. */
+  /**
+   * True once each range has been compared with every other live owner since this member started. It then stays true.
+   */
   get caughtUp(): boolean {
     const now = this.#parts.clock.monotonicMs();
     const runsForMs = now - (this.#startedAt ?? 0);
@@ -143,8 +153,8 @@ export class Repairer {
     failures.trackWrite(engine.put(confirmedKey, encodeWholeNumber(confirmedMs)));
   }
 
-  /** What it keeps on disk, to be written anew: what is stored of it is about to go. */
-  restated(): BatchOperation[] {
+  /** See `Service.ownRecords`. */
+  ownRecords(): BatchOperation[] {
     if (this.#confirmedMs === undefined) return [];
     return [{ type: 'put', key: confirmedKey, value: encodeWholeNumber(this.#confirmedMs) }];
   }
@@ -161,19 +171,19 @@ export class Repairer {
     });
   }
 
-  /** False while what is stored of the range is yet to be counted: until then nothing can be compared. */
+  /** True once the range's hash tree is built. Until then the range cannot be compared. */
   isCounted(range: Range): boolean {
     return this.#parts.trees.of(range)?.complete === true;
   }
 
   /**
-   * Compares the range with another owner and repairs what differs. `done`: whether everything that was written before this
-   * began is with both.
+   * Compares the range with another owner and repairs the differences. `done` gets true if both now have all earlier
+   * writes.
    */
   compare(range: Range, peer: string, done: (confirmed: boolean) => void): void {
     const { self, counters, failures, ready, topology, ownership } = this.#parts;
     const isOwner = ownersIn(topology(), range).includes(self) && ownership.mayCompare(range);
-    // Whoever gives a range up or takes it over has a tree of it too.
+    // The sender and the receiver of a move have a tree of the range too, so a tree alone does not prove ownership.
     if (!ready() || !isOwner || !this.isCounted(range)) return done(false);
     void repairWith(this.#parts, range, peer)
       .catch((error: unknown) => {

@@ -19,12 +19,12 @@ export function antiEntropyService(parts: AntiEntropyParts): Service {
     requires: { ...atOwner, orReceiver: true },
     serve(message, range, reply, { from, deadline }) {
       const answer = (): void => replyWithRead(parts, () => answerTree(parts, range, message), reply);
-      const count = async (): Promise<void> => {
+      const buildTree = async (): Promise<void> => {
         while (clock.monotonicMs() < deadline && (await trees.buildRange(range)));
       };
-      // After a restart this member rebuilds its trees in the background, and refuses to compare them until then. But a member that takes
-      // the range over may be unable to serve it before the comparison. So this tree is rebuilt at once.
-      if (trees.of(range)?.complete === false && ownership.givesTo(from, range)) void count().then(answer);
+      // After a restart this member rebuilds its trees in the background, and refuses comparisons until then. But the
+      // receiver of a handover may be unable to serve the range before the comparison. So this tree is rebuilt at once.
+      if (trees.of(range)?.complete === false && ownership.givesTo(from, range)) void buildTree().then(answer);
       else answer();
     },
   };
@@ -33,6 +33,6 @@ export function antiEntropyService(parts: AntiEntropyParts): Service {
     start: () => repairer.start(),
     tick: () => repairer.tick(),
     onTopology: (topology, changed) => repairer.follow(topology, changed),
-    ownRecords: () => repairer.restated(),
+    ownRecords: () => repairer.ownRecords(),
   };
 }

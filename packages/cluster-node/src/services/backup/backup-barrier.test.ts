@@ -25,7 +25,7 @@ function writeAt({ node }: TestMember): string[] {
   return answered;
 }
 
-it('hold back the writes that come to the member, and nothing else', async () => {
+it('a backup holds the writes that come to the member, and nothing else', async () => {
   const cluster = await started();
   const [member, other] = cluster.members as [TestMember, TestMember];
   await member.node?.copies.hold(60_000);
@@ -40,7 +40,7 @@ it('hold back the writes that come to the member, and nothing else', async () =>
   await cluster.close();
 });
 
-it('let writes go on when the time is over, and say so', async () => {
+it('a backup releases the writes when its time is over, and says so', async () => {
   const cluster = await started();
   const [member] = cluster.members as [TestMember];
   await member.node?.copies.hold(500);
@@ -51,7 +51,7 @@ it('let writes go on when the time is over, and say so', async () => {
   await cluster.close();
 });
 
-it('are dated by stamps, each later than the last, also where these are ahead of all clocks', async () => {
+it('backups are dated by rising stamps, even if these are ahead of all clocks', async () => {
   const cluster = await TestCluster.start({ turn, members: 2 });
   await cluster.elapse(1000);
   const [first, wrong] = cluster.members as [TestMember, TestMember];
@@ -69,7 +69,7 @@ it('are dated by stamps, each later than the last, also where these are ahead of
   await cluster.close();
 });
 
-it('keep hints until they are made: the owner may have been copied before it got them', async () => {
+it('a backup keeps hints until it is made: the owner may have been copied before it got them', async () => {
   const cluster = await started();
   const { owners, others } = cluster.placesOf('key');
   const [away, second, third] = owners as [TestMember, TestMember, TestMember];

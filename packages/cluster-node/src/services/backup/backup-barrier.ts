@@ -1,7 +1,7 @@
 /**
- * Copies of the storage of all members, as of one moment. Whoever makes a backup has all members hold back the writes of clients, then
- * has each of them copied, and then lets the writes go on. So a copied write began before the first copy, and whatever it may follow
- * from was acknowledged by then: the copies have that too.
+ * Makes the checkpoints of all members a consistent snapshot. A backup first has all members hold clients' writes, then
+ * takes a checkpoint of each, and then releases the writes. So every write in the backup began before the first
+ * checkpoint. Any write that it depends on was acknowledged by then, and is in the backup too.
  */
 import type { StorageEngine } from '@kv/lsm-storage/core';
 import type { Uses } from '../../base/basics.ts';
@@ -19,17 +19,18 @@ const verifiedBytesPerSecond = 256 * 1024 * 1024;
 
 export interface CopyUnderWay {
   /**
-   * Resolves when the content of the copy is certain: writes may go on then. The result is in milliseconds since 1970: no write in the copy
-   * has a later stamp, and every write that this member stamps from then on has one.
+   * Resolves when the content of the checkpoint is fixed, so that writes may resume. The result is in milliseconds
+   * since 1970: no write in the checkpoint has a later stamp, and every write that this member stamps from then on has
+   * one.
    */
   readonly decided: Promise<number>;
-  /** The number of the last write in it, by which the log goes on. */
+  /** Resolves to the sequence number of the checkpoint's last write. The log continues from there. */
   readonly complete: Promise<number>;
 }
 
 export class BackupBarrier {
   readonly #parts: BackupBarrierParts;
-  /** Writes that begin when they may. `undefined`: none is held back. */
+  /** The held writes. Undefined while writes are not held. */
   #waiting: (() => void)[] | undefined;
   #limit: Timer | undefined;
   #verifying: Promise<string[]> | undefined;
@@ -39,14 +40,14 @@ export class BackupBarrier {
   }
 
   /**
-   * Whether writes are held back. No hint and no deletion is forgotten meanwhile: the member that has the write too may have got it only
-   * after its copy was made.
+   * True while writes are held. No hint is removed and no tombstone is purged meanwhile: the other member that has the
+   * write may have received it only after its checkpoint.
    */
   get areHeld(): boolean {
     return this.#waiting !== undefined;
   }
 
-  /** Holds writes back, for this time at most. What is in memory is flushed before, so that a copy is made soon after. */
+  /** Holds writes for at most `forMs`. It flushes the memtable first, so that the checkpoint is quick. */
   async hold(forMs: number): Promise<void> {
     await this.#parts.engine.flush();
     this.release();
@@ -54,7 +55,7 @@ export class BackupBarrier {
     this.#limit = this.#parts.timers.set(forMs, () => this.release());
   }
 
-  /** Makes the folder `checkpoints/<name>` with all that is written. It shares its files with the storage. */
+  /** Creates the folder `checkpoints/<name>` with all writes so far. It shares its files with the storage. */
   make(name: string): CopyUnderWay {
     let decide = (): void => undefined;
     const isDecided = new Promise<void>((resolve) => (decide = resolve));
@@ -93,12 +94,12 @@ export class BackupBarrier {
     return this.#parts.clocks.outgoingStamp().ms;
   }
 
-  /** What is written later. */
+  /** The commit log that is kept for writes after a backup. */
   get log(): StorageEngine['keptLog'] {
     return this.#parts.engine.keptLog;
   }
 
-  /** Lets writes go on. False: they do already, since the time was over. */
+  /** Releases the held writes. Returns false if none were held, for example because the time limit had passed. */
   release(): boolean {
     const waiting = this.#waiting;
     this.#waiting = undefined;
@@ -107,7 +108,7 @@ export class BackupBarrier {
     return waiting !== undefined;
   }
 
-  /** Whether the write has to wait. It begins later by itself then. */
+  /** Queues the write and returns true if writes are held. `release` then starts it. */
   delay(write: () => void, refused: Refused): boolean {
     this.#waiting?.push(() => {
       try {

@@ -34,7 +34,7 @@ async function valuesOf(cluster: TestCluster, name: string, laterMs = 0): Promis
   return found.sort();
 }
 
-it('are the newest that any member has, with what it keeps for others', async () => {
+it('stored values are the newest that any member has, hints included', async () => {
   const cluster = await TestCluster.start({ turn, members: 5, keyspaces });
   await cluster.elapse(1000);
   const [first, second] = cluster.members as [TestMember, TestMember];
@@ -78,7 +78,7 @@ it('are the newest that any member has, with what it keeps for others', async ()
   expect(await valuesOf(cluster, 'carts')).toEqual(['cart=bread', 'cart=milk']);
 });
 
-it('are there although members whose clocks were ahead gave their bytes back too early', async () => {
+it('stored values are found although members whose clocks were ahead dropped their bytes too early', async () => {
   const cluster = await TestCluster.start({ turn });
   await cluster.elapse(1000);
   const [first, second] = cluster.members as [TestMember, TestMember];
@@ -88,7 +88,7 @@ it('are there although members whose clocks were ahead gave their bytes back too
   expect(await valuesOf(cluster, 'default')).toEqual(['mortal=value']);
 });
 
-it('are none that were deleted and forgotten while a new member copied their range', async () => {
+it('stored values exclude those that were deleted and purged while a new member copied their range', async () => {
   const options = { purgeAfterMs: 20_000, purgeIntervalMs: 2000, repairIntervalMs: 3_600_000, expiredKeptMs: 1000 };
   const cluster = await TestCluster.start({ turn, options });
   await cluster.elapse(1000);

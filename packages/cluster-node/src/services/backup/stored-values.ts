@@ -1,4 +1,7 @@
-/** What a keyspace held, read from the copies of its members' storage: of each key what a read of all its owners would have found. */
+/**
+ * Reads a keyspace from the backups of its members' storage. Each key gets the value that a read of all its owners
+ * would have found.
+ */
 import { compareKeys } from '@kv/anti-entropy';
 import type { BatchOperation, Codec, Decide, StorageEngine } from '@kv/lsm-storage/core';
 import { mergeSiblings } from '@kv/quorum';
@@ -8,6 +11,7 @@ import {
   decodeRegisterValue,
   decodeSiblings,
   decodeTakingRecord,
+  decodeTopologyRecord,
   encodeDataKey,
   encodeSiblings,
   encodeTakingKey,
@@ -16,31 +20,36 @@ import {
   isSiblingSetMeta,
   type KeyRange,
   storageKinds,
+  systemKey,
   type TopologyKeyspace,
   versionOfMeta,
 } from '@kv/wire';
 import { kindOf } from '../../base/keyspace-kind.ts';
 import { openRecord, type StoredRecord, type WrittenValue } from '../../base/record.ts';
+import { centresOf, type CopiesByCentre } from '../../cluster/topology/data-centres.ts';
 import { foundIn } from '../../coordinator/siblings/stored-set.ts';
 import { type RangeRecords, recordsIn, registers, versionedRecords } from '../../replica/ranges/range-records.ts';
 
 type Store = Pick<StorageEngine, 'getSync' | 'iterator'>;
 
 export interface StoredKeyspace {
-  /** Of all members. */
+  /** The stores of all members. */
   readonly stores: readonly Store[];
   readonly keyspace: Pick<TopologyKeyspace, 'id' | 'mode' | 'conflict'>;
-  /** Of the cluster. */
+  /** The cluster's number of partitions. */
   readonly partitions: number;
   readonly codec: Codec;
-  /** Milliseconds since 1970: values whose time to live was over by then are gone. */
+  /** Values that expired by this time are left out. In milliseconds since 1970. */
   readonly nowMs: number;
-  /** Told of a store that cannot be read any further in a partition: it is left out there, unless this throws. Default: it throws. */
+  /**
+   * Called if a store cannot be read further in a partition. Unless it throws, the rest is skipped. Default: throw the
+   * error.
+   */
   readonly unreadable?: ((damage: Damage) => void) | undefined;
 }
 
 interface Damage {
-  /** Place of the store in `stores`. */
+  /** The index of the store in `stores`. */
   readonly store: number;
   readonly partition: number;
   readonly error: unknown;
@@ -50,7 +59,7 @@ export interface StoredValue extends WrittenValue {
   readonly key: Uint8Array;
 }
 
-/** Siblings are told one after the other, under the same key. @throws StorageError for damage */
+/** Yields all values. Siblings follow each other under the same key. @throws StorageError for damage */
 export async function* storedValues(from: StoredKeyspace): AsyncGenerator<StoredValue, undefined> {
   for (let partition = 0; partition < from.partitions; partition += 1) {
     for await (const { key, records } of recordsByKey(sourcesOf(from, partition))) {
@@ -60,10 +69,26 @@ export async function* storedValues(from: StoredKeyspace): AsyncGenerator<Stored
   return undefined;
 }
 
+/**
+ * Reads the data centres of a keyspace from a copy of a member's storage. Returns undefined if the keyspace has none, or if the member knew
+ * other settings of it than those of the epoch `since`.
+ * @throws StorageError for damage
+ */
+export function storedDataCentres(
+  store: Pick<StorageEngine, 'getSync'>,
+  keyspace: Pick<TopologyKeyspace, 'id' | 'since'>,
+): CopiesByCentre | undefined {
+  const record = store.getSync(systemKey('topology'));
+  if (record === undefined) return undefined;
+  const state = decodeTopologyRecord(record);
+  const isKnown = state.keyspaces.some(({ id, since }) => id === keyspace.id && since === keyspace.since);
+  return isKnown ? centresOf(state, keyspace) : undefined;
+}
+
 type KeyedRecord = StoredRecord & Pick<StoredValue, 'key'>;
 type Source = AsyncGenerator<KeyedRecord, undefined>;
 
-/** Where records of the partition are: with their owners, and as hints with those who keep them for an owner. */
+/** The sources of a partition's records: the owners' copies, and the hints at any member. */
 function sourcesOf({ stores, keyspace, unreadable }: StoredKeyspace, partition: number): Source[] {
   const { id } = keyspace;
   const range = recordsIn(keyspace).rangeOf({ partition, keyspaceId: id });
@@ -87,15 +112,15 @@ function sourcesOf({ stores, keyspace, unreadable }: StoredKeyspace, partition: 
 }
 
 /**
- * Whether the member was still copying the range to become an owner. Its records may have been deleted since, and the owners may have
- * forgotten the deletions. The owners have all other records.
+ * True if the member was still copying the range to become an owner. Its records may have been deleted since, and the
+ * owners may have purged the tombstones. The owners have all its other records.
  */
 function isCopying(store: Store, partition: number, keyspaceId: number): boolean {
   const record = store.getSync(encodeTakingKey(partition, keyspaceId));
   return record !== undefined && decodeTakingRecord(record).state === 'copying';
 }
 
-/** What has expired here may be newer than what another copy has. */
+/** Expired records are read too: they may be newer than another copy's records. */
 const anyDeadline = 0;
 const noBytes = new Uint8Array(0);
 
@@ -132,13 +157,13 @@ async function* recordsByKey(
   return undefined;
 }
 
-/** @param records of one key, one at least */
+/** @param records the records of one key, at least one */
 function valuesIn(records: readonly StoredRecord[], { keyspace, codec, nowMs }: StoredKeyspace): WrittenValue[] {
   if (kindOf(keyspace) === 'siblings') {
     const set = records.map(decodeSiblings).reduce((a, b) => mergeSiblings(a, b));
     return foundIn(set, codec, nowMs);
   }
-  // Whatever was agreed on in a strong keyspace was accepted under the highest ballot, or follows from it.
+  // In a strong keyspace, the value with the highest ballot is the chosen one or follows from it.
   const { areRegisters, compare, versionIn } = recordsIn(keyspace);
   // Some members may have the same record without its bytes: their clocks were ahead, so they removed the bytes too early.
   const newest = records.reduce((a, b) => ((compare(b.meta, a.meta) || b.value.length - a.value.length) > 0 ? b : a));
@@ -150,10 +175,11 @@ function valuesIn(records: readonly StoredRecord[], { keyspace, codec, nowMs }: 
 }
 
 /**
- * Copies what members wrote after their backups, up to a given time, into one store. {@link storedValues} reads this store beside the
- * backups.
- * Nothing is removed from the store: of each key the newest record counts. If a member gave up or forgot a record, there is a newer one
- * elsewhere.
+ * Copies the writes that members made after their backups, up to a given time, into one store. {@link storedValues}
+ * reads this store together with the backups.
+ *
+ * Nothing is removed from the store: the newest record of each key counts. If a member gave up or purged a record, a
+ * newer one exists elsewhere.
  * @param untilMs milliseconds since 1970: later writes are left out
  */
 export async function replayLog(
@@ -165,19 +191,20 @@ export async function replayLog(
   for (const operation of operations) {
     if (operation.type === 'delete-range') continue;
     const { meta = noBytes, key } = operation;
-    const place = meta.length === 0 ? undefined : recordKeyOf(key);
-    if (place === undefined || versionOfMeta(meta).ms > untilMs) continue;
+    const storageKey = meta.length === 0 ? undefined : storageKeyOf(key);
+    if (storageKey === undefined || versionOfMeta(meta).ms > untilMs) continue;
     const record = { meta, value: operation.type === 'put' ? operation.value : noBytes };
     const { compare } = key[0] === storageKinds.acceptor ? registers : versionedRecords;
-    writes.push(into.apply(place, record, unlessOlder(record, compare)));
+    writes.push(into.apply(storageKey, record, unlessOlder(record, compare)));
   }
   await Promise.all(writes);
 }
 
 /**
- * The storage key of a record from the log. A hint is stored where its owner would have the record. `undefined`: the entry is no record.
+ * The storage key for a record from the log, or undefined if the entry is no record. A hint gets the key that its owner
+ * would use.
  */
-function recordKeyOf(key: Uint8Array): Uint8Array | undefined {
+function storageKeyOf(key: Uint8Array): Uint8Array | undefined {
   if (key[0] === storageKinds.data || key[0] === storageKinds.acceptor) return key;
   if (key[0] !== storageKinds.hint) return undefined;
   const { partition, keyspaceId, key: ofUser } = decodeHintKey(key);

@@ -1,10 +1,10 @@
 /**
- * Hints past their age go: after so long an absence repair is cheaper. But a hint may be all that is left of a write that was
- * acknowledged sloppily while its owners were away. So one goes only once every other owner that is alive holds what it
- * says, and at least one does; while none is alive it stays, whatever its age.
+ * Drops hints that exceed their maximum age: after such a long absence, repair is cheaper. But a hint may be the only
+ * copy of a sloppy write. So it is dropped only once all other live owners, and at least one, hold its write. While no
+ * owner is alive, it stays.
  *
- * Hints for a former owner of the range are handled in the same way, at any age. The member that took its place may not know the write
- * either, so each present owner must hold it before the hint goes.
+ * Hints for a former owner of the range (orphans) are handled in the same way, at any age. The member that took its
+ * place may lack the write too, so every present owner must hold it before the hint is dropped.
  */
 import { compareVersions } from '@kv/quorum';
 import { versionOfMeta } from '@kv/wire';
@@ -26,11 +26,11 @@ export interface AgedHintsParts extends Uses<'corrected' | 'ready'> {
   readonly topology: () => PlacedTopology;
 }
 
-/** Hints read at once: their metas, not their values. */
+/** The number of hints in one read. Only their metas are read. */
 const readAtOnce = 64;
-/** After a pass it rests for so many times as long, for an owner may not take a hint for days; but no longer than this. */
+/** The pause after a pass is this multiple of its duration, up to `maxRestMs`: an owner may refuse a hint for days. */
 const restFactor = 4;
-const longestRestMs = 30_000;
+const maxRestMs = 30_000;
 
 export class AgedHints {
   readonly #parts: AgedHintsParts;
@@ -64,7 +64,7 @@ export class AgedHints {
       if (ready() && this.#holders(group).length > 0) await this.#settle(group);
     }
     const now = corrected.monotonicMs();
-    this.#nextPassAt = now + Math.min(longestRestMs, restFactor * (now - startedAt));
+    this.#nextPassAt = now + Math.min(maxRestMs, restFactor * (now - startedAt));
   }
 
   async #settle(group: HintsOfRange): Promise<void> {
@@ -88,7 +88,7 @@ export class AgedHints {
     if (dropped > 0 && !isOrphan) hints.tellDropped(group, dropped, 'too-old');
   }
 
-  /** Owners that may hold the group's hints as well as the intended one, and can be asked now; none if one is missing that has to. */
+  /** The live owners that must hold the group's writes. For orphans it is empty unless all owners are alive. */
   #holders(group: HintsOfRange): readonly string[] {
     const { membership, topology } = this.#parts;
     const owners = ownersIn(topology(), group);
@@ -101,7 +101,9 @@ export class AgedHints {
     return answers.length > 0 && answers.every(Boolean);
   }
 
-  /** Whether the owner holds what the hint says, which it is given if it does not. */
+  /**
+   * Sends the hint's write to the owner if it lacks it. Returns true if the owner then holds it, or something newer.
+   */
   async #holds(owner: string, hint: HintMeta): Promise<boolean> {
     const { hints, peers } = this.#parts;
     const { partition, keyspaceId, key, meta } = hint;
@@ -113,7 +115,7 @@ export class AgedHints {
     if (record === undefined) return false;
     const message = { type: 'replica-write', partition, key, ...record, background: true } as const;
     const written = await peers.call({ to: owner, keyspaceId, message });
-    // What it wrote may have been deleted and forgotten since: nobody will ever miss it.
+    // A write below the watermark may have been deleted and purged since, so it is safe to drop.
     return written.type !== 'error' || written.code === belowWatermark.code;
   }
 }

@@ -39,12 +39,12 @@ export class HintReader {
     this.#ledger = ledger;
   }
 
-  /** The newest record that is kept for the key, also for its former owners. Fails with a StorageError if it is damaged. */
-  newest(place: RecordKey, options: ReadOptions): MaybePromise<StoredRecord | undefined> {
-    const range = nameOfRange(place);
+  /** The newest hint for the key, for any owner, former ones included. Fails with a StorageError if it is damaged. */
+  newest(recordKey: RecordKey, options: ReadOptions): MaybePromise<StoredRecord | undefined> {
+    const range = nameOfRange(recordKey);
     const owners = this.#ledger.owners.filter((owner) => this.#ledger.has({ owner, range }));
     if (owners.length === 0) return undefined;
-    const reads = owners.map(async (intendedOwner) => this.#record({ ...place, intendedOwner }, options));
+    const reads = owners.map(async (intendedOwner) => this.#record({ ...recordKey, intendedOwner }, options));
     return Promise.all(reads).then(newestOf);
   }
 
@@ -58,7 +58,7 @@ export class HintReader {
     }
   }
 
-  /** Up to `limit` hints in the order of their keys, beginning behind `after`. Hints behind damage are left to repair. */
+  /** Up to `limit` hints after the key `after`, in key order. Hints beyond a damaged block are left to repair. */
   async page(hints: HintsOfRange, after: Uint8Array | undefined, limit: number): Promise<Hint[]> {
     const page: Hint[] = [];
     await this.#scan(hintsBehind(hints, after, limit), ({ key, meta, value }) => {
@@ -69,7 +69,7 @@ export class HintReader {
     return page;
   }
 
-  /** As {@link page}, without values. */
+  /** Like {@link page}, without values. */
   async metas(hints: HintsOfRange, after: Uint8Array | undefined, limit: number): Promise<HintMeta[]> {
     const page: HintMeta[] = [];
     const range = { ...hintsBehind(hints, after, limit), values: false };
@@ -118,7 +118,7 @@ export function newestOf(records: readonly (StoredRecord | undefined)[]): Stored
   return records.reduce((a, b) => (a === undefined || (b && compareMetas(b.meta, a.meta) > 0) ? b : a), undefined);
 }
 
-/** The storage range of up to `limit` hints of the group, beginning behind the key `after`. */
+/** The storage range of up to `limit` hints of the group, after the key `after`. */
 export function hintsBehind(hints: HintsOfRange, after: Uint8Array | undefined, limit: number): IteratorOptions {
   return { ...hintRange(hints), ...(after && { gt: encodeHintKey({ ...hints, key: after }) }), limit };
 }

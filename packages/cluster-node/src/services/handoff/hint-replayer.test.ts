@@ -4,7 +4,7 @@ import { nameOfRange } from '../../base/range.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
 import { HintReplayer } from './hint-replayer.ts';
 
-it('hints for a range that their owner takes over go there when it has the range', async () => {
+it('hints for a range that their owner is receiving are replayed once it has the range', async () => {
   const range = { partition: 1, keyspaceId: 1 };
   const nothing = new Uint8Array(0);
   const hint = { ...range, intendedOwner: 'owner', key: Uint8Array.of(1), record: { meta: nothing, value: nothing } };

@@ -1,6 +1,6 @@
 /**
- * Hands hints over to owners that are back, as writes like any other, each owner at the pace that it takes (see HintWindow).
- * A hint goes only once its owner acknowledged it, so whatever is interrupted is done again.
+ * Replays hints to owners that are back, as ordinary writes. A `HintWindow` paces each owner. A hint is removed only
+ * after its owner has acknowledged it, so an interrupted replay is simply repeated.
  */
 import { HintWindow } from '@kv/quorum';
 import type { Uses } from '../../base/basics.ts';
@@ -20,13 +20,15 @@ interface HintReplayerParts extends Uses<'clock' | 'counters' | 'ready'> {
   readonly topology: () => PlacedTopology;
 }
 
-/** Hints read at once: few, for their values are in memory until they are handed over. */
+/** The number of hints in one read. It is small, because their values stay in memory until they are delivered. */
 const readAtOnce = 16;
 
 export class HintReplayer {
   readonly #parts: HintReplayerParts;
   readonly #windows = new Map<string, HintWindow>();
-  /** By owner to whom hints are being sent: wakes that sending, which waits for room in the window or for the last answers. */
+  /**
+   * For each owner with a running replay: wakes the replay, which waits for room in the window or for the last replies.
+   */
   readonly #underWay = new Map<string, () => void>();
   /** How many hints each owner acknowledged, since this member started. */
   readonly replayed: Map<string, number> = new Map();
@@ -37,14 +39,14 @@ export class HintReplayer {
 
   tick(): void {
     const { backupBarrier, hints, topology } = this.#parts;
-    // No hint may go now, and each would be handed over again.
+    // No hint may be removed now, so each would have to be replayed again.
     if (backupBarrier.areHeld) return;
-    // Those for who does not own the range any more are for {@link AgedHints}.
+    // Only hints of dropped keyspaces are erased here. {@link AgedHints} handles hints for former owners.
     for (const group of hints.groups) {
       if (topology().keyspaceById(group.keyspaceId) === undefined) hints.dropAll(group, 'unknown-keyspace');
     }
     const { owners } = hints.ledger;
-    for (const goOn of this.#underWay.values()) goOn();
+    for (const resume of this.#underWay.values()) resume();
     for (const owner of owners) if (this.#isOpenTo(owner) && !this.#underWay.has(owner)) void this.#replay(owner);
     for (const owner of this.#windows.keys()) if (!owners.includes(owner)) this.#windows.delete(owner);
   }
@@ -54,20 +56,20 @@ export class HintReplayer {
     return ready() && membership.stateOf(owner) === 'alive';
   }
 
-  /** Goes over all that is kept for the owner once: what fails or comes later is for the next time. */
+  /** Makes one pass over the owner's hints. Hints that fail or arrive later wait for the next pass. */
   async #replay(owner: string): Promise<void> {
     const window = this.#windows.get(owner) ?? new HintWindow();
-    const turn = (): Promise<void> => new Promise((goOn) => this.#underWay.set(owner, goOn));
+    const nextWakeUp = (): Promise<void> => new Promise((resume) => this.#underWay.set(owner, resume));
     const mayGo = (hint: Hint): boolean => window.mayStart(sizeOf(hint), this.#parts.clock.monotonicMs());
     this.#windows.set(owner, window);
     // From now on no tick begins another replay for the owner.
     this.#underWay.set(owner, () => undefined);
     for await (const hint of this.#hintsFor(owner)) {
-      while (this.#isOpenTo(owner) && !mayGo(hint)) await turn();
+      while (this.#isOpenTo(owner) && !mayGo(hint)) await nextWakeUp();
       if (!this.#isOpenTo(owner)) break;
-      void this.#hand(hint, window);
+      void this.#deliver(hint, window);
     }
-    while (window.inFlight > 0) await turn();
+    while (window.inFlight > 0) await nextWakeUp();
     this.#underWay.delete(owner);
   }
 
@@ -75,9 +77,9 @@ export class HintReplayer {
     const { hints, topology } = this.#parts;
     for (const name of hints.ledger.rangesOf(owner)) {
       const range = { ...rangeNamed(name), intendedOwner: owner };
-      // As long as it takes the range over, each of them would wait there, and all others for the owner behind them.
-      const isTaking = topology().moveOf(range)?.step?.to === owner;
-      if (isTaking || !ownersIn(topology(), range).includes(owner)) continue;
+      // While the owner is receiving the range, these hints would wait there and block all its other hints.
+      const isReceiving = topology().moveOf(range)?.step?.to === owner;
+      if (isReceiving || !ownersIn(topology(), range).includes(owner)) continue;
       let page: readonly Hint[] = [];
       do {
         page = await hints.reader.page(range, page.at(-1)?.key, readAtOnce);
@@ -86,7 +88,7 @@ export class HintReplayer {
     }
   }
 
-  async #hand(hint: Hint, window: HintWindow): Promise<void> {
+  async #deliver(hint: Hint, window: HintWindow): Promise<void> {
     const { peers, clock, hints, counters } = this.#parts;
     const { intendedOwner: owner, partition, keyspaceId, key, record } = hint;
     const startedAt = clock.monotonicMs();

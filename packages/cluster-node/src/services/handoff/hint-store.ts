@@ -1,6 +1,6 @@
 /**
- * The hints that this member keeps: records for owners that were away when they were written, durable like any other
- * record, and counted. Of the records for one key and one owner the highest version stays, as it would at the owner.
+ * Stores and counts this member's hints: writes for owners that were down or late. Hints are as durable as any other
+ * record. For each key and owner only the highest version is kept, as it would be at the owner.
  */
 import type { Decide, IteratorOptions, KeyedMeta, ReadOptions } from '@kv/lsm-storage/core';
 import {
@@ -35,29 +35,29 @@ import { emptyOffer } from '../../replica/write-record.ts';
 import type { BackupBarrier } from '../backup/backup-barrier.ts';
 import { type Hint, type HintMeta, HintReader, hintsBehind, type HintsOfRange, newestOf } from './hint-reader.ts';
 
-/** Why a hint was not kept, or is not any more. */
+/** The reason why a hint was refused or dropped. `rotten` means damaged on disk. */
 export type DropCause = 'full' | 'too-old' | 'unknown-owner' | 'unknown-keyspace' | 'rotten';
 
-/** Its `clock` is corrected by the other members' clocks. */
+/** `clock` must be the corrected clock. */
 export interface HintStoreDependencies extends Uses<'clock' | 'counters' | 'engine' | 'failures' | 'hlc'> {
   readonly watermarks: Watermarks;
   readonly decide: Decide;
-  /** Of the cluster. Default: as many as there can be. */
+  /** The cluster's number of partitions. Default: the maximum. */
   readonly partitions?: number;
-  /** Hints up to it are refused in every range. Default: none. */
+  /** Hints up to this stamp are refused in every range. Default: none are. */
   readonly sealedUpTo?: () => Stamp;
-  /** Whether nothing new is kept. Default: it is, as long as there is room. */
+  /** True if new hints must be refused. Default: they are accepted while there is room. */
   readonly isClosed?: () => boolean;
   readonly copies?: Pick<BackupBarrier, 'areHeld'>;
-  /** Hears of every range for which hints of an owner are not kept: their owner has to be repaired. */
+  /** Called for each range in which an owner's hints were refused or dropped. That owner needs repair. */
   readonly dropped: (range: Range, intendedOwner: string, cause: DropCause) => void;
 }
 
-/** Why nothing was kept: for want of room, for its age, because its range was sealed above it, or as any write fails. */
+/** The reason why a hint was not stored: no room, too old, below the seal of its range, or a failed write. */
 export type KeepFailure = 'HINTS_FULL' | 'HINT_TOO_OLD' | 'BELOW_WATERMARK' | WriteFailure;
 
 interface KeepCallbacks {
-  /** The version that is then kept, durably: the offered one or a newer one. */
+  /** Called with the version that is now durable: the offered one or a newer one. */
   readonly kept: (held: Version) => void;
   readonly failed: (failure: KeepFailure) => void;
 }
@@ -68,9 +68,9 @@ export class HintStore {
   readonly ledger: HintLedger;
   readonly reader: HintReader;
   readonly #dependencies: HintStoreDependencies;
-  /** Partitions of which some hints could not be read when this member started, or rotted since. */
+  /** Partitions with hints that were unreadable at the start, or were damaged since. */
   readonly #uncounted = new Set<number>();
-  /** Hints that were dropped, by the owner that they were for. */
+  /** The number of dropped hints, by intended owner. */
   readonly #dropped = new Map<string, number>();
   /** Names of the groups that {@link dropAll} is erasing. They take no hints meanwhile. */
   readonly #deleteRanges = new Set<string>();
@@ -80,13 +80,13 @@ export class HintStore {
   readonly #changes = new Map<number, number>();
   readonly #count = ({ key, meta }: KeyedMeta): void => void this.#replace(decodeHintKey(key), undefined, meta);
 
-  /** Counts what is there, by the metas alone. To be made before the first write. */
+  /** Counts the stored hints, reading only their metas. Construct it before the first write. */
   constructor(dependencies: HintStoreDependencies, limits: HintLimits) {
     this.#dependencies = dependencies;
     this.ledger = new HintLedger(limits);
     this.reader = new HintReader(dependencies, this.ledger);
-    if (this.#look(hintsOfAll, this.#count)) return;
-    // Each partition by itself: only the hints of those in which the damage lies are missed.
+    if (this.#scanMetas(hintsOfAll, this.#count)) return;
+    // Some hints are unreadable. Counting each partition separately limits the gap to the damaged ones.
     const { partitions = maxPartitions } = dependencies;
     for (let partition = 0; partition < partitions; partition += 1) this.#uncounted.add(partition);
     this.recount(this.#uncounted);
@@ -135,7 +135,7 @@ export class HintStore {
     };
     const offer = { ...emptyOffer, meta: record.meta, value: record.value };
     const write = engine.apply(encodeHintKey(hint), offer, decide, { needs: 'meta', deadlineMs: hint.deadlineMs });
-    failures.trackWrite(this.#written(hint, write), isKept, (failure) => {
+    failures.trackWrite(this.#trackWrite(hint, write), isKept, (failure) => {
       undo?.();
       if (failure === 'BUSY') refuse('full');
       else failed(failure);
@@ -143,8 +143,8 @@ export class HintStore {
   }
 
   /**
-   * Hints of these ranges may have rotted, nobody knows for whom they were. The ranges are told of, and nobody takes their
-   * hints for counted until {@link HintStore.countAgain}.
+   * Records that hints of these ranges may be damaged. Their intended owners are unknown, so all owners are reported
+   * for repair. The counts of the ranges are unreliable until {@link HintStore.countAgain}.
    */
   lost(ranges: readonly Range[], ownersOf: (range: Range) => readonly string[]): void {
     for (const range of ranges) {
@@ -159,7 +159,7 @@ export class HintStore {
    * hint cannot be read or the partition's hints change meanwhile.
    */
   async countAgain(partition: number): Promise<boolean> {
-    if (this.#isWritten(partition)) return false;
+    if (this.#hasPendingWrites(partition)) return false;
     const changes = this.#changes.get(partition);
     const found = await this.reader.allIn(hintsOfPartition(partition));
     if (found === undefined || this.#changes.get(partition) !== changes) return false;
@@ -170,26 +170,28 @@ export class HintStore {
     return true;
   }
 
-  /** As {@link countAgain}, for the start of a member: it blocks, and counts the hints before any damage too. */
+  /**
+   * Like {@link countAgain}, for the start of a member. It blocks, and also counts the hints that precede any damage.
+   */
   recount(partitions: ReadonlySet<number>): boolean {
-    if ([...partitions].some((partition) => this.#isWritten(partition))) return false;
+    if ([...partitions].some((partition) => this.#hasPendingWrites(partition))) return false;
     for (const group of this.groups) if (partitions.has(group.partition)) this.ledger.cleared(groupOf(group));
     let isWhole = true;
     for (const partition of partitions) {
-      if (this.#look(hintsOfPartition(partition), this.#count)) this.#uncounted.delete(partition);
+      if (this.#scanMetas(hintsOfPartition(partition), this.#count)) this.#uncounted.delete(partition);
       else isWhole = false;
     }
     return isWhole;
   }
 
   /**
-   * Calls `show` for each hint under these storage keys, until `show` returns false. Returns false in this case, and if a hint cannot be
-   * read: repair restores its write.
+   * Calls `visit` for each hint under these storage keys, until it returns false. Returns false in that case, and if a
+   * hint cannot be read: repair restores its write.
    */
-  #look(range: IteratorOptions, show: (stored: KeyedMeta) => unknown): boolean {
+  #scanMetas(range: IteratorOptions, visit: (stored: KeyedMeta) => unknown): boolean {
     const { engine, failures } = this.#dependencies;
     try {
-      for (const stored of engine.scanMeta(range)) if (show(stored) === false) return false;
+      for (const stored of engine.scanMeta(range)) if (visit(stored) === false) return false;
       return true;
     } catch (error) {
       // Damaged hints must not keep a member from starting.
@@ -198,7 +200,7 @@ export class HintStore {
     }
   }
 
-  /** All for whom something is kept, range by range. */
+  /** All pairs of owner and range that have hints. */
   get groups(): HintsOfRange[] {
     const { ledger } = this;
     return ledger.owners.flatMap((intendedOwner) =>
@@ -207,8 +209,9 @@ export class HintStore {
   }
 
   /**
-   * Has the ledger count the hint with the meta `after` in place of the one with `before`; `undefined`: there is none. What it returns
-   * undoes exactly that: writes that fail together are undone in any order, so a count may be too low in between.
+   * Updates the ledger for a hint whose meta changes from `before` to `after`; undefined means no hint. The returned
+   * function undoes exactly this update. Writes that fail together are undone in any order, so a count may briefly be
+   * too low.
    */
   #replace(hint: HintKey, before: Uint8Array | undefined, after: Uint8Array | undefined): () => void {
     const group = groupOf(hint);
@@ -225,16 +228,19 @@ export class HintStore {
     return () => change(next, counted);
   }
 
-  /** Whether a hint of the range up to the stamp is kept for anybody, or may be. Writes that were acknowledged before count. */
+  /**
+   * True if the range has, or may have, a hint up to this stamp for any owner. All hints acknowledged before the call
+   * count.
+   */
   async keepsUpTo(range: Range, upTo: Stamp): Promise<boolean> {
-    // The partition may be readable by now. If not, the healer hears of its damage once more.
+    // The partition may be readable by now. If not, its damage is reported to the healer again.
     const isCounted = !this.#uncounted.has(range.partition) || (await this.countAgain(range.partition));
     return !isCounted || !(await this.reader.areAbove(range, upTo));
   }
 
   /**
-   * The hint goes, unless a newer one took its place meanwhile. False: none may go now. What cannot be removed is handed over again, and
-   * then removed: a failure here changes nothing.
+   * Removes the hint, unless a newer one has replaced it. Returns false while a backup forbids removals. A failed
+   * removal is harmless: the hint is replayed and removed again.
    */
   drop({ meta, ...hint }: HintMeta): boolean {
     if (this.#dependencies.copies?.areHeld === true) return false;
@@ -249,16 +255,16 @@ export class HintStore {
       background: true,
     });
     const ended = write.catch(() => undo?.());
-    void this.#written(hint, ended);
+    void this.#trackWrite(hint, ended);
     return true;
   }
 
-  /** The owner refuses it for good: what it wrote may have been deleted and forgotten since. */
+  /** Drops a hint that its owner refuses for good: the write may have been deleted and purged since. */
   dropRefused({ record, ...hint }: Hint): void {
     if (this.drop({ ...hint, meta: record.meta })) this.tellDropped(hint, 1, 'too-old');
   }
 
-  /** The owner has it: the hint goes like any other that is dropped. */
+  /** Removes a hint that its owner has acknowledged. */
   remove({ record, ...hint }: Hint): void {
     this.drop({ ...hint, meta: record.meta });
   }
@@ -273,20 +279,20 @@ export class HintStore {
       .deleteRange(gte, lt)
       .then(() => this.tellDropped(hints, this.ledger.cleared(groupOf(hints)), cause))
       .finally(() => this.#deleteRanges.delete(name));
-    this.#written(hints, erased).catch(() => undefined);
+    this.#trackWrite(hints, erased).catch(() => undefined);
   }
 
-  #written<Result>({ partition }: Range, write: Promise<Result>): Promise<Result> {
+  #trackWrite<Result>({ partition }: Range, write: Promise<Result>): Promise<Result> {
     add(this.#changes, partition, 1);
     add(this.#writing, partition, 1);
     return write.finally(() => add(this.#writing, partition, -1));
   }
 
-  #isWritten(partition: number): boolean {
+  #hasPendingWrites(partition: number): boolean {
     return (this.#writing.get(partition) ?? 0) > 0;
   }
 
-  /** So many hints of the group were not kept, or are not any more, though their owner has not got them. */
+  /** Counts and reports hints of the group that were refused or dropped before their owner got them. */
   tellDropped(hints: HintsOfRange, count: number, cause: DropCause): void {
     const { counters, dropped } = this.#dependencies;
     counters.hintsDropped += count;
@@ -304,14 +310,14 @@ export class HintStore {
   }
 
   /** @deprecated It blocks: use `reader.newest`. */
-  read(place: RecordKey): ReplicaReadReply {
-    return hintReply(this.newest(place, this.ledger.owners));
+  read(recordKey: RecordKey): ReplicaReadReply {
+    return hintReply(this.newest(recordKey, this.ledger.owners));
   }
 
   /** @deprecated It blocks: use `reader.newest`. */
-  newest(place: RecordKey, owners: readonly string[]): StoredRecord | undefined {
+  newest(recordKey: RecordKey, owners: readonly string[]): StoredRecord | undefined {
     const { engine } = this.#dependencies;
-    const entries = owners.map((intendedOwner) => engine.getEntrySync(encodeHintKey({ ...place, intendedOwner })));
+    const entries = owners.map((intendedOwner) => engine.getEntrySync(encodeHintKey({ ...recordKey, intendedOwner })));
     return newestOf(entries.map((entry) => entry?.value && { meta: entry.meta, value: entry.value }));
   }
 
@@ -335,7 +341,7 @@ export class HintStore {
   /** @deprecated It blocks: use `reader.metas`. */
   metasOf(hints: HintsOfRange, after: Uint8Array | undefined, limit: number): HintMeta[] {
     const found: HintMeta[] = [];
-    this.#look(hintsBehind(hints, after, limit), ({ key, meta }) => found.push({ ...decodeHintKey(key), meta }));
+    this.#scanMetas(hintsBehind(hints, after, limit), ({ key, meta }) => found.push({ ...decodeHintKey(key), meta }));
     return found;
   }
 
@@ -343,7 +349,7 @@ export class HintStore {
   holdsUpTo(range: Range, upTo: Stamp): boolean {
     const isAbove = ({ meta }: KeyedMeta): boolean => compareStamps(versionOfMeta(meta), upTo) > 0;
     const isCounted = !this.#uncounted.has(range.partition) || this.recount(new Set([range.partition]));
-    return !isCounted || !this.#look(hintsOfRange(range.partition, range.keyspaceId), isAbove);
+    return !isCounted || !this.#scanMetas(hintsOfRange(range.partition, range.keyspaceId), isAbove);
   }
 }
 
@@ -371,7 +377,7 @@ function nameOfGroup(hints: HintsOfRange): string {
   return `${nameOfRange(hints)} ${hints.intendedOwner}`;
 }
 
-/** As an account of the room that a hint takes: known from its meta alone, so that starting reads no values. */
+/** Estimates a hint's size from its meta alone, so that a starting member need not read values. */
 function bytesOf(key: Uint8Array, meta: Uint8Array): number {
   const record = decodeRecordMeta(meta);
   return hintOverheadBytes + key.length + meta.length + (record.kind === 'value' ? record.rawLength : 0);

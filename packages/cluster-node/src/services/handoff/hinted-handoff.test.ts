@@ -194,7 +194,7 @@ describe('with two of a key’s three owners killed, in a cluster of five', () =
     for (const owner of owners) expect(hintsFor(owner)).toBe(0);
   });
 
-  it('a sloppy read gets the newest though only a fallback keeps it, and repairs who is behind', async () => {
+  it('a sloppy read gets the newest value though only a fallback has it, and repairs stale owners', async () => {
     await start(5);
     const { owners, others } = cluster.placesOf('key');
     const [a, b, c] = owners as [TestMember, TestMember, TestMember];
@@ -257,7 +257,7 @@ describe('in a cluster of three with one killed', () => {
 });
 
 describe('hints are bounded', () => {
-  it('in bytes: what is not kept is counted, told once, and repaired first when its owner is back', async () => {
+  it('in bytes: refused hints are counted, logged once, and repaired first when their owner is back', async () => {
     await start(3, { options: { hintBytesPerOwner: 2000 } });
     const [a, b, c] = cluster.members as [TestMember, TestMember, TestMember];
     await killFor(c, untilDown);
@@ -295,7 +295,7 @@ describe('hints are bounded', () => {
     expect(a.node!.counters.exchangeRepairsSent).toBe(1);
   });
 
-  it('in age, once no copies of the storage are made any more', async () => {
+  it('in age, once no backup is being made', async () => {
     await start(5, { options: { hintMaxAgeMs: 60_000 } });
     const { owners, others } = cluster.placesOf('key');
     await killFor(owners[2]!, untilDown);
@@ -372,7 +372,7 @@ describe('hints are bounded', () => {
     expect(asked).toBeLessThan(400);
   });
 
-  it('by what there is: hints for a keyspace that is no more are dropped', async () => {
+  it('by their keyspace: hints for a dropped keyspace are dropped', async () => {
     await start(3, { keyspaces: [{ name: 'second', replicas: 3 }] });
     const [a, , c] = cluster.members as [TestMember, TestMember, TestMember];
     await killFor(c, untilDown);
@@ -410,10 +410,10 @@ describe('a server that joined', () => {
   });
 });
 
-describe('what members ask of a server that keeps hints', () => {
+describe('a hint request', () => {
   const header = { operationId: 77, keyspaceId: 1, epoch: 1, deadlineMs: 1000, stamp: { ms: 1, counter: 0 } };
 
-  it('is refused where it makes no sense, and nothing is kept', async () => {
+  it('is refused if it is invalid, and nothing is stored', async () => {
     const strong = { name: 'strong', replicas: 3, mode: 'strong' } as const;
     await start(5, { keyspaces: [strong, { name: 'beside', replicas: 3, conflict: 'siblings' }] });
     const { owners, others } = cluster.placesOf('key');

@@ -1,4 +1,4 @@
-/** Hinted handoff (Dynamo §4.6) of one member: which hints it keeps, their status, and the repair of ranges whose hints were dropped. */
+/** Opens a member's hint store, reports its status, and triggers the repair of ranges whose hints were dropped. */
 import type { Decide } from '@kv/lsm-storage/core';
 import { type Stamp, zeroStamp } from '@kv/quorum';
 import type { Factory, Uses } from '../../base/basics.ts';
@@ -21,13 +21,13 @@ export interface HintStatus {
   /** Id of the intended owner. */
   readonly owner: string;
   readonly count: number;
-  /** As they count towards the bound: uncompressed. */
+  /** The uncompressed size, which counts towards the limit. */
   readonly bytes: number;
-  /** Since the oldest was written, or somewhat more. */
+  /** The age of the oldest hint. It may be somewhat too high. */
   readonly oldestAgeMs: number;
-  /** Handed over to the owner since this member started. */
+  /** Hints delivered to the owner since this member started. */
   readonly replayed: number;
-  /** Not kept, or not until the owner had them, for want of room or for their age: since this member started. */
+  /** Hints refused or dropped for lack of room or for their age, since this member started. */
   readonly dropped: number;
 }
 
@@ -41,14 +41,15 @@ interface HintStoreParts
   readonly watermarks: Watermarks;
 }
 
-/** To be called before the first write. */
+/** Call it before the first write. */
 export function openHints(parts: HintStoreParts): HintStore {
   const { clocks, corrected, dirtyRanges, dotActor, options, self, strategies, topology } = parts;
-  // Deletions that were forgotten before this member came are older: it has sealed no hints for them.
-  const atBirth = (): Stamp => {
+  // This member took no part in purges before it joined, so it has no seals for them. It refuses hints that are old
+  // enough for those.
+  const sealAtJoin = (): Stamp => {
     // Its clock may have been ahead then.
-    const bornMs = Math.min(birthOfActor(dotActor), clocks.certain.nowMs() || Number.POSITIVE_INFINITY);
-    return { ms: Math.max(0, Math.trunc(bornMs) - options.purgeAfterMs), counter: 0 };
+    const joinedMs = Math.min(birthOfActor(dotActor), clocks.certain.nowMs() || Number.POSITIVE_INFINITY);
+    return { ms: Math.max(0, Math.trunc(joinedMs) - options.purgeAfterMs), counter: 0 };
   };
   return strategies.hintStore(
     {
@@ -56,8 +57,8 @@ export function openHints(parts: HintStoreParts): HintStore {
       clock: corrected,
       decide: strategies.decide,
       partitions: topology().state.partitions,
-      sealedUpTo: () => (topology().state.elastic === undefined ? zeroStamp : atBirth()),
-      // The driver removes this member when it reports no hints: a later one would be lost.
+      sealedUpTo: () => (topology().state.elastic === undefined ? zeroStamp : sealAtJoin()),
+      // The leader removes this member once it reports no hints, so a later hint would be lost.
       isClosed: () => isLeaving(self, topology().state),
       dropped: (range, intendedOwner, cause) => dirtyRanges.dropped(range, intendedOwner, cause),
     },
@@ -93,8 +94,8 @@ interface DirtyRangesParts extends Uses<'faults' | 'self'> {
  */
 export class DirtyRanges {
   readonly #parts: DirtyRangesParts;
-  /** Ranges of which no owner was told yet: at most one entry for each range and owner. */
-  readonly #untold = new Map<string, HintsOfRange>();
+  /** Ranges that no owner has been notified of yet: at most one entry for each range and owner. */
+  readonly #unreported = new Map<string, HintsOfRange>();
 
   constructor(parts: DirtyRangesParts) {
     this.#parts = parts;
@@ -105,34 +106,35 @@ export class DirtyRanges {
     if (cause === 'unknown-keyspace') return;
     this.#parts.faults.report('hints-dropped', { member: intendedOwner, cause });
     const { partition, keyspaceId } = range;
-    this.#untold.set(`${nameOfRange(range)} ${intendedOwner}`, { partition, keyspaceId, intendedOwner });
+    this.#unreported.set(`${nameOfRange(range)} ${intendedOwner}`, { partition, keyspaceId, intendedOwner });
   }
 
-  /** Another member dropped hints. This member ignores messages about ranges that it does not own. */
-  heard(range: Range, intendedOwner: string): void {
+  /** Handles a notice of dropped hints. Notices about ranges that this member does not own are ignored. */
+  onDirty(range: Range, intendedOwner: string): void {
     const { self, repairer, topology } = this.#parts;
     if (intendedOwner !== self && ownersIn(topology(), range).includes(self)) repairer.mark(range, intendedOwner);
   }
 
   tick(): void {
-    for (const [name, hints] of this.#untold) if (this.#tell(hints)) this.#untold.delete(name);
+    for (const [name, hints] of this.#unreported) if (this.#notifyOwners(hints)) this.#unreported.delete(name);
   }
 
-  /** False when there is nobody to tell at the moment. */
-  #tell({ intendedOwner, ...range }: HintsOfRange): boolean {
+  /** Returns false if no owner can be notified now. */
+  #notifyOwners({ intendedOwner, ...range }: HintsOfRange): boolean {
     const { self, membership, peers, topology } = this.#parts;
     const owners = ownersIn(topology(), range);
-    // If another member has taken the place of the intended owner, it lacks the same writes. Nobody knows which member that is.
+    // If another member has taken the place of the intended owner, it lacks the same writes. It may be any of the
+    // owners.
     const missing = owners.includes(intendedOwner) ? [intendedOwner] : owners;
     const alive = owners.filter((owner) => owner !== intendedOwner && membership.stateOf(owner) === 'alive');
-    const told = owners.includes(self) ? [self] : alive;
+    const recipients = owners.includes(self) ? [self] : alive;
     const { partition, keyspaceId } = range;
-    for (const to of told) {
+    for (const to of recipients) {
       for (const owner of missing.filter((each) => each !== to)) {
-        if (to === self) this.heard(range, owner);
+        if (to === self) this.onDirty(range, owner);
         else peers.send(to, { type: 'range-dirty', partition, intendedOwner: owner }, { keyspaceId });
       }
     }
-    return told.length > 0 || owners.every((owner) => owner === intendedOwner);
+    return recipients.length > 0 || owners.every((owner) => owner === intendedOwner);
   }
 }

@@ -25,20 +25,20 @@ export function handoffService(parts: HandoffParts): Service {
     handlers: {
       'hint-write': {
         requires: hasHints,
-        serve(message, place, reply) {
+        serve(message, recordKey, reply) {
           const kept = (version: Version): void => reply({ type: 'replica-write-reply', outcome: 'applied', version });
           const failed = (code: string): void => reply(refusal(code));
-          hints.keep({ ...place, intendedOwner: message.intendedOwner }, message, { kept, failed });
+          hints.keep({ ...recordKey, intendedOwner: message.intendedOwner }, message, { kept, failed });
         },
       },
       'hint-read': {
         requires: hasHints,
         returnsValues: true,
-        serve: (_, place, reply) =>
-          replyWithRead(parts, () => andThen(hints.reader.newest(place, place), hintReply), reply),
+        serve: (_, recordKey, reply) =>
+          replyWithRead(parts, () => andThen(hints.reader.newest(recordKey, recordKey), hintReply), reply),
         isValidReply: isValidReadReply,
       },
-      'range-dirty': { serve: ({ intendedOwner }, range) => dirtyRanges.heard(range, intendedOwner) },
+      'range-dirty': { serve: ({ intendedOwner }, range) => dirtyRanges.onDirty(range, intendedOwner) },
     },
     tick() {
       for (const worker of workers) if (ready()) worker.tick();

@@ -11,7 +11,7 @@ import type { Parts } from '../../node/parts.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
 import { Healer } from './healer.ts';
 
-it('looks into a file whose damage was met before it was made, as that of hints is', () => {
+it('heals a file whose damage was found before the healer was created, as with hints', () => {
   const log = { info: () => undefined, warn: () => undefined, error: () => undefined };
   const failures = new StorageFailures({ log, counters: createCounters() } as never);
   failures.readFailed(new CorruptionError('early.run', 0, 'rotten'));
@@ -25,7 +25,7 @@ it('looks into a file whose damage was met before it was made, as that of hints 
   expect(looked).toEqual(['early.run']);
 });
 
-it('compares no further range while damage is cut out: what is about to go still counts', async () => {
+it('compares no further range during a cut: the trees still cover the damaged records', async () => {
   const compared: number[] = [];
   let confirm = (_: boolean): void => undefined;
   const files = new Set<string>();

@@ -1,23 +1,23 @@
 /**
- * Gets back from the other owners what rotted on this member's disk. For each damaged file that somebody met:
+ * Restores data that is corrupt on this member's disk from the other owners. For each damaged file:
  *
- * 1. The engine says which keys cannot be read any more. They are lost from then on ({@link Losses}): what this member said of
- *    them it has forgotten, so that it must not be asked, nor take writes that it cannot compare.
- * 2. They are cut out of the store, with everything older that they may have hidden; what was written since stays. So nothing that
- *    was replaced or deleted comes forth, and the damage is gone from the disk.
- * 3. Once nothing is under way any more that it may have answered before, its range is compared with each other owner. What any of
- *    them holds comes back by that, as by all anti-entropy.
- * 4. When all of them were, the loss is over.
+ * 1. The engine reports which keys are unreadable. They count as lost ({@link Losses}): this member answers no reads of
+ *    them, and takes no writes that it cannot compare.
+ * 2. The keys are cut out of the store, with all older versions that they may have hidden. Later writes stay. So no
+ *    replaced or deleted value reappears, and the damage is gone from the disk.
+ * 3. After all requests that this member may have answered earlier have ended, anti-entropy compares the range with
+ *    each other owner.
+ * 4. When all owners have been compared, the loss is lifted.
  *
- * What was acknowledged by others too is whole again then; what only this member ever had, by W = 1, is gone. As long as another
- * owner is away the loss stays, and the others serve.
+ * This restores every write that another owner has too. A write at W = 1 that only this member had is gone. While
+ * another owner is down the loss stays, and the others serve the keys.
  *
- * An acceptor that forgot its promises must not be asked either; but more: a proposal from before the loss that it had accepted
- * may still reach another owner. So the range of a strong keyspace is sealed first, at all owners, up to a ballot that is not
- * below any which this member was ever offered.
+ * An acceptor that lost its promises must not vote either. Moreover, a proposal that it accepted before the loss may
+ * still reach another owner. So a strong range is first sealed at all owners, with a ballot at least as high as any
+ * that this member was ever offered.
  *
- * A range that moves is healed by the member that answers for it: the member that takes it over is told what the one before it had lost.
- * If its own copy is damaged before it answers for the range, it copies the range anew.
+ * A moving range is healed by the member that serves it: the receiver inherits the sender's losses. If the receiver's
+ * own copy is damaged before it serves the range, it copies the range again.
  */
 import { type BatchOperation, CorruptionError, StorageError } from '@kv/lsm-storage/core';
 import { majority, type Stamp } from '@kv/quorum';
@@ -57,59 +57,61 @@ export interface HealerParts
   readonly watermarks: Watermarks;
 }
 
-/** One range of which something is lost, and how far its healing has come. */
+/** The progress of healing one range. */
 interface Healing {
   readonly range: Range;
-  /** Monotonic milliseconds: from when on it may go on. */
+  /** The earliest time of the next attempt, in monotonic milliseconds. */
   dueAt: number;
   readonly seal: Stamp;
   readonly sealed: Set<string>;
   readonly compared: Set<string>;
-  /** Attempts in a row that did not succeed. */
+  /** The number of consecutive failed attempts. */
   failures: number;
 }
 
-/** What did not succeed is tried again after so many milliseconds, and each further time after twice as many. */
+/** The delay after the first failed attempt. It doubles with each further failure. */
 const retryMs = 1000;
-/** What another owner has lost as well may never come back: it must not keep both of them busy. */
-const longestRetryMs = 16_000;
+/** Data that another owner has lost too may never come back. Retries must not keep both members busy. */
+const maxRetryMs = 16_000;
 const retryCutMs = 10_000;
-/** It is told that ranges do not come back when so many attempts in a row did not succeed: after a minute. */
-const failuresTold = 8;
-/** Codes of failures that may pass: other damage, a compaction that came first, an unreadable disk, no member to copy from. */
-const passing: ReadonlySet<string> = new Set(['CORRUPTION', 'NOT_FOUND', 'IO_ERROR']);
+/** A warning is logged after this many consecutive failures, which take about a minute. */
+const failuresBeforeWarning = 8;
+/**
+ * Codes of transient failures: other damage, a compaction that came first, an unreadable disk, no member to copy from.
+ */
+const transientCodes: ReadonlySet<string> = new Set(['CORRUPTION', 'NOT_FOUND', 'IO_ERROR']);
 
 export class Healer implements Service {
   readonly #parts: HealerParts;
-  /** Files of which nothing can be got back: told once, and left as they are. */
-  readonly #beyond = new Set<string>();
+  /** Files that cannot be healed. Each is logged once and left as it is. */
+  readonly #unhealableFiles = new Set<string>();
   readonly #healings = new Map<string, Healing>();
-  /** Partitions whose hints are to be counted anew. */
+  /** Partitions whose hints must be counted again. */
   readonly #hints = new Set<number>();
-  /** Members of whom it was told that a range does not come back by them: once each, until all have come back. */
-  readonly #accused = new Set<string>();
+  /** Members that were logged as blocking the healing. Each is logged once, until all ranges are healed. */
+  readonly #loggedBlockers = new Set<string>();
   #cutting = false;
   #counting = false;
   #healing = false;
   #cutAt = 0;
-  #lookAt = 0;
+  #checkCompactionsAt = 0;
 
   constructor(parts: HealerParts) {
     this.#parts = parts;
   }
 
   tick(): void {
-    this.#lookAtCompactions();
+    this.#checkCompactions();
     void this.#cutNext();
     if (!this.#counting) void this.#countHints();
     if (!this.#cutting) void this.#healAll();
   }
 
-  /** What only merging reads, only merging finds damaged. */
-  #lookAtCompactions(): void {
+  /** Picks up corruption in blocks that only a compaction has read. */
+  #checkCompactions(): void {
     const { clock, engine, failures } = this.#parts;
-    if (clock.monotonicMs() < this.#lookAt) return;
-    this.#lookAt = clock.monotonicMs() + retryCutMs;
+    if (clock.monotonicMs() < this.#checkCompactionsAt) return;
+    this.#checkCompactionsAt = clock.monotonicMs() + retryCutMs;
     const { compactionFailure } = engine.stats();
     if (compactionFailure instanceof CorruptionError) failures.readFailed(compactionFailure);
   }
@@ -128,7 +130,7 @@ export class Healer implements Service {
   async #cutNext(): Promise<void> {
     const { clock, failures, ready } = this.#parts;
     const { damagedFiles: files } = failures;
-    for (const file of this.#beyond) files.delete(file);
+    for (const file of this.#unhealableFiles) files.delete(file);
     const [file] = files;
     if (this.#cutting || file === undefined || clock.monotonicMs() < this.#cutAt) return;
     this.#cutting = true;
@@ -136,7 +138,7 @@ export class Healer implements Service {
     try {
       await this.#cut(file);
     } catch (error) {
-      if (ready()) this.#notCut(file, error);
+      if (ready()) this.#onCutFailed(file, error);
     }
     this.#cutting = false;
   }
@@ -146,13 +148,13 @@ export class Healer implements Service {
     const loss = await engine.lossOf(file);
     if (loss.runs.length === 0 || !ready()) return;
     const lost = lostRecordsIn(loss.ranges, self, topology());
-    const anew = await this.#parts.rebalancer.restartCopies(new Set(lost.records.map(({ range }) => range)));
-    const records = lost.records.filter(({ range }) => !anew.has(range));
+    const restarted = await this.#parts.rebalancer.restartCopies(new Set(lost.records.map(({ range }) => range)));
+    const records = lost.records.filter(({ range }) => !restarted.has(range));
     const ranges = [...new Set(records.map(({ range }) => range))];
-    // If this member is still taking one of these ranges over, no other copy exists, and somebody has accepted that loss. Without the cut
-    // the range would never be served.
+    // If this member is still receiving one of these ranges, no other copy exists, and an operator has accepted that
+    // loss. Without the cut the range would never be served.
     const reason = this.#cannotHeal(ranges.filter((range) => !this.#parts.incomingRanges.isTaking(range)));
-    if (reason !== undefined) return this.#leave(file, reason);
+    if (reason !== undefined) return this.#giveUp(file, reason);
     for (const { partition } of lost.hints) this.#hints.add(partition);
     hints.lost(lost.hints, (range) => ownersIn(topology(), range));
     for (const range of ranges) this.#healings.delete(nameOfRange(range));
@@ -166,63 +168,66 @@ export class Healer implements Service {
     try {
       await engine.cutOut(loss);
     } finally {
-      // Also where it failed half-way: a tree that still counts what is gone would be found the same as the others', and the loss over.
-      const recounts = ranges.map((range) => trees.rebuild(range));
-      // Once more: a range that was taken over during the cut counted as whole. One that was given up or dropped is not lost.
+      // This must also run if the cut failed halfway. A tree that still covers removed records would equal the others',
+      // and end the loss.
+      const rebuilds = ranges.map((range) => trees.rebuild(range));
+      // The losses are added again, because a range that was received during the cut counted as whole. A range that was
+      // given up or dropped is not lost.
       const kept = records.filter(({ range }) => trees.of(range) !== undefined);
-      await Promise.all([...recounts, losses.add(kept, [])]);
+      await Promise.all([...rebuilds, losses.add(kept, [])]);
     }
-    // Ranges of which nothing is lost may begin or end in a damaged block.
+    // Ranges that lost nothing may still begin or end in a damaged block.
     trees.retryUnreadable();
     counters.lossesCutOut += 1;
     log.warn('storage-cut-out', { file, ranges: ranges.length });
   }
 
-  /** Why what was lost cannot come back; `undefined`: it can. */
+  /** Returns the reason why these ranges cannot be healed, or undefined if they can. */
   #cannotHeal(ranges: readonly Range[]): string | undefined {
     for (const range of ranges) {
       const others = this.#othersOf(range).length;
-      if (others === 0 || this.#givesOnlyCopy(range)) return 'NO_OTHER_OWNER';
+      if (others === 0 || this.#sendsOnlyCopy(range)) return 'NO_OTHER_OWNER';
       if (this.#isStrong(range) && others < majority(others + 1)) return 'NO_MAJORITY_OF_OTHERS';
     }
     return undefined;
   }
 
   /**
-   * The member that takes the range over is no other owner to heal from: it makes its copy equal to this one, so a cut would erase the
-   * records there too. It cannot serve them instead, because the damaged part may hold newer writes or deletions.
+   * True if this member is handing over the only copy. The receiver is no source for healing: it makes its copy equal
+   * to this one, so a cut would erase the records there too. It cannot serve them instead, because the damaged part may
+   * hold newer writes or deletions.
    */
-  #givesOnlyCopy(range: Range): boolean {
+  #sendsOnlyCopy(range: Range): boolean {
     const { self, topology } = this.#parts;
     const { owners = [], step } = topology().moveOf(range) ?? {};
-    const isGiving = step?.from === self && step.phase === 'handing-over';
-    return isGiving && owners.every((owner) => owner === step.to || isVacant(owner));
+    const isSending = step?.from === self && step.phase === 'handing-over';
+    return isSending && owners.every((owner) => owner === step.to || isVacant(owner));
   }
 
-  #notCut(file: string, error: unknown): void {
+  #onCutFailed(file: string, error: unknown): void {
     const { clock, failures } = this.#parts;
     const code = error instanceof StorageError ? error.code : undefined;
-    if (code === 'INVALID_ARGUMENT') this.#leave(file, 'NOT_REPLICATED');
-    else if (failures.freeSpace.noteShortage(error) || (code !== undefined && passing.has(code))) {
+    if (code === 'INVALID_ARGUMENT') this.#giveUp(file, 'NOT_REPLICATED');
+    else if (failures.freeSpace.noteShortage(error) || (code !== undefined && transientCodes.has(code))) {
       this.#cutAt = clock.monotonicMs() + retryCutMs;
       failures.damagedFiles.add(file);
       if (error instanceof CorruptionError) failures.readFailed(error);
     } else failures.writeFailed(error);
   }
 
-  #leave(file: string, reason: string): void {
-    this.#beyond.add(file);
+  #giveUp(file: string, reason: string): void {
+    this.#unhealableFiles.add(file);
     this.#parts.log.warn('storage-not-healed', { file, reason });
   }
 
-  /** One range after the other: a file holds some of many, and what brings them back goes beside all other work. */
+  /** Heals one range at a time. A file holds parts of many ranges, and healing competes with all other work. */
   async #healAll(): Promise<void> {
     const { losses, clock, ready, ownership } = this.#parts;
     for (const [name, { range }] of this.#healings) if (!ownership.answersFor(range)) this.#healings.delete(name);
     if (this.#healing) return;
     this.#healing = true;
     for (const range of losses.ranges) {
-      // What is about to be cut out still counts: ranges would be found the same as the others'.
+      // During a cut the trees still cover the damaged records, so ranges would wrongly equal the other owners'.
       if (this.#cutting || !ready()) break;
       const healing = ownership.answersFor(range) ? this.#healingOf(range) : undefined;
       if (healing !== undefined && clock.monotonicMs() >= healing.dueAt) await this.#heal(healing);
@@ -248,7 +253,8 @@ export class Healer implements Service {
     const kind = kindIn(topology(), range);
     if (kind === undefined) return;
     const isStrong = kind === 'strong';
-    // Nothing comes back from a vacant place. In a strong keyspace it may have had what nobody else knows, so the loss stays.
+    // A vacant place has nothing to heal from. In a strong keyspace it may have held a value that no other owner has,
+    // so the loss stays.
     const others = this.#othersOf(range).filter((other) => isStrong || !isVacant(other));
     const seal = (other: string): Promise<boolean> => this.#sealAt(other, healing);
     if (isStrong && !(await this.#withEach(others, sealed, seal, healing))) return;
@@ -257,7 +263,10 @@ export class Healer implements Service {
     if (await this.#withEach(others, compared, compare, healing)) await this.#lift(healing);
   }
 
-  /** True: every owner has taken the step. Else those that are alive take it now, and the next call tells. */
+  /**
+   * Returns true if every owner has completed the step. Otherwise runs it with the remaining live owners, and returns
+   * false.
+   */
   async #withEach(
     owners: readonly string[],
     taken: Set<string>,
@@ -266,14 +275,14 @@ export class Healer implements Service {
   ): Promise<boolean> {
     const { membership } = this.#parts;
     if (owners.every((owner) => taken.has(owner))) return true;
-    let unwilling: string | undefined;
+    let blocker: string | undefined;
     for (const owner of owners) {
       if (taken.has(owner) || membership.stateOf(owner) !== 'alive') continue;
       if (await step(owner)) taken.add(owner);
-      else unwilling = owner;
+      else blocker = owner;
     }
-    if (unwilling === undefined) healing.failures = 0;
-    else this.#retry(healing, unwilling);
+    if (blocker === undefined) healing.failures = 0;
+    else this.#retry(healing, blocker);
     return false;
   }
 
@@ -283,21 +292,21 @@ export class Healer implements Service {
     return answer.type !== 'error' && answer.outcome === 'clear';
   }
 
-  #retry(healing: Healing, unwilling: string): void {
+  #retry(healing: Healing, blocker: string): void {
     const { clock, log, losses } = this.#parts;
-    healing.dueAt = clock.monotonicMs() + Math.min(longestRetryMs, retryMs * 2 ** healing.failures);
+    healing.dueAt = clock.monotonicMs() + Math.min(maxRetryMs, retryMs * 2 ** healing.failures);
     healing.failures += 1;
-    if (healing.failures !== failuresTold || this.#accused.has(unwilling)) return;
+    if (healing.failures !== failuresBeforeWarning || this.#loggedBlockers.has(blocker)) return;
     // Often many ranges have the same cause.
-    this.#accused.add(unwilling);
-    log.warn('range-not-healed', { ...healing.range, member: unwilling, ranges: losses.ranges.length });
+    this.#loggedBlockers.add(blocker);
+    log.warn('range-not-healed', { ...healing.range, member: blocker, ranges: losses.ranges.length });
   }
 
   async #lift(healing: Healing): Promise<void> {
     const { losses, counters, log, failures } = this.#parts;
     const { range } = healing;
     const name = nameOfRange(range);
-    // More was lost since.
+    // More records were lost meanwhile.
     if (this.#healings.get(name) !== healing) return;
     try {
       await losses.lift(range);
@@ -308,7 +317,7 @@ export class Healer implements Service {
     }
     failures.freeSpace.checkRecovery();
     this.#healings.delete(name);
-    if (losses.ranges.length === 0) this.#accused.clear();
+    if (losses.ranges.length === 0) this.#loggedBlockers.clear();
     counters.rangesHealed += 1;
     log.info('range-healed', { ...range });
   }
@@ -318,8 +327,9 @@ export class Healer implements Service {
   }
 
   /**
-   * Without the member that fills a place: it answers only once it has heard this one, and has nothing that the others do not have. In a
-   * strong keyspace they must be enough without it, for the member that had the place before may have known what they do not.
+   * The owners to heal from. A member that is filling a place is left out: it waits for this member, and has nothing
+   * that the others lack. In a strong keyspace the rest must be a majority without it, because the place's former owner
+   * may have known more than they do.
    */
   #othersOf(range: Range): readonly string[] {
     const { self, topology } = this.#parts;

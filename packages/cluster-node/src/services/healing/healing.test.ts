@@ -52,7 +52,7 @@ async function answersOf(member: TestMember, keys: readonly string[] = names): P
 
 const lossesOf = ({ node }: TestMember): number | undefined => node?.status().lostRanges;
 
-describe('a member whose disk rotted', () => {
+describe('a member with a corrupt disk', () => {
   it.each([0, 0.2, 0.5, 0.8, 0.99])('gets back a block of entries (%s of a run)', async (share) => {
     const [a, , c] = (await start()) as [TestMember, TestMember, TestMember];
     for (const name of names) await cluster.put(a, name, name.repeat(60), { w: 3 });
@@ -68,7 +68,7 @@ describe('a member whose disk rotted', () => {
     expect(c.logged.filter((event) => event === 'storage-damaged').length).toBeLessThanOrEqual(1);
   });
 
-  it('blames nobody while it counts what it holds itself', async () => {
+  it('blames no other member while it builds its own hash trees', async () => {
     const [a, , c] = (await start()) as [TestMember, TestMember, TestMember];
     for (const name of names) await cluster.put(a, name, name.repeat(60), { w: 3 });
     const whole = await answersOf(c);
@@ -174,7 +174,7 @@ describe('a member whose disk rotted', () => {
   });
 });
 
-describe('a member whose disk rotted, with siblings', () => {
+describe('a member with a corrupt disk, with siblings', () => {
   it('gets back every value, and lets nobody write to a set that it does not know', async () => {
     const keyspaces = [{ name: 'carts', replicas: 3, conflict: 'siblings' as const }];
     const [a, b, c] = (await start({ keyspaces })) as [TestMember, TestMember, TestMember];
@@ -205,7 +205,7 @@ describe('a member whose disk rotted, with siblings', () => {
   });
 });
 
-describe('a scan beside an owner whose disk rotted', () => {
+describe('a scan while an owner has a corrupt disk', () => {
   it('finds what only the third owner has', async () => {
     const keyspace = 'carts';
     const [a, b, c] = (await start({
@@ -231,8 +231,8 @@ describe('a scan beside an owner whose disk rotted', () => {
   });
 });
 
-describe('hints that rotted', () => {
-  it('are made good by repair, the others are handed over, and purging is not held back for good', async () => {
+describe('corrupt hints', () => {
+  it('are replaced by repair, the others are replayed, and purging is not held back for good', async () => {
     const members = await start({ members: 4 });
     const away = members[3]!;
     await cluster.kill(away);
@@ -262,10 +262,10 @@ describe('hints that rotted', () => {
   });
 });
 
-describe('an acceptor whose disk rotted', () => {
+describe('an acceptor with a corrupt disk', () => {
   const keyspaces = [{ name: 'strong', replicas: 3, mode: 'strong' as const }];
 
-  it('answers nothing of what it forgot until it has it from the others, and breaks no promise', async () => {
+  it('does not vote on lost keys until it has them from the others, and breaks no promise', async () => {
     const [a, b, c] = (await start({ keyspaces })) as [TestMember, TestMember, TestMember];
     for (const name of names) await cluster.change(a, name, name.repeat(60));
     await cluster.elapse(500);
@@ -291,7 +291,7 @@ describe('an acceptor whose disk rotted', () => {
 describe('a strong key that two of three owners lost', () => {
   const keyspaces = [{ name: 'strong', replicas: 3, mode: 'strong' as const }];
 
-  it('is refused, since nobody can tell what was chosen, and that is said', async () => {
+  it('is refused and logged, because the chosen value is unknown', async () => {
     const [a, b, c] = (await start({ keyspaces })) as [TestMember, TestMember, TestMember];
     for (const name of names) await cluster.change(a, name, name.repeat(100));
     for (const member of [b, c]) {

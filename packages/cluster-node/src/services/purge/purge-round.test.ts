@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { PurgeRound, type PurgeRoundDependencies } from './purge-round.ts';
 
-it('a purge round waits for the other members as long as it is told to', async () => {
+it('a purge round waits for the other members until its timeout', async () => {
   const deadlines = new Set<unknown>();
   const call = ({ deadline }: { readonly deadline?: number }): Promise<unknown> => {
     deadlines.add(deadline);

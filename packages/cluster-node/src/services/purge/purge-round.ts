@@ -1,17 +1,16 @@
 /**
- * One attempt of the first owner of a range to have its purge watermark raised. In this order, each step only once all of the
- * one before is durable, and only if this owner can be compared with each of the others: else what was sealed would be refused
- * for long, and nothing would come of it.
+ * One attempt by the first owner of a range to raise its purge watermark. It starts with a comparison with each other
+ * owner. If that fails, the round could not finish, and its seals would refuse writes for nothing. Then each step
+ * starts once the previous one is durable:
  *
- * 1. Every member of the cluster takes no hint up to the stamp any more, and keeps none.
- * 2. Every owner takes no write up to it from outside. From here on nothing stamped so can appear anywhere but by repair.
- * 3. This owner is compared with each of the others, and so has the newest of all that they have; and then once more, and so
- *    each of the others has it too.
- * 4. The watermark holds, for whoever hears of it: every other owner, and this one last, so that a round is made again
- *    until all have.
+ * 1. Every member stops accepting hints up to the stamp, and confirms that it has none.
+ * 2. Every owner seals the range: from now on, only repair can bring a write up to the stamp.
+ * 3. This owner compares with each other owner, and so gets the newest records. A second pass gives those records to
+ *    all of them.
+ * 4. The owners raise the watermark. This owner does so last, so that the round is repeated until all have.
  *
- * Whatever fails leaves the watermark where it was. What was sealed stays sealed, which refuses only what is older than anybody
- * should still be writing.
+ * A failure leaves the watermark where it was. The seals stay, but they refuse only writes that are older than any
+ * client should send.
  */
 import type { Stamp } from '@kv/quorum';
 import type { Message, PurgeHints, PurgeRaise, PurgeSeal, Refusal } from '@kv/wire';
@@ -39,11 +38,11 @@ interface PurgeServerParts extends Uses<'hlc' | 'options' | 'self'> {
 export interface PurgeRoundDependencies extends Uses<'clock' | 'self'> {
   readonly membership: Membership;
   readonly peers: PeerRequests;
-  /** What this member does for such rounds, its own included. */
+  /** This member's handler of purge requests. */
   readonly server: PurgeServer;
-  /** Compares the range with another owner and repairs what differs. `done`: whether both are now the same. */
+  /** Compares the range with another owner and repairs the differences. `done` gets true if both are now equal. */
   readonly compare: (range: Range, peer: string, done: (confirmed: boolean) => void) => void;
-  /** Whether this member itself has counted and can read all that it stores of the range. */
+  /** True if this member has built the range's hash tree, and can read all its records. */
   readonly canCompare: (range: Range) => boolean;
   readonly requestTimeoutMs: number;
 }
@@ -51,12 +50,15 @@ export interface PurgeRoundDependencies extends Uses<'clock' | 'self'> {
 export interface PurgePlan {
   readonly range: Range;
   readonly upTo: Stamp;
-  /** Of the cluster. */
+  /** All members of the cluster. */
   readonly members: readonly string[];
   readonly owners: readonly string[];
 }
 
-/** Who kept the watermark from rising, and why: `MEMBER_AWAY`, `HINTS_KEPT`, `NOT_COMPARED`, or a code of the member. */
+/**
+ * The member that kept the watermark from rising, and why: `MEMBER_AWAY`, `HINTS_KEPT`, `NOT_COMPARED`, or the member's
+ * error code.
+ */
 export interface HeldBack {
   readonly member: string;
   readonly reason: string;
@@ -67,7 +69,7 @@ export class PurgeRound {
   readonly #plan: PurgePlan;
   readonly #done: (heldBack: HeldBack | undefined) => void;
 
-  /** `done` is called once: with nothing when the watermark has risen. */
+  /** `done` is called once, with undefined if the watermark has risen. */
   constructor(dependencies: PurgeRoundDependencies, plan: PurgePlan, done: (heldBack: HeldBack | undefined) => void) {
     this.#dependencies = dependencies;
     this.#plan = plan;
@@ -75,10 +77,10 @@ export class PurgeRound {
   }
 
   start(): void {
-    void this.#go().then(this.#done);
+    void this.#run().then(this.#done);
   }
 
-  async #go(): Promise<HeldBack | undefined> {
+  async #run(): Promise<HeldBack | undefined> {
     const { self } = this.#dependencies;
     const { members, owners } = this.#plan;
     const others = owners.filter((owner) => owner !== self);
@@ -108,7 +110,7 @@ export class PurgeRound {
     return (await Promise.all(members.map(ask))).find((heldBack) => heldBack !== undefined);
   }
 
-  /** One after the other: repair is never urgent. */
+  /** Compares with one owner at a time, because repair is never urgent. */
   async #compare(others: readonly string[]): Promise<HeldBack | undefined> {
     const { compare, canCompare, self } = this.#dependencies;
     const { range } = this.#plan;
@@ -121,7 +123,7 @@ export class PurgeRound {
 }
 
 /**
- * Serves purge rounds, also those of this member: seals a range, tells whether this member keeps old hints for it, and raises its
+ * Serves the steps of purge rounds, this member's included: seals a range, reports old hints for it, and raises its
  * watermark.
  */
 export class PurgeServer {
@@ -131,7 +133,7 @@ export class PurgeServer {
     this.#parts = parts;
   }
 
-  /** @param range its keyspace exists: the caller has checked that */
+  /** @param range the caller has checked that its keyspace exists */
   take(range: Range, request: Pick<PurgeRequest, 'type' | 'upTo'>, reply: (message: Message) => void): void {
     const { watermarks, hints } = this.#parts;
     const { type, upTo } = request;
@@ -160,7 +162,7 @@ export class PurgeServer {
     if (isMereBallot && isPlausibleBallot(sealedBallot(upTo), hlc.latest)) return undefined;
     // Half of the age, so that clocks may differ by the other half.
     const minAgeMs = options.purgeAfterMs / 2;
-    // One member whose clock is far ahead must not close the range to everybody.
+    // One member whose clock is far ahead must not close the range to all writers.
     if (upTo.ms <= clocks.certain.nowMs() - minAgeMs) return undefined;
     return refusal('STAMP_TOO_YOUNG', `${upTo.ms} is not ${minAgeMs} ms ago by this member's clock`);
   }

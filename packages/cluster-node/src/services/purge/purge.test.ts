@@ -43,7 +43,7 @@ function debts(): unknown[] {
 }
 
 describe('a deletion', () => {
-  it('is forgotten by every owner once it is old enough, and the key can be written again', async () => {
+  it('is purged by every owner once it is old enough, and the key can be written again', async () => {
     await start(3);
     await cluster.put(cluster.members[0]!, 'key', 'value');
     await cluster.delete(cluster.members[1]!, 'key');
@@ -75,7 +75,7 @@ describe('a deletion', () => {
     expect(debts()).toEqual([]);
   });
 
-  it('is not forgotten while a hint from before it is kept by a member that was cut off: what the hint holds stays deleted', async () => {
+  it('is not purged while a member that was cut off has an older hint: the hinted write stays deleted', async () => {
     await start(4);
     const { owners, others } = cluster.placesOf('key');
     const [first, second, third] = owners as [TestMember, TestMember, TestMember];
@@ -98,7 +98,7 @@ describe('a deletion', () => {
     expect(purged()).toBe(3);
   });
 
-  it('that was forgotten does not let a write back in that was unknown before it: its retry is unknown, across restarts too', async () => {
+  it('that was purged does not let an older write back in: its retry is unknown, across restarts too', async () => {
     await start(3);
     const [first, second, third] = cluster.members as [TestMember, TestMember, TestMember];
     const version = { ms: cluster.time.wallMs(), counter: 0, actor: '0f'.repeat(16) };
@@ -129,7 +129,7 @@ describe('a deletion', () => {
     expect(got, 'not even a tombstone').not.toHaveProperty('version');
   });
 
-  it('stays while copies of the storage are made, also where a sweep has begun', async () => {
+  it('stays while a backup is made, even if a sweep has begun', async () => {
     await start(1);
     const deletions = Array.from({ length: 300 }, (_, number) => new TextEncoder().encode(`{tag}${number}`));
     const refused = (error: Error): never => expect.fail(error.message);
@@ -170,7 +170,7 @@ describe('a deletion', () => {
     expect(purged()).toBe(3);
   });
 
-  it('of siblings is forgotten too, with all that was known of their writes', async () => {
+  it('of siblings is purged too, with the history of their writes', async () => {
     await start(3, { defaultKeyspace: { conflict: 'siblings' } });
     const [first, second] = cluster.members as [TestMember, TestMember];
     await cluster.put(first, 'key', 'one');
@@ -188,7 +188,7 @@ describe('a deletion', () => {
 });
 
 describe('a request to seal, or to have a range purged', () => {
-  it('is refused where it makes no sense, and changes nothing', async () => {
+  it('is refused if it is invalid, and changes nothing', async () => {
     await start(4);
     const { owners, others } = cluster.placesOf('key');
     const [owner] = owners as [TestMember];
@@ -231,7 +231,7 @@ describe('a request to seal, or to have a range purged', () => {
 describe('a deletion in a strong keyspace', () => {
   const strong = { keyspaces: [{ name: 'strong', replicas: 3, mode: 'strong' }] } as const;
 
-  it('is forgotten, a proposal from before it is outbid, and a retry from before it is unknown', async () => {
+  it('is purged, an older proposal is outbid, and an older retry is unknown', async () => {
     await start(3, strong);
     const [first, second] = cluster.members as [TestMember, TestMember];
     const operation = { ms: cluster.time.wallMs(), counter: 0, actor: '0f'.repeat(16) };

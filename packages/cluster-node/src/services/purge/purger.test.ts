@@ -4,7 +4,7 @@ import type { Parts } from '../../node/parts.ts';
 import type { PurgeRoundDependencies } from './purge-round.ts';
 import { Purger } from './purger.ts';
 
-it('deletions are not forgotten by the owners of a moment ago, for another one may lack them', () => {
+it('tombstones are not purged after the owners have changed, because a new one may lack them', () => {
   const range = { partition: 1, keyspaceId: 1 };
   const owners = ['a', 'b'];
   let compare: PurgeRoundDependencies['compare'] | undefined;
@@ -33,7 +33,7 @@ it('deletions are not forgotten by the owners of a moment ago, for another one m
   expect(told).toEqual([true, false]);
 });
 
-it('a sweep takes more and more time until it is over, or deletions might come more quickly than they go', async () => {
+it('a sweep gets more and more time until it ends, so that it keeps up with new tombstones', async () => {
   const range = { partition: 1, keyspaceId: 1 };
   let [now, pieces] = [0, 0];
   const purger = new Purger({

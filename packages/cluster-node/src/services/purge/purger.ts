@@ -1,7 +1,7 @@
 /**
- * Forgets deletions for good, where that is safe: has the watermarks of the ranges that this member is the first owner of raised,
- * one range at a time, and sweeps those that it owns. An absent member holds a watermark back however long it is away, so that
- * what it still has never comes back to life (the purge by age alone of Cassandra's `gc_grace_seconds` is what this replaces).
+ * Purges tombstones once that is safe. It raises the watermarks of the ranges whose first owner this member is, one
+ * range at a time, and sweeps all ranges that it owns. An absent member holds a watermark back for as long as it is
+ * away, so deleted data never reappears. Cassandra's `gc_grace_seconds`, in contrast, purges by age alone.
  */
 import { compareStamps, maxStampCounter, type Stamp, zeroStamp } from '@kv/quorum';
 import type { Factory, Uses } from '../../base/basics.ts';
@@ -36,23 +36,23 @@ interface PurgerParts
   readonly watermarks: Watermarks;
 }
 
-/** A range whose deletions cannot be forgotten at the moment, and on whose account. */
+/** A range whose tombstones cannot be purged now, and the member responsible. */
 export interface PurgeDebt extends Range, HeldBack {
-  /** Milliseconds since it was held back first. */
+  /** Milliseconds since the purge was first held back. */
   readonly ageMs: number;
 }
 
-/** What this member knows of the purging of one range. */
+/** The purge state of one range. */
 interface Purging {
   /** When its next round is due, in monotonic milliseconds. */
   dueAt: number;
-  /** Who holds its watermark back, and since when. */
+  /** The member that holds its watermark back, and since when. */
   debt: (HeldBack & { readonly sinceMs: number }) | undefined;
-  /** Up to where it was swept last: below that there was nothing left. */
+  /** The watermark of the last sweep. No tombstone is left below it. */
   swept: Stamp;
 }
 
-/** The longest time until a watermark that was held back is tried again. */
+/** The maximum delay before a round that was held back is retried. */
 const retryMs = 60_000;
 /** Milliseconds that a sweep takes in its first tick. */
 const firstSweepMs = 5;
@@ -61,7 +61,7 @@ const firstSweepMs = 5;
  * this a sweep has half of the time after ten minutes. Higher: tombstones take less room; lower: a sweep of much data slows requests less.
  */
 const moreSweepMs = 0.05;
-/** Entries that are looked through in one turn. */
+/** The number of entries that a sweep examines in one batch. */
 const sweptAtOnce = 256;
 
 export class Purger {
@@ -73,8 +73,8 @@ export class Purger {
   #sweptRange: Range | undefined;
   #sweepMs = firstSweepMs;
   #sweepUntil = 0;
-  /** Has the sweep that waits for its next turn go on. */
-  #sweepOn: () => void = () => undefined;
+  /** Resumes the sweep if it is waiting for the next tick. */
+  #resumeSweep: () => void = () => undefined;
 
   constructor(parts: PurgerParts) {
     this.#parts = parts;
@@ -85,7 +85,7 @@ export class Purger {
     this.#beginRound();
     this.#sweepMs = this.#isSweeping ? this.#sweepMs + moreSweepMs : firstSweepMs;
     this.#sweepUntil = this.#parts.clock.monotonicMs() + this.#sweepMs;
-    if (this.#isSweeping) this.#sweepOn();
+    if (this.#isSweeping) this.#resumeSweep();
     else void this.#sweepAll();
   }
 
@@ -94,7 +94,7 @@ export class Purger {
     if (this.#sweptRange !== undefined) this.#parts.deletions.note(this.#sweptRange);
   }
 
-  /** The one that is held back the longest, as far as this member knows; `undefined`: none is. */
+  /** The range that has been held back longest, as far as this member knows, or undefined if there is none. */
   debt(): PurgeDebt | undefined {
     const now = this.#parts.clock.monotonicMs();
     const debts = Array.from(this.#ranges, ([number, { debt }]) => debt && { ...rangeNumbered(number), ...debt });
@@ -110,11 +110,11 @@ export class Purger {
     const upTo = { ms: Math.trunc(clocks.certain.nowMs() - options.purgeAfterMs), counter: maxStampCounter };
     if (range === undefined || upTo.ms <= 0) return;
     const owners = ownersIn(topology(), range);
-    // A member that has become one of them since was not asked, and may lack a deletion that these would forget.
-    const areAll = (): boolean => isSameSet(ownersIn(topology(), range), owners);
-    const compare: Repairer['compare'] = (asked, peer, done) =>
-      repairer.compare(asked, peer, (confirmed) => done(confirmed && areAll()));
-    const canCompare: Repairer['isCounted'] = (asked) => repairer.isCounted(asked);
+    // A member that has become an owner since was not asked, and may lack a tombstone that the others would purge.
+    const hasSameOwners = (): boolean => isSameSet(ownersIn(topology(), range), owners);
+    const compare: Repairer['compare'] = (target, peer, done) =>
+      repairer.compare(target, peer, (confirmed) => done(confirmed && hasSameOwners()));
+    const canCompare: Repairer['isCounted'] = (target) => repairer.isCounted(target);
     const dependencies = { ...this.#parts, requestTimeoutMs: options.requestTimeoutMs, server, compare, canCompare };
     const members = topology().state.members.map(({ id }) => id);
     const plan = { range, upTo, members, owners };
@@ -126,14 +126,17 @@ export class Purger {
     this.#round.start();
   }
 
-  /** Forgets what is no keyspace any more. */
+  /** Drops the state of keyspaces that no longer exist. */
   follow(topology: Topology): void {
     for (const number of this.#ranges.keys()) {
       if (topology.keyspaceById(rangeNumbered(number).keyspaceId) === undefined) this.#ranges.delete(number);
     }
   }
 
-  /** Of the ranges with deletions that this member is the first owner of, the one that is due the longest. */
+  /**
+   * Returns the most overdue range that has tombstones and whose first owner is this member. For other due ranges it
+   * asks their first owner.
+   */
   #nextRange(): Range | undefined {
     const { clock, deletions, self, topology } = this.#parts;
     const now = clock.monotonicMs();
@@ -143,7 +146,7 @@ export class Purger {
       if (first === undefined) continue;
       const { dueAt } = this.#of(range);
       if (dueAt > now) continue;
-      if (first !== self) this.#ask(first, range);
+      if (first !== self) this.#requestRound(first, range);
       else if (next === undefined || dueAt < next.dueAt) next = { range, dueAt };
     }
     for (const [number, purging] of this.#ranges) {
@@ -162,8 +165,10 @@ export class Purger {
     return purging;
   }
 
-  /** It may hold no deletion of the range itself any more, and then begins no round by itself. */
-  #ask(first: string, range: Range): void {
+  /**
+   * Asks the first owner for a round. It may have no tombstones of the range itself, and would then never start one.
+   */
+  #requestRound(first: string, range: Range): void {
     const { membership, peers } = this.#parts;
     const { partition, keyspaceId } = range;
     const isAway = membership.stateOf(first) !== 'alive';
@@ -171,15 +176,17 @@ export class Purger {
     this.#ended(range, isAway ? { member: first, reason: 'MEMBER_AWAY' } : undefined);
   }
 
-  /** @param heldBack why the range keeps its deletions for now; `undefined`: nobody is known to hold them back */
+  /**
+   * @param heldBack why the range keeps its tombstones for now, or undefined if no member is known to hold them back
+   */
   #ended(range: Range, heldBack: HeldBack | undefined): void {
     const { clock, log, options } = this.#parts;
     const now = clock.monotonicMs();
     const purging = this.#of(range);
     if (heldBack !== undefined) {
       const { member, reason } = heldBack;
-      const isTold = [...this.#ranges.values()].some(({ debt }) => debt?.member === member && debt.reason === reason);
-      if (!isTold) log.warn('purge-held-back', { ...heldBack, ...range });
+      const isLogged = [...this.#ranges.values()].some(({ debt }) => debt?.member === member && debt.reason === reason);
+      if (!isLogged) log.warn('purge-held-back', { ...heldBack, ...range });
     }
     purging.debt = heldBack && { ...heldBack, sinceMs: purging.debt?.sinceMs ?? now };
     purging.dueAt = now + Math.min(heldBack ? retryMs : Infinity, options.purgeIntervalMs);
@@ -201,13 +208,13 @@ export class Purger {
       const keyspace = topology().keyspaceById(range.keyspaceId);
       if (keyspace === undefined) continue;
       const records = recordsIn(keyspace);
-      const forget = (key: Uint8Array): Promise<boolean> => purgeRecord(this.#parts, records, { ...range, key });
+      const purge = (key: Uint8Array): Promise<boolean> => purgeRecord(this.#parts, records, { ...range, key });
       let after: Uint8Array | undefined;
       this.#sweptRange = range;
       do {
-        await this.#turn();
+        await this.#waitForTime();
         const { purgeable: spent, through } = await trees.purgeableIn(range, after, sweptAtOnce);
-        if ((await Promise.all(spent.map(forget))).includes(false)) deletions.note(range);
+        if ((await Promise.all(spent.map(purge))).includes(false)) deletions.note(range);
         after = through;
       } while (after !== undefined);
       this.#sweptRange = undefined;
@@ -215,12 +222,12 @@ export class Purger {
     this.#isSweeping = false;
   }
 
-  /** There is none while copies of the storage are made, nor once this member stops. */
-  async #turn(): Promise<void> {
+  /** Waits until the sweep may continue. It may not while a backup holds writes, nor after this member has stopped. */
+  async #waitForTime(): Promise<void> {
     const { clock, backupBarrier, ready, slices } = this.#parts;
-    // Requests come in between, also where there is nothing to write.
+    // Yield to requests, even if the last batch wrote nothing.
     await slices.do(() => undefined);
     if (ready() && !backupBarrier.areHeld && clock.monotonicMs() < this.#sweepUntil) return;
-    await new Promise<void>((resolve) => (this.#sweepOn = resolve));
+    await new Promise<void>((resolve) => (this.#resumeSweep = resolve));
   }
 }

@@ -6,7 +6,7 @@ import { atOnce } from '../../base/time-slices.ts';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
 import { emptyElastic, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
-import { seeded } from '../../testing/rebalance-model/played.ts';
+import { seeded } from '../../testing/rebalance-model/seeded-run.ts';
 import { advance } from './advance.ts';
 
 const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
@@ -43,7 +43,7 @@ const added = (before: readonly string[], after: readonly string[]): string[] =>
   after.filter((member) => !before.includes(member));
 
 describe('the ring of members of which one is to leave', () => {
-  it('is without it only if there are enough others, of which each is there', () => {
+  it('omits that member only if there are enough others, and all are up', () => {
     const first = clusterOf(3);
     const members = [...first.members, memberOf(4)];
     const state = { ...first, members, elastic: { ...emptyElastic, leaving: [2] } };
@@ -69,7 +69,7 @@ it('members of a cluster without keyspaces have a ring all the same', () => {
 });
 
 describe('copies on their way to another ring', () => {
-  it('come there one place of a range at a time, and no copy moves that need not, whatever is reported and when', () => {
+  it('move one place of a range at a time, and only if they must, whatever is reported and when', () => {
     const runs = fc.record({
       members: fc.integer({ min: 3, max: 5 }),
       more: fc.integer({ min: 1, max: 2 }),

@@ -1,6 +1,6 @@
 /**
- * The next epoch of a topology in which copies move: every range takes the step that is due. It is a pure function of the topology and
- * the members' reports, so the member that drives the moves can stop at any moment, and another one can go on.
+ * Computes the next epoch of a rebalance: every moving range takes the step that is due. This is a pure function of the
+ * topology and the members' reports, so the leader can stop at any moment, and another one can continue.
  */
 import { type MoveReport, type MoveStep, type MovingRange, type TopologyState, vacant } from '@kv/wire';
 import type { Range } from '../../base/range.ts';
@@ -9,24 +9,27 @@ import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { isInPlace, isOver, nextPlaces, type Situation } from './next-places.ts';
 
 export interface MoveFacts {
-  /** Whether the member answers, as far as is known. */
+  /** True if the member is believed alive. */
   readonly isUp: (member: string) => boolean;
-  /** Whether it has not answered for so long that nobody waits for it. */
+  /** True if the member has been silent for so long that no step waits for it. */
   readonly isAway: (member: string) => boolean;
-  /** Whether the member has reported this of the range's step that began in the epoch `since`. */
+  /** True if the member has reported this progress for the range's step that began in the epoch `since`. */
   readonly hasDone: (member: string, range: Range, since: number, what: MoveReport['done']) => boolean;
 }
 
-/** Steps that a member takes part in at once. Fewer: more epochs. More: more ranges that lack a copy if it dies. */
+/**
+ * The limit of concurrent steps per member. A lower one needs more epochs; with a higher one, more ranges lack a copy
+ * if the member dies.
+ */
 const maxSteps = 32;
 
-/** The same state if nothing is due. */
+/** Returns the same state if nothing is due. */
 export function advance(topology: PlacedTopology, facts: MoveFacts): TopologyState {
   const { state } = topology;
   const { elastic, members } = state;
   if (elastic === undefined || elastic.moving.length === 0) return state;
   const epoch = state.epoch + 1;
-  const places = new Map(members.map(({ id }, index) => [id, index]));
+  const indexes = new Map(members.map(({ id }, index) => [id, index]));
   const idOf = (member: number): string => members[member]?.id ?? '';
   const busy = new Map<number, number>();
   const count = ({ from = vacant, to = vacant }: Partial<MoveStep> = {}): void => {
@@ -42,14 +45,17 @@ export function advance(topology: PlacedTopology, facts: MoveFacts): TopologySta
     if (range.step !== undefined && !ends) count(range.step);
   }
 
-  /** Keyspaces of which a range has another number of copies from this epoch on: no request may be two such numbers behind. */
+  /**
+   * Keyspaces in which a range changes its number of copies in this epoch. They are fenced, so that no request is two
+   * such changes behind.
+   */
   const fenced = new Set<number>();
   const advanced = (range: MovingRange): MovingRange[] => {
     const { partition, keyspaceId, step } = range;
     const keyspace = topology.keyspaceById(keyspaceId);
-    // It was dropped meanwhile.
+    // The keyspace was dropped meanwhile.
     if (keyspace === undefined) return [];
-    const goal = topology.targetOwners(keyspace, partition).map((id) => places.get(id) ?? vacant);
+    const goal = topology.targetOwners(keyspace, partition).map((id) => indexes.get(id) ?? vacant);
     const mayBegin = (member: number): boolean => !elastic.paused && (busy.get(member) ?? 0) < maxSteps;
     const situation: Situation = {
       ...{ epoch, goal },
@@ -59,7 +65,8 @@ export function advance(topology: PlacedTopology, facts: MoveFacts): TopologySta
       areTogether: (one, other) => members[one]?.dataCentre === members[other]?.dataCentre,
     };
     const { phase, to = vacant, since = 0 } = step ?? {};
-    // What is not copied yet begins anew after a pause: that has to be felt at once. A member that has told nothing yet may have all.
+    // A pause must take effect at once, so it cancels unfinished copies. A receiver that has not reported yet may have
+    // finished.
     const isStopped = elastic.paused && phase === 'copying' && facts.hasDone(idOf(to), range, since, 'nothing');
     const next = isStopped ? { owners: range.owners } : nextPlaces(range, situation);
     if (next === range) return isInPlace(range, goal) ? [] : [range];

@@ -33,7 +33,7 @@ async function rot({ disk }: TestMember, text: string): Promise<boolean> {
 it.each([
   ['before', 2000],
   ['after', 61_000],
-])('the place of a lost member is filled although what another owner lost heals %s that', async (_, healAfterMs) => {
+])('the place of a lost member is filled although the loss of another owner heals %s that', async (_, healAfterMs) => {
   const options = { storage, repairIntervalMs: 3_600_000, healAfterMs };
   cluster = await TestCluster.start({ turn: () => setImmediate(), options });
   await cluster.elapse(100);
@@ -55,7 +55,7 @@ it.each([
   expect((await cluster.get(first, lost, { r: 3 })).outcome).toBe('found');
 });
 
-it('what rotted on the disk of a member that hands a range over comes from the other owners', async () => {
+it('records that are corrupt at the sender of a range come from the other owners', async () => {
   const options = { storage, repairIntervalMs: 3_600_000, healAfterMs: 2000 };
   cluster = await TestCluster.start({ turn: () => setImmediate(), options });
   await cluster.elapse(100);

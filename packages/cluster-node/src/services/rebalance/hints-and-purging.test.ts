@@ -26,7 +26,7 @@ function ownersOf(key: string): TestMember[] {
 }
 
 describe('hints for an owner that gave the range up', () => {
-  it('go to all who own it now, and only then', async () => {
+  it('go to all present owners, and are dropped only then', async () => {
     cluster = await TestCluster.start({ turn, members: 4, options: { repairIntervalMs: 3_600_000 } });
     await cluster.elapse(100);
     const [keeper, away] = cluster.members as [TestMember, TestMember];
@@ -50,7 +50,7 @@ describe('hints for an owner that gave the range up', () => {
 });
 
 describe('writes that exist only as hints for a member that is lost', () => {
-  it('are at the members that have its part then', async () => {
+  it('reach the members that inherit its share', async () => {
     const keyspace = 'single';
     const options = { repairIntervalMs: 3_600_000 };
     cluster = await TestCluster.start({ turn, members: 4, options, keyspaces: [{ name: keyspace, replicas: 1 }] });
@@ -84,7 +84,7 @@ describe('writes that exist only as hints for a member that is lost', () => {
   });
 });
 
-describe('a deletion that was forgotten before a member joined', () => {
+describe('a tombstone that was purged before a member joined', () => {
   it('stays a deletion, though the write from before it is tried again everywhere', async () => {
     const options = { purgeAfterMs: 20_000, purgeIntervalMs: 2000, repairIntervalMs: 3_600_000, expiredKeptMs: 1000 };
     cluster = await TestCluster.start({ turn, members: 3, options });
@@ -113,7 +113,7 @@ describe('a deletion that was forgotten before a member joined', () => {
 });
 
 describe('an owner that gives a range up', () => {
-  it('brings nothing back that was deleted and forgotten meanwhile when it owns the range again', async () => {
+  it('brings back nothing that was deleted and purged meanwhile when it owns the range again', async () => {
     const options = { purgeAfterMs: 20_000, purgeIntervalMs: 2000, repairIntervalMs: 3_600_000, expiredKeptMs: 1000 };
     cluster = await TestCluster.start({ turn, members: 4, options });
     await cluster.elapse(1000);
@@ -136,7 +136,7 @@ describe('an owner that gives a range up', () => {
 });
 
 describe('a member that joined', () => {
-  it('keeps no hint that is older than it can know deletions of', async () => {
+  it('refuses hints that are older than the purges that it missed', async () => {
     cluster = await TestCluster.start({ turn, members: 3 });
     await cluster.elapse(100);
     const [first] = cluster.members as [TestMember];

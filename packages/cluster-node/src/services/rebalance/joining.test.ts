@@ -40,7 +40,7 @@ async function expectDisksInOrder(): Promise<void> {
 }
 
 describe('a member that joins', () => {
-  it('takes over its part of each keyspace while all of them are read and written, and nobody notices', async () => {
+  it('receives its share of each keyspace while all are read and written, and no request fails', async () => {
     const first = await started();
     for (const key of keys) {
       await cluster.put(first, key, 'old');
@@ -136,7 +136,7 @@ describe('a member that joins', () => {
     expect(fourth.node?.counters.exchangesConfirmed).toBeGreaterThan(0);
   });
 
-  it('may come while another one still takes over, and each gets its part', async () => {
+  it('may join while another one is still receiving, and each gets its share', async () => {
     const first = await started();
     for (const key of keys) await cluster.put(first, key, 'value');
     await cluster.addMember();
@@ -153,7 +153,7 @@ describe('a member that joins', () => {
     await expectDisksInOrder();
   });
 
-  it('relieves members of copies that nobody else has', async () => {
+  it('receives ranges that have only one copy', async () => {
     const single = { keyspace: 'single' };
     cluster = await TestCluster.start({ turn, members: 2, keyspaces: [{ name: 'single', replicas: 1 }] });
     await cluster.elapse(100);
@@ -167,7 +167,7 @@ describe('a member that joins', () => {
     await expectDisksInOrder();
   });
 
-  it('leaves the member before it the only copy until it has all of it', async () => {
+  it('leaves the only copy at the sender until it has all of it', async () => {
     const single = { keyspace: 'single' };
     cluster = await TestCluster.start({ turn, members: 3, keyspaces: [{ name: 'single', replicas: 1 }] });
     await cluster.elapse(100);

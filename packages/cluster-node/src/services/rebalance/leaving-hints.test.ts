@@ -61,7 +61,7 @@ async function hasLeft(): Promise<void> {
   expect(fourth.fatal).toMatchObject({ code: 'LEFT' });
 }
 
-it('what is kept for a member that leaves goes to those who have its part then', async () => {
+it('hints for a member that leaves go to the members that inherit its share', async () => {
   const own = keys.filter((key) => placesOf(key)[0] === fourth).slice(0, 20);
   deafen(fourth);
   await writeAll(own);
@@ -71,7 +71,7 @@ it('what is kept for a member that leaves goes to those who have its part then',
   await expectAll(own);
 });
 
-it('a member leaves only when all that it keeps for others is there', async () => {
+it('a member leaves only when all its hints are delivered', async () => {
   const kept = keys.filter((key) => placesOf(key)[0] === second && placesOf(key)[1] === fourth).slice(0, 20);
   deafen(second);
   await writeAll(kept);

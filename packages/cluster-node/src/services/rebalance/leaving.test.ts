@@ -45,7 +45,7 @@ async function change(asked: MemberChange): Promise<TopologyChangeResult> {
 }
 
 describe('a member that leaves', () => {
-  it('gives up all that it has first, and then stops by itself, while the cluster serves', async () => {
+  it('hands over all its ranges, and then stops by itself, while the cluster serves', async () => {
     const fourth = await started();
     expect((await leave('node-4')).outcome).toBe('changed');
     await until(() => fourth.fatal !== undefined);
@@ -89,7 +89,7 @@ describe('a member that leaves', () => {
     expect(found).toMatchObject({ outcome: 'found', value: bytesOf('after') });
   });
 
-  it('is none any more at once if it never started', async () => {
+  it('is removed at once if it never started', async () => {
     cluster = await TestCluster.start({ turn });
     await cluster.elapse(100);
     [first] = cluster.members as [TestMember];
@@ -100,7 +100,7 @@ describe('a member that leaves', () => {
     await until(() => first.node?.topology.state.members.length === 3);
   });
 
-  it('learns that it has left from who does not let it in by a later epoch, but not by its own', async () => {
+  it('learns that it has left from a member that refuses it with a later epoch, but not with the same one', async () => {
     const fourth = await started();
     const { epoch = 0 } = first.node?.topology ?? {};
     fourth.node?.refused('NOT_A_MEMBER', epoch);
@@ -138,7 +138,7 @@ describe('a member that leaves', () => {
     expect(told).toEqual(['NOT_READY']);
   });
 
-  it('refuses a write that another member handed on to it to the coordinator of the write', async () => {
+  it('refuses a relayed write, and replies to the coordinator of the write', async () => {
     const { other, second, leaver, header, news } = await startedWithNews();
     leaver.node!.receive(other.id, news);
     const refused: number[] = [];
@@ -193,7 +193,7 @@ describe('a member that leaves', () => {
     expect(fourth.node?.counters).toMatchObject({ hintsKept: 0, hintsDropped: 1 });
   });
 
-  it('is refused where nobody has that name, or another member is down', async () => {
+  it('is refused if no member has that name, or another member is down', async () => {
     const fourth = await started();
     const refused = async (name: string) => {
       const result = await leave(name);

@@ -57,7 +57,7 @@ describe('a server that joins', () => {
   });
 });
 
-describe('a server that was taken in and did not start', () => {
+describe('a server that was admitted and did not start', () => {
   const joined = changed(first, { kind: 'join', member: memberOf(4) });
   const elsewhere = (port: number) => ({ kind: 'join', member: { ...memberOf(4), address: `m:${port}` } }) as const;
 
@@ -72,7 +72,7 @@ describe('a server that was taken in and did not start', () => {
     expect(changed(joined, { kind: 'weigh', name: 'm1', weight: 2 }).epoch).toBe(joined.epoch + 1);
   });
 
-  it('counts for nobody who wants to leave', () => {
+  it('does not count as a remaining member when another wants to leave', () => {
     expect(() => changed(first, { kind: 'remove', name: 'm3' })).toThrow('or have one take its place');
     expect(() => changed(joined, { kind: 'leave', name: 'm3' })).toThrow('without m3 there are 2 members for its data');
     expect(changed(joined, { kind: 'leave', name: 'm4' }).elastic?.leaving).toEqual([3]);

@@ -1,7 +1,7 @@
 /**
- * The next topology when a server joins, is to leave, is gone for good, or gets another part of the data. A server that joins is a member
- * at once, and owns something when it has been heard of, or takes the part of one that is gone. A server that leaves is a member until it
- * owns nothing, and keeps nothing for others.
+ * Computes the next topology when a member joins, leaves, is removed or changes its weight. A joining server is a
+ * member at once. It gets its share of the ring when the leader sees it alive, or inherits the share of the member that
+ * it replaces. A leaving server stays a member until it owns no range and stores no hints.
  */
 import type { TopologyMember, TopologyState } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
@@ -13,39 +13,39 @@ import { checkRanges, checkUp } from '../../cluster/topology/move-checks.ts';
 import { emptyElastic, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
 import { copiesWanted, stayingOwners } from '../../cluster/topology/places.ts';
 import { type MemberConfig, nextName } from '../../cluster/topology/topology-config.ts';
-import { deadNamed, memberNamed, recovered, type Terms, withoutDead, withoutMembers } from './removal.ts';
+import { deadNamed, memberNamed, recovered, type RemovalOptions, withoutDead, withoutMembers } from './removal.ts';
 
 export type MemberChange =
-  | (Terms & {
+  | (RemovalOptions & {
       readonly kind: 'join';
       /**
-       * If the name, the weight, the rack or the data centre is missing, the server gets that of the member that it replaces. Otherwise it
-       * gets the next free name and the weight 1.
+       * A missing name, weight, rack or data centre is taken from the member that the server replaces. Without such a
+       * member, the server gets the next free name and the weight 1.
        */
       readonly member: Omit<MemberConfig, 'name'> & { readonly name?: string | undefined };
-      /** Name of a member that is down for good, whose part the new one gets. */
+      /** The name of a permanently failed member, whose share the new one inherits. */
       readonly instead?: string | undefined;
     })
   | { readonly kind: 'leave'; readonly name: string }
-  /** Gives a member another part of the data. `weight` is its capacity relative to the other members. */
+  /** Changes a member's share of the data. `weight` is its capacity relative to the other members. */
   | { readonly kind: 'weigh'; readonly name: string; readonly weight: number }
   /** Removes a member that is down for good. */
-  | (Terms & { readonly kind: 'remove'; readonly name: string })
+  | (RemovalOptions & { readonly kind: 'remove'; readonly name: string })
   /** Removes all lost members when most voters are lost for good. `lost` has the names of these members. */
-  | (Terms & { readonly kind: 'recover'; readonly lost: readonly string[] });
+  | (RemovalOptions & { readonly kind: 'recover'; readonly lost: readonly string[] });
 
 const maxMembers = 1024;
 
 /**
- * @returns the same state if a member joined, is leaving or has that weight already
- * @throws RequestError MEMBER_LEFT, TOO_MANY_MEMBERS, NAME_TAKEN, ADDRESS_TAKEN, UNKNOWN_MEMBER, TOO_FEW_MEMBERS, MEMBER_DOWN,
- *   MEMBER_ALIVE, DATA_LOSS, NOT_SUPPORTED where there are more ranges than can move
+ * @returns the same state if the member has already joined, is already leaving, or already has that weight
+ * @throws RequestError MEMBER_LEFT, TOO_MANY_MEMBERS, NAME_TAKEN, ADDRESS_TAKEN, UNKNOWN_MEMBER, TOO_FEW_MEMBERS,
+ *   MEMBER_DOWN, MEMBER_ALIVE, DATA_LOSS; NOT_SUPPORTED if there are more ranges than can move
  */
-export function changeMembers(...asked: Parameters<typeof changeMembersInSteps>): TopologyState {
-  return atOnce(changeMembersInSteps(...asked));
+export function changeMembers(...given: Parameters<typeof changeMembersInSteps>): TopologyState {
+  return atOnce(changeMembersInSteps(...given));
 }
 
-/** As {@link changeMembers}. If that is called next, it need not compute the ring again. */
+/** Like {@link changeMembers}, in time slices. The ring is cached, so a following call of `changeMembers` is quick. */
 export function* changeMembersInSteps(
   state: TopologyState,
   change: MemberChange,
@@ -65,11 +65,12 @@ function* changedBy(state: TopologyState, change: MemberChange, stateOf: StateOf
     case 'weigh':
       return yield* weighed(state, memberNamed(state, change.name), change.weight, stateOf);
     case 'remove': {
-      const goer = memberNamed(state, change.name);
-      // Copies that are being given up need no member. As long as this one is down, they cannot be given up.
+      const leaver = memberNamed(state, change.name);
+      // Copies that are being dropped need no member. They cannot be dropped while this member is down, so they must
+      // not block its removal.
       const keyspaces = state.keyspaces.map((each) => ({ ...each, replicas: copiesWanted(state, each) }));
       const staying = stayingOwners(state, () => true);
-      checkLeft({ ...state, keyspaces }, goer, staying, 'have one take its place');
+      checkEnoughRemain({ ...state, keyspaces }, leaver, staying, 'have one take its place');
       return yield* withoutDead(state, [deadNamed(state, change.name, stateOf)], change, stateOf);
     }
     case 'recover':
@@ -79,18 +80,18 @@ function* changedBy(state: TopologyState, change: MemberChange, stateOf: StateOf
 
 function* joined(
   state: TopologyState,
-  { member: asked, instead, ...terms }: MemberChange & { kind: 'join' },
+  { member: given, instead, ...options }: MemberChange & { kind: 'join' },
   stateOf: StateOf,
 ): Steps<TopologyState> {
   const { members, elastic = emptyElastic } = state;
-  // Its copies belong to the data centre of the member whose place it takes.
+  // A replacement must be in the data centre of the member whose copies it gets.
   const { dataCentre, rack, weight } = members.find(({ name }) => name === instead) ?? {};
   const member = memberOf({
-    ...asked,
-    name: asked.name ?? instead ?? nextName(members),
-    weight: asked.weight ?? weight,
-    rack: asked.rack ?? rack,
-    dataCentre: asked.dataCentre ?? dataCentre,
+    ...given,
+    name: given.name ?? instead ?? nextName(members),
+    weight: given.weight ?? weight,
+    rack: given.rack ?? rack,
+    dataCentre: given.dataCentre ?? dataCentre,
   });
   const known = members.find(({ id }) => id === member.id);
   if (known !== undefined) return withAddress(state, known, member.address, stateOf);
@@ -98,14 +99,14 @@ function* joined(
     const why = `${instead} was in the data centre ${dataCentre}, and its copies belong there`;
     throw new RequestError('NOT_SUPPORTED', `${why}: do not name another one`);
   }
-  checkPlace(state, member, instead);
+  checkCanJoin(state, member, instead);
   const next = { ...state, elastic, members: [...members, member] };
   if (instead === undefined) return { ...next, epoch: state.epoch + 1 };
-  return yield* withoutDead(next, [deadNamed(state, instead, stateOf)], terms, stateOf, member.id);
+  return yield* withoutDead(next, [deadNamed(state, instead, stateOf)], options, stateOf, member.id);
 }
 
-function checkPlace({ members, elastic }: TopologyState, member: TopologyMember, instead: string | undefined): void {
-  // The others remember its lives, and would refuse one that begins anew.
+function checkCanJoin({ members, elastic }: TopologyState, member: TopologyMember, instead: string | undefined): void {
+  // The others remember the incarnations of a former member, and would refuse one that starts from the beginning.
   if (elastic?.former.includes(member.id) === true) {
     const found = `member ${member.id} has left the cluster, and cannot join again: the server needs an empty folder`;
     throw new RequestError('MEMBER_LEFT', `${found}, and a new invitation if it had one`);
@@ -132,11 +133,18 @@ function withAddress(state: TopologyState, known: TopologyMember, address: strin
   return { ...state, epoch: state.epoch + 1, members };
 }
 
-/** Without that member there must still be one for each copy, in each data centre that has copies of its own. */
-function checkLeft(state: TopologyState, goer: TopologyMember, kept: TopologyState['members'], remedy: string): void {
+/**
+ * Checks that enough members remain for all copies, overall and in each data centre that has its own number of copies.
+ */
+function checkEnoughRemain(
+  state: TopologyState,
+  leaver: TopologyMember,
+  kept: TopologyState['members'],
+  remedy: string,
+): void {
   const { keyspaces } = state;
-  const left = kept.filter((member) => member !== goer);
-  const { name, dataCentre = '' } = goer;
+  const left = kept.filter((member) => member !== leaver);
+  const { name, dataCentre = '' } = leaver;
   const there = left.filter((member) => member.dataCentre === dataCentre).length;
   const short = keyspaces.find((keyspace) => (centresOf(state, keyspace)?.[dataCentre] ?? 0) > there);
   const most = Math.max(1, ...keyspaces.map(({ replicas }) => replicas));
@@ -148,19 +156,19 @@ function checkLeft(state: TopologyState, goer: TopologyMember, kept: TopologySta
   throw new RequestError('TOO_FEW_MEMBERS', `without ${name} there are ${found}: add a server first, or ${remedy}`);
 }
 
-function leaving(state: TopologyState, goer: TopologyMember, stateOf: StateOf): TopologyState {
+function leaving(state: TopologyState, leaver: TopologyMember, stateOf: StateOf): TopologyState {
   const { members, epoch, elastic = emptyElastic } = state;
-  const index = members.indexOf(goer);
-  const gone = `If it is gone for good, run kv remove ${goer.name}, or kv invite --replace ${goer.name} for a new server`;
-  checkUp(state, [goer], stateOf, `it cannot give its data to the others before it is back. ${gone}`);
+  const index = members.indexOf(leaver);
+  const gone = `If it is gone for good, run kv remove ${leaver.name}, or kv invite --replace ${leaver.name} for a new server`;
+  checkUp(state, [leaver], stateOf, `it cannot give its data to the others before it is back. ${gone}`);
   if (elastic.leaving.includes(index)) return state;
-  checkLeft(state, goer, stayingOwners(state), 'lower the number of replicas');
-  const others = members.filter((member) => member !== goer);
+  checkEnoughRemain(state, leaver, stayingOwners(state), 'lower the number of replicas');
+  const others = members.filter((member) => member !== leaver);
   checkUp(state, others, stateOf, 'nobody leaves before it is back, or copies would be too few');
   return { ...state, epoch: epoch + 1, elastic: { ...elastic, leaving: [...elastic.leaving, index] } };
 }
 
-/** The same state if the member has this weight already, and as much of the ring as that says. */
+/** Returns the same state if the member already has this weight and the matching share of the ring. */
 function* weighed(
   state: TopologyState,
   member: TopologyMember,
@@ -168,25 +176,29 @@ function* weighed(
   stateOf: StateOf,
 ): Steps<TopologyState> {
   const { members, owners, partitions } = state;
-  const having = new Set(owners);
-  const others = members.reduce((sum, each, at) => (each !== member && having.has(at) ? sum + each.weight : sum), 0);
+  const ringMembers = new Set(owners);
+  const others = members.reduce(
+    (sum, each, at) => (each !== member && ringMembers.has(at) ? sum + each.weight : sum),
+    0,
+  );
   const owned = owners.filter((owner) => members[owner] === member).length;
   const due = (partitions * weight) / (others + weight);
   if (member.weight === weight && (owned === 0 || Math.abs(owned - due) < 1)) return state;
   checkUp(state, members, stateOf, 'nobody gets another part of the data before it is back');
   const withWeight = (its: number): TopologyMember[] =>
     members.map((each) => (each === member ? { ...each, weight: its } : each));
-  // When moves are called off, its part is the one from before, but its weight stays. So the part tells by which weight the ring was made.
+  // Calling moves off restores a member's share, but not its weight. So the weight behind the current ring is derived
+  // from the share.
   const before = withWeight(others === 0 ? weight : (owned * others) / (partitions - owned));
   const after = withWeight(weight);
-  // New members get nothing here: the member that drives the moves gives them their part, and more copies with it (see `growRing`).
+  // New members get nothing here: the leader gives them their share, and adds copies with it (see `growRing`).
   const ring = yield* ownersInSteps({ ...state, members: after }, () => false, before);
   return withRing(state, { owners: ring, members: after });
 }
 
 /**
- * The next epoch, in which those are no members any more who own nothing and were to leave, or never came; the same state if there are
- * none. While copies move nobody goes: others may still have to come from where they are.
+ * Removes members that own nothing and are either leaving or never started. Returns the same state if there are none.
+ * No member is removed during a rebalance, because it may still be the source of a copy.
  */
 export function withoutIdle(
   state: TopologyState,
@@ -194,11 +206,11 @@ export function withoutIdle(
 ): TopologyState {
   const { members, owners, elastic, voters } = state;
   if (elastic === undefined || elastic.moving.length > 0) return state;
-  const having = new Set(owners);
+  const ringMembers = new Set(owners);
   const isGone = (index: number): boolean => {
     const { id = '', weight = 0 } = members[index] ?? {};
     const isOver = elastic.leaving.includes(index) ? isDrained(id) : weight > 0 && isMissing(id);
-    return isOver && !having.has(index) && !voters.includes(id);
+    return isOver && !ringMembers.has(index) && !voters.includes(id);
   };
   if (!members.some((_, index) => isGone(index))) return state;
   return withoutMembers({ ...state, epoch: state.epoch + 1 }, isGone);

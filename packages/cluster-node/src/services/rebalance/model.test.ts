@@ -2,8 +2,8 @@ import type { Ballot } from '@kv/quorum';
 import { describe, expect, it } from 'vitest';
 import type { ModelOptions } from '../../testing/rebalance-model/model-cluster.ts';
 import { type Changes, type Epoch, ModelMember } from '../../testing/rebalance-model/model-member.ts';
-import { played } from '../../testing/rebalance-model/played.ts';
 import type { Rule } from '../../testing/rebalance-model/rules.ts';
+import { runSeed } from '../../testing/rebalance-model/seeded-run.ts';
 
 const still = { deaths: false, resizes: false } as const;
 const troubled = { deaths: true, resizes: true } as const;
@@ -11,14 +11,14 @@ const three = { ...still, copies: 3, keys: 1 } as const;
 
 /** For each rule an order of events in which everything depends on it: the number of a run, and what of it is not left to chance. */
 const decisive: readonly (readonly [Rule, number, Partial<ModelOptions>])[] = [
-  ['a giver stops', 8, three],
-  ['a giver goes by the epoch that it answers for', 215, three],
-  ['a giver has the epoch on disk before it answers', 229, three],
-  ['a giver erases only what was taken', 43, {}],
-  ['a giver compares with nobody any more', 136, { ...three, mode: 'plain', trouble: 0.02 }],
+  ['a sender stops', 8, three],
+  ['a sender adopts the epoch that it answers for', 215, three],
+  ['a sender has the epoch on disk before it answers', 229, three],
+  ['a sender erases only what was taken', 43, {}],
+  ['a sender compares with nobody any more', 136, { ...three, mode: 'plain', lossRate: 0.02 }],
   ['a receiver answers only what it has taken', 1, {}],
   ['a receiver looks once more', 43, {}],
-  ['a receiver fills a place from a majority', 850, { ...three, deaths: true, trouble: 0.1, members: 5 }],
+  ['a receiver fills a place from a majority', 850, { ...three, deaths: true, lossRate: 0.1, members: 5 }],
   ['a receiver takes answers only to what it does now', 67, {}],
   ['a receiver has its note on disk before it reports', 264, three],
   ['a death fences the keyspace', 261, { ...three, deaths: true }],
@@ -31,21 +31,21 @@ const decisive: readonly (readonly [Rule, number, Partial<ModelOptions>])[] = [
 
 describe('a copy that moves', () => {
   it('is never lost and never stale, whatever the order of events', () => {
-    for (let seed = 0; seed < 150; seed += 1) expect(played(seed), `run ${seed}`).toEqual([]);
+    for (let seed = 0; seed < 150; seed += 1) expect(runSeed(seed), `run ${seed}`).toEqual([]);
   });
 
   it('arrives although members die while the number of copies changes', () => {
     for (let seed = 0; seed < 100; seed += 1)
-      expect(played(seed, { ...troubled, members: 6 }), `run ${seed}`).toEqual([]);
+      expect(runSeed(seed, { ...troubled, members: 6 }), `run ${seed}`).toEqual([]);
   });
 
-  it.each(decisive)('is so only because %s', (without, seed, asked) => {
-    expect(played(seed, asked)).toEqual([]);
-    expect(played(seed, { ...asked, without })).not.toEqual([]);
+  it.each(decisive)('is safe only because %s', (without, seed, fixed) => {
+    expect(runSeed(seed, fixed)).toEqual([]);
+    expect(runSeed(seed, { ...fixed, without })).not.toEqual([]);
   });
 });
 
-describe('what chance hardly ever brings about', () => {
+describe('orders of events that random runs rarely reach', () => {
   const first: Epoch = { epoch: 1, owners: [0, 1, 2], goal: [0, 1, 2], since: 1, gone: [] };
   const step = { kind: 'relieve', phase: 'copying', since: 2, from: 0, to: 3 } as const;
   const copying: Epoch = { ...first, epoch: 2, goal: [3, 1, 2], step };
@@ -60,15 +60,15 @@ describe('what chance hardly ever brings about', () => {
     [undefined, 'outbid'],
     ['a receiver takes the promises', 'accepted'],
   ] as const)(
-    'a proposer that the giver had promised to overtake is not accepted by the receiver; without %s',
+    'a proposer that the sender had promised to overtake is not accepted by the receiver; without %s',
     (rule, reply) => {
-      const [giver, , , receiver] = begun(rule) as [ModelMember, ModelMember, ModelMember, ModelMember];
-      giver.propose('a', { type: 'accept', ballot: ballot(1), value: [1] });
-      receiver.copy(giver.disk);
+      const [sender, , , receiver] = begun(rule) as [ModelMember, ModelMember, ModelMember, ModelMember];
+      sender.propose('a', { type: 'accept', ballot: ballot(1), value: [1] });
+      receiver.copy(sender.disk);
       // The register looks the same afterwards.
-      giver.propose('a', { type: 'prepare', ballot: ballot(3) });
-      receiver.take(giver.disk.marks);
-      receiver.copy(giver.disk);
+      sender.propose('a', { type: 'prepare', ballot: ballot(3) });
+      receiver.take(sender.disk.marks);
+      receiver.copy(sender.disk);
       const late: Changes = [1, 2];
       expect(receiver.propose('a', { type: 'accept', ballot: ballot(2), value: late }).type).toBe(reply);
     },
@@ -78,30 +78,30 @@ describe('what chance hardly ever brings about', () => {
     [undefined, 'too-old'],
     ['a receiver takes watermark and seals', undefined],
   ] as const)(
-    'a write that was deleted and forgotten does not come back through the receiver; without %s',
+    'a write that was deleted and purged does not come back through the receiver; without %s',
     (rule, refusal) => {
-      const [giver, , , receiver] = begun(rule) as [ModelMember, ModelMember, ModelMember, ModelMember];
-      giver.store('a', { version: 8, isDeleted: true });
-      giver.raise(10);
-      receiver.take(giver.disk.marks);
-      receiver.copy(giver.disk);
+      const [sender, , , receiver] = begun(rule) as [ModelMember, ModelMember, ModelMember, ModelMember];
+      sender.store('a', { version: 8, isDeleted: true });
+      sender.raise(10);
+      receiver.take(sender.disk.marks);
+      receiver.copy(sender.disk);
       expect(receiver.store('a', { version: 5, isDeleted: false })).toBe(refusal);
     },
   );
 
-  it('what the receiver has of a giver that died may have been deleted and forgotten: only a whole copy of another is right', () => {
-    const [giver, other, , receiver] = begun() as [ModelMember, ModelMember, ModelMember, ModelMember];
-    for (const owner of [giver, other]) owner.store('a', { version: 5, isDeleted: false });
-    receiver.copy(giver.disk);
-    for (const owner of [giver, other]) owner.store('a', { version: 8, isDeleted: true });
-    for (const owner of [giver, other]) owner.raise(10);
+  it('records from a dead sender may have been deleted and purged, so the receiver must mirror another owner', () => {
+    const [sender, other, , receiver] = begun() as [ModelMember, ModelMember, ModelMember, ModelMember];
+    for (const owner of [sender, other]) owner.store('a', { version: 5, isDeleted: false });
+    receiver.copy(sender.disk);
+    for (const owner of [sender, other]) owner.store('a', { version: 8, isDeleted: true });
+    for (const owner of [sender, other]) owner.raise(10);
     receiver.add(other.disk);
     expect(receiver.disk.plain['a']).toBeDefined();
     receiver.copy(other.disk);
     expect(receiver.disk.plain['a']).toBeUndefined();
   });
 
-  it('a majority of those who are left may make a change look agreed on that another one knows to be overtaken', () => {
+  it('a majority of the remaining owners may make a change look chosen that another one knows to be replaced', () => {
     // Of five, the first is dead; two accepted a change, a third another one under a higher ballot, by the dead one's promise.
     const [, changed, unchanged, overtaken] = begun() as [ModelMember, ModelMember, ModelMember, ModelMember];
     const receiver = new ModelMember(4, first, undefined);

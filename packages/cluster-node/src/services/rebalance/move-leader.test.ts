@@ -19,7 +19,7 @@ const clusterOf = (members: readonly number[], partitions = 8): TopologyState =>
     keyspaces: [{ id: 1, name: 'default', replicas: 3 }],
   });
 
-it('a member that drives again does not go by what it was told when it drove before', () => {
+it('a member that leads again ignores the reports from when it led before', () => {
   const first = clusterOf([1, 2, 3, 4]);
   // The fourth one has given everything up, and may go once it keeps no hints.
   const state = { ...first, owners: first.owners.map((_, n) => n % 3), elastic: { ...emptyElastic, leaving: [3] } };
@@ -39,13 +39,13 @@ it('a member that drives again does not go by what it was told when it drove bef
     mover.tick();
   };
   const told = { reports: [], hintsLeft: 0 } as unknown as MovesTold;
-  mover.hear(idOf(4), told);
+  mover.onReport(idOf(4), told);
   isFirstUp = true;
   tick();
   isFirstUp = false;
   tick();
   expect(agreed).toEqual([]);
-  mover.hear(idOf(4), told);
+  mover.onReport(idOf(4), told);
   tick();
   expect(agreed.map(({ members }) => members.length)).toEqual([3]);
 });
@@ -93,14 +93,14 @@ it('a member that leaves does not go because it kept no hints earlier', () => {
   const told: MovesTold = { type: 'moves-told', reports: [], hintsLeft: 0 };
   mover.tick();
   // The mover found nothing to do. It also ignores reports that arrive before it looks again.
-  mover.hear(idOf(4), told);
+  mover.onReport(idOf(4), told);
   mover.tick();
   now += 250;
   const owners = first.owners.map((_, n) => n % 3);
   state = { ...first, epoch: first.epoch + 1, owners, elastic: { ...emptyElastic, leaving: [3] } };
   mover.tick();
   expect(agreed).toEqual([]);
-  mover.hear(idOf(4), told);
+  mover.onReport(idOf(4), told);
   now += 250;
   mover.tick();
   expect(agreed.map(({ members }) => members.length)).toEqual([3]);
@@ -109,7 +109,7 @@ it('a member that leaves does not go because it kept no hints earlier', () => {
 it.each([
   ['stays a member while it is down: it may keep hints', 'down', []],
   ['goes at once if it never started', 'unheard', [3]],
-])('a leaving member that the driving member has never met %s', (_, seen, left) => {
+])('a leaving member that the leader has never met %s', (_, seen, left) => {
   const first = clusterOf([1, 2, 3, 4]);
   const state = { ...first, owners: first.owners.map((__, n) => n % 3), elastic: { ...emptyElastic, leaving: [3] } };
   const agreed: TopologyState[] = [];
@@ -136,7 +136,7 @@ function begunToJoin(): TopologyState {
   return begun(withRing(joined, { owners: atOnce(ownersInSteps(joined)) }));
 }
 
-it('a member that drives again forgets which members were silent when it drove before', () => {
+it('a member that leads again forgets which members were silent when it led before', () => {
   const topology = new RingTopology(begunToJoin());
   let [now, isFirstUp, epochs] = [0, false, 0];
   const mover = new MoveLeader({
@@ -159,7 +159,7 @@ it('a member that drives again forgets which members were silent when it drove b
   expect(epochsAt(90)).toBe(1);
 });
 
-it('a member that drives again computes the ring anew, also for the same member: it joined then, and is to leave now', async () => {
+it('a member that leads again recomputes the ring, also for the same member: it joined then, and leaves now', async () => {
   const first = clusterOf([1, 2, 3]);
   let state: TopologyState = { ...first, members: [...first.members, memberOf(4)], elastic: emptyElastic };
   let [isFirstUp, answer] = [false, (): void => undefined];
@@ -210,14 +210,14 @@ function drivenFrom(first: TopologyState) {
     const reports = steps.slice(0, count).map(({ partition, keyspaceId, step }) => {
       return { partition, keyspaceId, since: step?.since ?? 0, done, bytesLeft: 0 };
     });
-    for (const member of members) mover.hear(idOf(member), { type: 'moves-told', reports, hintsLeft: 0 });
+    for (const member of members) mover.onReport(idOf(member), { type: 'moves-told', reports, hintsLeft: 0 });
     mover.tick();
     return epochs;
   };
   return { steps: steps.length, time, told };
 }
 
-it('an epoch is for half of the steps that are under way, or for what is over after a second', () => {
+it('an epoch is proposed when half of the current steps are over, or after a second', () => {
   const { steps, time, told } = drivenFrom(begunToJoin());
   expect(steps).toBeGreaterThan(3);
   const copied = (count: number): number => told([4], 'copied', count);
@@ -227,7 +227,7 @@ it('an epoch is for half of the steps that are under way, or for what is over af
   expect(copied(steps)).toBe(3);
 });
 
-it('a copy that is dropped is one step, however many members take what only that one had', () => {
+it('a dropped copy is one step, however many members fetch its records', () => {
   const first = clusterOf([1, 2, 3]);
   const { steps, told } = drivenFrom(begun(startResizing(first, first, 1, 2)));
   expect(steps).toBe(8);
@@ -235,7 +235,7 @@ it('a copy that is dropped is one step, however many members take what only that
   expect([1, 4, 5].map((count) => told([1, 2, 3], 'taken', count))).toEqual([1, 1, 2]);
 });
 
-it('where nothing is due, that is found out four times a second, however often members tell something', () => {
+it('an idle leader scans for due steps four times a second, however often members report', () => {
   const topology = new RingTopology(begunToJoin());
   let [now, looks] = [0, 0];
   const mover = new MoveLeader({

@@ -1,6 +1,6 @@
 /**
- * Drives the moves of the whole cluster, at the member that leads. It does no harm if two do, or if it stops at any moment: what is due
- * follows from the topology and from what members report.
+ * The leader's side of a rebalance: it collects the receivers' reports, and proposes the next epoch. Two leaders at
+ * once do no harm, nor does a leader that stops, because each epoch follows from the topology and the reports.
  */
 import { features, type MoveReport, type MovesTold, type TopologyState } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
@@ -31,47 +31,53 @@ export interface MoveLeaderParts extends Uses<'clock' | 'ready' | 'self' | 'slic
   readonly topology: () => PlacedTopology;
 }
 
-/** An epoch costs every member something, however few steps it is for. So it waits for others, but no longer than this. */
-const longestWaitMs = 1000;
-/** To look for what is due goes through all ranges that move. If nothing was, that is done again after this. */
-const lookAgainMs = 250;
+/**
+ * Each epoch costs every member some work, however few steps it advances. So the leader batches steps, for at most this
+ * long.
+ */
+const maxBatchWaitMs = 1000;
+/** Finding due steps scans all moving ranges. If none is due, the next scan waits this long. */
+const rescanMs = 250;
 const agreeWithinMs = 2000;
-/** A member that was not heard for so long is not waited for any more. */
+/** Steps no longer wait for a member that has been silent for this long. */
 const awayMs = 30_000;
-/** A future owner that was not heard for so long never came: as a member it would keep deletions from being forgotten. */
+/**
+ * A new member that owns nothing and is silent for this long is removed. Otherwise it would block the purging of
+ * tombstones.
+ */
 const missingMs = 600_000;
 
 export class MoveLeader {
   readonly #parts: MoveLeaderParts;
-  /** What members told last of the copies that they take over, by the number of the range. */
+  /** The latest reports of each receiver, by range number. */
   readonly #reports = new Map<string, ReadonlyMap<number, MoveReport>>();
-  /** Those that are to leave and said that they keep no hints: they take none any more. */
+  /** Leaving members that have reported that they store no hints. They accept no new ones. */
   readonly #drained = new Set<string>();
   readonly #silentSince = new Map<string, number>();
-  /** Whether the next epoch is being computed or agreed on. */
+  /** True while the next epoch is being computed or agreed on. */
   #isBusy = false;
   #nextAt = 0;
-  #lookAt = 0;
-  /** The members and the numbers of copies for which the ring was computed last. */
+  #scanAt = 0;
+  /** The members and the numbers of copies for which the ring was last computed. */
   #computedFor = '';
 
   constructor(parts: MoveLeaderParts) {
     this.#parts = parts;
   }
 
-  /** A member told how far its copies are. */
-  hear(from: string, { reports, hintsLeft }: MovesTold): void {
+  /** Records a member's progress report. */
+  onReport(from: string, { reports, hintsLeft }: MovesTold): void {
     if (hintsLeft === 0) this.#drained.add(from);
     else this.#drained.delete(from);
     this.#reports.set(from, new Map(reports.map((report) => [numberOfRange(report), report])));
   }
 
-  /** To be called now and then, and when a member has told something. */
+  /** Proposes the next epoch if one is due. Call it on each tick and after each report. */
   tick(): void {
     const { self, clock, topology, leader } = this.#parts;
     const now = clock.monotonicMs();
     if (leader() !== self) {
-      // Everything that this member knew when it last drove the moves may be out of date.
+      // This state would be stale by the time that this member leads again.
       this.#reports.clear();
       this.#drained.clear();
       this.#silentSince.clear();
@@ -81,12 +87,12 @@ export class MoveLeader {
     const current = topology();
     const { state } = current;
     for (const id of this.#drained) if (!isLeaving(id, state)) this.#drained.delete(id);
-    if (this.#isBusy || now < this.#lookAt || (now < this.#nextAt && !this.#isHalfOver(state))) return;
-    this.#listen(state, now);
+    if (this.#isBusy || now < this.#scanAt || (now < this.#nextAt && !this.#isHalfOver(state))) return;
+    this.#trackSilence(state, now);
     if (state.elastic === undefined) return this.#correctFirstLayout(current, now);
     if (this.#changeRing(state)) return;
     const next = this.#steps(current, now).find((step) => step(state) !== state);
-    if (next === undefined) this.#lookAt = now + lookAgainMs;
+    if (next === undefined) this.#scanAt = now + rescanMs;
     else this.#agree(next);
   }
 
@@ -99,7 +105,7 @@ export class MoveLeader {
     const { state } = topology;
     const { members, keyspaces, partitions } = state;
     const isUp = (member: string): boolean => stateOf(member) === 'alive';
-    this.#lookAt = now + lookAgainMs;
+    this.#scanAt = now + rescanMs;
     if (!members.every(({ id }) => isUp(id) && handshake.knowsFeature(id, features.elastic, false))) return;
     const lacksCopies = keyspaces.some(
       (each) => topology.targetOwners(each, 0).length < countCopies(copiesOf(state, each)),
@@ -117,7 +123,7 @@ export class MoveLeader {
     }
   }
 
-  /** Whether half of the steps under way, or more, are over but for the next epoch. */
+  /** True if at least half of the current steps wait only for the next epoch. */
   #isHalfOver({ elastic = emptyElastic, members }: TopologyState): boolean {
     const steps = elastic.moving.filter(({ step }) => step !== undefined);
     const over = steps.filter((range) =>
@@ -134,7 +140,7 @@ export class MoveLeader {
   #agree(next: Next): void {
     const { agree, clock, ready } = this.#parts;
     this.#isBusy = true;
-    this.#nextAt = clock.monotonicMs() + longestWaitMs;
+    this.#nextAt = clock.monotonicMs() + maxBatchWaitMs;
     agree(next, agreeWithinMs, ({ outcome }) => {
       this.#isBusy = false;
       // A ring that was not agreed on is computed once more.
@@ -143,7 +149,7 @@ export class MoveLeader {
     });
   }
 
-  #listen({ members }: TopologyState, now: number): void {
+  #trackSilence({ members }: TopologyState, now: number): void {
     const { stateOf } = this.#parts;
     const silent = members.map(({ id }) => id).filter((id) => ['down', 'unheard'].includes(stateOf(id)));
     for (const id of this.#silentSince.keys()) if (!silent.includes(id)) this.#silentSince.delete(id);
@@ -151,19 +157,20 @@ export class MoveLeader {
   }
 
   /**
-   * A member that is alive and owns nothing is new, and gets its part of the ring; a member that is to leave loses its part.
-   * @returns whether the next epoch is for that
+   * Computes a new ring if a live member owns nothing yet, or if a leaving member still owns partitions.
+   * @returns true if the next epoch is for that ring
    */
   #changeRing(state: TopologyState): boolean {
     const isUp = (member: string): boolean => this.#parts.stateOf(member) === 'alive';
-    const having = new Set(state.owners);
+    const ringMembers = new Set(state.owners);
     const isMisplaced = (id: string, index: number): boolean =>
-      state.elastic?.leaving.includes(index) === true ? having.has(index) : !having.has(index) && isUp(id);
+      state.elastic?.leaving.includes(index) === true ? ringMembers.has(index) : !ringMembers.has(index) && isUp(id);
     const names = state.members
       .filter(({ id }, index) => isMisplaced(id, index))
       .map(({ id }) => id)
       .join();
-    // A member that is to leave keeps its part while too few others could hold the copies.
+    // A leaving member keeps its share while too few others could hold the copies. So the numbers of copies are part of
+    // the input.
     const input = names && JSON.stringify([names, state.keyspaces.map((each) => copiesOf(state, each))]);
     if (input === this.#computedFor) return false;
     this.#computedFor = input;
@@ -172,7 +179,7 @@ export class MoveLeader {
     void this.#parts.slices.run(growRing(state, isUp)).then((grown) =>
       this.#agree((current) => {
         if (current.epoch === state.epoch) return withRing(current, grown);
-        // Something else was agreed on meanwhile: the next turn computes it anew.
+        // Another epoch was agreed on meanwhile. The next tick computes the ring again.
         this.#computedFor = '';
         return current;
       }),
@@ -190,7 +197,7 @@ export class MoveLeader {
       isAway: (member) => silentMs(member) >= awayMs,
       hasDone: this.#hasDone,
     };
-    const parting = {
+    const departures = {
       // A member that never started keeps no hints, and cannot say so. A member that is down may have met only other members, and may still
       // keep hints.
       isDrained: (member: string) =>
@@ -200,7 +207,7 @@ export class MoveLeader {
     return [
       (current) => advance(current === topology.state ? topology : new RingTopology(current, topology), facts),
       (current) => withVotersFor(current, isUp),
-      (current) => withoutIdle(current, parting),
+      (current) => withoutIdle(current, departures),
     ];
   }
 }

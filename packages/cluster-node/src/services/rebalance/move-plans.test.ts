@@ -30,7 +30,7 @@ async function changed(change: PlanChange): Promise<TopologyChangeResult> {
 const plan = () => first.node?.plans.current();
 const newcomer = { id: '00000000-0000-4000-8000-000000000004', name: 'node-4', address: 'memory:4', weight: 1 };
 
-it('what would move can be seen before anything does', async () => {
+it('a dry run shows the moves before any begins', async () => {
   await started();
   const { epoch } = first.node?.topology ?? {};
   const preview = await first.node?.plans.preview({ kind: 'join', member: newcomer });
@@ -76,7 +76,7 @@ it('a move can be paused, and called off: then the member that joined leaves aga
   for (const key of keys) expect(await cluster.get(first, key, { r: 3 })).toMatchObject({ outcome: 'found' });
 });
 
-it('the second server gets a copy of everything, as can be seen before', async () => {
+it('the second server gets a copy of everything, as the dry run shows', async () => {
   cluster = await TestCluster.start({ turn: () => setImmediate(), members: 1 });
   await cluster.elapse(100);
   const second = { ...newcomer, id: newcomer.id.replace('4', '2'), name: 'node-2', address: 'memory:2' };

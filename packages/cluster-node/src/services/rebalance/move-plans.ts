@@ -1,4 +1,7 @@
-/** What moves or would move, told for people; and moves that are paused, resumed or called off. */
+/**
+ * The operator's view of a rebalance: its progress, dry runs, changes of members, and pausing, resuming or calling it
+ * off.
+ */
 import { idealCopies } from '@kv/hash-ring';
 import { type Elastic, type TopologyKeyspace, type TopologyState, vacant } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
@@ -18,20 +21,23 @@ import { explainStall, stalledAfterMs } from './stall.ts';
 
 export interface MovePlan {
   readonly epoch: number;
-  /** `moving`: copies move, or a member that is to leave is not gone yet. */
+  /** `moving` means that copies are moving, or that a leaving member has not left yet. */
   readonly state: 'still' | 'moving' | 'paused';
   /**
-   * Copies of partitions, over all keyspaces: those that are still to move, those that have moved, and how many at least would have to move
-   * for these members to have their shares. If lost copies are made anew, or a keyspace gets another number of copies, only copies that
-   * this member saw move count as moved.
+   * Copies of partitions over all keyspaces: those left to move, those moved, and the minimum that must move to give
+   * these members their shares. If lost copies are restored, or a keyspace changes its number of copies, `moved` counts
+   * only the moves that this member saw.
    */
   readonly copies: { readonly left: number; readonly moved: number; readonly ideal: number };
-  /** About, by the size of the copies that the answering member has; absent where it has none. */
+  /** An estimate from the size of the answering member's copies. Absent if it has none. */
   readonly bytesLeft?: number;
-  /** About, by the time that the copies before took. Absent until this member has seen one move, and while they are paused or stalled. */
+  /**
+   * An estimate from the speed so far. Absent until this member has seen one move, and while the moves are paused or
+   * stalled.
+   */
   readonly secondsLeft?: number;
   readonly members: readonly MemberPlan[];
-  /** Names of members that have a part in a move and do not answer: the move waits for them. */
+  /** The names of unreachable members that a move waits for. */
   readonly waitingFor: readonly string[];
   /** Present once no step has begun or ended for 30 s, unless the moves are paused. `because` is a sentence for people. */
   readonly stalled?: { readonly seconds: number; readonly because: string };
@@ -40,7 +46,7 @@ export interface MovePlan {
 export interface MemberPlan {
   readonly name: string;
   readonly isLeaving: boolean;
-  /** Its part of all copies of the first keyspace, 0 to 1. */
+  /** The member's share of all copies of the first keyspace, 0 to 1. */
   readonly shareBefore: number;
   readonly shareAfter: number;
 }
@@ -60,11 +66,14 @@ type Done = Parameters<TopologyChanger['agree']>[2];
 
 export class MovePlans {
   readonly #parts: MovePlansParts;
-  /** Of the plan that was described last. */
+  /** The starting ring of the last described plan, cached for the next call. */
   #before: PlacedTopology | undefined;
-  /** The first epoch that this member knows of the moves to the present ring. `undefined`: no copy moves. */
+  /** The first topology that this member saw of the moves to the present ring. Undefined if no copy moves. */
   #first: PlacedTopology | undefined;
-  /** The first epoch of these moves since the last pause, and when it came. `undefined`: no copy moves, or the moves are paused. */
+  /**
+   * The first topology of these moves since the last pause, and when it arrived. Undefined if no copy moves, or during
+   * a pause.
+   */
   #begun: { readonly ms: number; readonly topology: PlacedTopology } | undefined;
   /** The moves as this member saw them last, and when they last changed, in monotonic milliseconds. */
   #progress: { readonly ms: number; readonly topology: PlacedTopology };
@@ -85,12 +94,13 @@ export class MovePlans {
     else if (!isSameRing || this.#begun === undefined) this.#begun = { ms: this.#parts.clock.monotonicMs(), topology };
   }
 
-  /** What is under way. */
+  /** Describes the current rebalance. */
   current(): MovePlan {
     const described = this.#describe(this.#parts.topology());
     const { left, moved, ideal } = described.copies;
     const movedSince = (topology: PlacedTopology): number => leftToDo(topology).left - left;
-    // The rings before and after are the same if lost copies are made anew, or a keyspace gets another number of copies.
+    // The rings before and after are the same if lost copies are restored, or if a keyspace changes its number of
+    // copies.
     const seen = this.#first === undefined ? 0 : movedSince(this.#first);
     const plan = { ...described, copies: { left, moved: Math.max(moved, seen), ideal } };
     const stalled = this.#stallOf(plan);
@@ -101,7 +111,7 @@ export class MovePlans {
     return lately > 0 ? { ...plan, secondsLeft: Math.round((tookMs * left) / lately / 1000) } : plan;
   }
 
-  /** What would move if the members changed so. Rejects with the RequestError by which that is refused. */
+  /** Describes the moves that this change would cause. Rejects with the RequestError that the change would get. */
   async preview(change: MemberChange): Promise<MovePlan> {
     const { handshake, slices, topology } = this.#parts;
     const { state } = topology();
@@ -111,7 +121,7 @@ export class MovePlans {
     return this.#describe(new RingTopology(withRing(next, grown)));
   }
 
-  /** As `ClusterNode.changeMembers`. */
+  /** See `ClusterNode.changeMembers`. */
   changeMembers(change: MemberChange, timeoutMs: number, done: Done): void {
     const { addresses, agree, changer, clock, stateOf, topology } = this.#parts;
     const deadline = clock.monotonicMs() + timeoutMs;
@@ -126,7 +136,8 @@ export class MovePlans {
       if (change.kind === 'recover') void changer.recover(change.lost, next, leftMs).then(done);
       else agree(next, leftMs, done);
     };
-    // The change is made in one turn, when the voters have answered: its ring is known by then. They may allow what is refused here.
+    // `next` runs synchronously when the voters have answered, so the ring is computed ahead, in time slices. An error
+    // here is ignored, because the voters' topology may allow the change.
     void this.#changed(topology().state, change).then(decide, decide);
   }
 
@@ -155,7 +166,7 @@ export class MovePlans {
     const { elastic = emptyElastic, members, keyspaces, epoch } = planned.state;
     const before = ringBefore(planned, this.#before);
     this.#before = before;
-    const { missing, left, movers } = leftToDo(planned);
+    const { missing, left, participants } = leftToDo(planned);
     const [first] = keyspaces;
     const shareIn = (ring: PlacedTopology, id: string): number => (first && ring.shareOf(id, first).share) ?? 0;
     // The moves do not wait for a member that is yet to join.
@@ -177,7 +188,7 @@ export class MovePlans {
         shareBefore: shareIn(before, id),
         shareAfter: shareIn(planned, id),
       })),
-      waitingFor: members.filter(({ id }) => movers.has(id) && !isUp(id)).map(({ name }) => name),
+      waitingFor: members.filter(({ id }) => participants.has(id) && !isUp(id)).map(({ name }) => name),
     };
   }
 }
@@ -189,7 +200,9 @@ function movesIn({ state: { elastic = emptyElastic } }: PlacedTopology): string 
   return [moving.length, leaving.length, paused, ...steps].join();
 }
 
-/** @throws RequestError NOTHING_MOVES, MEMBER_DOWN; NOT_SUPPORTED where only the number of copies changes */
+/**
+ * @throws RequestError NOTHING_MOVES, MEMBER_DOWN; NOT_SUPPORTED for calling off a mere change of the number of copies
+ */
 export function changePlan(state: TopologyState, change: PlanChange): TopologyState {
   const { elastic, epoch } = state;
   if (elastic === undefined || elastic.moving.length === 0) {
@@ -200,14 +213,14 @@ export function changePlan(state: TopologyState, change: PlanChange): TopologySt
   return paused === elastic.paused ? state : { ...state, epoch: epoch + 1, elastic: { ...elastic, paused } };
 }
 
-/** The owners before the moves get their copies again, and members that have joined since are to leave. */
+/** Restores the ring from before the moves. Members that have joined since then leave again. */
 function calledOff(state: TopologyState, elastic: Elastic): TopologyState {
   const { ringBefore, leaving, moving } = elastic;
   if (moving.some(({ owners }) => owners.includes(vacant))) {
     throw new RequestError('MEMBER_DOWN', 'copies of a lost member are restored: this cannot be called off');
   }
-  const having = new Set(ringBefore);
-  const newcomers = [...state.members.keys()].filter((index) => !having.has(index));
+  const ringMembers = new Set(ringBefore);
+  const newcomers = [...state.members.keys()].filter((index) => !ringMembers.has(index));
   const isDone = state.owners.every((owner, partition) => owner === ringBefore[partition]);
   if (isDone && newcomers.every((index) => leaving.includes(index)) && leaving.length === newcomers.length) {
     const isResized = (keyspace: TopologyKeyspace): boolean =>
@@ -222,8 +235,8 @@ function calledOff(state: TopologyState, elastic: Elastic): TopologyState {
 }
 
 /**
- * The ring from which copies are on their way; the topology itself where none are.
- * @param last what this returned before: most of it is used again if it is the same ring, for it takes long to compute
+ * The ring before the current moves, or the topology itself if nothing moves.
+ * @param last the previous result. It is reused if the ring is the same, because computing it is slow
  */
 function ringBefore(topology: PlacedTopology, last: PlacedTopology | undefined): PlacedTopology {
   const { elastic = emptyElastic, ...state } = topology.state;
@@ -233,24 +246,24 @@ function ringBefore(topology: PlacedTopology, last: PlacedTopology | undefined):
     : new RingTopology({ ...state, owners, elastic: { ...emptyElastic, spread } }, last);
 }
 
-/** Copies that are still to come, and those that go without another one in their place; and who gives or gets one. */
+/** Counts the copies that must still be made or dropped, and collects the members that send or receive one. */
 function leftToDo(topology: PlacedTopology) {
-  let [missing, givenUp] = [0, 0];
-  const movers = new Set<string | undefined>();
+  let [missing, dropped] = [0, 0];
+  const participants = new Set<string | undefined>();
   for (const range of topology.state.elastic?.moving ?? []) {
     const keyspace = topology.keyspaceById(range.keyspaceId);
     const { owners, step } = topology.moveOf(range) ?? {};
     if (keyspace === undefined || owners === undefined) continue;
     const goal = topology.targetOwners(keyspace, range.partition);
-    const comers = goal.filter((member) => !owners.includes(member));
-    const isGivingUp = step?.kind === 'drop' || owners.length > goal.length;
-    // Every owner takes part where a copy is given up.
-    const givers = owners.filter((member) => isGivingUp || !goal.includes(member));
-    missing += comers.length;
-    givenUp += Number(isGivingUp);
-    for (const member of [step?.from, step?.to, ...comers, ...givers]) movers.add(member);
+    const receivers = goal.filter((member) => !owners.includes(member));
+    const isDropping = step?.kind === 'drop' || owners.length > goal.length;
+    // Every owner takes part in dropping a copy.
+    const senders = owners.filter((member) => isDropping || !goal.includes(member));
+    missing += receivers.length;
+    dropped += Number(isDropping);
+    for (const member of [step?.from, step?.to, ...receivers, ...senders]) participants.add(member);
   }
-  return { missing, left: missing + givenUp, movers };
+  return { missing, left: missing + dropped, participants };
 }
 
 function copiesBetween(before: PlacedTopology, after: PlacedTopology): number {
@@ -265,7 +278,7 @@ function copiesBetween(before: PlacedTopology, after: PlacedTopology): number {
   );
 }
 
-/** What members lack of their shares has to come to them. */
+/** The minimum number of copies that must move: the sum of what each member lacks of its share. */
 function idealBetween(before: PlacedTopology, state: TopologyState): number {
   const { members, keyspaces, partitions, elastic } = state;
   const staying = members.filter((_, index) => elastic?.leaving.includes(index) !== true);

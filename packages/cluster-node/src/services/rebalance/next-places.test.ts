@@ -8,7 +8,7 @@ function situation(away: readonly number[]): Situation {
   return { epoch: 9, goal: [0, 1, 2], isUp: (member) => !isAway(member), isAway, hasDone: () => true };
 }
 
-it('a copy is taken over from a member in the same data centre', () => {
+it('the sender of a copy is a member in the same data centre', () => {
   // Members 4 and 5 are in another one than 0 to 3.
   const areTogether = (one: number, other: number) => Math.floor(one / 4) === Math.floor(other / 4);
   const asked = { ...situation([]), goal: [5, 2, 1], areTogether };
@@ -22,12 +22,12 @@ describe('a lost copy', () => {
   const lost: Places = { owners: [0, 1, vacant] };
   const copying: Places = { ...lost, step: { kind: 'fill', phase: 'copying', since: 9, to: 2 } };
 
-  it('is made anew while as many owners answer as its member has to ask', () => {
+  it('is restored while as many owners answer as its receiver needs', () => {
     expect(nextPlaces(lost, situation([]))).toEqual(copying);
     expect(nextPlaces(copying, situation([]))).toMatchObject({ owners: [0, 1, 2], step: { phase: 'handing-over' } });
   });
 
-  it('waits while they are away, so that its member can make others', () => {
+  it('waits while they are away, so that its receiver can restore others', () => {
     expect(nextPlaces(lost, situation([1]))).toBe(lost);
     expect(nextPlaces(copying, situation([1]))).toEqual(lost);
   });

@@ -1,6 +1,7 @@
 /**
- * Copies a range from other members to this one: first page by page, then the records that differ by then. Until this member serves the
- * range, nothing else writes to it here.
+ * The operations with which a receiver fetches a range: copy its pages, build its hash tree, fetch the differences, and
+ * take over the sender's seals. range-receiver.ts calls them in order. Until this member serves the range, nothing else
+ * writes to it here.
  */
 import type { Difference } from '@kv/anti-entropy';
 import type { BatchOperation, Decide } from '@kv/lsm-storage/core';
@@ -59,20 +60,20 @@ export interface CopiedStep {
   readonly records: RangeRecords;
   /** The epoch in which the present step of the move began. */
   readonly since: number;
-  /** This member already owns the range, and serves it while it copies. */
+  /** True in a `drop` step: this member already owns the range, and serves it while it copies. */
   readonly stays?: boolean;
 }
 
 /**
- * The records that this member takes if they differ from the other member's.
- * - `as-there`: each record as the other member has it, even if it is older there, or missing.
- * - `news`: only what is newer there.
+ * How this member treats records that differ from the other member's.
+ * - `as-there`: mirror the other member, even if its record is older or missing.
+ * - `news`: take only newer records.
  */
 type Wanted = 'as-there' | 'news';
 
-/** Keys in one request. */
+/** The maximum number of keys in one request. */
 const maxKeys = 1024;
-/** How long to wait if the range cannot be counted now. */
+/** How long to wait if the hash tree cannot be built now. */
 const pauseMs = 50;
 const noBytes = new Uint8Array(0);
 
@@ -98,10 +99,10 @@ export class RangeCopy {
     this.#isStopped = true;
   }
 
-  /** Copies all pages. Continues behind the last key that is already here. */
+  /** Copies all pages, starting after the last key that is already here. */
   async copyPages(from: string, isFirstAttempt: boolean): Promise<void> {
     const { counters, throttle, failures } = this.#dependencies;
-    // The last attempt failed, and this one may fail too: it must not take the turns of other ranges.
+    // The last attempt failed, and this one may fail too. So it queues behind the other ranges.
     let comesLast = !isFirstAttempt;
     let after = await this.#lastKey();
     /** Settles when the previous page is stored. That happens while the next page is on its way. */
@@ -109,7 +110,7 @@ export class RangeCopy {
     try {
       for (let isLast = false; !isLast; ) {
         const page = await throttle.giveWay(async () => {
-          // As for what clients write: the storage engine needs some room itself.
+          // The disk's reserve applies as it does to clients' writes: the storage engine needs some room itself.
           const { lowSpaceError: missing } = failures.freeSpace;
           if (missing !== undefined) throw missing;
           const next = await this.#askPage(from, { keys: [], maxBytes: throttle.pageBytes, ...(after && { after }) });
@@ -125,12 +126,13 @@ export class RangeCopy {
         isLast = page.isLast;
       }
     } finally {
-      // The next attempt continues behind the last stored key. So this attempt must not end before its last page is stored.
+      // The next attempt continues after the last stored key. So this attempt must not end before its last page is
+      // stored.
       await written;
     }
   }
 
-  /** Waits until the hash tree has counted the range. */
+  /** Builds the range's hash tree, and resolves when it is complete. */
   async count(): Promise<void> {
     const { repairer, trees } = this.#dependencies;
     const { range } = this.#step;
@@ -141,8 +143,8 @@ export class RangeCopy {
   }
 
   /**
-   * Has the other member adopt the present epoch, so that it decides nothing more by an earlier one. Then takes over its purge watermark,
-   * seals and promises: from then on this member refuses what the other one would refuse.
+   * Makes the other member adopt the present epoch, so that it accepts nothing more under an earlier one. Then takes
+   * over its purge watermark, seals and promises: from then on this member refuses whatever the other one would refuse.
    * @returns the storage keys of the range that the other member has lost
    */
   async handOver(from: string): Promise<readonly KeyRange[]> {
@@ -171,7 +173,10 @@ export class RangeCopy {
     return lost;
   }
 
-  /** Compares the range with the other member's, and takes what differs. Resolves to the number of keys that differed. */
+  /**
+   * Compares hash trees with the other member, and fetches the differences. Resolves to the number of keys that
+   * differed.
+   */
   async look(from: string, wanted: Wanted = 'as-there'): Promise<number> {
     let different = 0;
     const ask = (message: TreeCompare | TreeList): Promise<Message> => this.#ask(from, message);
@@ -198,7 +203,7 @@ export class RangeCopy {
     differences: readonly Difference[],
     take: (entries: readonly CopiedEntry[]) => Promise<void>,
   ): Promise<void> {
-    // These pages do not wait for their turn, and many ranges may request them at once. So they are small.
+    // These pages bypass the throttle, and many ranges may request them at once. So they are small.
     const maxBytes = smallPageBytes;
     for (let left = differences.map(({ key }) => key); left.length > 0; ) {
       const keys = left.slice(0, maxKeys);
@@ -241,7 +246,7 @@ export class RangeCopy {
 
   /**
    * Stores entries and updates the hash tree.
-   * @param replaces says whether an entry replaces the record that is stored here
+   * @param replaces returns true if an entry replaces the record that is stored here
    */
   async #write(
     entries: readonly CopiedEntry[],
@@ -262,7 +267,7 @@ export class RangeCopy {
     this.#check();
   }
 
-  /** Stores a page in one write. Its keys are behind all that are stored here, so it replaces nothing and needs no reads. */
+  /** Stores a page in one write. Its keys follow all stored keys, so it replaces nothing and needs no reads. */
   async #append(page: readonly CopiedEntry[]): Promise<void> {
     const { deletions, engine, trees } = this.#dependencies;
     const { range, records } = this.#step;
@@ -283,7 +288,7 @@ export class RangeCopy {
     if (!this.#isOver() && entries.some(({ meta }) => records.mayBecomePurgeable(meta))) deletions.note(range);
   }
 
-  /** An answer may come after another step of the range has begun, or after the move has ended. */
+  /** True if this copy is obsolete. A reply may arrive after another step has begun, or after the move has ended. */
   #isOver(): boolean {
     const { range, since, stays } = this.#step;
     return this.#isStopped || (stays !== true && this.#dependencies.incomingRanges.of(range)?.since !== since);

@@ -67,7 +67,7 @@ it('a page that comes when the step is over is not written: the range is erased 
   expect(batch).not.toHaveBeenCalled();
 });
 
-it('ranges that cannot be copied, for their member is down, leave the turns to the others', async () => {
+it('ranges whose sender is down do not block the others in the throttle', async () => {
   const time = new VirtualTime();
   let pages = 0;
   const ask = ({ to, answered, failed }: Question): void => {
@@ -86,7 +86,7 @@ it('ranges that cannot be copied, for their member is down, leave the turns to t
   expect(pages).toBeGreaterThan(10);
 });
 
-it('a range is counted once, however often the other member cannot compare it yet', async () => {
+it('the hash tree of a range is built once, however often the sender cannot compare it yet', async () => {
   const tree = new RangeTree(3);
   tree.finish();
   const rebuild = vi.fn(() => Promise.resolve());
@@ -179,7 +179,7 @@ it.each(['nothing', 'a failure', 'a recount'])('a copied entry counts once, with
   await engine.close();
 });
 
-it('a range can be taken over although its only owner was removed while it gave its copy', async () => {
+it('a range can be received although its only owner was removed while it sent its copy', async () => {
   const parts = await partsWithDisk();
   takeoverFrom('a', ({ failed }) => failed(), parts).tick('copying');
   await setImmediate();
@@ -206,7 +206,7 @@ it('records that were erased when the step began are not counted, even if there 
   await parts.engine.close();
 });
 
-it('ranges that are counted after a restart leave time to requests, however many they are', async () => {
+it('rebuilding hash trees after a restart leaves time for requests, however many there are', async () => {
   const parts = await partsWithDisk(32);
   const timers = new VirtualTime();
   let now = 0;

@@ -1,9 +1,13 @@
 /**
- * Makes this member an owner of one range, in the place of another member or in one that nobody has. First it copies the range from an
- * owner, until hardly anything differs. Once the topology names this member as an owner, it fetches the last differences from the owners
- * that know what was acknowledged. A record on its disk says how far it has come, so that it goes on from there after a restart.
+ * The receiver's side of one step, which makes this member an owner of a range. Its state is on disk, so it resumes
+ * after a restart:
  *
- * Where a copy is dropped, each owner that stays fetches what only that copy has, while it serves.
+ * - `copying`: it copies the range from an owner, until few keys differ.
+ * - `copied`: it waits until the topology names it as an owner. Then it fetches the last differences from the sender,
+ *   or from enough owners to have every acknowledged write.
+ * - `taken`: it serves the range.
+ *
+ * In a `drop` step, each remaining owner fetches what only the dropped copy has, and keeps serving meanwhile.
  */
 import { majority } from '@kv/quorum';
 import type { MoveStep, TakingRecord } from '@kv/wire';
@@ -20,16 +24,19 @@ export interface RangeReceiverDependencies extends RangeCopyDependencies, Uses<'
 }
 
 export interface RangeReceiverJob extends CopiedStep {
-  /** The member that gives its place or its copy. Undefined: nobody does, and the records come from the other owners. */
+  /** The sender. If undefined, the records come from the other owners. */
   readonly from: string | undefined;
-  /** How many places the range had when this began. */
+  /** The number of places that the range had when this job began. */
   readonly places: number;
-  /** The epoch by which this member began. The write that stores it also erases old records of the range, so nothing is copied before. */
+  /**
+   * The epoch in which this job began. Storing that epoch also erases old records of the range, so copying must wait
+   * for it.
+   */
   readonly epoch: number;
 }
 
 /** With at most this many differences the copy is good enough for the handover, which fetches the rest. */
-const hardlyAny = 100;
+const maxDifferences = 100;
 
 export class RangeReceiver {
   readonly #dependencies: RangeReceiverDependencies;
@@ -38,14 +45,14 @@ export class RangeReceiver {
   /** Why the last attempt failed, and since when attempts fail, in monotonic milliseconds. */
   failure: { readonly reason: string; readonly since: number } | undefined;
   #isRunning = false;
-  #isRecounted = false;
-  /** All pages are here. If a later part fails, the next attempt does not wait for its turn to request pages. */
+  #isTreeReset = false;
+  /** True once all pages are here. If a later part fails, the next attempt need not queue for the throttle again. */
   #hasPages = false;
-  /** When a copy is dropped: the members whose records this one has taken. */
-  readonly #heard = new Set<string>();
-  #hasHeardAll = false;
+  /** In a `drop` step: the members whose records this one has fetched. */
+  readonly #fetchedFrom = new Set<string>();
+  #hasFetchedAll = false;
   /** Each attempt begins with another owner, because one of them may be unable to read its records. */
-  #tries = 0;
+  #attempts = 0;
 
   constructor(dependencies: RangeReceiverDependencies, job: RangeReceiverJob) {
     this.#dependencies = dependencies;
@@ -53,18 +60,21 @@ export class RangeReceiver {
     this.copy = new RangeCopy(dependencies, job);
   }
 
-  /** Continues, unless it is running already. @param cameOn called when the {@link state} has changed */
-  tick(phase: MoveStep['phase'], cameOn: () => void = () => undefined): void {
+  /**
+   * Starts the work that is due, unless it is already running.
+   * @param onProgress called when the {@link state} has changed
+   */
+  tick(phase: MoveStep['phase'], onProgress: () => void = () => undefined): void {
     const { state } = this;
     const isDue = state === 'copying' || (state === 'copied' && phase === 'handing-over');
     if (this.#isRunning || this.copy.isStopped || !isDue) return;
     this.#isRunning = true;
-    this.#tries += 1;
-    const goOn = state === 'copying' ? this.#begin() : this.#take();
-    goOn
+    this.#attempts += 1;
+    const work = state === 'copying' ? this.#copyRange() : this.#completeHandover();
+    work
       .then(() => {
         this.failure = undefined;
-        cameOn();
+        onProgress();
       })
       .catch((error: unknown) => {
         const reason = (error instanceof Error && error.message) || 'the copies could not be compared or stored';
@@ -74,45 +84,48 @@ export class RangeReceiver {
       .finally(() => (this.#isRunning = false));
   }
 
-  /** The state in the record of the range; `undefined`: the step is over. */
+  /** The stored state of this step, or undefined if the step is over. */
   get state(): TakingRecord['state'] | undefined {
     const { range, since, stays } = this.job;
-    if (stays === true) return this.#hasHeardAll ? 'taken' : 'copied';
+    if (stays === true) return this.#hasFetchedAll ? 'taken' : 'copied';
     const record = this.#dependencies.incomingRanges.of(range);
     return record?.since === since ? record.state : undefined;
   }
 
-  async #begin(): Promise<void> {
-    const { from = this.#others(1)[0] } = this.job;
-    if (!this.#isRecounted) {
+  async #copyRange(): Promise<void> {
+    const { from = this.#liveOthers(1)[0] } = this.job;
+    if (!this.#isTreeReset) {
       // The hash tree does not know that the range was erased when the step began.
       await this.#dependencies.trees.rebuild(this.job.range);
-      this.#isRecounted = true;
+      this.#isTreeReset = true;
     }
     if (from !== undefined) {
       // The range is mostly empty now, and each page then adds its own entries to the tree. So nothing is read back.
       await this.copy.count();
-      if (!this.#hasPages) await this.copy.copyPages(from, this.#tries === 1);
+      if (!this.#hasPages) await this.copy.copyPages(from, this.#attempts === 1);
       this.#hasPages = true;
-      // If writes come as quickly as they are copied, there are never few differences. The handover then fetches more.
+      // If writes arrive as fast as they are copied, the differences never become few. The handover then fetches more.
       for (let before = Infinity, found = 0; ; before = found) {
         found = await this.copy.look(from);
-        if (found <= hardlyAny || found >= before) break;
+        if (found <= maxDifferences || found >= before) break;
       }
     }
-    await this.#note('copied');
+    await this.#storeState('copied');
   }
 
-  async #take(): Promise<void> {
-    // From here to the end nobody serves this place. So the range is mostly counted before.
+  async #completeHandover(): Promise<void> {
+    // No member serves this place until this method ends. The tree is usually complete already, unless this member has
+    // restarted.
     await this.copy.count();
-    if (this.job.stays === true) return this.#stay();
+    if (this.job.stays === true) return this.#absorbDropped();
     if (this.job.from === undefined) await this.#fill();
     else await this.#relieve(this.job.from);
-    await this.#note('taken');
+    await this.#storeState('taken');
   }
 
-  /** After the handover the other member decides nothing more. When nothing differs either, this copy has taken its place. */
+  /**
+   * After `handOver` the sender accepts no more writes. So once nothing differs, this copy can replace the sender's.
+   */
   async #relieve(from: string): Promise<void> {
     const { losses } = this.#dependencies;
     const { range } = this.job;
@@ -124,17 +137,18 @@ export class RangeReceiver {
   }
 
   /**
-   * No single owner knows all acknowledged writes, but any majority of the owners does. A strong range needs all remaining owners:
-   * otherwise a value that one of them knows to be replaced could look agreed on. This copy is first made equal to that of the first owner.
-   * So it loses records that came from a member which has died since: they may have been deleted and purged.
+   * Fills a place without a sender. No single owner has all acknowledged writes, but any majority does. A strong range
+   * needs all remaining owners: otherwise a value that one of them knows to be replaced could look chosen. This copy
+   * first mirrors the first owner's. That discards records from a sender that has since died, which may have been
+   * deleted and purged.
    */
   async #fill(): Promise<void> {
     const { records, places } = this.job;
     const { length } = this.#owners();
-    // Before there was an additional place, a majority of fewer was enough.
-    const least = records.areRegisters ? length : majority(Math.min(places, length));
-    // All owners that are alive: a write with a low W may be acknowledged by fewer than a majority.
-    const others = this.#others(least);
+    // If this place is an additional one, writes were acknowledged by a majority of the earlier, smaller number.
+    const minOwners = records.areRegisters ? length : majority(Math.min(places, length));
+    // All live owners are asked, because a write with a low W may be on fewer than a majority.
+    const others = this.#liveOthers(minOwners);
     const [first] = others;
     let whole = 0;
     for (const other of others) {
@@ -150,34 +164,40 @@ export class RangeReceiver {
       if (wasWhole && (await isWhole())) whole += 1;
     }
     // An owner that is down may have records that damaged copies lack, so this waits for it, unless all owners answered.
-    if (whole < least && others.length < this.#present().length)
+    if (whole < minOwners && others.length < this.#otherOwners().length)
       throw new Interrupted('too few owners have a whole copy');
   }
 
-  /** Takes what only the dropped copy has. If its member is gone, any other owner may be the only one that has a record: all are asked. */
-  async #stay(): Promise<void> {
+  /**
+   * Fetches what only the dropped copy has. If its member is gone, any owner may be the only one with a record, so all
+   * are asked.
+   */
+  async #absorbDropped(): Promise<void> {
     const { from } = this.job;
-    const sources = from === undefined ? this.#others(Infinity) : [from];
-    for (const source of sources.filter((each) => !this.#heard.has(each))) {
+    const sources = from === undefined ? this.#liveOthers(Infinity) : [from];
+    for (const source of sources.filter((each) => !this.#fetchedFrom.has(each))) {
       await this.copy.handOver(source);
       await this.copy.look(source, 'news');
-      this.#heard.add(source);
+      this.#fetchedFrom.add(source);
     }
-    this.#hasHeardAll = true;
+    this.#hasFetchedAll = true;
   }
 
-  /** The other owners that are alive. @throws Interrupted if these are fewer than `least`, and not all */
-  #others(least: number): string[] {
+  /**
+   * The other live owners, rotated by attempt.
+   * @throws Interrupted if some are down and fewer than `minOwners` are alive
+   */
+  #liveOthers(minOwners: number): string[] {
     const { stateOf } = this.#dependencies;
-    const others = this.#present();
+    const others = this.#otherOwners();
     const alive = others.filter((owner) => stateOf(owner) === 'alive');
-    const needed = Math.min(least, others.length);
+    const needed = Math.min(minOwners, others.length);
     if (alive.length < needed) throw new Interrupted('too few owners answer');
-    const first = this.#tries % Math.max(1, alive.length);
+    const first = this.#attempts % Math.max(1, alive.length);
     return [...alive.slice(first), ...alive.slice(0, first)];
   }
 
-  #present(): readonly string[] {
+  #otherOwners(): readonly string[] {
     return this.#owners().filter((owner) => owner !== this.#dependencies.self && !isVacant(owner));
   }
 
@@ -185,7 +205,7 @@ export class RangeReceiver {
     return ownersIn(this.#dependencies.topology(), this.job.range);
   }
 
-  async #note(state: TakingRecord['state']): Promise<void> {
+  async #storeState(state: TakingRecord['state']): Promise<void> {
     const { range, since } = this.job;
     if (this.copy.isStopped) throw new Interrupted();
     await this.#dependencies.incomingRanges.note(range, { since, state });

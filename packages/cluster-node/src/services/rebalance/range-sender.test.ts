@@ -29,8 +29,8 @@ function answered(more: {
   return answers;
 }
 
-describe('a member that is relieved of a range', () => {
-  it('refuses who takes over by another step, or is another member', () => {
+describe('the sender of a range', () => {
+  it('refuses a request for another step, or from another member', () => {
     expect(answered({ since: 4 })).toMatchObject([
       { code: 'NOT_AN_OWNER', message: expect.stringContaining('no such step') as string },
     ]);

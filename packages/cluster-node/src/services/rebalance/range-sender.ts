@@ -1,4 +1,7 @@
-/** Hands copies of ranges over to the members that take them: page by page, as they lie on this one's disk. */
+/**
+ * The sender's side of a step. It serves `copy-range` with pages of records as they are stored, and `hand-over` with
+ * its seals.
+ */
 import type { KeyedEntry } from '@kv/lsm-storage/core';
 import { compareStamps } from '@kv/quorum';
 import {
@@ -31,19 +34,19 @@ export interface RangeSenderParts extends Uses<'engine' | 'failures' | 'hlc' | '
   readonly watermarks: Watermarks;
 }
 
-/** Entries that are read at once. */
+/** The number of entries in one read from the iterator. */
 const pieceEntries = 256;
-/** Named keys that are read side by side. */
+/** The number of concurrent reads for a request that names its keys. */
 const readsAtOnce = 8;
-/** A page with so many bytes is full, even if the request allows more. */
-const mostBytes = 1024 * 1024;
-/** The last entry may make the page larger, up to so many bytes: they fit into a frame. */
-const maxWithLast = 2 * mostBytes;
-/** Values that have expired are handed over too: coordinators decide what has expired. */
+/** A page with this many bytes is full, even if the request allows more. */
+const maxPageBytes = 1024 * 1024;
+/** The last entry may grow a page up to this size, which still fits into a frame. */
+const maxWithLast = 2 * maxPageBytes;
+/** Expired values are sent too: coordinators decide what has expired. */
 const anyDeadline = 0;
 const noBytes = new Uint8Array(0);
 
-/** @param from the member that asks; absent: this member */
+/** @param from the requesting member, or undefined for this member */
 export function sendRange(
   parts: RangeSenderParts,
   from: string | undefined,
@@ -58,8 +61,8 @@ export function sendRange(
     return reply(refusal('NOT_AN_OWNER', 'this member knows of no such step of the range'));
   }
   if (!ownership.givesTo(from, range)) return reply(refusal('NOT_AN_OWNER', 'the range is not for who asked'));
-  // An owner that has lost records gets them back before it gives its copy. If it helps to fill a place of an eventual keyspace, it only
-  // says what it lacks, because other owners have that.
+  // An owner that has lost records heals them before it sends its copy. If it only helps to fill a place of an eventual
+  // keyspace, it just reports its losses, because other owners have those records.
   const isStrong = keyspace.mode === 'strong';
   const mustBeWhole = ownership.owns(range) && (isStrong || step.from !== undefined);
   if (mustBeWhole && losses.of(range).length > 0) return reply(lostRefusal);
@@ -67,14 +70,14 @@ export function sendRange(
     failures.writeFailed(error, (code) =>
       reply(refusal(code, 'this member could not read or store what it was asked for')),
     );
-  if (message.type === 'copy-range') copied(parts, range, recordsIn(keyspace), message).then(reply, failed);
+  if (message.type === 'copy-range') readPage(parts, range, recordsIn(keyspace), message).then(reply, failed);
   else handOver(parts, range, isStrong, reply, failed);
 }
 
 /**
- * By the epoch in which another member has its place, this member decides nothing for the range. It answers when this epoch is durable, so
- * that no restart takes it back. The empty batch waits for all writes that were decided before. One turn of the event loop later the hash
- * tree contains them too.
+ * From the epoch that gives its place away, this member accepts nothing for the range. It replies once that epoch is
+ * durable, so that a restart cannot undo it. The empty batch waits for all writes that were accepted earlier. One turn
+ * of the event loop later, the hash tree contains them too.
  */
 function handOver(
   parts: RangeSenderParts,
@@ -106,7 +109,7 @@ class Page {
   #isFull = false;
 
   constructor(maxBytes: number) {
-    this.#limit = Math.min(maxBytes, mostBytes);
+    this.#limit = Math.min(maxBytes, maxPageBytes);
   }
 
   get isFull(): boolean {
@@ -117,7 +120,7 @@ class Page {
     return this.#limit - this.#bytes;
   }
 
-  /** Once the page is full it ignores all entries: the next page begins behind the last one that it took. */
+  /** A full page ignores further entries. The next page starts after the last one that it took. */
   add(key: Uint8Array, { meta, value }: Pick<KeyedEntry, 'meta' | 'value'>): void {
     const size = key.length + meta.length + (value?.length ?? 0);
     this.#isFull ||= this.#bytes + size > maxWithLast && this.entries.length > 0;
@@ -128,19 +131,19 @@ class Page {
   }
 }
 
-/** Reads a page as the range is stored at the call: the range may be erased before the reads end. */
-async function copied(
+/** Reads a page from a snapshot taken at the call, because the range may be erased before the reads end. */
+async function readPage(
   parts: RangeSenderParts,
   range: Range,
   records: RangeRecords,
-  asked: CopyRange,
+  request: CopyRange,
 ): Promise<CopiedRange> {
   const { throttle, hlc } = parts;
-  const page = new Page(asked.maxBytes);
-  const read = asked.keys.length > 0 ? readNamed : readNext;
-  const isLast = await read(parts, range, records, asked, page);
+  const page = new Page(request.maxBytes);
+  const read = request.keys.length > 0 ? readNamed : readNext;
+  const isLast = await read(parts, range, records, request, page);
   const { entries } = page;
-  // The stamp of the frame must not be before one inside it.
+  // The stamp of the frame must not be below a version inside it.
   for (const { meta } of entries) if (meta.length > 0) hlc.merge(versionOfMeta(meta));
   return { type: 'copied-range', entries, isLast, busyForMs: throttle.busyForMs() };
 }

@@ -1,6 +1,7 @@
 /**
- * The part of a member in moves of copies. It takes ranges over, hands ranges over to other members, and reports how far it has come. If
- * this member leads, it also drives the moves of the whole cluster.
+ * Runs this member's part of a rebalance. It keeps one {@link RangeReceiver} for each range that the topology assigns
+ * to it, and reports their progress to the leader. It also runs the {@link MoveLeader}, which acts only while this
+ * member leads.
  */
 import { StorageError } from '@kv/lsm-storage/core';
 import type { MoveReport, MovesTold } from '@kv/wire';
@@ -22,24 +23,24 @@ export interface RebalancerParts extends RangeSenderParts, MoveLeaderParts, Rang
   readonly strategies: { readonly rangeReceiver: Factory<typeof RangeReceiver> };
 }
 
-const tellEveryMs = 250;
-/** What several takeovers have done within so many milliseconds is told together. */
-const togetherMs = 10;
+const reportEveryMs = 250;
+/** Progress within this interval is batched into one report. */
+const reportBatchMs = 10;
 
 export class Rebalancer {
   readonly #parts: RebalancerParts;
-  readonly #mover: MoveLeader;
-  readonly #underWay = new Map<number, RangeReceiver>();
-  #tellAt = 0;
-  #isAboutToTell = false;
+  readonly #moveLeader: MoveLeader;
+  readonly #receivers = new Map<number, RangeReceiver>();
+  #reportAt = 0;
+  #isReportScheduled = false;
 
   constructor(parts: RebalancerParts) {
     this.#parts = parts;
-    this.#mover = new MoveLeader(parts);
+    this.#moveLeader = new MoveLeader(parts);
     this.follow(parts.store.current);
   }
 
-  /** Begins what the topology has this member take over, and ends what it does not any more. */
+  /** Starts a receiver for each step in which this member receives, and stops the receivers whose steps have ended. */
   follow(topology: PlacedTopology): void {
     const { self, trees, deletions, losses, store, strategies } = this.#parts;
     const hasCopy = (range: Range): boolean => trees.of(range) !== undefined;
@@ -56,27 +57,27 @@ export class Rebalancer {
       const { from, since } = step;
       const number = numberOfRange(range);
       wanted.add(number);
-      const known = this.#underWay.get(number);
-      // The member that was to be relieved may be gone since.
+      const known = this.#receivers.get(number);
+      // The sender may have been removed since, which needs a new receiver.
       if (known?.job.since === since && known.job.from === from) continue;
-      this.#end(number);
+      this.#stopReceiver(number);
       const begun = { epoch: topology.epoch, places: owners.length };
       const job = { range, records: recordsIn(keyspace), from, since, stays, ...begun };
-      this.#underWay.set(number, strategies.rangeReceiver(this.#parts, job));
+      this.#receivers.set(number, strategies.rangeReceiver(this.#parts, job));
     }
-    for (const number of this.#underWay.keys()) if (!wanted.has(number)) this.#end(number);
+    for (const number of this.#receivers.keys()) if (!wanted.has(number)) this.#stopReceiver(number);
     // Requests may already wait for ranges that this member owns from now on.
-    this.#goOn();
+    this.#runReceivers();
     // Nothing is copied before the epoch is stored.
-    if (this.#underWay.size > 0) void store.written.then(() => this.#goOn());
+    if (this.#receivers.size > 0) void store.written.then(() => this.#runReceivers());
   }
 
   /**
-   * Erases damaged copies of ranges that this member is still taking over, and copies these ranges from the beginning. Ranges that no other
-   * member has stay as they are.
-   * @returns the ranges that are copied anew
-   * @throws StorageError NOT_FOUND if for one of the ranges no member with another copy answers. Then nothing is erased: if those members
-   *   never come back, this copy is the last one.
+   * Erases damaged copies of ranges that this member is still receiving, and copies these ranges from the beginning.
+   * Ranges that no other member has stay as they are.
+   * @returns the ranges that are copied again
+   * @throws StorageError NOT_FOUND if no member with another copy of one of the ranges answers. Then nothing is erased:
+   *   if those members never come back, this copy is the last one.
    */
   async restartCopies(ranges: Iterable<Range>): Promise<ReadonlySet<Range>> {
     const { engine, self, stateOf, store, incomingRanges } = this.#parts;
@@ -93,7 +94,7 @@ export class Rebalancer {
       begun.set(range, step.since);
     }
     if (begun.size === 0) return new Set<Range>();
-    for (const range of begun.keys()) this.#end(numberOfRange(range));
+    for (const range of begun.keys()) this.#stopReceiver(numberOfRange(range));
     try {
       await engine.batch([...begun].flatMap(([range, since]) => incomingRanges.begin(range, since)));
     } finally {
@@ -104,73 +105,73 @@ export class Rebalancer {
 
   tick(): void {
     const { clock, self, store } = this.#parts;
-    this.#goOn();
-    const isDue = clock.monotonicMs() >= this.#tellAt;
-    if (isDue && (this.#underWay.size > 0 || isLeaving(self, store.current.state))) this.#tell();
+    this.#runReceivers();
+    const isDue = clock.monotonicMs() >= this.#reportAt;
+    if (isDue && (this.#receivers.size > 0 || isLeaving(self, store.current.state))) this.#report();
     this.#logStalls();
-    this.#mover.tick();
+    this.#moveLeader.tick();
   }
 
-  /** Why this member's last attempt to take the range over failed, if it did. */
+  /** The reason why this member's last attempt to receive the range failed, if it did. */
   failureOf(range: Range): string | undefined {
-    return this.#underWay.get(numberOfRange(range))?.failure?.reason;
+    return this.#receivers.get(numberOfRange(range))?.failure?.reason;
   }
 
   stop(): void {
-    for (const { copy } of this.#underWay.values()) copy.stop();
+    for (const { copy } of this.#receivers.values()) copy.stop();
   }
 
-  #goOn(): void {
+  #runReceivers(): void {
     const { ready, store, incomingRanges } = this.#parts;
     if (!ready()) return;
-    for (const takeover of this.#underWay.values()) {
-      const { range, epoch } = takeover.job;
-      // The takeover that this one replaced may have taken the range: a copy made now would lie over what clients write.
+    for (const receiver of this.#receivers.values()) {
+      const { range, epoch } = receiver.job;
+      // The previous receiver may be storing `taken` right now. A new copy would then overwrite clients' writes.
       if (incomingRanges.isNoting(range)) continue;
       const phase = store.current.moveOf(range)?.step?.phase;
-      if (phase !== undefined && store.hasStored(epoch)) takeover.tick(phase, this.#tellSoon);
+      if (phase !== undefined && store.hasStored(epoch)) receiver.tick(phase, this.#reportSoon);
     }
   }
 
   #logStalls(): void {
     const { clock, faults } = this.#parts;
-    for (const { failure, job } of this.#underWay.values()) {
+    for (const { failure, job } of this.#receivers.values()) {
       if (failure === undefined || clock.monotonicMs() - failure.since < stalledAfterMs) continue;
       faults.report('move-stalled', { reason: failure.reason }, { ...job.range, ...(job.from && { from: job.from }) });
     }
   }
 
-  #end(number: number): void {
-    this.#underWay.get(number)?.copy.stop();
-    this.#underWay.delete(number);
+  #stopReceiver(number: number): void {
+    this.#receivers.get(number)?.copy.stop();
+    this.#receivers.delete(number);
   }
 
-  readonly #tellSoon = (): void => {
+  readonly #reportSoon = (): void => {
     const { ready, timers } = this.#parts;
-    if (this.#isAboutToTell) return;
-    this.#isAboutToTell = true;
-    timers.set(togetherMs, () => {
-      this.#isAboutToTell = false;
-      if (ready()) this.#tell();
+    if (this.#isReportScheduled) return;
+    this.#isReportScheduled = true;
+    timers.set(reportBatchMs, () => {
+      this.#isReportScheduled = false;
+      if (ready()) this.#report();
     });
   };
 
-  #tell(): void {
+  #report(): void {
     const { self, clock, peers, leader, hints } = this.#parts;
-    this.#tellAt = clock.monotonicMs() + tellEveryMs;
-    const reports = Array.from(this.#underWay.values(), ({ job, state = 'copying' }): MoveReport => {
+    this.#reportAt = clock.monotonicMs() + reportEveryMs;
+    const reports = Array.from(this.#receivers.values(), ({ job, state = 'copying' }): MoveReport => {
       return { ...job.range, since: job.since, done: state === 'copying' ? 'nothing' : state, bytesLeft: 0 };
     });
     const hintsLeft = hints.ledger.totals().reduce((sum, { count }) => sum + count, 0);
     const message = { type: 'moves-told', reports, hintsLeft } as const;
-    const driver = leader();
-    if (driver === self) this.onProgress(self, message);
-    else if (driver !== undefined) peers.send(driver, message);
+    const leaderId = leader();
+    if (leaderId === self) this.onProgress(self, message);
+    else if (leaderId !== undefined) peers.send(leaderId, message);
   }
 
-  /** Takes in another member's progress report, if this member leads the moves. */
+  /** Passes a member's progress report to the leader's logic. */
   onProgress(from: string, message: MovesTold): void {
-    this.#mover.hear(from, message);
-    if (this.#parts.ready()) this.#mover.tick();
+    this.#moveLeader.onReport(from, message);
+    if (this.#parts.ready()) this.#moveLeader.tick();
   }
 }

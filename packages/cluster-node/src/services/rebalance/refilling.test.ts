@@ -19,7 +19,7 @@ async function settled(at: TestMember): Promise<void> {
   expect(movingAt(at)).toBe(0);
 }
 
-it('a range is taken over though new keys come more quickly than they are copied', async () => {
+it('a range is handed over though new keys come more quickly than they are copied', async () => {
   cluster = await TestCluster.start({ turn, options });
   await cluster.elapse(100);
   const [first] = cluster.members as [TestMember];

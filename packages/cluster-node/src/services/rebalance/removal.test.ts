@@ -34,7 +34,7 @@ const remove = { kind: 'remove', name: 'm2' } as const;
 const join = { kind: 'join', member: { ...memberOf(7), name: 'm2' }, instead: 'm2' } as const;
 
 describe('a member that owns nothing', () => {
-  it('is none any more if it was to own something and never came', () => {
+  it('is removed if it was to own something and never started', () => {
     const light = { ...memberOf(8), weight: 0 };
     const first = { ...clusterOf(3), elastic: emptyElastic };
     const second = changed(first, { kind: 'join', member: memberOf(7) });
@@ -98,7 +98,7 @@ describe('a member that is removed', () => {
     );
   });
 
-  it('does not keep copies from being given up: without it there are enough members for those that stay', () => {
+  it('does not keep copies from being dropped: without it there are enough members for those that stay', () => {
     const whole = clusterOf(3);
     let state = changed(startResizing(whole, whole, 1, 2), remove);
     const facts = { isUp: () => true, isAway: () => false, hasDone: () => true };
@@ -154,7 +154,7 @@ describe('a member that is removed', () => {
     });
   });
 
-  it('gives the only copy back to who gave it up for the member, if nothing else is left', () => {
+  it('gives the only copy back to its sender, if nothing else is left', () => {
     const whole = clusterOf(3, 1);
     const step = { kind: 'relieve', phase: 'handing-over', since: 1, from: 0, to: 1 } as const;
     const state = {

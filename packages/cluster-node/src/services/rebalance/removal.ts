@@ -1,6 +1,7 @@
 /**
- * Removes members that are down for good. Their places are vacant until others have filled them from the copies that are left. From that
- * epoch on, requests that were planned before are refused. So if a removed member is alive after all, its answers count for nothing.
+ * Removes members that have failed for good. Their places stay vacant until other members fill them from the remaining
+ * copies. The new epoch fences all keyspaces, so the answers of a removed member do not count even if it is still
+ * alive.
  */
 import { majority } from '@kv/quorum';
 import { type MoveStep, type MovingRange, type TopologyMember, type TopologyState, vacant } from '@kv/wire';
@@ -11,35 +12,34 @@ import { emptyElastic, ownersInSteps, withRing } from '../../cluster/topology/ne
 import { epochsAhead, votersFor, votersOf } from '../../cluster/topology/voters.ts';
 import { type Places, withoutMember } from './next-places.ts';
 
-/** The terms on which members that are down for good are removed. */
-export interface Terms {
-  /** Whether to remove them even if the copies that are left may lack acknowledged writes. */
+export interface RemovalOptions {
+  /** True removes the members even if the remaining copies may lack acknowledged writes. */
   readonly acceptDataLoss?: boolean | undefined;
 }
 
 const maxFormer = 1024;
 
 /**
- * Returns the next epoch, without the lost members, when most voters are lost for good. All members that are left decide about this epoch,
- * in place of the voters (see `TopologyChanger.recover`).
- * @param terms `lost`: names of the lost members
- * @throws RequestError UNKNOWN_MEMBER, DATA_LOSS; MEMBER_ALIVE also if the voters that are left can decide
+ * Returns the next epoch, without the lost members, when most voters are lost for good. All remaining members decide on
+ * this epoch instead of the voters (see `TopologyChanger.recover`).
+ * @param options `lost` has the names of the lost members
+ * @throws RequestError UNKNOWN_MEMBER, DATA_LOSS; MEMBER_ALIVE also if the remaining voters can decide
  */
 export function* recovered(
   state: TopologyState,
-  terms: Terms & { readonly lost: readonly string[] },
+  options: RemovalOptions & { readonly lost: readonly string[] },
   stateOf: StateOf,
 ): Steps<TopologyState> {
-  const gone = terms.lost.map((name) => deadNamed(state, name, stateOf));
+  const gone = options.lost.map((name) => deadNamed(state, name, stateOf));
   const isLeft = (voter: string): boolean => !gone.includes(voter);
   if (votersOf(state).every((set) => 2 * set.filter(isLeft).length > set.length)) {
     const why = 'most members that decide about the topology are left';
     throw new RequestError('MEMBER_ALIVE', `${why}: remove or replace the lost ones, one after the other`);
   }
   const { elastic = emptyElastic, epoch } = state;
-  // Nobody leaves now: there are few enough.
+  // Pending leaves are cancelled, because few enough members remain.
   const kept = { ...state, epoch: epoch + epochsAhead, elastic: { ...elastic, leaving: [], votersBefore: [] } };
-  return yield* withoutDead(kept, gone, terms, stateOf);
+  return yield* withoutDead(kept, gone, options, stateOf);
 }
 
 /** @throws RequestError UNKNOWN_MEMBER */
@@ -49,7 +49,10 @@ export function memberNamed({ members }: TopologyState, name: string): TopologyM
   return member;
 }
 
-/** Its id. @throws RequestError UNKNOWN_MEMBER, MEMBER_ALIVE */
+/**
+ * Returns the id of the member with this name, which must be down.
+ * @throws RequestError UNKNOWN_MEMBER, MEMBER_ALIVE
+ */
 export function deadNamed(state: TopologyState, name: string, stateOf: StateOf): string {
   const { id } = memberNamed(state, name);
   if (['alive', 'suspect'].includes(stateOf(id))) {
@@ -60,14 +63,14 @@ export function deadNamed(state: TopologyState, name: string, stateOf: StateOf):
 
 /**
  * Returns the next epoch without members that are down for good.
- * @param gone ids of these members
- * @param heir id of a new member that gets their part of the data; default: all others share it
+ * @param gone the ids of these members
+ * @param heir the id of a new member that inherits their share of the data. Default: all others divide it
  * @throws RequestError DATA_LOSS
  */
 export function* withoutDead(
   state: TopologyState,
   gone: readonly string[],
-  { acceptDataLoss = false }: Terms,
+  { acceptDataLoss = false }: RemovalOptions,
   stateOf: StateOf,
   heir?: string,
 ): Steps<TopologyState> {
@@ -92,12 +95,15 @@ export function* withoutDead(
   const whole = { ...next, keyspaces, elastic: { ...next.elastic, moving, paused: false } };
   const rest = withoutMembers(whole, (member) => dead.includes(member));
   const voters = votersFor(rest, isAlive);
-  // A removed member loses its vote; if need be, a member that is not heard at the moment gets it.
+  // A removed member loses its vote. If necessary, the vote goes to a member that is unreachable at the moment.
   const isLeft = voters.every((voter) => !gone.includes(voter));
   return { ...rest, voters: isLeft ? voters : votersFor(rest, () => true) };
 }
 
-/** Of those that are alive, or of all if these are too few. A keyspace may have more copies than there are members left. */
+/**
+ * Builds the ring from the live members, or from all remaining ones if those are too few. A keyspace may have more
+ * copies than members.
+ */
 function* ringWithout(
   state: TopologyState,
   dead: readonly number[],
@@ -125,7 +131,7 @@ export function losesNothing(before: Places, left: Places): boolean {
   return isEnough(before, left) && isEnough(withDropped(before), withDropped(left));
 }
 
-/** Whether those who are left know between them all that a majority acknowledged; it does not matter where none of them goes. */
+/** True if the remaining copies intersect every majority, or if the range loses no whole copy. */
 function isEnough(before: Places, left: Places): boolean {
   const places = left.owners.length;
   const whole = wholeCopies(left);
@@ -138,15 +144,15 @@ function withDropped(places: Places): Places {
   return step?.kind === 'drop' ? { owners: [...owners, step.from ?? vacant] } : places;
 }
 
-/** A member that takes a place gets a whole copy only as long as there is a member to take it from. */
+/** Counts the complete copies. A receiver's copy counts only while its sender exists. */
 function wholeCopies({ owners, step }: Places): number {
   const isTaking = (owner: number): boolean => step?.phase === 'handing-over' && step.to === owner;
   return owners.filter((owner) => owner !== vacant && !(isTaking(owner) && step?.from === undefined)).length;
 }
 
 /**
- * An old copy is better than none. So a member gets its place back if the member that took this place is gone. A member whose copy is
- * dropped gets a place if all owners are gone.
+ * An old copy is better than none. So a sender gets its place back if its receiver is gone, and a dropped copy gets a
+ * place if all owners are gone.
  */
 function givenBack(places: Places, dead: readonly number[]): Places {
   const { owners, step } = places;
@@ -172,8 +178,8 @@ function dataLoss(
 }
 
 /**
- * The same topology without members that own nothing in it. They are remembered as former ones. Members are named by their places in the
- * list, so those that are left get new numbers wherever they are named.
+ * Moves members that own nothing to the list of former members. The topology refers to members by index, so all indexes
+ * are renumbered.
  */
 export function withoutMembers(state: TopologyState, isGone: (member: number) => boolean): TopologyState {
   const { members, owners, elastic = emptyElastic } = state;
@@ -198,7 +204,7 @@ export function withoutMembers(state: TopologyState, isGone: (member: number) =>
       }),
       leaving: leaving.filter((member) => !isGone(member)).map(renumbered),
       former: [...former, ...gone].slice(-maxFormer),
-      // Copies do not return to a member that is gone, but to the member that has its part now.
+      // If the moves are called off, a removed member's partitions stay with their present owner.
       ringBefore: ringBefore.map((owner, partition) => renumbered(isGone(owner) ? (owners[partition] ?? 0) : owner)),
     },
   };

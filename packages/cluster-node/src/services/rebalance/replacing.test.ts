@@ -54,7 +54,7 @@ async function settled(at: TestMember, meanwhile: () => Promise<void> = () => Pr
 const downMs = 20_000;
 
 describe('a member that is down for good', () => {
-  it('has a new one in its place, under its name, and nothing that this one takes part in is lost', async () => {
+  it('is replaced by a new one with its name, and no write is lost', async () => {
     const [first, second, third] = (await started()) as [TestMember, TestMember, TestMember];
     await writeAll(second, 'old');
     await cluster.kill(second);
@@ -79,7 +79,7 @@ describe('a member that is down for good', () => {
     }
   });
 
-  it('is replaced from all who are left: one of them may have missed what was acknowledged last', async () => {
+  it('is restored from all remaining owners: one of them may have missed the last acknowledged write', async () => {
     const [first, second, third] = (await started()) as [TestMember, TestMember, TestMember];
     await writeAll(first, 'old');
     cluster.cut(third, first);

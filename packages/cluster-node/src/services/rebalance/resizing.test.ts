@@ -182,7 +182,7 @@ describe('another number of copies', () => {
     }
   });
 
-  it('is waited for as long as a request may take, where only owners count', async () => {
+  it('is waited for until the deadline of a request, if only owners count', async () => {
     const keyspaces = [
       { name: 'strict', replicas: 1, sloppy: false },
       { name: 'strong', replicas: 1, mode: 'strong' },
@@ -212,7 +212,7 @@ describe('another number of copies', () => {
     }
   });
 
-  it('is refused where it cannot be, and while another keyspace gives copies up', async () => {
+  it('is refused if it is invalid, and while another keyspace drops copies', async () => {
     const first = await started(3, 3);
     const refused = async (name: string, replicas: number): Promise<unknown> => {
       const result = await alter(first, name, replicas);

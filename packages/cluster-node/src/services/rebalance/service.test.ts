@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { tombstoneRecord } from '../../base/record.ts';
 import { hasReadableEntries } from './service.ts';
 
-it('a page with a register that no acceptor can read is no answer', () => {
+it('a page with a register that no acceptor can read is an invalid reply', () => {
   const version = { ms: 1, counter: 0, actor: '0'.repeat(32) };
   const key = Uint8Array.of(1);
   const meta = encodeRegisterMeta({ version, accepted: { counter: 1, proposer: 'p' }, deleted: true });

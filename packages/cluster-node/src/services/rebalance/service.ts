@@ -1,4 +1,29 @@
-/** Moves copies of ranges when members join, leave or change their weight. */
+/**
+ * Rebalancing: moves copies of ranges when members join, leave, fail for good or change their weight, or when a
+ * keyspace gets another number of copies. A range has one place for each copy, and a move gives one place to another
+ * member. The topology lists the moving ranges (`elastic.moving`), so every transition is an epoch that the voters
+ * agree on.
+ *
+ * A join starts with two epochs. The first adds the member, which owns nothing yet (member-change.ts). Once it is
+ * alive, the leader computes the new ring, and the second epoch lists the ranges that must move (move-leader.ts). Each
+ * of them is then handed over:
+ *
+ * 1. The leader starts a step in the phase `copying`, with a sender and a receiver (advance.ts, next-places.ts).
+ * 2. The receiver copies the range page by page, and then catches up by comparing hash trees (range-receiver.ts,
+ *    range-copy.ts, range-sender.ts). The sender still serves the range. The receiver reports `copied` to the leader
+ *    (rebalancer.ts).
+ * 3. The next epoch, in the phase `handing-over`, gives the place to the receiver. The sender stops serving the range,
+ *    and the receiver holds requests for it. The other owners keep serving.
+ * 4. The receiver sends `hand-over`. The sender makes the epoch durable, finishes its pending writes, and returns its
+ *    purge watermark, seals and promises. The receiver fetches the last differences, starts to serve, and reports
+ *    `taken`.
+ * 5. The next epoch ends the step, and the sender erases its copy.
+ *
+ * This kind of step is called `relieve`. A `fill` has no sender: the receiver fills a vacant or additional place from
+ * the other owners. A `drop` removes a place, and the remaining owners fetch what only that copy had.
+ *
+ * removal.ts handles permanent failures. move-plans.ts and stall.ts report progress to operators.
+ */
 import { type CopiedEntry, type CopiedRange, decodeRegisterMeta, decodeRegisterValue } from '@kv/wire';
 import { isRecordMeta } from '../../base/record.ts';
 import { atAnyMember } from '../../cluster/calls/handler.ts';
@@ -44,7 +69,7 @@ export function hasReadableEntries({ entries }: CopiedRange): boolean {
   return entries.every((entry) => entry.meta.length === 0 || isRecordMeta(entry.meta) || isRegister(entry));
 }
 
-/** A register that its acceptor cannot read would stop this member. */
+/** Validates a received register. One that its acceptor cannot read would stop this member. */
 function isRegister({ meta, value }: CopiedEntry): boolean {
   try {
     const { accepted } = decodeRegisterMeta(meta);

@@ -1,21 +1,24 @@
-/** Explains why a plan makes no progress. Any member can tell this from the topology and from its view of the other members. */
+/**
+ * Explains why a rebalance makes no progress. Any member can derive this from the topology and its view of the other
+ * members.
+ */
 import type { MoveStep, MovingRange } from '@kv/wire';
 import { emptyElastic } from '../../cluster/topology/next-ring.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { votersOf } from '../../cluster/topology/voters.ts';
 
-/** A plan, or one step of it, counts as stalled after so many milliseconds without progress. */
+/** A rebalance, or one step of it, counts as stalled after this long without progress. */
 export const stalledAfterMs = 30_000;
 
 export interface StallFacts {
   readonly isUp: (member: string) => boolean;
-  /** Names of the members that have a part in a move and do not answer. */
+  /** The names of unreachable members that take part in a move. */
   readonly waitingFor: readonly string[];
   /** Why this member's own part of the range's step fails, if it does. */
   readonly failureOf: (range: MovingRange) => string | undefined;
 }
 
-/** The first cause that applies. A cause that stops all steps comes before one that stops a single step. */
+/** Returns the first cause that applies. A cause that stops all steps comes before one that stops a single step. */
 export function explainStall(topology: PlacedTopology, facts: StallFacts): string {
   const { state } = topology;
   const { elastic = emptyElastic, members, owners } = state;
@@ -48,9 +51,9 @@ function explainSteps(topology: PlacedTopology, { isUp, failureOf }: StallFacts)
     return `too few owners of the ranges that move can answer: there is no answer from ${silent.join(', ')}`;
   }
   const { from, to } = range.step;
-  const takers = namesOf(to === undefined ? range.owners : [to]);
+  const receivers = namesOf(to === undefined ? range.owners : [to]);
   const source = from === undefined ? 'the other owners' : namesOf([from]);
   const what = `partition ${range.partition} of keyspace ${topology.keyspaceById(range.keyspaceId)?.name}`;
-  const cause = failure ?? `if this fails, the event move-stalled in the log of ${takers} has the cause`;
-  return `${what} is still being copied from ${source} to ${takers}: ${cause}`;
+  const cause = failure ?? `if this fails, the event move-stalled in the log of ${receivers} has the cause`;
+  return `${what} is still being copied from ${source} to ${receivers}: ${cause}`;
 }

@@ -11,7 +11,7 @@ async function until(isSo: () => boolean): Promise<void> {
   expect(isSo()).toBe(true);
 }
 
-it('a member that decides about the topology can leave: another one decides in its place', async () => {
+it('a voter can leave, and another member gets its vote', async () => {
   cluster = await TestCluster.start({ turn: () => setImmediate() });
   await cluster.elapse(100);
   const [first, second] = cluster.members as [TestMember, TestMember];

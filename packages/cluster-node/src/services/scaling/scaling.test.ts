@@ -31,8 +31,8 @@ class Policy {
 
 const scalingOf = ({ members }: TestCluster) => members.map(({ node }) => node?.status().scaling);
 
-describe('how many members there should be', () => {
-  it('is decided by one member, which knows the load of all, and told by each', async () => {
+describe('the wanted number of members', () => {
+  it('is decided by one member, which knows the load of all, and is reported by each', async () => {
     const policy = new Policy();
     const cluster = await policy.start(false);
     await cluster.elapse(2000);
@@ -48,7 +48,7 @@ describe('how many members there should be', () => {
     await cluster.close();
   });
 
-  it('changes nothing unless it is to act', async () => {
+  it('changes nothing unless the autoscaler may act', async () => {
     const policy = new Policy();
     const cluster = await policy.start(false);
     policy.members = 5;
@@ -59,7 +59,7 @@ describe('how many members there should be', () => {
     await cluster.close();
   });
 
-  it('is agreed on, with its reason, until there are so many', async () => {
+  it('is agreed on, with its reason, until it is reached', async () => {
     const policy = new Policy();
     const cluster = await policy.start(true);
     await cluster.elapse(2000);
@@ -114,7 +114,7 @@ describe('how many members there should be', () => {
     await cluster.close();
   });
 
-  it('is given up when nobody does anything about it, and decided anew', async () => {
+  it('is withdrawn if it is not reached in time, and decided again', async () => {
     const policy = new Policy();
     const cluster = await policy.start(true);
     policy.members = 6;
@@ -171,7 +171,7 @@ describe('how many members there should be', () => {
     await cluster.close();
   });
 
-  it('waits while a member is down, and is decided by another one if that was the one that did', async () => {
+  it('waits while a member is down, and is decided by another one if that was the leader', async () => {
     const policy = new Policy();
     const cluster = await policy.start(true);
     await cluster.elapse(2000);

@@ -1,6 +1,7 @@
 /**
- * How many members there should be. Each tells its load to one of them, which decides and has all agree on a change: so one decides,
- * and whoever starts and stops members has one number to go by.
+ * The autoscaler: decides how many members the cluster should have. Each member reports its load to the leader. The
+ * leader applies the policy and stores the wanted number in the topology, so the tool that starts and stops members
+ * sees a single number.
  */
 import { features, type LoadTold, type Message, type ScalingTold, type TopologyState } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
@@ -26,30 +27,30 @@ interface ScalingParts
   readonly topology: () => PlacedTopology;
 }
 
-/** What a member knows of it. */
+/** The autoscaler's state, as one member knows it. */
 export interface ScalingStatus {
-  /** Without those that leave. */
+  /** The number of members, without those that are leaving. */
   readonly members: number;
-  /** How many there are to be. Whoever starts and stops members goes by this. */
+  /** The number of members that there should be. The tool that starts and stops members follows it. */
   readonly wanted: number;
-  /** Name of the member that decides. Absent: none that could is alive. */
+  /** The name of the deciding member. Absent if no voter is alive. */
   readonly decidedBy?: string;
-  /** Absent: this member has not heard of any. */
+  /** Absent if this member knows of no recent decision. */
   readonly decision?: Decided;
 }
 
 type Decided = Omit<ScalingTold, 'type'>;
 
-interface Told<What> {
+interface Timed<Value> {
   readonly at: number;
-  readonly what: What;
+  readonly value: Value;
 }
 
 const everyMs = 1000;
-/** What was told longer ago says nothing of now. */
+/** Loads and decisions that are older than this are ignored. */
 const keptMs = 5000;
-/** Members that are wanted and do not come, or go, for so long: it is decided anew. */
-const patienceMs = 900_000;
+/** If the wanted number is not reached within this time, the leader decides again. */
+const wantedTimeoutMs = 900_000;
 const agreeWithinMs = 2000;
 
 export class Scaling implements Service {
@@ -58,18 +59,18 @@ export class Scaling implements Service {
   };
   readonly #parts: ScalingParts;
   readonly #ports: ScalingPorts | undefined;
-  /** How many requests clients had made when the load was measured last, and when that was. */
-  #requests: Told<number>;
-  /** By member, at the one that decides. */
-  readonly #loads = new Map<string, Told<MemberLoad>>();
-  #decision: Told<Decided> | undefined;
+  /** The count of clients' requests at the last measurement of the load. */
+  #requests: Timed<number>;
+  /** The last load of each member. Only the leader has them. */
+  readonly #loads = new Map<string, Timed<MemberLoad>>();
+  #decision: Timed<Decided> | undefined;
   #nextAt = 0;
-  /** Since when the same number is wanted. */
-  #wanted: Told<number> = { at: 0, what: 0 };
+  /** The wanted number, and when it last changed. */
+  #wanted: Timed<number> = { at: 0, value: 0 };
   #logged = '';
   #isAgreeing = false;
 
-  /** @param ports absent: nobody decides */
+  /** @param ports undefined turns the autoscaler off */
   constructor(parts: ScalingParts, ports: ScalingPorts | undefined) {
     this.#parts = parts;
     this.#ports = ports;
@@ -84,15 +85,15 @@ export class Scaling implements Service {
     const load = this.#load(this.#ports);
     const decider = leader();
     if (decider === self) {
-      this.#loads.set(self, { at: now, what: load });
-      // Another number than the one that is being agreed on would only have that taken back.
+      this.#loads.set(self, { at: now, value: load });
+      // A new decision during an agreement would only revert the number that is being agreed on.
       if (!this.#isAgreeing) this.#decide(this.#ports, topology().state, now);
       return;
     }
     this.#loads.clear();
     if (decider === undefined || !handshake.knowsFeature(decider, features.elastic, false)) return;
-    const answered = ({ type: _, ...what }: ScalingTold): void => {
-      this.#decision = { at: clock.monotonicMs(), what };
+    const answered = ({ type: _, ...value }: ScalingTold): void => {
+      this.#decision = { at: clock.monotonicMs(), value };
     };
     const message = { type: 'load-told', ...load } as const;
     peers.ask({ to: decider, keyspaceId: 0, message, deadline: now + everyMs, answered, failed: () => undefined });
@@ -101,9 +102,9 @@ export class Scaling implements Service {
   serve(from: string | undefined, { type: _, ...load }: LoadTold, reply: (message: Message) => void): void {
     const { self, clock, leader } = this.#parts;
     if (from === undefined || leader() !== self) return reply(refusal('NOT_READY', 'another member decides'));
-    this.#loads.set(from, { at: clock.monotonicMs(), what: load });
+    this.#loads.set(from, { at: clock.monotonicMs(), value: load });
     if (this.#decision === undefined) reply(refusal('NOT_READY', 'this member has not decided anything yet'));
-    else reply({ type: 'scaling-told', ...this.#decision.what });
+    else reply({ type: 'scaling-told', ...this.#decision.value });
   }
 
   status(): ScalingStatus {
@@ -111,11 +112,11 @@ export class Scaling implements Service {
     const { state } = topology();
     const members = countStaying(state);
     const decidedBy = topology().member(leader() ?? '')?.name;
-    const { at = Number.NEGATIVE_INFINITY, what } = this.#decision ?? {};
-    const decision = clock.monotonicMs() - at < keptMs ? what : undefined;
+    const { at = Number.NEGATIVE_INFINITY, value } = this.#decision ?? {};
+    const decision = clock.monotonicMs() - at < keptMs ? value : undefined;
     return {
       members,
-      // If the latest decision is another one, the agreed number is about to be taken back.
+      // If the latest decision differs, the agreed number is about to be withdrawn.
       wanted: decision !== undefined && decision.members === state.elastic?.wanted ? decision.members : members,
       ...(decidedBy !== undefined && { decidedBy }),
       ...(decision !== undefined && { decision }),
@@ -125,9 +126,9 @@ export class Scaling implements Service {
   /** The load of this member since the last call. */
   #load({ loop }: ScalingPorts): MemberLoad {
     const { self, engine, diskSpace, latencies, topology } = this.#parts;
-    const { at, what } = this.#requests;
+    const { at, value } = this.#requests;
     this.#requests = this.#countRequests();
-    const done = this.#requests.what - what;
+    const done = this.#requests.value - value;
     const { runBytes, valueBytes, segmentBytes } = engine.stats();
     const own = runBytes + valueBytes + segmentBytes;
     const others = topology().state.members.filter(({ id }) => id !== self);
@@ -135,65 +136,66 @@ export class Scaling implements Service {
     return {
       operations: (done * 1000) / Math.max(1, this.#requests.at - at),
       loop: loop(),
-      // Of the room that it could have: what other programs keep there is not its own, and no further member would make it less.
+      // Only the space that this member could use counts: more members would not shrink the files of other programs.
       disk: diskSpace === undefined ? 0 : own / Math.max(1, own + diskSpace().free),
-      // The median over the others: that one of them is slow is no sign of too much load.
+      // The median over the other members: one slow member is no sign of overload.
       latencyMs: done === 0 ? 0 : (known[Math.floor(known.length / 2)] ?? 0),
     };
   }
 
-  #countRequests(): Told<number> {
+  #countRequests(): Timed<number> {
     const { clock, counters, durations } = this.#parts;
     const names = Object.keys(durations) as RequestCounter[];
-    return { at: clock.monotonicMs(), what: names.reduce((sum, name) => sum + counters[name], 0) };
+    return { at: clock.monotonicMs(), value: names.reduce((sum, name) => sum + counters[name], 0) };
   }
 
   #decide({ policy, acts }: ScalingPorts, state: TopologyState, now: number): void {
     const loads = state.members.flatMap(({ id }) => {
-      const told = this.#loads.get(id);
-      return told === undefined || now - told.at >= keptMs ? [] : [told.what];
+      const report = this.#loads.get(id);
+      return report === undefined || now - report.at >= keptMs ? [] : [report.value];
     });
     const copies = Math.max(1, ...state.keyspaces.map(({ replicas }) => replicas));
     const silent = loads.length < state.members.length ? 'some members have not told their load yet' : undefined;
-    const waitingFor = this.#unrest(state) ?? silent;
+    const waitingFor = this.#reasonToWait(state) ?? silent;
     const decision = policy.decide({ nowMs: now, loads, copies, waitingFor });
     const members = countStaying(state);
     const { wanted } = state.elastic ?? emptyElastic;
-    const last = this.#decision?.what;
-    // As long as nobody leaves, fewer members are wanted only while the policy says so.
+    const last = this.#decision?.value;
+    // Until a member starts to leave, a lower number stays wanted only while the policy confirms it.
     const isConfirmed = waitingFor !== undefined || decision.members === wanted;
     const isUnderWay = last !== undefined && last.members === wanted && isConfirmed;
-    // Of members that it is to wait for, it may have counted only some.
+    // While the policy has to wait, it may have counted only some of the members.
     const decided = isUnderWay ? last : waitingFor === undefined ? decision : { ...decision, members };
-    this.#decision = { at: now, what: { acts, ...decided } };
-    this.#tell(decided, members, acts);
-    if (wanted !== this.#wanted.what) this.#wanted = { at: now, what: wanted };
-    // What is wanted is taken back if the member that decided on it has restarted, or if members no longer act on decisions.
+    this.#decision = { at: now, value: { acts, ...decided } };
+    this.#logDecision(decided, members, acts);
+    if (wanted !== this.#wanted.value) this.#wanted = { at: now, value: wanted };
+    // The wanted number is withdrawn if the member that decided on it has restarted, or if members no longer act on
+    // decisions.
     const isFollowed = acts && (wanted === 0 || isUnderWay);
-    const isTooLate = isFollowed && ![0, members].includes(wanted) && now - this.#wanted.at >= patienceMs;
-    // This is found every second until the members have agreed that the number is no longer wanted.
+    const isTooLate = isFollowed && ![0, members].includes(wanted) && now - this.#wanted.at >= wantedTimeoutMs;
+    // This recurs every second until the members have agreed that the number is no longer wanted.
     if (isTooLate) this.#parts.faults.report('autoscaler-not-followed', { members, wanted });
-    // A number is wanted until there are so many members: after that, people may add and remove some as they like.
+    // A number is wanted only until it is reached. After that, operators may add and remove members freely.
     const next = isFollowed && !isTooLate && decided.members !== members ? decided.members : 0;
     if (next !== wanted) this.#want(state, next);
   }
 
-  /** Why it is no time to judge, or to change anything. */
-  #unrest({ members, owners, elastic = emptyElastic }: TopologyState): string | undefined {
+  /** Returns the reason why the policy must wait, or undefined if the cluster is stable. */
+  #reasonToWait({ members, owners, elastic = emptyElastic }: TopologyState): string | undefined {
     const { stateOf } = this.#parts;
     const away = members.find(({ id }) => stateOf(id) !== 'alive');
     if (away !== undefined) return `${away.name} is ${stateNames[stateOf(away.id)]}`;
     const [leaver] = elastic.leaving;
     if (leaver !== undefined) return `${members[leaver]?.name} leaves`;
-    const having = new Set(owners);
-    const newcomer = members.find((_, index) => !having.has(index));
+    const ringMembers = new Set(owners);
+    const newcomer = members.find((_, index) => !ringMembers.has(index));
     if (newcomer !== undefined) return `${newcomer.name} is about to get its part of the data`;
     if (elastic.moving.length > 0) return elastic.paused ? 'the move of copies is paused' : 'copies move';
     if (elastic.wanted <= members.length) return undefined;
     return `${elastic.wanted} members are wanted, and there are ${members.length}`;
   }
 
-  #tell({ members: wanted, rule, because }: ScalingDecision, members: number, acts: boolean): void {
+  #logDecision({ members: wanted, rule, because }: ScalingDecision, members: number, acts: boolean): void {
     const change = wanted === members ? '' : `${members} ${wanted}`;
     if (change !== '' && change !== this.#logged) {
       this.#parts.log.info('autoscaler-decided', { members, wanted, rule, because, acts });
@@ -203,7 +205,7 @@ export class Scaling implements Service {
 
   #want({ epoch }: TopologyState, wanted: number): void {
     const next = (current: TopologyState): TopologyState => {
-      // It was decided for other members.
+      // The decision was made for an older topology.
       if (current.epoch !== epoch) return current;
       return { ...current, epoch: epoch + 1, elastic: { ...(current.elastic ?? emptyElastic), wanted } };
     };

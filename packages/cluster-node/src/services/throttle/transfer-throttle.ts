@@ -1,7 +1,7 @@
 /**
- * Slows copying down while the cluster is busy with the requests of clients. Few pages are copied at the same time. If the member that
- * gives them serves clients, and pages take longer than the shortest time so far, a pause follows each page. The pause grows with the time
- * that pages take.
+ * Throttles the transfer of ranges while the cluster serves clients. Few pages are in flight at once. If the sender is
+ * busy and pages take longer than the best time so far, a pause follows each page. The pause grows with the time that
+ * pages take.
  */
 import type { CopiedEntry, CopiedRange } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
@@ -14,28 +14,28 @@ export const smallPageBytes: number = 224 * 1024;
 const largePageBytes = 1024 * 1024;
 /** After a page that took longer, the next one is small. On a slow link a large page would arrive too late and delay all other messages. */
 const slowPageMs = 500;
-/** How long a page takes at the moment is the average of this many pages: a single page may be quick by chance. */
+/** The current time per page is averaged over this many pages, because a single page may be quick by chance. */
 const averagedPages = 8;
-/** The shortest time for a page changes with the data. So it is assumed to rise by this part in a minute. */
+/** The best time for a page changes with the data. So it is assumed to rise by this fraction per minute. */
 const risePerMinute = 0.02;
-/** The time for an entry and for an empty page, given as the number of bytes of a value that take as long. */
+/** The fixed costs of an entry and of an empty page, expressed as the number of value bytes that take as long. */
 const entryBytes = 512;
 const emptyPageBytes = 64 * 1024;
 /** There is no pause if a page takes at most this many times the shortest time plus `unnoticedMs`. */
 const usualTimes = 1.5;
 const unnoticedMs = 2;
-const longestPauseMs = 250;
+const maxPauseMs = 250;
 /** The longest pause for each millisecond that the page took: copying gets at least a fifth of the time, even if pages stay slow. */
-const longestPauseTimes = 4;
+const maxPauseTimes = 4;
 /** Clients that paused for this long may be gone. */
 const busyMs = 1000;
 
 export class TransferThrottle {
   readonly #parts: TransferThrottleParts;
-  readonly #waiting: (() => void)[] = [];
-  #onTheirWay = 0;
+  readonly #queue: (() => void)[] = [];
+  #inFlight = 0;
   #pages = 0;
-  /** Milliseconds for a byte. */
+  /** The average milliseconds per byte. */
   #average = 0;
   #best = Infinity;
   #bestAt = 0;
@@ -43,7 +43,7 @@ export class TransferThrottle {
   #served = 0;
   #askedAt = -Infinity;
   #busyUntil = 0;
-  /** Whether the last page failed, was slow, or came from a member that serves clients. */
+  /** True if the last page failed, was slow, or came from a busy member. */
   #isSmallNext = true;
 
   constructor(parts: TransferThrottleParts) {
@@ -66,24 +66,24 @@ export class TransferThrottle {
     return Math.max(0, Math.ceil(this.#busyUntil - now));
   }
 
-  /** How many bytes the next page may have. */
+  /** The size limit of the next page. */
   get pageBytes(): number {
     return this.#isSmallNext || this.busyForMs() > 0 ? smallPageBytes : largePageBytes;
   }
 
   /**
-   * Copies a page when its turn comes.
-   * @param comesLast waits behind all others: a range that fails again and again must not take their turns
+   * Queues `copy`, which fetches one page, and runs it when the throttle allows.
+   * @param comesLast puts it behind all others, so that a range that keeps failing does not starve them
    */
   async giveWay<Page extends Pick<CopiedRange, 'entries' | 'busyForMs'>>(
     copy: () => Promise<Page>,
     comesLast = false,
   ): Promise<Page> {
-    if (this.#onTheirWay < pagesAtOnce) this.#onTheirWay += 1;
-    else await new Promise<void>((turn) => (comesLast ? this.#waiting.unshift(turn) : this.#waiting.push(turn)));
+    if (this.#inFlight < pagesAtOnce) this.#inFlight += 1;
+    else await new Promise<void>((resume) => (comesLast ? this.#queue.unshift(resume) : this.#queue.push(resume)));
     const { clock, timers } = this.#parts;
     const startedAt = clock.monotonicMs();
-    let pauseMs = longestPauseMs;
+    let pauseMs = maxPauseMs;
     try {
       const page = await copy();
       const tookMs = clock.monotonicMs() - startedAt;
@@ -103,7 +103,7 @@ export class TransferThrottle {
   #pauseAfter(tookMs: number, entries: readonly CopiedEntry[]): number {
     const bytes = entries.reduce((sum, { value }) => sum + entryBytes + (value?.length ?? 0), emptyPageBytes);
     const times = tookMs / (this.#bestWith(tookMs / bytes) * bytes + unnoticedMs);
-    return times <= usualTimes ? 0 : Math.min(longestPauseMs, tookMs * Math.min(longestPauseTimes, times - 1));
+    return times <= usualTimes ? 0 : Math.min(maxPauseMs, tookMs * Math.min(maxPauseTimes, times - 1));
   }
 
   /** The shortest time for a byte in milliseconds, this page included; `Infinity` until enough pages were copied. */
@@ -118,10 +118,10 @@ export class TransferThrottle {
     return this.#best;
   }
 
-  /** Lets the next page begin. The one that came last goes first, so that the ranges become complete one after the other. */
+  /** Starts the next page. The queue is last in, first out, so that ranges complete one after the other. */
   #next(): void {
-    const turn = this.#waiting.pop();
-    if (turn === undefined) this.#onTheirWay -= 1;
-    else turn();
+    const resume = this.#queue.pop();
+    if (resume === undefined) this.#inFlight -= 1;
+    else resume();
   }
 }

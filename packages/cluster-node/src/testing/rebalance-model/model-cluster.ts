@@ -1,6 +1,6 @@
 /**
- * Members around one range, a topology that changes, and a network that delays, doubles and loses frames: what may happen next
- * lies on an agenda, from which a seeded generator draws.
+ * A model of one range: its members, a changing topology, and a network that delays, duplicates and loses frames. A
+ * seeded generator draws the next event from an agenda.
  */
 import { vacant } from '@kv/wire';
 import { isInPlace, nextPlaces, type Situation, withoutMember } from '../../services/rebalance/next-places.ts';
@@ -15,26 +15,26 @@ export interface ModelOptions {
   readonly keys: number;
   readonly members: number;
   readonly random: { next(): number };
-  /** Whether members may be declared dead, whether they live or not. */
+  /** True if members may be removed as failed, even live ones. */
   readonly deaths: boolean;
-  /** Whether the number of copies changes. */
+  /** True if the number of copies changes. */
   readonly resizes: boolean;
-  /** How likely a frame is lost. */
-  readonly trouble: number;
+  /** The probability that a frame is lost. */
+  readonly lossRate: number;
   readonly without?: Rule | undefined;
 }
 
 export interface Request<Reply> {
   readonly to: number;
-  /** The epoch that it was planned by. */
+  /** The epoch in which the request was planned. */
   readonly epoch: number;
   readonly check: (member: ModelMember) => Refusal | undefined;
   readonly decide: (member: ModelMember) => Reply;
   readonly answered: (reply: Reply) => void;
   readonly refused?: (refusal: Refusal) => void;
-  /** Whether the answer leaves before what it rests on is durable. */
+  /** True if the reply is sent before the member's state is durable. */
   readonly isHasty?: boolean;
-  /** Whether the member serves it though it does not know the epoch. */
+  /** True if the member serves the request without knowing its epoch. */
   readonly isBlind?: boolean;
 }
 
@@ -48,18 +48,18 @@ export class ModelCluster {
   readonly members: readonly ModelMember[];
   /** By epoch. */
   readonly epochs: Epoch[];
-  /** Steps so far: the clock that versions are taken from. */
+  /** The number of steps so far. Versions are taken from this clock. */
   now = 1;
   isQuiet = false;
-  /** How often deletions were forgotten somewhere. */
-  forgotten = 0;
+  /** The number of purges at any member. */
+  purges = 0;
   readonly faults: string[] = [];
-  /** What may happen now. */
+  /** The events that may happen now. */
   readonly #agenda: (() => void)[] = [];
-  /** What may happen only later, and when the first of it may. */
+  /** The delayed events. `#dueAt` is the time of the first one. */
   #waiting: Event[] = [];
   #dueAt = Infinity;
-  /** What was reported last, by member. */
+  /** The last report of each member. */
   readonly #reports = new Map<number, { readonly since: number; readonly what: 'copied' | 'taken' }>();
 
   constructor(options: ModelOptions) {
@@ -100,11 +100,11 @@ export class ModelCluster {
     this.#dueAt = Math.min(this.#dueAt, at);
   }
 
-  /** Of all that may happen now one thing does. */
+  /** Runs one event from the agenda. */
   step(): void {
     this.now = this.#agenda.length === 0 && this.isQuiet && this.#waiting.length > 0 ? this.#dueAt : this.now + 1;
     if (this.now >= this.#dueAt) this.#wake();
-    // Often what came last: so some get far while others have hardly begun.
+    // The newest event is preferred, so that some members get far while others have hardly begun.
     const { random } = this.options;
     const index = random.next() < 0.5 ? this.#agenda.length - 1 : Math.floor(random.next() * this.#agenda.length);
     const event = this.#agenda[index];
@@ -122,14 +122,14 @@ export class ModelCluster {
   }
 
   ask<Reply>(request: Request<Reply>): void {
-    if (this.chance(this.options.trouble)) return;
+    if (this.chance(this.options.lossRate)) return;
     const times = this.chance(0.05) ? 2 : 1;
     for (let sent = 0; sent < times; sent += 1) {
       this.later(() => this.#serve(request), this.#delay());
     }
   }
 
-  /** A request of a client's, of somebody who owned the range by the epoch that it was planned by. */
+  /** Sends a client's request to a member that owned the range in the request's epoch. */
   askOwner<Reply>(
     to: number,
     epoch: number,
@@ -149,13 +149,13 @@ export class ModelCluster {
     });
   }
 
-  /** What a client plans by that has heard of a later epoch; of which one is chance. */
+  /** A random later epoch, with which a client replans. */
   laterThan({ epoch }: Epoch): Epoch {
     const later = this.epochs.slice(epoch + 1);
     return later.length === 0 ? this.current : this.pick(later);
   }
 
-  /** Some frames come when nobody expects them any more. */
+  /** Some frames arrive very late. */
   #delay(): number {
     return this.chance(0.1) ? 1 + Math.floor(this.options.random.next() * 300) : 0;
   }
@@ -179,20 +179,20 @@ export class ModelCluster {
     const { answered, refused, decide, isHasty = false } = request;
     const reply = refusal === undefined ? decide(member) : undefined;
     const deliver = (): void => (refusal === undefined ? answered(reply as Reply) : refused?.(refusal));
-    const { life, disk } = member;
+    const { incarnation, disk } = member;
     const send = (): void => {
-      if (member.life !== life) return;
+      if (member.incarnation !== incarnation) return;
       if (!isHasty) member.flush(disk);
-      if (!this.chance(this.options.trouble)) this.later(deliver, this.#delay());
+      if (!this.chance(this.options.lossRate)) this.later(deliver, this.#delay());
     };
-    // A refusal rests on nothing that is to be durable.
+    // A refusal depends on no state that must be durable.
     if (refusal !== undefined) this.later(deliver, this.#delay());
     else if (isHasty || this.chance(0.5)) send();
     else this.later(send);
   }
 
-  /** The driver of moves, whoever it is: told something, it makes the next epoch if one is due. */
-  drive(): void {
+  /** Acts as the leader: proposes the next epoch if one is due. */
+  lead(): void {
     const { current } = this;
     const situation: Situation = {
       epoch: current.epoch + 1,
@@ -220,12 +220,12 @@ export class ModelCluster {
   report(member: number, since: number, what: 'copied' | 'taken'): void {
     this.later(() => {
       this.#reports.set(member, { since, what });
-      this.drive();
+      this.lead();
     });
   }
 
-  /** Others are to own the range. */
-  aim(): void {
+  /** Picks new owners for the range. */
+  retarget(): void {
     const { current, members, options } = this;
     const alive = members.map(({ id }) => id).filter((id) => !current.gone.includes(id));
     const change = options.resizes ? this.pick([-1, -1, 0, 1, 1]) : 0;
@@ -235,11 +235,11 @@ export class ModelCluster {
     const goal: number[] = [];
     while (goal.length < size) goal.push(...alive.splice(Math.floor(options.random.next() * alive.length), 1));
     this.#propose({ ...current, goal });
-    this.later(() => this.drive());
+    this.later(() => this.lead());
   }
 
   /** Declares a member dead, in any step, if a cluster would allow that without data loss and a member is left to fill its place. */
-  bury(): void {
+  removeFailed(): void {
     const { current, members } = this;
     const { owners, step, gone, goal } = current;
     const dead = this.pick(step?.from === undefined ? owners : [...owners, step.from]);
@@ -247,7 +247,7 @@ export class ModelCluster {
     const left = { ...withoutMember(current, dead), gone: [...gone, dead] };
     if (dead === vacant || heir === undefined || !losesNothing(current, left)) return;
     this.#propose({ ...left, goal: goal.map((id) => (id === dead ? heir.id : id)) }, true);
-    this.later(() => this.drive());
+    this.later(() => this.lead());
   }
 
   get isSettled(): boolean {
@@ -264,7 +264,7 @@ export class ModelCluster {
     const next = { ...rest, ...changed, epoch, since: isFence ? epoch : current.since };
     this.epochs.push(next);
     for (const member of this.members) {
-      if (!this.chance(this.options.trouble)) this.later(() => member.adopt(next), this.#delay());
+      if (!this.chance(this.options.lossRate)) this.later(() => member.adopt(next), this.#delay());
     }
   }
 }

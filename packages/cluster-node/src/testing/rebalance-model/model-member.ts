@@ -1,6 +1,6 @@
 /**
- * One member of the model: what it has of the one range there is, and what it makes of a request. What it decides is durable
- * later, in the same order, and a crash takes back what is not.
+ * One member of the model: its copy of the range, and how it handles requests. Its writes become durable later, in
+ * order, and a crash loses the rest.
  */
 import {
   accept,
@@ -16,40 +16,40 @@ import {
 import type { Places } from '../../services/rebalance/next-places.ts';
 import type { Rule } from './rules.ts';
 
-/** One epoch of the topology, as far as it is about the range. */
+/** The part of one epoch's topology that concerns the range. */
 export interface Epoch extends Places {
   readonly epoch: number;
   readonly goal: readonly number[];
-  /** What was planned before is refused by every owner. */
+  /** Every owner refuses requests that were planned before this epoch. */
   readonly since: number;
   /** Members that were declared dead. */
   readonly gone: readonly number[];
 }
 
-/** Of a keyspace in which the last write wins. Versions are numbers. */
+/** A record of a last-write-wins keyspace. Versions are numbers. */
 export interface Plain {
   readonly version: number;
   readonly isDeleted: boolean;
 }
 
-/** Of a strong keyspace: the changes that made it, in their order. */
+/** The value of a strong key: the changes that produced it, in order. */
 export type Changes = readonly number[];
 export type Register = AcceptorState<Changes>;
 
-/** What goes from one member to another when a copy moves. */
+/** The data that a move transfers. */
 export interface Contents {
   readonly plain: Readonly<Record<string, Plain>>;
   readonly registers: Readonly<Record<string, Register>>;
 }
 
 export interface Marks {
-  /** Deletions up to it are forgotten. */
+  /** Tombstones up to this version are purged. */
   readonly watermark: number;
-  /** Writes up to it are refused. */
+  /** Writes up to this version are refused. */
   readonly sealed: number;
   /** The highest ballot that this copy was ever asked about. */
   readonly offered: Ballot | undefined;
-  /** What every register has promised at least. */
+  /** The minimum promise of every register. */
   readonly promised: Ballot | undefined;
 }
 
@@ -57,7 +57,7 @@ interface Disk extends Contents {
   readonly writes: number;
   readonly epoch: Epoch;
   readonly marks: Marks;
-  /** The step by which it got the range, kept for as long as it has it. */
+  /** The step in which the member received the range. It is kept as long as the member has the range. */
   readonly taking?: { readonly since: number; readonly state: 'copying' | 'copied' | 'taken' };
 }
 
@@ -73,10 +73,10 @@ export class ModelMember {
   readonly id: number;
   readonly without: Rule | undefined;
   disk: Disk;
-  /** What a crash leaves. */
+  /** The state that survives a crash. */
   #durable: Disk;
-  /** How often it has started. */
-  life = 1;
+  /** The number of starts. */
+  incarnation = 1;
 
   constructor(id: number, epoch: Epoch, without: Rule | undefined) {
     this.id = id;
@@ -89,40 +89,42 @@ export class ModelMember {
     this.disk = { ...this.disk, ...changed, writes: this.disk.writes + 1 };
   }
 
-  /** Everything up to this state is durable. */
+  /** Makes everything up to this state durable. */
   flush(disk: Disk): void {
     if (disk.writes > this.#durable.writes) this.#durable = disk;
   }
 
   crash(): void {
-    this.life += 1;
+    this.incarnation += 1;
     this.disk = this.#durable;
   }
 
-  /** Goes by a later epoch; what it has to have or give up of the range changes in the same write. */
+  /**
+   * Adopts a later epoch. The same write erases the range if the member starts to receive it, or no longer needs it.
+   */
   adopt(epoch: Epoch): void {
     if (epoch.epoch <= this.disk.epoch.epoch || epoch.gone.includes(this.id)) return;
     const { owners, step } = epoch;
-    const isGiver = step?.from === this.id && this.without !== 'a giver erases only what was taken';
+    const isSender = step?.from === this.id && this.without !== 'a sender erases only what was taken';
     const isReceiver = step?.to === this.id;
     const isKnown = this.disk.taking?.since === step?.since;
     const writes = this.disk.writes + 1;
     if (isReceiver && !isKnown) {
       this.disk = { ...nothing, writes, epoch, taking: { since: step.since, state: 'copying' } };
-    } else if (owners.includes(this.id) || isGiver || isReceiver) this.write({ epoch });
+    } else if (owners.includes(this.id) || isSender || isReceiver) this.write({ epoch });
     else this.disk = { ...nothing, writes, epoch };
   }
 
-  /** Whether it answers for the range. */
+  /** True if the member serves the range. */
   get isOwner(): boolean {
     const { epoch, taking } = this.disk;
     const { owners, step } = epoch;
-    if (step?.from === this.id && this.without === 'a giver stops') return true;
+    if (step?.from === this.id && this.without === 'a sender stops') return true;
     const isTaking = step?.to === this.id && step.phase === 'handing-over' && taking?.state !== 'taken';
     return owners.includes(this.id) && (!isTaking || this.without === 'a receiver answers only what it has taken');
   }
 
-  /** Why it does not decide a request that was planned by this epoch, which it knows. */
+  /** The reason why the member refuses a request from this epoch, if it does. It must know the epoch. */
   refusal(planned: number): Refusal | undefined {
     const { epoch, taking } = this.disk;
     const isFenced = planned < epoch.since;
@@ -132,7 +134,7 @@ export class ModelMember {
     return epoch.owners.includes(this.id) ? 'not-ready' : 'planned-too-early';
   }
 
-  /** A write from outside. */
+  /** Applies a client's write. */
   store(key: string, entry: Plain): Refusal | undefined {
     const { plain, marks } = this.disk;
     const held = plain[key];
@@ -154,7 +156,7 @@ export class ModelMember {
     return step.reply;
   }
 
-  /** Another owner's, by repair. False: something of it lies where this one has forgotten deletions since it was read. */
+  /** Merges another owner's records, as repair does. Returns false if a purge since their reading made it skip one. */
   merge(theirs: Contents, readUnder: number): boolean {
     let isWhole = true;
     const plain = { ...this.disk.plain };
@@ -174,7 +176,7 @@ export class ModelMember {
     this.write({ marks: { ...marks, sealed: Math.max(marks.sealed, upTo) } });
   }
 
-  /** Forgets deletions. */
+  /** Raises the watermark and purges tombstones. */
   raise(watermark: number): void {
     this.seal(watermark);
     const { marks, plain } = this.disk;
@@ -185,14 +187,14 @@ export class ModelMember {
     });
   }
 
-  /** Becomes what the other is, as far as hash trees tell it: a register that only promised something else looks the same. */
+  /** Mirrors the other copy as far as hash trees can see: registers that differ only in their promises look equal. */
   copy({ plain, registers }: Contents): void {
     const mine = Object.entries(this.disk.registers);
     const kept = Object.fromEntries(mine.filter(([key, register]) => compareAccepted(register, registers[key]) === 0));
     this.write({ plain, registers: { ...registers, ...kept } });
   }
 
-  /** Takes what is newer, unjudged: for who does not answer yet. */
+  /** Takes newer records without any checks. Only for a member that does not serve yet. */
   add({ plain, registers }: Contents): void {
     const { plain: ownPlain, registers: ownRegisters } = this.disk;
     const newer = Object.entries(plain).filter(([key, { version }]) => version > (ownPlain[key]?.version ?? 0));
@@ -215,7 +217,7 @@ export class ModelMember {
     }
   }
 
-  /** Behaves from now on as if it had promised and refused what the other did. */
+  /** Takes over the sender's watermark, seal and promises. */
   take({ watermark, sealed, offered }: Marks): void {
     const { marks } = this.disk;
     const takesPromises = this.without !== 'a receiver takes the promises';
@@ -231,7 +233,7 @@ export class ModelMember {
   }
 }
 
-/** Positive where the first accepted something newer. */
+/** Positive if the first register accepted a newer value. */
 export function compareAccepted(a: Register | undefined, b: Register | undefined): number {
   const ofA = a?.accepted?.ballot;
   const ofB = b?.accepted?.ballot;

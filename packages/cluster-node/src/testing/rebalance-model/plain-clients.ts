@@ -1,9 +1,9 @@
-/** Reads and writes of a keyspace in which the last write wins, and what their results must not be. */
+/** Clients of a last-write-wins keyspace, which check their reads for stale results. */
 import { majority } from '@kv/quorum';
 import type { ModelCluster } from './model-cluster.ts';
 import type { Epoch, Plain } from './model-member.ts';
 
-/** What is known of a key by those who were answered. */
+/** The clients' knowledge of a key. */
 interface Known {
   /** The highest version that was acknowledged or read: no later read may answer less. */
   floor: number;
@@ -11,7 +11,7 @@ interface Known {
   readonly deletions: number[];
 }
 
-/** How many copies have to answer. They meet whichever is drawn. */
+/** The read and write quorums for a number of copies. Each pair overlaps. */
 interface Levels {
   readonly read: (copies: number) => number;
   readonly write: (copies: number) => number;
@@ -33,7 +33,7 @@ export class PlainClients {
     this.#levels = levels;
   }
 
-  /** Some are tried again long after their version was chosen. */
+  /** Some writes are retries, with a version from long ago. */
   write(key: string, planned: Epoch, isDeleted: boolean): void {
     const { random } = this.#cluster.options;
     const age = this.#cluster.chance(0.3) ? Math.floor(random.next() * 300) : 0;
@@ -72,10 +72,11 @@ export class PlainClients {
   read(key: string, planned: Epoch, done: () => void = () => undefined): void {
     const known = this.#knownOf(key);
     const { floor } = known;
-    const { forgotten } = this.#cluster;
+    const { purges } = this.#cluster;
     this.#fetch(key, planned, (found) => {
-      // Deletions are forgotten only once they are older than any request.
-      if (forgotten === this.#cluster.forgotten) this.#judge(key, floor, found);
+      // The real store purges only tombstones that are older than any request. So a read that overlaps a purge is not
+      // checked.
+      if (purges === this.#cluster.purges) this.#judge(key, floor, found);
       done();
     });
   }
@@ -126,7 +127,7 @@ export class PlainClients {
 
   #judge(key: string, floor: number, found: Plain | undefined): void {
     const known = this.#knownOf(key);
-    // Nothing there: then one of the deletions was behind all that was known.
+    // An absent key needs a deletion that is at least as new as every known version.
     const deletion = Math.min(...known.deletions.filter((version) => version >= floor));
     const version = found?.version ?? (floor === 0 ? 0 : deletion);
     if (version < floor || !Number.isFinite(version)) {

@@ -1,15 +1,18 @@
-/** What keeps copies whole while they move. Without any one of these rules the model must find something lost, stale or unfinished. */
+/**
+ * The rules that keep moving copies correct. Without any one of them, the model must find a lost write, a stale read or
+ * a stuck move.
+ */
 export const rules = [
-  'a giver stops',
-  'a giver goes by the epoch that it answers for',
-  'a giver has the epoch on disk before it answers',
-  'a giver erases only what was taken',
-  'a giver compares with nobody any more',
+  'a sender stops',
+  'a sender adopts the epoch that it answers for',
+  'a sender has the epoch on disk before it answers',
+  'a sender erases only what was taken',
+  'a sender compares with nobody any more',
   'a receiver answers only what it has taken',
   'a receiver looks once more',
   'a receiver takes the promises',
   'a receiver takes watermark and seals',
-  'a receiver without its giver begins with a whole copy',
+  'a receiver without its sender begins with a whole copy',
   'a receiver fills a place from a majority',
   'a receiver fills a strong range from all who are left',
   'a receiver takes answers only to what it does now',

@@ -1,7 +1,10 @@
-/** One run of the model: clients, moves, deaths and crashes in an order of its own, and then a quiet end in which all must be well. */
+/**
+ * One run of the model: requests, moves, failures and crashes in random order, then a quiet phase in which everything
+ * must settle.
+ */
 import { ModelCluster, type ModelOptions } from './model-cluster.ts';
 import type { ModelMember } from './model-member.ts';
-import { ModelTakeover } from './model-takeover.ts';
+import { ModelReceivers } from './model-receiver.ts';
 import { anyLevels, majorities, PlainClients } from './plain-clients.ts';
 import { purge } from './purging.ts';
 import { StrongClients } from './strong-clients.ts';
@@ -10,16 +13,16 @@ const keys = ['a', 'b'];
 const steps = 800;
 const maxQuietSteps = 20_000;
 
-/** @returns what was lost, stale or never came to an end */
+/** @returns the lost writes, stale reads and stuck moves */
 export function faultsOf(options: ModelOptions): readonly string[] {
   const cluster = new ModelCluster(options);
   const isExact = options.deaths || options.resizes;
   const plain = new PlainClients(cluster, isExact ? majorities : cluster.pick(anyLevels));
   const strong = new StrongClients(cluster);
-  const takeover = new ModelTakeover(cluster, (key, done) => strong.confirm(key, cluster.current, done));
+  const receivers = new ModelReceivers(cluster, (key, done) => strong.confirm(key, cluster.current, done));
   const clients = options.mode === 'strong' ? strong : plain;
   const living = (): ModelMember[] => cluster.members.filter(({ id }) => !cluster.current.gone.includes(id));
-  /** Mostly one of those whose copies move: with them it is decided. */
+  /** Mostly picks a member that takes part in the current step, because those are the interesting ones. */
   const someone = (): ModelMember => {
     const { step, owners } = cluster.current;
     const involved = [step?.to, step?.from].flatMap((id) =>
@@ -40,12 +43,12 @@ export function faultsOf(options: ModelOptions): readonly string[] {
     if (what < 0.08) clients.read(key, planned);
     else if (what < 0.3 && options.mode === 'strong') strong.change(key, planned);
     else if (what < 0.3) plain.write(key, planned, random.next() < 0.3);
-    else if (what < 0.6) takeover.tick(receiver());
+    else if (what < 0.6) receivers.tick(receiver());
     else if (what < 0.65) someone().adopt(cluster.pick(cluster.epochs));
-    else if (what < 0.75) cluster.drive();
-    else if (what < 0.755 || (what < 0.85 && cluster.isSettled)) cluster.aim();
+    else if (what < 0.75) cluster.lead();
+    else if (what < 0.755 || (what < 0.85 && cluster.isSettled)) cluster.retarget();
     else if (what < 0.88) someone().crash();
-    else if (what < 0.9 && options.deaths) cluster.bury();
+    else if (what < 0.9 && options.deaths) cluster.removeFailed();
     else if (what > 0.95 && options.mode === 'plain') purge(cluster, someone());
   };
   for (let step = 0; step < steps && cluster.faults.length === 0; step += 1) {
@@ -56,11 +59,11 @@ export function faultsOf(options: ModelOptions): readonly string[] {
   settle(cluster, () => {
     for (const member of living()) {
       member.adopt(cluster.current);
-      takeover.tick(member);
+      receivers.tick(member);
     }
-    cluster.drive();
+    cluster.lead();
   });
-  // What was written up to a seal reaches everybody by repair alone.
+  // Writes below a seal reach the other owners only by repair.
   const owners = living().filter(({ isOwner }) => isOwner);
   for (const one of owners)
     for (const other of owners) if (one !== other) one.merge(other.disk, other.disk.marks.watermark);
@@ -72,7 +75,7 @@ export function faultsOf(options: ModelOptions): readonly string[] {
   return [...cluster.faults, ...leftovers(cluster, living())];
 }
 
-/** Goes on until nothing is under way any more. */
+/** Runs until nothing is under way. */
 function settle(cluster: ModelCluster, tick: () => void): void {
   for (let step = 0; !(cluster.isOver && cluster.isSettled) && cluster.faults.length === 0; step += 1) {
     if (cluster.isOver || step % 40 === 0) tick();

@@ -1,4 +1,4 @@
-/** Changes and reads of strong keys, by the register of `@kv/quorum`, and what their results must not be. */
+/** Clients of a strong keyspace. They use the register of `@kv/quorum`, and check that all results form one history. */
 import {
   type RegisterEffect,
   RegisterOperation,
@@ -13,13 +13,13 @@ import type { Changes, Epoch } from './model-member.ts';
 
 type Result = RegisterResult<Changes, Changes>;
 
-/** How long an operation may take, in steps; at the end, when all is quiet, as long as it needs. */
-const patience = 250;
-const maxPatience = 4000;
+/** The timeout of an operation, in steps. The quiet phase uses the longer one. */
+const timeoutSteps = 250;
+const quietTimeoutSteps = 4000;
 
 export class StrongClients {
   readonly #cluster: ModelCluster;
-  /** By key, the longest result that anybody was answered: all others are how it began, or go on from it. */
+  /** The longest result of each key so far. Every other result must be a prefix or an extension of it. */
   readonly #known = new Map<string, Changes>();
   #proposers = 0;
 
@@ -27,7 +27,7 @@ export class StrongClients {
     this.#cluster = cluster;
   }
 
-  /** Adds a change of its own to the value, once. */
+  /** Appends one change to the value, exactly once. */
   change(key: string, planned: Epoch): void {
     const id = this.#cluster.now;
     const { length } = this.#known.get(key) ?? [];
@@ -63,10 +63,10 @@ export class StrongClients {
       }
     };
     run(operation.start());
-    this.#cluster.later(() => !isOver && run(operation.expire()), patience / 5);
+    this.#cluster.later(() => !isOver && run(operation.expire()), timeoutSteps / 5);
   }
 
-  /** Has the owners agree on what there is; `done`: whether they did. */
+  /** Makes the owners agree on the current value. `done` gets true if they did. */
   confirm(key: string, planned: Epoch, done: (isAgreed: boolean) => void): void {
     this.#operate(
       key,
@@ -126,22 +126,28 @@ export class StrongClients {
       }
     };
     run(operation.start());
-    this.#cluster.later(() => !isOver && run(operation.expire()), this.#cluster.isQuiet ? maxPatience : patience);
+    this.#cluster.later(
+      () => !isOver && run(operation.expire()),
+      this.#cluster.isQuiet ? quietTimeoutSteps : timeoutSteps,
+    );
   }
 
-  /** Every answer is how a later one begins, whoever got it, and none is shorter than what was known when it was asked for. */
-  #judge(key: string, least: number, changes: Changes, id?: number): void {
+  /**
+   * Checks that the result extends or begins the known history, and includes all that was known when the request
+   * started.
+   */
+  #judge(key: string, minLength: number, changes: Changes, id?: number): void {
     const known = this.#known.get(key) ?? [];
     const [shorter, longer] = changes.length < known.length ? [changes, known] : [known, changes];
     const isOneHistory = shorter.every((change, index) => change === longer[index]);
-    if (!isOneHistory || changes.length < least || (id !== undefined && changes.at(-1) !== id)) {
-      this.#cluster.faults.push(`${key}: answered ${changes.join()} after ${known.join()}, at least ${least} long`);
+    if (!isOneHistory || changes.length < minLength || (id !== undefined && changes.at(-1) !== id)) {
+      this.#cluster.faults.push(`${key}: answered ${changes.join()} after ${known.join()}, at least ${minLength} long`);
     }
     this.#known.set(key, longer);
   }
 }
 
-/** A vacant place has a name that nobody answers to. */
+/** A vacant place gets a name that no member has. */
 function voterNames({ owners }: Epoch): string[] {
   return owners.map((owner, place) => (owner === vacant ? `vacant ${place}` : `${owner}`));
 }

@@ -60,7 +60,7 @@ async function value(): Promise<string> {
 }
 
 describe('a number in a strong keyspace', () => {
-  it('has each addition of fifty clients once, and tells both tries of each the sum that it made', async () => {
+  it('applies each addition of fifty clients once, and returns the same sum to both tries', async () => {
     let counter = 0;
     const sums: unknown[] = [];
     const client = async (number: number): Promise<void> => {
@@ -90,7 +90,7 @@ describe('a number in a strong keyspace', () => {
     expect(new Set(sums)).toEqual(new Set(Array.from({ length: 200 }, (_, index) => index + 1)));
   });
 
-  it('begins with 0, keeps its time to live, and may be anything finite', async () => {
+  it('starts at 0, keeps its time to live, and may be any finite number', async () => {
     expect(await add(2)).toMatchObject({ outcome: 'applied', count: 2 });
     expect(await add(-2.5, b)).toMatchObject({ outcome: 'applied', count: -0.5 });
     await put(' 40 ', 1000);
@@ -100,7 +100,7 @@ describe('a number in a strong keyspace', () => {
     expect(await add(1)).toMatchObject({ outcome: 'applied', count: 1 });
   });
 
-  it('is a conflict where it is none, or could not be told from another', async () => {
+  it('is a conflict if the value is no number, or the sum would be inexact', async () => {
     for (const text of ['"5"', 'five', '', '[1]', '1e999', `${Number.MAX_SAFE_INTEGER}`, '1'.repeat(100)]) {
       await put(text);
       expect(await add(1)).toMatchObject({ outcome: 'conflict' });
@@ -108,7 +108,7 @@ describe('a number in a strong keyspace', () => {
     }
   });
 
-  it('is a conflict where the digits of it were rounded, though the sum would fit', async () => {
+  it('is a conflict if its digits were rounded, though the sum would fit', async () => {
     await put('9007199254740993');
     expect(await add(-1000)).toMatchObject({ outcome: 'conflict' });
     expect(await value()).toBe('9007199254740993');
@@ -171,7 +171,7 @@ it('an older member gets neither remembered sums nor an addition with a time to 
 });
 
 describe('changes of a key', () => {
-  it('go through its first owner, in one round behind its last one, and those that wait go out together', async () => {
+  it('go through its first owner, skip the prepare phase, and are batched while they wait', async () => {
     await add(1);
     const { acceptorPrepares, acceptorAccepts } = b.node!.counters;
     for (const member of cluster.members) await add(1, member);
@@ -181,7 +181,7 @@ describe('changes of a key', () => {
     expect(b.node!.counters.acceptorAccepts).toBeLessThan(acceptorAccepts + 10);
   });
 
-  it('are made by whoever is asked while the first owner does not answer, and once', async () => {
+  it('are made once by the coordinator while the first owner does not answer', async () => {
     await add(1);
     const partition = a.node!.topology.partitionOf(bytesOf('key'));
     const [first, second] = a.node!.topology.owners(a.node!.topology.keyspace('strong')!, partition);

@@ -1,6 +1,6 @@
 import { noRepairs, type ReplicaAnswer, type WriteOutcome, type WriteResult } from '@kv/quorum';
 import { describe, expect, it } from 'vitest';
-import { withTooOldReason } from './eventual/plain-write.ts';
+import { withTooOldReason } from './plain-write.ts';
 
 const old = { answer: 'unreachable', reason: 'BELOW_WATERMARK' } as const;
 type Said = Pick<ReplicaAnswer, 'answer' | 'reason'>;
@@ -17,13 +17,13 @@ function resultOf(outcome: WriteOutcome, owners: readonly Said[], standIns: read
 }
 
 describe('a write that owners refused for its age', () => {
-  it('is called too old where every owner did, and nobody keeps it for them', () => {
+  it('is called too old if every owner refused it and no fallback has a hint', () => {
     expect(withTooOldReason(resultOf('unknown', [old, old, old])).reason).toBe('write-too-old');
     const standIns = [old, { answer: 'refused', reason: 'HINTS_FULL' } as const];
     expect(withTooOldReason(resultOf('unknown', [old, old, old], standIns)).reason).toBe('write-too-old');
   });
 
-  it('is where an owner that did was to keep it for the others too: it takes no hint of that age', () => {
+  it('is called too old if a refusing owner was also the fallback: it takes no hint of that age', () => {
     const result = resultOf('unknown', [old, old, old], [{ answer: 'pending' }]);
     const replicas = result.receipt.replicas.map((said) =>
       said.role === 'primary' ? said : { ...said, replica: 'owner-0', hintFor: 'owner-1' },
@@ -40,11 +40,11 @@ describe('a write that owners refused for its age', () => {
     ['another server keeps it for an owner', [old, old, old], [{ answer: 'applied' }]],
     ['another server may keep it for an owner', [old, old, old], [{ answer: 'pending' }]],
     ['nobody was asked', [], []],
-  ])('is not where %s: it may be made, then or later', (_, owners, standIns) => {
+  ])('is not called too old if %s: it may be stored, then or later', (_, owners, standIns) => {
     expect(withTooOldReason(resultOf('unknown', owners, standIns)).reason).toBe('too-few-replicas');
   });
 
-  it('stays what it is where it came to a result', () => {
+  it('keeps its outcome if that is known', () => {
     const applied = resultOf('applied', [old, { answer: 'applied' }, { answer: 'applied' }]);
     expect(withTooOldReason(applied)).toBe(applied);
   });

@@ -95,7 +95,7 @@ it('a copy is dropped although it alone has accepted the first value of a key', 
   await expectFinished();
 });
 
-it('a step that keeps failing is named in the plan of every member, and its cause in the log of the member that takes it', async () => {
+it('a step that keeps failing is named in the plan of every member, and its cause in the log of the receiver', async () => {
   await start(3, 3);
   for (const member of cluster.members) ignore(member, 'hand-over');
   const taker = await cluster.addMember();

@@ -2,16 +2,16 @@ import { setImmediate } from 'node:timers/promises';
 import { HedgeBudget, LatencyTracker, type ReplicaPlan } from '@kv/quorum';
 import { Alarm, decodeFrame, type Message } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
-import { createCounters } from '../base/counters.ts';
-import { defaultOptions } from '../base/options.ts';
-import { TestCluster } from '../testing/test-cluster.ts';
-import type { TestMember } from '../testing/test-member.ts';
-import { VirtualTime } from '../testing/virtual-time.ts';
-import type { ReadDriverDependencies } from './request/dependencies.ts';
-import { ReadDriver } from './request/read-driver.ts';
-import type { ReplicaCall } from './request/request-driver.ts';
+import { createCounters } from '../../base/counters.ts';
+import { defaultOptions } from '../../base/options.ts';
+import { TestCluster } from '../../testing/test-cluster.ts';
+import type { TestMember } from '../../testing/test-member.ts';
+import { VirtualTime } from '../../testing/virtual-time.ts';
+import type { ReadDriverDependencies } from './dependencies.ts';
+import { ReadDriver } from './read-driver.ts';
+import type { ReplicaCall } from './request-driver.ts';
 
-describe('a read that waits', () => {
+describe('a hedged read', () => {
   const time = new VirtualTime();
   const patient = { ...defaultOptions, hedgeAfterMs: 200 };
   const question = { type: 'replica-read', partition: 1, key: Uint8Array.of(1), want: 'version' } as const;
@@ -31,11 +31,11 @@ describe('a read that waits', () => {
       this.ask(to, question);
     }
 
-    heard(): string[] {
+    onReply(): string[] {
       return [];
     }
 
-    lost(): string[] {
+    onFailure(): string[] {
       return [];
     }
 
@@ -71,7 +71,7 @@ describe('a read that waits', () => {
     return { latencies, counters, hedges, asked, read };
   }
 
-  it('asks one more when who is waited for takes longer than usual, and at most as late as the options say', () => {
+  it('asks one more replica when the awaited one takes longer than usual, at the latest after hedgeAfterMs', () => {
     const startedAt = time.monotonicMs();
     const { latencies, asked, read } = make(1, 10);
     for (let i = 0; i < 100; i += 1) latencies.record('a', 40 + (i % 3), startedAt);
@@ -92,7 +92,7 @@ describe('a read that waits', () => {
     expect(asked).toHaveLength(before);
   });
 
-  it('costs nothing when there is nobody to ask, and looks again', () => {
+  it('uses no budget if there is no replica left to ask, and checks again', () => {
     const { counters, hedges, read } = make(0, 1);
     read.start();
     time.advance(1000);
@@ -104,7 +104,7 @@ describe('a read that waits', () => {
     read.stop();
   });
 
-  it('is refused more than its share, and its machine knows all the same, once, who is late', () => {
+  it('is refused beyond the budget, but still tells its machine once which replicas are late', () => {
     const { counters, read } = make(0, 0);
     read.start();
     time.advance(190);
@@ -116,7 +116,7 @@ describe('a read that waits', () => {
     read.stop();
   });
 
-  it('asks one more than its share when half of its time is over, and only one', () => {
+  it('exceeds the budget once, when half of its time is over', () => {
     const { asked, read } = make(0, 0);
     read.others = () => ['b'];
     read.start();
@@ -129,7 +129,7 @@ describe('a read that waits', () => {
     read.stop();
   });
 
-  it('tells how long an answer took, who is silent so far, and nothing of who failed', () => {
+  it('records the latency of answers and of silent replicas, but not of failed ones', () => {
     const { latencies, asked, read } = make(1, 10, ['answers', 'silent', 'fails']);
     read.start();
     time.advance(30);
@@ -184,7 +184,7 @@ function isWaitedFor(message: Message): boolean {
 }
 
 describe.each(reads)('%s', (_, read) => {
-  it('turns to another owner when one is slow, and the next ask that one first', async () => {
+  it('hedges when an owner is slow, and later reads ask the other owner first', async () => {
     const [reader, [slow]] = await start();
     const askedSlow: Message[] = [];
     slow!.intercept = (frame) => {
@@ -197,7 +197,7 @@ describe.each(reads)('%s', (_, read) => {
     expect(reader.node!.counters.standIns).toBe(1);
   });
 
-  it('asks nobody else once other reads have used up what all of them may', async () => {
+  it('does not hedge once other reads have used up the budget', async () => {
     const [reader, owners] = await start({ hedgeShare: 0 });
     owners.forEach(slowDown);
     const { counters } = reader.node!;
@@ -210,7 +210,7 @@ describe.each(reads)('%s', (_, read) => {
   });
 });
 
-it('what one kind of read finds slow, another asks later', async () => {
+it('an owner that one kind of read finds slow is asked later by other kinds', async () => {
   const [reader, [slow]] = await start();
   const asked: string[] = [];
   slow!.intercept = (frame) => {

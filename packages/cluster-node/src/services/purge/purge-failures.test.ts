@@ -33,7 +33,7 @@ function shown(got: GetResult): string[] {
   return [got.outcome === 'found' ? decoder.decode(got.value) : got.outcome];
 }
 
-describe('siblings of a key that was written again after its deletion was forgotten', () => {
+describe('siblings of a key that was written again after its tombstone was purged', () => {
   async function deleteForGood(): Promise<{
     owners: TestMember[];
     late: Message;
@@ -73,8 +73,8 @@ describe('siblings of a key that was written again after its deletion was forgot
   });
 });
 
-describe('a deletion that the first owner has forgotten and another could not', () => {
-  it('of a strong key with a promise that nobody made use of is forgotten later', async () => {
+describe('a tombstone that the first owner has purged and another could not', () => {
+  it('of a strong key with an unused promise is purged later', async () => {
     await start(3, { keyspaces: [{ name: 'strong', replicas: 3, mode: 'strong' }] });
     await cluster.change(cluster.members[0]!, 'key', 'value');
     await cluster.change(cluster.members[1]!, 'key', undefined);
@@ -92,7 +92,7 @@ describe('a deletion that the first owner has forgotten and another could not', 
     expect(purged()).toEqual([1, 1, 1]);
   });
 
-  it('since its clock is behind, and the value has a time to live, is forgotten later', async () => {
+  it('because its clock is behind, and the value has a time to live, is purged later', async () => {
     await start(2, { options: { repairIntervalMs: 600_000 } });
     const { owners } = cluster.placesOf('key');
     owners[1]!.clockAheadMs = -4000;
@@ -106,7 +106,7 @@ describe('a deletion that the first owner has forgotten and another could not', 
 });
 
 describe('a value with a time to live', () => {
-  it('is not forgotten by a member whose clock is ahead', async () => {
+  it('is not purged by a member whose clock is ahead', async () => {
     await start(3, { options: { repairIntervalMs: 600_000 } });
     const { owners } = cluster.placesOf('{t}a');
     const [first, , third] = owners as [TestMember, TestMember, TestMember];
@@ -123,7 +123,7 @@ describe('a value with a time to live', () => {
     expect(await cluster.get(third, '{t}a', { r: 1 })).toMatchObject({ outcome: 'found', version: put.version });
   });
 
-  it('that one owner has forgotten after its deadline, and another has not, is found by nobody and keeps nobody from reading', async () => {
+  it('that only one owner has purged after its deadline is absent for all reads, and fails none', async () => {
     await start(3, { options: { repairIntervalMs: 600_000 } });
     const [leader, , deaf] = cluster.placesOf('key').owners as [TestMember, TestMember, TestMember];
     const put = await cluster.put(deaf, 'key', 'value', { w: 3, ttlMs: 5000 });

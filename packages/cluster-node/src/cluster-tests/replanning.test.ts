@@ -49,9 +49,9 @@ function withhold(member: TestMember, type: Message['type']): () => void {
   };
 }
 
-describe('a write that is planned again', () => {
+describe('a replanned write', () => {
   it.each(['default', 'siblings'])(
-    'in %s is not told as rejected while its first plan left it on a disk',
+    'in %s is not reported as rejected if its first plan stored it somewhere',
     async (name) => {
       const [a, b, c] = (await start(3)) as [TestMember, TestMember, TestMember];
       for (const other of [a, b]) cluster.cut(c, other);
@@ -80,7 +80,7 @@ describe('a write that is planned again', () => {
     },
   );
 
-  it('in a strong keyspace is not told as unavailable while its first plan had it accepted somewhere', async () => {
+  it('in a strong keyspace is not reported as unavailable if its first plan had it accepted somewhere', async () => {
     const members = await start(5);
     const [first] = members as [TestMember];
     const keyspace = 'strong';

@@ -1,21 +1,21 @@
-/** A run for each number, always the same one. */
+/** Runs the model from a seed. Equal seeds give equal runs. */
 import type { ModelOptions } from './model-cluster.ts';
 import { faultsOf } from './run.ts';
 
-/** `asked`: what of the run is not left to chance. */
-export function played(seed: number, asked: Partial<ModelOptions> = {}): readonly string[] {
+/** Returns the faults of the run. @param fixed the options that are not drawn at random */
+export function runSeed(seed: number, fixed: Partial<ModelOptions> = {}): readonly string[] {
   const random = seeded(seed);
   const pick = <T>(...items: readonly T[]): T => items[Math.floor(random.next() * items.length)] as T;
-  const copies = asked.copies ?? pick(3, 3, 5);
+  const copies = fixed.copies ?? pick(3, 3, 5);
   return faultsOf({
     copies,
     members: copies + pick(1, 2),
     mode: pick('plain', 'strong'),
     keys: pick(1, 2),
-    trouble: pick(0.02, 0.1, 0.25),
+    lossRate: pick(0.02, 0.1, 0.25),
     deaths: pick(true, false),
     resizes: pick(true, false, false),
-    ...asked,
+    ...fixed,
     random,
   });
 }

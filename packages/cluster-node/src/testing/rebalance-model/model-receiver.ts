@@ -1,24 +1,24 @@
-/** How members take over copies in the model: each is woken now and then, and goes on from what is on its disk. */
+/** The receivers of the model. Each is woken at random times, and continues from the state on its disk. */
 import { majority } from '@kv/quorum';
 import { type MoveStep, vacant } from '@kv/wire';
 import type { ModelCluster } from './model-cluster.ts';
 import { compareAccepted, type Contents, type Marks, type ModelMember, type Register } from './model-member.ts';
 
-/** What a receiver remembers while it runs. */
+/** A receiver's state in memory. */
 interface Work {
-  readonly life: number;
+  readonly incarnation: number;
   readonly name: string;
-  /** Owners that handed over, and of those who were copied from since. */
+  /** The owners that have handed over. `heard` has those whose records were fetched afterwards. */
   readonly handed: Set<number>;
   readonly heard: Set<number>;
-  /** Of those who are dropped: what they had is being agreed on anew. */
+  /** Dropped members whose values are being confirmed by a new round. */
   readonly settling: Set<number>;
 }
 
-export class ModelTakeover {
+export class ModelReceivers {
   readonly #cluster: ModelCluster;
   readonly #works = new Map<number, Work>();
-  /** Has a strong key agreed on anew by the owners that there are. */
+  /** Makes the present owners agree on a strong key again. */
   readonly #confirm: (key: string, done: (isAgreed: boolean) => void) => void;
 
   constructor(cluster: ModelCluster, confirm: (key: string, done: (isAgreed: boolean) => void) => void) {
@@ -43,16 +43,16 @@ export class ModelTakeover {
   #workOf(member: ModelMember, { since, kind, phase }: MoveStep): Work {
     const name = `${since} ${kind} ${phase}`;
     const known = this.#works.get(member.id);
-    if (known?.life === member.life && known.name === name) return known;
+    if (known?.incarnation === member.incarnation && known.name === name) return known;
     const [handed, heard, settling] = [new Set<number>(), new Set<number>(), new Set<number>()];
-    const work = { life: member.life, name, handed, heard, settling };
+    const work = { incarnation: member.incarnation, name, handed, heard, settling };
     this.#works.set(member.id, work);
     return work;
   }
 
-  /** Whether an answer still is to what the member is doing. */
+  /** True if a reply still belongs to the member's current work. */
   #isWanted(member: ModelMember, work: Work): boolean {
-    if (work.life !== member.life) return false;
+    if (work.incarnation !== member.incarnation) return false;
     if (this.#cluster.lacks('a receiver takes answers only to what it does now')) return true;
     const { step } = member.disk.epoch;
     const isOver = step?.to === member.id && member.disk.taking?.state === 'taken';
@@ -79,7 +79,7 @@ export class ModelTakeover {
     this.#hear(member, { source, work, since: step.since }, (contents) => {
       const isFirst = work.heard.size === 1;
       const isOnTop =
-        step.from === undefined && this.#cluster.lacks('a receiver without its giver begins with a whole copy');
+        step.from === undefined && this.#cluster.lacks('a receiver without its sender begins with a whole copy');
       if (!this.#cluster.lacks('a receiver looks once more')) {
         if (isFirst && !isOnTop) member.copy(contents);
         else member.add(contents);
@@ -89,7 +89,7 @@ export class ModelTakeover {
     });
   }
 
-  /** How many of the owners that are left know everything between them. */
+  /** The number of remaining owners that together have every acknowledged write. */
   #needed(places: number, others: number): number {
     const { options } = this.#cluster;
     if (this.#cluster.lacks('a receiver fills a place from a majority')) return 1;
@@ -98,7 +98,7 @@ export class ModelTakeover {
     return fromAll ? others : Math.min(others, majority(places));
   }
 
-  /** Has another member hand over, and then looks at what it has. */
+  /** Asks the source to hand over. On the next call, fetches its records. */
   #hear(
     member: ModelMember,
     { source, work, since }: { source: number; work: Work; since: number },
@@ -109,8 +109,8 @@ export class ModelTakeover {
       cluster.ask<Marks>({
         to: source,
         epoch: member.disk.epoch.epoch,
-        isBlind: cluster.lacks('a giver goes by the epoch that it answers for'),
-        isHasty: cluster.lacks('a giver has the epoch on disk before it answers'),
+        isBlind: cluster.lacks('a sender adopts the epoch that it answers for'),
+        isHasty: cluster.lacks('a sender has the epoch on disk before it answers'),
         check: (other) => this.#refusal(other, member.id, since),
         decide: (other) => other.disk.marks,
         answered: (marks) => {
@@ -133,22 +133,25 @@ export class ModelTakeover {
     this.#cluster.ask<{ contents: Contents; marks: Marks }>({
       to,
       epoch: member.disk.epoch.epoch,
-      isBlind: this.#cluster.lacks('a giver goes by the epoch that it answers for'),
-      isHasty: this.#cluster.lacks('a giver has the epoch on disk before it answers'),
+      isBlind: this.#cluster.lacks('a sender adopts the epoch that it answers for'),
+      isHasty: this.#cluster.lacks('a sender has the epoch on disk before it answers'),
       check: (other) => this.#refusal(other, member.id, since),
       decide: ({ disk }) => ({ contents: { plain: disk.plain, registers: disk.registers }, marks: disk.marks }),
       answered: ({ contents, marks }) => answered(contents, marks),
     });
   }
 
-  /** Who gives a range up tells what it has until that is taken; who owns it, while it answers. */
+  /** A sender answers until the step ends, and an owner while it serves the range. */
   #refusal({ id, isOwner, disk }: ModelMember, receiver: number, since: number): 'not-ready' | undefined {
     const { step } = disk.epoch;
     const isAbout = step?.since === since && (step.kind === 'drop' || step.to === receiver);
     return isAbout && (step.from === id || isOwner) ? undefined : 'not-ready';
   }
 
-  /** A copy is dropped: whoever stays takes what only that one has, as by repair; without it, what each of the others has. */
+  /**
+   * In a `drop` step, each remaining owner merges the dropped copy, as repair does. If that is gone, it merges all the
+   * others.
+   */
   #stay(member: ModelMember, step: MoveStep): void {
     const work = this.#workOf(member, step);
     const others = member.disk.epoch.owners.filter((owner) => owner !== vacant && owner !== member.id);
@@ -193,9 +196,9 @@ export class ModelTakeover {
   }
 
   #report(member: ModelMember, since: number, what: 'copied' | 'taken'): void {
-    const { life, disk } = member;
+    const { incarnation, disk } = member;
     const send = (): void => {
-      if (member.life !== life) return;
+      if (member.incarnation !== incarnation) return;
       if (!this.#cluster.lacks('a receiver has its note on disk before it reports')) member.flush(disk);
       this.#cluster.report(member.id, since, what);
     };
@@ -203,7 +206,7 @@ export class ModelTakeover {
   }
 }
 
-/** As the accept that its proposer sent, or would have. */
+/** Offers the register's value as the accept that its proposer sent, or would have sent. */
 function accepts(member: ModelMember, key: string, register: Register): boolean {
   const { accepted } = register;
   if (accepted === undefined || compareAccepted(register, member.disk.registers[key]) <= 0) return true;

@@ -41,7 +41,7 @@ const outcomes = async (): Promise<string[]> =>
   Promise.all(owners.map(async (owner) => (await cluster.get(owner, 'key', { r: 1 })).outcome));
 
 describe('a hint from before a deletion', () => {
-  it('that its keeper cannot hand over keeps the deletion from being forgotten, and is told as the reason', async () => {
+  it('that cannot be replayed keeps the tombstone from being purged, and is reported as the reason', async () => {
     await cluster.elapse(untilPurged);
     expect([purged(), hintsOf(keeper)]).toEqual([0, 1]);
     const debts = cluster.members.flatMap(({ node }) => node!.status().purgeDebt ?? []);
@@ -52,7 +52,7 @@ describe('a hint from before a deletion', () => {
     expect(await outcomes()).toEqual(['absent', 'absent', 'absent']);
   });
 
-  it('is refused by its owner where the deletion is forgotten already, and dropped', async () => {
+  it('is refused by its owner if the tombstone is already purged, and is dropped', async () => {
     keeper.intercept = (frame, from) => {
       const { header, message } = decodeFrame(frame);
       if (message.type !== 'purge-hints') return keeper.node!.receive(from, frame);
@@ -70,7 +70,7 @@ describe('a hint from before a deletion', () => {
     expect(await outcomes()).toEqual(['absent', 'absent', 'absent']);
   });
 
-  it('is not taken by anybody once its range is sealed', async () => {
+  it('is accepted by no member once its range is sealed', async () => {
     cluster.heal();
     await cluster.elapse(untilPurged);
     expect(purged()).toBe(3);
