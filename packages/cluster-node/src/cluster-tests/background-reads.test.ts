@@ -1,4 +1,4 @@
-/** Repair and hints give way to clients on the disk of the member that they ask, too. */
+/** Repair and hint replay read and write at background priority, also at the member that they ask. */
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, expect, it, vi } from 'vitest';
 import type { ClusterNodeOptions } from '../base/options.ts';
@@ -11,7 +11,10 @@ afterEach(() => {
   return cluster.close();
 });
 
-/** Writes keys while one member is down, and starts it again. Returns whether each later read and write of a replica gave way. */
+/**
+ * Writes keys while one member is down, and starts it again. Returns, for each later replica operation, if it ran in
+ * the background.
+ */
 async function catchUp(options: Partial<ClusterNodeOptions>): Promise<{ reads: unknown[]; writes: unknown[] }> {
   cluster = await TestCluster.start({ turn: () => setImmediate(), partitions: 8, options });
   const [first, , away] = cluster.members;

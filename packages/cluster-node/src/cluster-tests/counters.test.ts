@@ -73,7 +73,7 @@ describe('a number in a strong keyspace', () => {
         });
         let operation = stamp();
         let first = await ask(at(made), { type: 'add', by: 1 }, operation);
-        // A client of which nothing is remembered came too late: as nobody made it, it is the same under another stamp.
+        // The stamp is older than the register remembers. The change was never made, so it can get another stamp.
         while (first.outcome === 'unknown' && first.reason === 'forgotten') {
           operation = stamp();
           first = await ask(at(made), { type: 'add', by: 1 }, operation);

@@ -29,7 +29,7 @@ afterEach(() => {
   return cluster.close();
 });
 
-/** Whatever would take space fails; nothing that is there goes. */
+/** Every write that needs space fails. Stored data stays. */
 function fill(...members: TestMember[]): void {
   for (const { disk } of members) {
     disk.observe(({ operation, path }) => {
@@ -52,7 +52,7 @@ const stamp = () => ({ ms: cluster.time.wallMs(), counter: 0, actor: 'ab'.repeat
 
 const times = (member: TestMember, event: string): number => member.logged.filter((logged) => logged === event).length;
 
-/** In a keyspace with siblings: what a read gives to whoever replaces what it found. */
+/** The context that a read returns in a keyspace with siblings. */
 async function contextOf(key: string): Promise<Uint8Array | undefined> {
   const read = await cluster.get(a, key, beside);
   return 'context' in read ? read.context : undefined;
@@ -179,7 +179,7 @@ describe('stamps of a member whose disk is full', () => {
 });
 
 describe('a cluster whose disks are full of its own data', () => {
-  /** As {@link fill}, but for what the storage engine holds back until it needs it. */
+  /** Like {@link fill}, but leaves the reserve of the storage engine. */
   function fillUp(): void {
     const reserve = '0000000000.reserve';
     for (const { disk } of cluster.members) {
@@ -228,7 +228,7 @@ describe('a cluster whose disks are full of its own data', () => {
 
   it.each([false, true])('takes deletions in strong keyspaces, and nothing else (for promises: %s)', async (asks) => {
     for (const member of cluster.members) {
-      // After that it no longer goes by its last round.
+      // After that it no longer uses its last round.
       if (asks) member.node?.linkLost(a.id);
       await expect(cluster.change(member, 'key', 'other')).rejects.toMatchObject({ code: 'DISK_FULL' });
       expect(await cluster.change(member, 'key', undefined)).toMatchObject({ outcome: 'applied' });

@@ -67,7 +67,7 @@ class Run {
   readonly operations: KeyOperation[] = [];
   readonly outcomes: string[] = [];
   readonly #cluster: TestCluster;
-  /** Of each value that a member was told of: its version is what a swap names. */
+  /** The version of each value that a member returned. A swap names it. */
   #seen: { readonly version: Version; readonly value: string }[] = [];
   #now = 0;
   #open = 0;

@@ -1,4 +1,6 @@
-/** What a member cannot take now is refused before anything is done for it; what is under way ends, and then there is room. */
+/**
+ * A member refuses excess requests before it does any work for them. When the running ones end, there is room again.
+ */
 import { setImmediate } from 'node:timers/promises';
 import { decodeFrame, encodeFrame, type Message } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -30,7 +32,7 @@ afterEach(() => cluster.close());
 
 interface Client {
   readonly answers: Message[];
-  /** Ends what the answers hold, once they have left. */
+  /** Frees the budget of answers that have been sent. */
   readonly left: (() => void)[];
   send(message: Message): void;
 }

@@ -1,4 +1,4 @@
-/** A write that met a later topology was sent before: what its last plan comes to is not the whole of what is known of it. */
+/** A replanned write was already sent once, so the result of its last plan is not its whole outcome. */
 import { setImmediate } from 'node:timers/promises';
 import { decodeFrame, type KeyspaceChange, type Message } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -26,7 +26,7 @@ async function start(members: number): Promise<readonly TestMember[]> {
 
 afterEach(() => cluster.close());
 
-/** Nobody answers for those who are away, so that it takes until the deadline. */
+/** Absent members stay silent, so the write runs until its deadline. */
 async function alter(at: TestMember, name: string): Promise<void> {
   const change: KeyspaceChange = { kind: 'alter', name, settings: { compressed: false } };
   const results: TopologyChangeResult[] = [];

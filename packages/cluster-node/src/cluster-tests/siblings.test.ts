@@ -62,7 +62,7 @@ function contextOf(result: GetResult): Uint8Array {
   return context;
 }
 
-/** What each owner holds by itself. */
+/** The values that each owner holds. */
 async function heldByEach(): Promise<unknown[]> {
   const held: unknown[] = [];
   for (const owner of [a, b, c]) {
@@ -264,7 +264,7 @@ describe('an owner that assigns dots', () => {
     expect(await put(a, 'after', { context, w: 1 })).toMatchObject({ outcome: 'applied', siblings: 1 });
   });
 
-  /** Whatever has dots of its own has a name of its own. */
+  /** Every actor that assigns dots has its own name. */
   it('has its own name in the context, the same in each incarnation', async () => {
     const actors = async (): Promise<number> => (contextOf(await get(b, 3)).length - 13) / 30;
     await put(a, 'from a');

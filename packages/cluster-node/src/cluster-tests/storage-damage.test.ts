@@ -1,4 +1,4 @@
-/** A member whose stored bytes have rotted refuses what needs them, and serves and repairs everything else. */
+/** A member with corrupt data refuses the requests that need it, and serves and repairs everything else. */
 import { setImmediate } from 'node:timers/promises';
 import { CorruptionError } from '@kv/lsm-storage/core';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
@@ -24,7 +24,7 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.close());
 
-/** Turns over one bit early in one run, where its first block lies. */
+/** Flips one bit in the first block of one run. */
 async function rot({ disk }: TestMember): Promise<void> {
   const name = (await disk.list('')).find((path) => path.endsWith('.run'))!;
   const bytes = disk.contents(name).slice();

@@ -19,7 +19,7 @@ let c: TestMember;
 
 beforeEach(async () => {
   cluster = await TestCluster.start({ turn, keyspaces });
-  // The first owner of the key first: others hand their changes on to it.
+  // The first owner of the key comes first: the others forward their changes to it.
   const [{ node }] = cluster.members as [TestMember];
   const owners = node!.topology.owners(node!.topology.keyspace('strong')!, node!.topology.partitionOf(bytesOf('key')));
   [a, b, c] = owners.map((id) => cluster.members.find((member) => member.id === id)!) as [
@@ -61,7 +61,7 @@ function deliverAll(): void {
   for (const member of cluster.members) member.intercept = undefined;
 }
 
-/** Asks a member beside others: time moves in `together` alone. */
+/** Starts a concurrent request. Time advances only in `together`. */
 function ask(at: TestMember, key: string, text: string, more: Partial<ChangeRequest> = {}): Promise<ChangeResult> {
   const to = { type: 'put', value: bytesOf(text), contentType: 'text/plain' } as const;
   const request = { ...inStrong, key: bytesOf(key), to, timeoutMs: 30_000, ...more };
@@ -214,7 +214,7 @@ describe('a change that is tried again', () => {
     }
     const again = await cluster.change(c, 'key', 'first', { operation, ...absent });
     expect(again).toMatchObject({ outcome: 'unknown', reason: 'forgotten' });
-    // What a member stamps itself is nobody's second try: it is stamped anew, behind what was forgotten.
+    // A change that the member stamps is no retry, so it gets a new stamp above the forgotten ones.
     cluster.time.wallOffsetMs -= 60_000;
     await c.node?.close();
     (await cluster.open(c)).start();

@@ -15,7 +15,7 @@ const record = { ...place, meta: new Uint8Array(0), value: new Uint8Array(10_000
 const write = { type: 'replica-write', ...record } as const;
 const repair = { type: 'repair-write', ...record, watermark: zeroStamp } as const;
 
-/** A member that takes a range over, and never comes to an end. */
+/** A member that is receiving a range, and never finishes. */
 function takingMember(sloppy: boolean, giver = 'alive') {
   const timers = new VirtualTime();
   const incomingRanges = new IncomingRanges({ scan: () => [] } as never, 'self');

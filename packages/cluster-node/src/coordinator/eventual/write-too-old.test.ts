@@ -5,11 +5,11 @@ import { withTooOldReason } from './plain-write.ts';
 const old = { answer: 'unreachable', reason: 'BELOW_WATERMARK' } as const;
 type Said = Pick<ReplicaAnswer, 'answer' | 'reason'>;
 
-/** What a write came to of which its three owners said this, and then who stands in for them. */
-function resultOf(outcome: WriteOutcome, owners: readonly Said[], standIns: readonly Said[] = []): WriteResult {
+/** The result of a write with these answers from its three owners and from the fallbacks. */
+function resultOf(outcome: WriteOutcome, owners: readonly Said[], fallbacks: readonly Said[] = []): WriteResult {
   const replicas = [
     ...owners.map((said, index) => ({ replica: `owner-${index}`, role: 'primary' as const, ...said })),
-    ...standIns.map((said, index) => ({ replica: `other-${index}`, role: 'fallback' as const, ...said })),
+    ...fallbacks.map((said, index) => ({ replica: `other-${index}`, role: 'fallback' as const, ...said })),
   ];
   const receipt = { mode: 'strict', epoch: 1, needed: 2, got: 1, replicas, repairs: noRepairs } as const;
   const version = { ms: 1, counter: 0, actor: 'a'.repeat(32) };
@@ -19,8 +19,8 @@ function resultOf(outcome: WriteOutcome, owners: readonly Said[], standIns: read
 describe('a write that owners refused for its age', () => {
   it('is called too old if every owner refused it and no fallback has a hint', () => {
     expect(withTooOldReason(resultOf('unknown', [old, old, old])).reason).toBe('write-too-old');
-    const standIns = [old, { answer: 'refused', reason: 'HINTS_FULL' } as const];
-    expect(withTooOldReason(resultOf('unknown', [old, old, old], standIns)).reason).toBe('write-too-old');
+    const fallbacks = [old, { answer: 'refused', reason: 'HINTS_FULL' } as const];
+    expect(withTooOldReason(resultOf('unknown', [old, old, old], fallbacks)).reason).toBe('write-too-old');
   });
 
   it('is called too old if a refusing owner was also the fallback: it takes no hint of that age', () => {
@@ -40,8 +40,8 @@ describe('a write that owners refused for its age', () => {
     ['another server keeps it for an owner', [old, old, old], [{ answer: 'applied' }]],
     ['another server may keep it for an owner', [old, old, old], [{ answer: 'pending' }]],
     ['nobody was asked', [], []],
-  ])('is not called too old if %s: it may be stored, then or later', (_, owners, standIns) => {
-    expect(withTooOldReason(resultOf('unknown', owners, standIns)).reason).toBe('too-few-replicas');
+  ])('is not called too old if %s: it may be stored, then or later', (_, owners, fallbacks) => {
+    expect(withTooOldReason(resultOf('unknown', owners, fallbacks)).reason).toBe('too-few-replicas');
   });
 
   it('keeps its outcome if that is known', () => {

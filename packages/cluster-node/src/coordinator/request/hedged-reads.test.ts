@@ -16,7 +16,7 @@ describe('a hedged read', () => {
   const patient = { ...defaultOptions, hedgeAfterMs: 200 };
   const question = { type: 'replica-read', partition: 1, key: Uint8Array.of(1), want: 'version' } as const;
 
-  /** Asks whom it is told to, and never ends by itself. */
+  /** A read that asks the given members, and never ends by itself. */
   class Reading extends ReadDriver<string, never, ReadDriverDependencies, ReplicaPlan> {
     readonly machine = { answered: false, standIn: () => this.others(), late: () => this.tellLate(), expire: () => [] };
     others = (): string[] => [];
@@ -177,7 +177,7 @@ async function start(options: object = {}): Promise<[reader: TestMember, owners:
   return [others[0]!, owners];
 }
 
-/** Who is asked for a state alone is not waited for: a strong read asks all owners for that. */
+/** A request without a `want` is not awaited: a strong read sends those to all owners. */
 function isWaitedFor(message: Message): boolean {
   if (message.type === 'register-query') return message.want === 'value';
   return message.type === 'replica-read' || message.type === 'replica-scan';

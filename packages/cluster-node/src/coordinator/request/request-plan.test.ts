@@ -83,7 +83,7 @@ describe('a get at R=1 of an owner', () => {
   let cluster: TestCluster;
   afterEach(() => cluster.close());
 
-  /** What its machine says when this member has answered it. */
+  /** The result of the state machine after this member has answered. */
   async function compare(at: TestMember, key: string, replicas: readonly string[], down: string[] = []): Promise<void> {
     const got = await cluster.get(at, key, { r: 1 });
     const version: HeldVersion | undefined = 'version' in got ? got.version : undefined;

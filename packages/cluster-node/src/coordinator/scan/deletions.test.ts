@@ -166,7 +166,7 @@ describe('behind many deletions of a keyspace with siblings', () => {
     const [first, second, third] = owners as [TestMember, TestMember, TestMember];
     const { topology } = first.node!;
     const { id } = topology.keyspace(keyspace)!;
-    // Owners tell such a key though it is dead.
+    // Owners send such a key though it is dead.
     const isLandmark = (key: string): boolean => {
       const bytes = new TextEncoder().encode(key);
       return (hashKey(encodeDataKey(topology.partitionOf(bytes), id, bytes)).low & 63) === 0;

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import fc from 'fast-check';
 import { mergeAnswers } from './merge-answers.ts';
 
-/** What one owner holds: keys 0 to 9 with the number of a version. */
+/** The records of one owner: keys 0 to 9, each with a version number. */
 const holding = fc.dictionary(fc.constantFrom(...'abcdefghij'), fc.nat({ max: 5 }), { noNullPrototype: true });
 const owner = fc.record({ held: holding, sends: fc.nat({ max: 10 }), values: fc.boolean() });
 

@@ -518,7 +518,7 @@ describe('while writers go on', () => {
     w: fc.constantFrom(2, 3),
   });
   const run = fc.record({
-    /** Of each page: who coordinates it, its limit, and what happens after it. */
+    /** For each page: its coordinator, its limit, and the event after it. */
     pages: fc.array(
       fc.record({
         at: fc.nat({ max: 2 }),

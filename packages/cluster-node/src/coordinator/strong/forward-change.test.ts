@@ -10,7 +10,7 @@ import type { PlannedChange } from './plan-change.ts';
 
 const stamp: Version = { ms: 7, counter: 0, actor: 'a'.repeat(32) };
 
-/** The second owner of a key stamps a change, and hands it on to the first owner. */
+/** The second owner of a key stamps a change, and forwards it to the first owner. */
 function forwarded(timeoutMs = 5000, answeredAt = new Map<string, number>(), usualMs = new Map<string, number>()) {
   const time = new VirtualTime();
   const asked: PeerRequest[] = [];
@@ -89,7 +89,10 @@ describe('a change that the first owner of its key does not make', () => {
 });
 
 describe('a first owner behind a slow network or disk', () => {
-  /** Hands one change on after the other. The owner applies each after so many milliseconds. Returns who made them. */
+  /**
+   * Forwards one change after the other. The owner applies each after the given milliseconds. Returns the members that
+   * made them.
+   */
   function makersOf(answersAfterMs: readonly number[], timeoutMs = 5000): string[] {
     const usualMs = new Map<string, number>();
     return answersAfterMs.map((ms) => {

@@ -10,7 +10,7 @@ const everyVerb: readonly Verb[] = ['get', 'put', 'delete', 'scan'];
 const hexOf = (text: string): string => Buffer.from(text).toString('hex');
 const keyOf = (text: string): Uint8Array => Buffer.from(text);
 
-/** What rights mean, as plainly as it can be said: each right to do one thing with one key is asked for by itself. */
+/** The model of rights: each verb on each key is checked separately. */
 function modelAllows(entry: Pick<AccessEntry, 'admin' | 'metrics' | 'grants'>, asked: Permission): boolean {
   if ('power' in asked) return entry.admin || asked.power === 'any' || (asked.power === 'metrics' && entry.metrics);
   const text = Buffer.from(asked.key).toString('hex');

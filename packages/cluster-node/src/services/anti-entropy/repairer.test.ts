@@ -22,7 +22,7 @@ async function start(more: { members?: number } = {}): Promise<readonly TestMemb
 }
 afterEach(() => cluster.close());
 
-/** What a member itself holds: the versions of keys, as a read that asks nobody else finds them. */
+/** The versions that a member itself holds, as a local read finds them. */
 async function heldBy(member: TestMember, keys: readonly string[]): Promise<unknown[]> {
   const held: unknown[] = [];
   for (const key of keys) {

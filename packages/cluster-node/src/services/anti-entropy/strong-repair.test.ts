@@ -26,7 +26,7 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.close());
 
-/** What two members hold in common, as one of them alone with the other finds it without confirming anything. */
+/** The state that two members share, read from them alone without a confirming round. */
 async function agreedBy(at: TestMember, without: TestMember): Promise<unknown[]> {
   for (const other of cluster.members) if (other !== without) cluster.cut(without, other);
   const confirmed = at.node?.counters.readsConfirmed;

@@ -12,7 +12,7 @@ const keyspaces = [
   { name: 'carts', replicas: 3, conflict: 'siblings' },
 ] as const;
 
-/** What the members' disks hold of the keyspace, at a time from now. */
+/** The values of the keyspace on the members' disks, at a time from now. */
 async function valuesOf(cluster: TestCluster, name: string, laterMs = 0): Promise<string[]> {
   const clock = { now: () => cluster.time.wallMs(), pause: turn };
   const stores = await Promise.all(
@@ -51,7 +51,7 @@ it('stored values are the newest that any member has, hints included', async () 
   const { context } = (await cluster.get(second, 'gone', { keyspace: 'carts' })) as { context: Uint8Array };
   await cluster.delete(second, 'gone', { keyspace: 'carts', context });
 
-  // All owners are away: only others hear of it, who keep it for them.
+  // All owners are down, so the write exists only as hints.
   const { owners, others } = cluster.placesOf('hinted');
   for (const owner of owners) for (const member of cluster.members) if (member !== owner) cluster.cut(owner, member);
   await cluster.elapse(10_000);

@@ -1,4 +1,4 @@
-/** What becomes of the hints of a member whose disk rots. */
+/** The hints of a member whose disk is corrupt. */
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, expect, it } from 'vitest';
 import { TestCluster } from '../../testing/test-cluster.ts';

@@ -11,7 +11,7 @@ import type { HintStoreDependencies } from './hint-store.ts';
 import { openHints } from './hinted-handoff.ts';
 
 const turn = () => setImmediate();
-/** Repair would bring what hints are to bring; it has no turn unless a range is marked. */
+/** Repair would hide missing hints, so it runs only for marked ranges. */
 const options = { repairIntervalMs: 100 * 3_600_000 };
 
 let cluster: TestCluster;
@@ -55,7 +55,7 @@ function interceptWrites(member: TestMember, take: (receive: () => void) => unkn
   };
 }
 
-/** What a member itself holds: a read that asks only it, as its receipt says. */
+/** The value that a member itself holds. The receipt confirms that the read asked no other member. */
 async function ownVersion(member: TestMember, key: string): Promise<unknown> {
   const got = await cluster.get(member, key, { r: 1 });
   const asked = rows(got.receipt).filter((row) => !row.endsWith('down'));

@@ -21,8 +21,8 @@ async function start(settings: Partial<Parameters<typeof TestCluster.start>[0]> 
   return [...cluster.members];
 }
 
-/** Turns over one bit in one of its files, after so many of its bytes, while it runs. */
-async function rot(member: TestMember, { ending, share }: { ending: string; share: number }): Promise<void> {
+/** Flips one bit at this offset in one of its files, while it runs. */
+async function corrupt(member: TestMember, { ending, share }: { ending: string; share: number }): Promise<void> {
   const files = (await member.disk.list('')).filter((path) => path.endsWith(ending)).sort();
   const name = files[Math.floor(files.length / 2)]!;
   const bytes = member.disk.contents(name);
@@ -38,7 +38,7 @@ async function startAgain(member: TestMember): Promise<void> {
   await cluster.elapse(4000);
 }
 
-/** What the member itself answers, key by key, and asked alone. */
+/** The member's own answer for each key. */
 async function answersOf(member: TestMember, keys: readonly string[] = names): Promise<Map<string, string>> {
   const answers = new Map<string, string>();
   for (const name of keys) {
@@ -57,7 +57,7 @@ describe('a member with a corrupt disk', () => {
     const [a, , c] = (await start()) as [TestMember, TestMember, TestMember];
     for (const name of names) await cluster.put(a, name, name.repeat(60), { w: 3 });
     const whole = await answersOf(c);
-    await rot(c, { ending: '.run', share });
+    await corrupt(c, { ending: '.run', share });
     for (const name of names) await cluster.get(c, name, { r: 1, timeoutMs: 300 });
     await cluster.elapse(80_000);
     expect(await answersOf(c)).toEqual(whole);
@@ -73,7 +73,7 @@ describe('a member with a corrupt disk', () => {
     for (const name of names) await cluster.put(a, name, name.repeat(60), { w: 3 });
     const whole = await answersOf(c);
     const counted = vi.spyOn(Repairer.prototype, 'isCounted').mockReturnValue(false);
-    await rot(c, { ending: '.run', share: 0.5 });
+    await corrupt(c, { ending: '.run', share: 0.5 });
     for (const name of names) await cluster.get(c, name, { r: 1, timeoutMs: 300 });
     await cluster.elapse(150_000);
     expect(lossesOf(c)).toBeGreaterThan(0);
@@ -96,7 +96,7 @@ describe('a member with a corrupt disk', () => {
       await cutOut.call(this, loss);
       throw new StorageError('IO_ERROR', 'the disk hiccuped');
     });
-    await rot(c, { ending: '.run', share: 0.5 });
+    await corrupt(c, { ending: '.run', share: 0.5 });
     for (const name of names) await cluster.get(c, name, { r: 1, timeoutMs: 300 });
     await cluster.elapse(90_000);
     expect(cuts).toHaveBeenCalled();
@@ -108,7 +108,7 @@ describe('a member with a corrupt disk', () => {
   it('gets back a value that is kept apart', async () => {
     const [a, , c] = (await start()) as [TestMember, TestMember, TestMember];
     for (const name of names) await cluster.put(a, name, name.repeat(500), { w: 3 });
-    await rot(c, { ending: '.values', share: 0.4 });
+    await corrupt(c, { ending: '.values', share: 0.4 });
     const before = [...(await answersOf(c)).values()].filter((each) => each.startsWith('STORAGE_DAMAGED'));
     expect(before.length).toBe(1);
     await cluster.elapse(80_000);
@@ -128,7 +128,7 @@ describe('a member with a corrupt disk', () => {
       else await cluster.put(a, name, `new ${name}`.repeat(40), { w: 3 });
     }
     const whole = await answersOf(c);
-    await rot(c, { ending: '.run', share: 0.5 });
+    await corrupt(c, { ending: '.run', share: 0.5 });
     cluster.cut(b, c);
     await answersOf(c);
     for (let round = 0; round < 8; round += 1) {
@@ -153,7 +153,7 @@ describe('a member with a corrupt disk', () => {
   it('with no other owner, leaves everything as it is, and says so once', async () => {
     const [a] = (await start({ members: 1 })) as [TestMember];
     for (const name of names) await cluster.put(a, name, name.repeat(60), { w: 1 });
-    await rot(a, { ending: '.run', share: 0.5 });
+    await corrupt(a, { ending: '.run', share: 0.5 });
     await answersOf(a);
     await cluster.elapse(80_000);
     const damaged = [...(await answersOf(a)).values()].filter((each) => each.startsWith('STORAGE_DAMAGED'));
@@ -166,7 +166,7 @@ describe('a member with a corrupt disk', () => {
     const [a, b, c] = (await start()) as [TestMember, TestMember, TestMember];
     for (const name of names) await cluster.put(a, name, name.repeat(60), { w: 3 });
     const others = [await answersOf(a), await answersOf(b)];
-    await rot(c, { ending: '.run', share: 0.5 });
+    await corrupt(c, { ending: '.run', share: 0.5 });
     await answersOf(c);
     await cluster.elapse(90_000);
     expect(c.node?.counters.rangesHealed).toBeGreaterThan(0);
@@ -182,7 +182,7 @@ describe('a member with a corrupt disk, with siblings', () => {
       await cluster.put(a, name, `one ${name}`.repeat(30), { keyspace: 'carts', w: 3 });
       await cluster.put(b, name, `two ${name}`.repeat(30), { keyspace: 'carts', w: 3 });
     }
-    await rot(c, { ending: '.run', share: 0.5 });
+    await corrupt(c, { ending: '.run', share: 0.5 });
     const outcomesAt = async (member: TestMember): Promise<string[]> => {
       const outcomes = names.map(async (name) => {
         const { outcome, receipt } = await cluster.get(member, name, { keyspace: 'carts', r: 1, timeoutMs: 400 });
@@ -271,7 +271,7 @@ describe('an acceptor with a corrupt disk', () => {
     await cluster.elapse(500);
     const before = await acceptedAt(c);
     expect(before.size).toBeGreaterThan(0);
-    await rot(c, { ending: '.run', share: 0.5 });
+    await corrupt(c, { ending: '.run', share: 0.5 });
     await cluster.elapse(3000);
     for (const name of names) {
       const read = await cluster.get(c, name, { keyspace: 'strong' });
@@ -345,7 +345,7 @@ describe('a proposal from before the loss', () => {
     let late: string | undefined;
     const change = { keyspace: 'strong', key: textEncoder.encode(name), timeoutMs: 300_000 };
     const to = { type: 'put' as const, value: textEncoder.encode('late'), contentType: 'text/plain' };
-    // Such a condition cannot be told to the first owner, so this member proposes itself.
+    // Such a condition cannot be forwarded to the first owner, so this member proposes itself.
     const condition = { type: 'test', holds: () => true } as const;
     proposer.node!.change(
       { ...change, to, condition },
@@ -374,7 +374,7 @@ describe('a proposal from before the loss', () => {
   });
 });
 
-/** Turns over a bit in every block of a run. */
+/** Flips a bit in every block of a run. */
 async function rotWhole(member: TestMember, name: string): Promise<void> {
   const bytes = member.disk.contents(name);
   const file = await member.disk.open(name, 'modify');
@@ -399,7 +399,7 @@ async function verified(member: TestMember): ReturnType<StorageEngine['verify']>
   return withStorage(member, (engine) => engine.verify({ bytesPerSecond: 0 }));
 }
 
-/** Of a member that starts again afterwards. */
+/** For a member that restarts afterwards. */
 async function withStorage<T>(
   member: TestMember,
   use: (engine: StorageEngine, partitionOf: (key: Uint8Array) => number) => T | Promise<T>,

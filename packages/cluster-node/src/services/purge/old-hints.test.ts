@@ -1,4 +1,4 @@
-/** A hint may be older than what its owners have forgotten: nothing that was deleted comes back by it. */
+/** A hint may be older than a tombstone that its owners have purged. It must not bring the deleted value back. */
 import { setImmediate } from 'node:timers/promises';
 import type { Version } from '@kv/quorum';
 import { decodeFrame, encodeFrame, encodeRecordMeta, type Message } from '@kv/wire';
@@ -13,7 +13,7 @@ const untilPurged = 60_000;
 let cluster: TestCluster;
 let owners: [TestMember, TestMember, TestMember];
 let keeper: TestMember;
-/** Of what was written before the deletion. */
+/** The version of the write before the deletion. */
 let before: Version;
 
 /** The keeper has a hint for the third owner, which is back and which it cannot reach; the key was deleted since. */
@@ -56,7 +56,7 @@ describe('a hint from before a deletion', () => {
     keeper.intercept = (frame, from) => {
       const { header, message } = decodeFrame(frame);
       if (message.type !== 'purge-hints') return keeper.node!.receive(from, frame);
-      // As a member that was set back to an older copy of its disk would say it.
+      // A member with an older copy of its data folder would send this.
       const asker = cluster.members.find(({ id }) => id === from)!;
       asker.node!.receive(keeper.id, encodeFrame(header, { type: 'purge-reply', outcome: 'clear' }));
     };
@@ -79,7 +79,7 @@ describe('a hint from before a deletion', () => {
     expect(await handed({ ...before, ms: cluster.time.wallMs() })).toMatchObject({ type: 'replica-write-reply' });
   });
 
-  /** What the keeper answers when it is handed a hint with this version for the third owner. */
+  /** The keeper's answer to a hint with this version for the third owner. */
   async function handed(version: Version): Promise<Message | undefined> {
     const [asker, , third] = owners;
     const key = new TextEncoder().encode('key');

@@ -1,4 +1,4 @@
-/** What could bring back what is deleted, or keep it for ever, once owners may forget. */
+/** Failures that could bring deleted data back, or keep a tombstone for ever. */
 import { setImmediate } from 'node:timers/promises';
 import { decodeFrame, encodeFrame, type Message } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -98,7 +98,7 @@ describe('a tombstone that the first owner has purged and another could not', ()
     owners[1]!.clockAheadMs = -4000;
     await cluster.put(owners[0]!, 'key', 'value', { w: 2, ttlMs: 30_000 });
     await cluster.elapse(120_000);
-    // The one that is ahead may get it back from the other, and forgets it again.
+    // The one that is ahead may get it back from the other, and purges it again.
     expect(purged().every((times) => times >= 1)).toBe(true);
     const got = await cluster.get(owners[0]!, 'key', { r: 2 });
     expect(got).not.toHaveProperty('version');
@@ -127,7 +127,7 @@ describe('a value with a time to live', () => {
     await start(3, { options: { repairIntervalMs: 600_000 } });
     const [leader, , deaf] = cluster.placesOf('key').owners as [TestMember, TestMember, TestMember];
     const put = await cluster.put(deaf, 'key', 'value', { w: 3, ttlMs: 5000 });
-    // Who leads the round raises its own watermark last, once all others have: two still hold what the third has forgotten.
+    // The first owner raises its own watermark last, so two owners still hold what the third has purged.
     deaf.intercept = (frame, from) => {
       if (decodeFrame(frame).message.type !== 'purge-raise') deaf.node?.receive(from, frame);
     };

@@ -18,12 +18,12 @@ async function start(members: number, more: Partial<TestClusterSettings> = {}): 
 }
 afterEach(() => cluster.close());
 
-/** Deletions that members forgot, one for each owner of a key. */
+/** Tombstones that members purged, one for each owner of a key. */
 function purged(): number {
   return cluster.members.reduce((sum, { node }) => sum + (node?.counters.deletionsPurged ?? 0), 0);
 }
 
-/** What each member alone answers. */
+/** The answer of each member alone. */
 async function foundBy(members: readonly TestMember[], key: string): Promise<unknown[]> {
   const found: unknown[] = [];
   for (const member of members) {
@@ -179,7 +179,7 @@ describe('a deletion', () => {
     await cluster.elapse(untilPurged);
     expect(purged()).toBe(3);
     expect(await foundBy(cluster.members, 'key')).toEqual(['absent', 'absent', 'absent']);
-    // Whoever passes the context of what was there back replaces nothing that came since.
+    // A write with the old context replaces nothing that was written since.
     await cluster.put(first, 'key', 'two', { w: 3 });
     await cluster.put(second, 'key', 'three', { w: 3, context });
     const got = await cluster.get(first, 'key', { r: 3 });
@@ -236,7 +236,7 @@ describe('a deletion in a strong keyspace', () => {
     const [first, second] = cluster.members as [TestMember, TestMember];
     const operation = { ms: cluster.time.wallMs(), counter: 0, actor: '0f'.repeat(16) };
     expect(await cluster.change(first, 'key', 'value', { operation })).toMatchObject({ outcome: 'applied' });
-    // What a proposer sends late, that was stopped between its two rounds.
+    // The late message of a proposer that was paused between its two phases.
     const accepts: Message[] = [];
     cluster.tap((message) => message.type === 'accept' && accepts.push(message));
     await cluster.change(first, 'key', 'late');

@@ -132,7 +132,7 @@ describe('copies on their way to another ring', () => {
     const paused = { ...state, elastic: { ...state.elastic!, paused: true } };
     expect(advance(new RingTopology(paused), facts)).toBe(paused);
     const pausedLater = new RingTopology({ ...begun, elastic: { ...begun.elastic!, paused: true } });
-    // A member that drives the moves only from now on has heard of no copy yet.
+    // A new leader has no reports yet.
     expect(advance(pausedLater, facts)).toBe(pausedLater.state);
     const [copied] = receivers ?? [];
     const isCopied = ({ partition, keyspaceId }: Range): boolean =>

@@ -16,8 +16,8 @@ async function until(isSo: () => boolean): Promise<void> {
   expect(isSo()).toBe(true);
 }
 
-/** Turns over one bit of the text in a run of the member. False: it is in none. */
-async function rot({ disk }: TestMember, text: string): Promise<boolean> {
+/** Flips one bit of the text in a run of the member. Returns false if no run has the text. */
+async function corrupt({ disk }: TestMember, text: string): Promise<boolean> {
   for (const name of (await disk.list('')).filter((path) => path.endsWith('.run'))) {
     const bytes = Buffer.from(disk.contents(name));
     const at = bytes.indexOf(text);
@@ -41,7 +41,7 @@ it.each([
   for (const key of keys) await cluster.put(first, key, key.repeat(50), { w: 3 });
   await cluster.kill(second);
   let lost = '';
-  for (const key of keys) if (lost === '' && (await rot(first, key.repeat(50)))) lost = key;
+  for (const key of keys) if (lost === '' && (await corrupt(first, key.repeat(50)))) lost = key;
   await cluster.kill(first);
   await cluster.restart(first);
   await until(() => (first.node?.status().lostRanges ?? 0) > 0);
@@ -59,10 +59,10 @@ it('records that are corrupt at the sender of a range come from the other owners
   const options = { storage, repairIntervalMs: 3_600_000, healAfterMs: 2000 };
   cluster = await TestCluster.start({ turn: () => setImmediate(), options });
   await cluster.elapse(100);
-  const [first, giver] = cluster.members as [TestMember, TestMember];
+  const [first, sender] = cluster.members as [TestMember, TestMember];
   for (const key of keys) await cluster.put(first, key, key.repeat(50), { w: 3 });
-  const givers = [...cluster.members];
-  for (const each of givers) {
+  const senders = [...cluster.members];
+  for (const each of senders) {
     each.intercept = (frame, from) => {
       if (decodeFrame(frame).message.type !== 'hand-over') each.node?.receive(from, frame);
     };
@@ -72,18 +72,18 @@ it('records that are corrupt at the sender of a range come from the other owners
     const { topology } = first.node ?? {};
     const partition = topology?.partitionOf(new TextEncoder().encode(key)) ?? 0;
     const step = topology?.moveOf({ partition, keyspaceId: 1 })?.step;
-    return step?.phase === 'handing-over' && step.from === giver.id;
+    return step?.phase === 'handing-over' && step.from === sender.id;
   };
   await until(() => keys.some(isGivenUp));
   await cluster.elapse(2000);
   let lost = '';
-  for (const key of keys.filter(isGivenUp)) if (lost === '' && (await rot(giver, key.repeat(50)))) lost = key;
+  for (const key of keys.filter(isGivenUp)) if (lost === '' && (await corrupt(sender, key.repeat(50)))) lost = key;
   expect(lost).not.toBe('');
   // The member reads its ranges when it starts, so it finds the damage.
-  await cluster.kill(giver);
-  await cluster.restart(giver);
-  await until(() => (giver.node?.status().lostRanges ?? 0) > 0);
-  for (const each of givers) each.intercept = undefined;
+  await cluster.kill(sender);
+  await cluster.restart(sender);
+  await until(() => (sender.node?.status().lostRanges ?? 0) > 0);
+  for (const each of senders) each.intercept = undefined;
   await until(() => first.node?.topology.state.elastic?.moving.length === 0);
   await until(() => cluster.members.every(({ node }) => node?.status().lostRanges === 0));
   const { receipt, outcome } = await cluster.get(first, lost, { r: 3 });
@@ -98,7 +98,7 @@ it('an additional copy is soon there although one of the owners has lost somethi
   const [first, second] = cluster.members as [TestMember, TestMember];
   for (const key of keys) await cluster.put(first, key, key.repeat(50), { w: 3 });
   let lost = '';
-  for (const key of keys) if (lost === '' && (await rot(second, key.repeat(50)))) lost = key;
+  for (const key of keys) if (lost === '' && (await corrupt(second, key.repeat(50)))) lost = key;
   await cluster.kill(second);
   await cluster.restart(second);
   await until(() => (second.node?.status().lostRanges ?? 0) > 0);
@@ -121,11 +121,11 @@ it.each([
   const strong = { name: 'strong', replicas: 1, mode: 'strong' } as const;
   cluster = await TestCluster.start({ turn: () => setImmediate(), options: { storage }, keyspaces: [strong] });
   await cluster.elapse(100);
-  const givers = [...cluster.members];
-  const [first] = givers as [TestMember];
+  const senders = [...cluster.members];
+  const [first] = senders as [TestMember];
   const valueOf = (key: string): string => key.repeat(150);
   for (const key of keys) await cluster.change(first, key, valueOf(key));
-  for (const each of givers) {
+  for (const each of senders) {
     each.intercept = (frame, from) => {
       const { header, message } = decodeFrame(frame);
       if (header.keyspaceId !== 2 || message.type !== held) each.node?.receive(from, frame);
@@ -135,14 +135,14 @@ it.each([
   const movingAt = () => first.node?.topology.state.elastic?.moving ?? [];
   await until(() => movingAt().some(({ keyspaceId, step }) => keyspaceId === 2 && step?.phase === phase));
   await cluster.elapse(5000);
-  let isRotten = false;
-  for (const key of keys) if (!isRotten) isRotten = await rot(fourth, valueOf(key));
-  expect(isRotten).toBe(true);
+  let isCorrupt = false;
+  for (const key of keys) if (!isCorrupt) isCorrupt = await corrupt(fourth, valueOf(key));
+  expect(isCorrupt).toBe(true);
   // The member reads its ranges when it starts, so it finds the damage.
   await cluster.kill(fourth);
   await cluster.restart(fourth);
   await until(() => fourth.logged.includes('storage-damaged'));
-  for (const each of givers) each.intercept = undefined;
+  for (const each of senders) each.intercept = undefined;
   await until(() => movingAt().length === 0);
   for (const key of keys) {
     const value = new TextEncoder().encode(valueOf(key));
@@ -150,17 +150,17 @@ it.each([
   }
 });
 
-/** Starts a join, and holds the handovers back. Returns a key of a keyspace with one copy that waits for its handover, and its giver. */
+/** Starts a join, and holds the handovers back. Returns a key of a keyspace with one copy that waits for its handover, and its sender. */
 async function handOverOnlyCopy(mode: 'eventual' | 'strong') {
   const keyspaces = [{ name: 'single', replicas: 1, mode, sloppy: false }];
   const options = { storage, healAfterMs: 2000 };
   cluster = await TestCluster.start({ turn: () => setImmediate(), options, keyspaces });
   await cluster.elapse(100);
-  const givers = [...cluster.members];
-  const [first] = givers as [TestMember];
+  const senders = [...cluster.members];
+  const [first] = senders as [TestMember];
   const write = mode === 'strong' ? 'change' : 'put';
   for (const key of keys) await cluster[write](first, key, key.repeat(150), { keyspace: 'single' });
-  for (const each of givers) {
+  for (const each of senders) {
     each.intercept = (frame, from) => {
       const { header, message } = decodeFrame(frame);
       if (header.keyspaceId !== 2 || message.type !== 'hand-over') each.node?.receive(from, frame);
@@ -172,27 +172,27 @@ async function handOverOnlyCopy(mode: 'eventual' | 'strong') {
     const { topology } = fourth.node ?? {};
     const partition = topology?.partitionOf(new TextEncoder().encode(key)) ?? 0;
     const step = topology?.moveOf({ partition, keyspaceId: 2 })?.step;
-    const giver = givers.find(({ id }) => step?.phase === 'handing-over' && id === step.from);
-    if (giver !== undefined && (await rot(giver, key.repeat(150)))) return { key, giver, fourth };
+    const sender = senders.find(({ id }) => step?.phase === 'handing-over' && id === step.from);
+    if (sender !== undefined && (await corrupt(sender, key.repeat(150)))) return { key, sender, fourth };
   }
   throw new Error('no key that waits for its handover is in a run');
 }
 
 it.each(['eventual', 'strong'] as const)('damage at the only owner erases no new copy (%s)', async (mode) => {
-  const { key, giver, fourth } = await handOverOnlyCopy(mode);
+  const { key, sender, fourth } = await handOverOnlyCopy(mode);
   // The member reads its ranges when it starts, so it finds the damage.
-  await cluster.kill(giver);
-  await cluster.restart(giver);
-  await until(() => giver.logged.includes('storage-damaged'));
+  await cluster.kill(sender);
+  await cluster.restart(sender);
+  await until(() => sender.logged.includes('storage-damaged'));
   await cluster.elapse(2000);
   for (const each of cluster.members) each.intercept = undefined;
   await cluster.elapse(15_000);
   // The damaged block may hold a deletion of the key, so the new owner must not answer from its copy.
   expect((await cluster.get(fourth, key, { keyspace: 'single' })).outcome).toBe('unavailable');
-  expect(giver.logged).toContain('storage-not-healed');
-  await cluster.kill(giver);
+  expect(sender.logged).toContain('storage-not-healed');
+  await cluster.kill(sender);
   await cluster.elapse(20_000);
-  const removal = { kind: 'remove', name: fourth.node?.topology.member(giver.id)?.name ?? '' } as const;
+  const removal = { kind: 'remove', name: fourth.node?.topology.member(sender.id)?.name ?? '' } as const;
   expect(await cluster.changeMembers(fourth, removal)).toMatchObject({ error: { code: 'DATA_LOSS' } });
   expect((await cluster.changeMembers(fourth, { ...removal, acceptDataLoss: true })).outcome).toBe('changed');
   await until(() => fourth.node?.topology.state.elastic?.moving.length === 0);

@@ -22,7 +22,7 @@ async function started(members = 3): Promise<TestMember> {
 
 const movingAt = ({ node }: TestMember): number => node?.topology.state.elastic?.moving.length ?? 0;
 
-/** Until no copy moves any more; `meanwhile` happens all the time. */
+/** Waits until no copy moves, and calls `meanwhile` repeatedly. */
 async function settled(meanwhile: () => Promise<void> = () => Promise.resolve()): Promise<void> {
   const [first] = cluster.members as [TestMember];
   for (let turns = 0; turns < 400; turns += 1) {
@@ -119,18 +119,18 @@ describe('a member that joins', () => {
   it('compares a range with no other owner before it has all of it', async () => {
     cluster = await TestCluster.start({ turn, options: { repairIntervalMs: 500 } });
     await cluster.elapse(100);
-    const givers = [...cluster.members];
-    for (const key of keys) await cluster.put(givers[0] as TestMember, key, 'value');
-    for (const giver of givers) {
-      giver.intercept = (frame, from) => {
-        if (decodeFrame(frame).message.type !== 'hand-over') giver.node?.receive(from, frame);
+    const senders = [...cluster.members];
+    for (const key of keys) await cluster.put(senders[0] as TestMember, key, 'value');
+    for (const sender of senders) {
+      sender.intercept = (frame, from) => {
+        if (decodeFrame(frame).message.type !== 'hand-over') sender.node?.receive(from, frame);
       };
     }
     const fourth = await cluster.addMember();
     await cluster.elapse(8000);
     expect(fourth.node?.topology.state.elastic?.moving.some(({ step }) => step?.phase === 'handing-over')).toBe(true);
     expect(fourth.node?.counters.exchangesConfirmed).toBe(0);
-    for (const giver of givers) giver.intercept = undefined;
+    for (const sender of senders) sender.intercept = undefined;
     await settled();
     await cluster.elapse(5000);
     expect(fourth.node?.counters.exchangesConfirmed).toBeGreaterThan(0);
@@ -196,11 +196,11 @@ describe('a member that joins', () => {
 
   it.each([
     ['copied-range', 'the newcomer'],
-    ['copied-range', 'a giver'],
+    ['copied-range', 'a sender'],
     ['hand-over', 'the newcomer'],
-    ['hand-over', 'a giver'],
+    ['hand-over', 'a sender'],
     ['handed-over', 'the newcomer'],
-    ['handed-over', 'a giver'],
+    ['handed-over', 'a sender'],
   ])('loses nothing if with the first %s %s dies, and goes on when it is back', async (type, who) => {
     const first = await started();
     for (const key of keys) {
@@ -208,8 +208,8 @@ describe('a member that joins', () => {
       await cluster.change(first, key, 'value');
     }
     const fourth = await cluster.addMember();
-    // The first member drives: it is to be the giver only if nobody else can be.
-    const victim = who === 'a giver' ? (cluster.members[1] as TestMember) : fourth;
+    // The first member leads, so it is the sender only if no other member can be.
+    const victim = who === 'a sender' ? (cluster.members[1] as TestMember) : fourth;
     let isDue = false;
     cluster.tap((message) => (isDue ||= message.type === type));
     for (let turns = 0; !isDue && turns < 200; turns += 1) await cluster.elapse(50);

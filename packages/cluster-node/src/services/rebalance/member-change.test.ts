@@ -16,7 +16,7 @@ const first = firstTopology({
   keyspaces: [{ id: 1, name: 'default', replicas: 3 }],
 });
 
-/** Of the fourth member it is known whether it was heard. */
+/** The caller decides if the fourth member was heard. */
 function changed(state: TopologyState, change: MemberChange, fourth: MemberState = 'unheard'): TopologyState {
   return changeMembers(state, change, (id) => (id === idOf(4) ? fourth : 'alive'));
 }

@@ -9,7 +9,7 @@ const still = { deaths: false, resizes: false } as const;
 const troubled = { deaths: true, resizes: true } as const;
 const three = { ...still, copies: 3, keys: 1 } as const;
 
-/** For each rule an order of events in which everything depends on it: the number of a run, and what of it is not left to chance. */
+/** For each rule, a run that fails without it: the seed, and the options that are not drawn at random. */
 const decisive: readonly (readonly [Rule, number, Partial<ModelOptions>])[] = [
   ['a sender stops', 8, three],
   ['a sender adopts the epoch that it answers for', 215, three],

@@ -25,7 +25,7 @@ it('a member that leads again ignores the reports from when it led before', () =
   const state = { ...first, owners: first.owners.map((_, n) => n % 3), elastic: { ...emptyElastic, leaving: [3] } };
   const agreed: TopologyState[] = [];
   let [now, isFirstUp] = [0, false];
-  const mover = new MoveLeader({
+  const moveLeader = new MoveLeader({
     self: idOf(2),
     clock: { monotonicMs: () => now, wallMs: () => now },
     topology: () => new RingTopology(state),
@@ -36,16 +36,16 @@ it('a member that leads again ignores the reports from when it led before', () =
   } as unknown as MoveLeaderParts);
   const tick = (): void => {
     now += 250;
-    mover.tick();
+    moveLeader.tick();
   };
   const told = { reports: [], hintsLeft: 0 } as unknown as MovesTold;
-  mover.onReport(idOf(4), told);
+  moveLeader.onReport(idOf(4), told);
   isFirstUp = true;
   tick();
   isFirstUp = false;
   tick();
   expect(agreed).toEqual([]);
-  mover.onReport(idOf(4), told);
+  moveLeader.onReport(idOf(4), told);
   tick();
   expect(agreed.map(({ members }) => members.length)).toEqual([3]);
 });
@@ -55,7 +55,7 @@ it('a member that could not leave gives up its part once fewer copies are wanted
     0,
     { ...clusterOf([1, 2, 3]), elastic: { ...emptyElastic, leaving: [2] } },
   ];
-  const mover = new MoveLeader({
+  const moveLeader = new MoveLeader({
     self: idOf(1),
     clock: { monotonicMs: () => (now += 1000) },
     topology: () => new RingTopology(state),
@@ -68,11 +68,11 @@ it('a member that could not leave gives up its part once fewer copies are wanted
       done({ outcome: 'changed' });
     },
   } as unknown as MoveLeaderParts);
-  mover.tick();
+  moveLeader.tick();
   await setImmediate();
   expect(state.owners).toContain(2);
   state = { ...state, keyspaces: state.keyspaces.map((keyspace) => ({ ...keyspace, replicas: 2 })) };
-  mover.tick();
+  moveLeader.tick();
   await setImmediate();
   expect(state.owners).not.toContain(2);
 });
@@ -81,7 +81,7 @@ it('a member that leaves does not go because it kept no hints earlier', () => {
   const first = { ...clusterOf([1, 2, 3, 4]), elastic: emptyElastic };
   let [now, state]: [number, TopologyState] = [0, first];
   const agreed: TopologyState[] = [];
-  const mover = new MoveLeader({
+  const moveLeader = new MoveLeader({
     self: idOf(1),
     clock: { monotonicMs: () => now, wallMs: () => now },
     topology: () => new RingTopology(state),
@@ -91,18 +91,18 @@ it('a member that leaves does not go because it kept no hints earlier', () => {
     agree: (next: (current: TopologyState) => TopologyState) => agreed.push(next(state)),
   } as unknown as MoveLeaderParts);
   const told: MovesTold = { type: 'moves-told', reports: [], hintsLeft: 0 };
-  mover.tick();
-  // The mover found nothing to do. It also ignores reports that arrive before it looks again.
-  mover.onReport(idOf(4), told);
-  mover.tick();
+  moveLeader.tick();
+  // The leader found nothing to do. It also ignores reports that arrive before its next scan.
+  moveLeader.onReport(idOf(4), told);
+  moveLeader.tick();
   now += 250;
   const owners = first.owners.map((_, n) => n % 3);
   state = { ...first, epoch: first.epoch + 1, owners, elastic: { ...emptyElastic, leaving: [3] } };
-  mover.tick();
+  moveLeader.tick();
   expect(agreed).toEqual([]);
-  mover.onReport(idOf(4), told);
+  moveLeader.onReport(idOf(4), told);
   now += 250;
-  mover.tick();
+  moveLeader.tick();
   expect(agreed.map(({ members }) => members.length)).toEqual([3]);
 });
 
@@ -139,7 +139,7 @@ function begunToJoin(): TopologyState {
 it('a member that leads again forgets which members were silent when it led before', () => {
   const topology = new RingTopology(begunToJoin());
   let [now, isFirstUp, epochs] = [0, false, 0];
-  const mover = new MoveLeader({
+  const moveLeader = new MoveLeader({
     self: idOf(2),
     clock: { monotonicMs: () => now, wallMs: () => now },
     topology: () => topology,
@@ -150,7 +150,7 @@ it('a member that leads again forgets which members were silent when it led befo
   const epochsAt = (second: number, isUp = false): number => {
     now = 1000 * second;
     isFirstUp = isUp;
-    mover.tick();
+    moveLeader.tick();
     return epochs;
   };
   // The first and the fourth member were heard at the 10th second, so their silence begins anew at the 60th.
@@ -163,7 +163,7 @@ it('a member that leads again recomputes the ring, also for the same member: it 
   const first = clusterOf([1, 2, 3]);
   let state: TopologyState = { ...first, members: [...first.members, memberOf(4)], elastic: emptyElastic };
   let [isFirstUp, answer] = [false, (): void => undefined];
-  const mover = new MoveLeader({
+  const moveLeader = new MoveLeader({
     ...{ self: idOf(2), ready: () => true, stateOf: () => 'alive' },
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
     topology: () => new RingTopology(state),
@@ -174,25 +174,25 @@ it('a member that leads again recomputes the ring, also for the same member: it 
       answer = () => done({ outcome: 'changed' });
     },
   } as unknown as MoveLeaderParts);
-  mover.tick();
+  moveLeader.tick();
   await setImmediate();
   expect(state.owners).toContain(3);
-  // Before all members go by this ring, the first one is back, and drives the moves until they are over.
+  // Before all members use this ring, the first one is back, and leads until the moves are over.
   isFirstUp = true;
   answer();
   isFirstUp = false;
   state = { ...state, elastic: { ...emptyElastic, leaving: [3] } };
-  mover.tick();
+  moveLeader.tick();
   await setImmediate();
   expect(state.owners).not.toContain(3);
 });
 
-/** The first member drives moves from there on. */
-function drivenFrom(first: TopologyState) {
+/** The first member leads, starting from this topology. */
+function leaderFrom(first: TopologyState) {
   const steps = (first.elastic?.moving ?? []).filter(({ step }) => step !== undefined);
   const time = { now: 0 };
   let [epochs, state] = [0, first];
-  const mover = new MoveLeader({
+  const moveLeader = new MoveLeader({
     self: idOf(1),
     clock: { monotonicMs: () => time.now, wallMs: () => time.now },
     topology: () => new RingTopology(state),
@@ -205,20 +205,20 @@ function drivenFrom(first: TopologyState) {
       done({ outcome: 'changed' });
     },
   } as unknown as MoveLeaderParts);
-  /** These members have done so many of the first steps. Returns how many epochs there were since. */
+  /** These members report this many of the first steps. Returns the number of epochs since. */
   const told = (members: readonly number[], done: MoveReport['done'], count: number): number => {
     const reports = steps.slice(0, count).map(({ partition, keyspaceId, step }) => {
       return { partition, keyspaceId, since: step?.since ?? 0, done, bytesLeft: 0 };
     });
-    for (const member of members) mover.onReport(idOf(member), { type: 'moves-told', reports, hintsLeft: 0 });
-    mover.tick();
+    for (const member of members) moveLeader.onReport(idOf(member), { type: 'moves-told', reports, hintsLeft: 0 });
+    moveLeader.tick();
     return epochs;
   };
   return { steps: steps.length, time, told };
 }
 
 it('an epoch is proposed when half of the current steps are over, or after a second', () => {
-  const { steps, time, told } = drivenFrom(begunToJoin());
+  const { steps, time, told } = leaderFrom(begunToJoin());
   expect(steps).toBeGreaterThan(3);
   const copied = (count: number): number => told([4], 'copied', count);
   const half = Math.ceil(steps / 2);
@@ -229,7 +229,7 @@ it('an epoch is proposed when half of the current steps are over, or after a sec
 
 it('a dropped copy is one step, however many members fetch its records', () => {
   const first = clusterOf([1, 2, 3]);
-  const { steps, told } = drivenFrom(begun(startResizing(first, first, 1, 2)));
+  const { steps, told } = leaderFrom(begun(startResizing(first, first, 1, 2)));
   expect(steps).toBe(8);
   // Once the first one is over, seven are left.
   expect([1, 4, 5].map((count) => told([1, 2, 3], 'taken', count))).toEqual([1, 1, 2]);
@@ -238,7 +238,7 @@ it('a dropped copy is one step, however many members fetch its records', () => {
 it('an idle leader scans for due steps four times a second, however often members report', () => {
   const topology = new RingTopology(begunToJoin());
   let [now, looks] = [0, 0];
-  const mover = new MoveLeader({
+  const moveLeader = new MoveLeader({
     self: idOf(1),
     clock: { monotonicMs: () => now, wallMs: () => now },
     topology: () => topology,
@@ -249,10 +249,10 @@ it('an idle leader scans for due steps four times a second, however often member
     leader: () => idOf(1),
     incarnations: { knows: () => true },
   } as unknown as MoveLeaderParts);
-  mover.tick();
+  moveLeader.tick();
   const once = looks;
   expect(once).toBeGreaterThan(0);
-  for (; now < 1000; now += 10) mover.tick();
+  for (; now < 1000; now += 10) moveLeader.tick();
   expect(looks).toBe(4 * once);
 });
 
@@ -265,14 +265,14 @@ it('a ring that is yet to be computed when the member stops is not agreed on', a
     // The first steps take long: after each of them other work has its turn.
     const clock = { monotonicMs: () => (now = Math.min(100, now + 10)), wallMs: () => now };
     const ready = (): boolean => isReady;
-    const mover = new MoveLeader({
+    const moveLeader = new MoveLeader({
       ...{ self: idOf(1), clock, ready, slices: new TimeSlices({ clock, ready, timers }) },
       topology: () => topology,
       stateOf: () => 'alive',
       leader: () => idOf(1),
       agree: () => (epochs += 1),
     } as unknown as MoveLeaderParts);
-    mover.tick();
+    moveLeader.tick();
     isReady = !isStopped;
     for (let turn = 0; turn < 20; turn += 1) {
       await setImmediate();

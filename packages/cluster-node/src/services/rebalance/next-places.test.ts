@@ -2,7 +2,7 @@ import { vacant } from '@kv/wire';
 import { describe, expect, it } from 'vitest';
 import { nextPlaces, type Places, type Situation } from './next-places.ts';
 
-/** Members 0, 1 and 2 are to own the range; who has copied it has told so. */
+/** Members 0, 1 and 2 are to own the range. Every receiver has reported its copy. */
 function situation(away: readonly number[]): Situation {
   const isAway = (member: number) => away.includes(member);
   return { epoch: 9, goal: [0, 1, 2], isUp: (member) => !isAway(member), isAway, hasDone: () => true };

@@ -98,10 +98,10 @@ it('a copy is dropped although it alone has accepted the first value of a key', 
 it('a step that keeps failing is named in the plan of every member, and its cause in the log of the receiver', async () => {
   await start(3, 3);
   for (const member of cluster.members) ignore(member, 'hand-over');
-  const taker = await cluster.addMember();
-  await cluster.elapseUntil(() => taker.warned.includes('move-stalled'));
+  const receiver = await cluster.addMember();
+  await cluster.elapseUntil(() => receiver.warned.includes('move-stalled'));
   const step = /^partition \d of keyspace \w+ is still being copied from node-\d to node-4: /.source;
-  expect(taker.node!.plans.current().stalled?.because).toMatch(new RegExp(`${step}hand-over failed: \\w`));
+  expect(receiver.node!.plans.current().stalled?.because).toMatch(new RegExp(`${step}hand-over failed: \\w`));
   expect(first.node!.plans.current().stalled?.because).toMatch(
     new RegExp(`${step}.* move-stalled in the log of node-4`),
   );

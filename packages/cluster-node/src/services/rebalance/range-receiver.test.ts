@@ -25,8 +25,8 @@ interface Question {
 
 const entries = [{ key: Uint8Array.of(1), meta: new Uint8Array(0) }];
 
-/** Of a range that is yet to be copied from this member. */
-function takeoverFrom(
+/** The receiver of a range that is yet to be copied from this member. */
+function receiverFrom(
   from: string | undefined,
   ask: (question: Question) => void,
   more: object,
@@ -53,14 +53,14 @@ it('a page that comes when the step is over is not written: the range is erased 
   let record: TakingRecord | undefined = { since: 5, state: 'copying' };
   let answer: ((page: CopiedRange) => void) | undefined;
   const batch = vi.fn(() => Promise.resolve());
-  const takeover = takeoverFrom('a', ({ answered }) => (answer = answered), {
+  const receiver = receiverFrom('a', ({ answered }) => (answer = answered), {
     engine: { iterator: () => [], batch },
     incomingRanges: { of: () => record },
   });
-  takeover.tick('copying');
+  receiver.tick('copying');
   await setImmediate();
   record = undefined;
-  takeover.copy.stop();
+  receiver.copy.stop();
   answer?.({ type: 'copied-range', entries, isLast: false, busyForMs: 0 });
   await setImmediate();
   expect(answer).toBeDefined();
@@ -76,10 +76,10 @@ it('ranges whose sender is down do not block the others in the throttle', async 
     time.set(10, () => answered({ type: 'copied-range', entries, isLast: false, busyForMs: 0 }));
   };
   const throttle = new TransferThrottle({ clock: time, counters: createCounters(), timers: time });
-  const takeovers = ['down', 'down', 'up'].map((from, at) => takeoverFrom(from, ask, { throttle, clock: time }, at));
+  const receivers = ['down', 'down', 'up'].map((from, at) => receiverFrom(from, ask, { throttle, clock: time }, at));
   for (let now = 0; now < 5000; now += 50) {
-    // Those that failed are tried again before the turns are over that they took.
-    if (now === 0 || now % 250 === 100) for (const takeover of takeovers) takeover.tick('copying');
+    // Failed ranges are retried before their pauses in the throttle are over.
+    if (now === 0 || now % 250 === 100) for (const receiver of receivers) receiver.tick('copying');
     time.advance(50);
     await setImmediate();
   }
@@ -96,13 +96,13 @@ it('the hash tree of a range is built once, however often the sender cannot comp
     refusals += 1;
     failed();
   };
-  const takeover = takeoverFrom('a', ask, {
+  const receiver = receiverFrom('a', ask, {
     trees: { of: () => tree, rebuild, buildRange: () => false },
     repairer: { isCounted: () => true },
     watermarks: { of: () => ({ watermark: zeroStamp }) },
   });
   for (let turn = 0; turn < 5; turn += 1) {
-    takeover.tick('copying');
+    receiver.tick('copying');
     await setImmediate();
   }
   expect(refusals).toBe(5);
@@ -167,28 +167,28 @@ it.each(['nothing', 'a failure', 'a recount'])('a copied entry counts once, with
     else void trees.rebuild(range).then(answer);
   };
   const count = vi.spyOn(trees.of(range) as RangeTree, 'count');
-  const takeover = takeoverFrom('a', ask, parts);
+  const receiver = receiverFrom('a', ask, parts);
   for (let turn = 0; compared.length === 0 && turn < 1000; turn += 1) {
-    takeover.tick('copying');
+    receiver.tick('copying');
     await setImmediate();
   }
   const counted = trees.of(range);
   expect([compared.length, counted?.complete, counted?.tree.entries]).toEqual([1, true, 3]);
-  // Only a recount reads copied entries back.
+  // Only a rebuild of the tree reads copied entries back.
   expect(count.mock.calls.some(([found]) => found.length > 0)).toBe(event === 'a recount');
   await engine.close();
 });
 
 it('a range can be received although its only owner was removed while it sent its copy', async () => {
   const parts = await partsWithDisk();
-  takeoverFrom('a', ({ failed }) => failed(), parts).tick('copying');
+  receiverFrom('a', ({ failed }) => failed(), parts).tick('copying');
   await setImmediate();
-  const takeover = takeoverFrom(undefined, () => undefined, parts);
-  takeover.tick('copying');
+  const receiver = receiverFrom(undefined, () => undefined, parts);
+  receiver.tick('copying');
   await setImmediate();
-  takeover.tick('handing-over');
+  receiver.tick('handing-over');
   await setImmediate();
-  expect(takeover.state).toBe('taken');
+  expect(receiver.state).toBe('taken');
   await parts.engine.close();
 });
 
@@ -197,12 +197,12 @@ it('records that were erased when the step began are not counted, even if there 
   const counted = parts.trees.of({ partition: 1, keyspaceId: 1 });
   counted?.finish();
   counted?.written(Uint8Array.of(1), { before: undefined, after: Uint8Array.of(1) }, false);
-  const takeover = takeoverFrom(undefined, () => undefined, parts);
+  const receiver = receiverFrom(undefined, () => undefined, parts);
   for (const phase of ['copying', 'handing-over'] as const) {
-    takeover.tick(phase);
+    receiver.tick(phase);
     await setImmediate();
   }
-  expect([takeover.state, counted?.tree.entries]).toEqual(['taken', 0]);
+  expect([receiver.state, counted?.tree.entries]).toEqual(['taken', 0]);
   await parts.engine.close();
 });
 
@@ -224,7 +224,7 @@ it('rebuilding hash trees after a restart leaves time for requests, however many
   const isCounted = (range: Range): boolean => trees.of(range)?.complete === true;
   const more = { incomingRanges: { of: () => ({ since: 5, state: 'copied' }) }, trees, repairer: { isCounted } };
   for (let partition = 0; partition < 32; partition += 1) {
-    takeoverFrom('a', () => undefined, more, partition).tick('handing-over');
+    receiverFrom('a', () => undefined, more, partition).tick('handing-over');
   }
   for (let turn = 1; turn <= 16; turn += 1) {
     await setImmediate();
@@ -237,7 +237,7 @@ it('rebuilding hash trees after a restart leaves time for requests, however many
 it('an owner that loses records while a vacant place is filled does not count as a whole copy', async () => {
   const owners = ['self', 'a', 'b', 'c', 'down'];
   const note = vi.fn(() => Promise.resolve());
-  const takeover = takeoverFrom(undefined, () => undefined, {
+  const receiver = receiverFrom(undefined, () => undefined, {
     self: 'self',
     topology: () => ({ keyspaceById: () => ({}), owners: () => owners }),
     stateOf: (member: string) => (member === 'down' ? 'down' : 'alive'),
@@ -245,18 +245,18 @@ it('an owner that loses records while a vacant place is filled does not count as
   });
   const damaged = new Set<string>();
   const lost = [{ gte: Uint8Array.of(1), lt: Uint8Array.of(2) }];
-  vi.spyOn(takeover.copy, 'handOver').mockImplementation((from) => Promise.resolve(damaged.has(from) ? lost : []));
-  const look = vi.spyOn(takeover.copy, 'look').mockImplementation((from) => {
+  vi.spyOn(receiver.copy, 'handOver').mockImplementation((from) => Promise.resolve(damaged.has(from) ? lost : []));
+  const look = vi.spyOn(receiver.copy, 'look').mockImplementation((from) => {
     damaged.add(from);
     return Promise.resolve(0);
   });
-  takeover.tick('handing-over');
+  receiver.tick('handing-over');
   await setImmediate();
   expect(look).toHaveBeenCalled();
   expect(note).not.toHaveBeenCalled();
   damaged.clear();
   look.mockResolvedValue(0);
-  takeover.tick('handing-over');
+  receiver.tick('handing-over');
   await setImmediate();
   expect(note).toHaveBeenCalledOnce();
 });

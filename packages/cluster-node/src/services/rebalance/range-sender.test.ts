@@ -10,7 +10,7 @@ import { type RangeSenderParts, sendRange } from './range-sender.ts';
 const range = { partition: 1, keyspaceId: 1 };
 const handOver = { type: 'hand-over', partition: 1, since: 5 } as const;
 
-/** What the member answers that is relieved by the step of epoch 5, as far as it gets before it looks at its disk. */
+/** The answer of the sender in the step of epoch 5, up to the point where it would read its disk. */
 function answered(more: {
   readonly isForReceiver?: boolean;
   readonly isLost?: boolean;

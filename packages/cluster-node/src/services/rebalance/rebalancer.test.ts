@@ -9,7 +9,7 @@ import { Rebalancer } from './rebalancer.ts';
 
 const range = { partition: 1, keyspaceId: 1 };
 
-/** This member takes the range over from the member `from`. `undefined`: that member was removed. */
+/** This member receives the range from the member `from`, which is undefined if that member was removed. */
 function topologyWith(from: string | undefined, owners: readonly string[]): PlacedTopology {
   const step = { kind: 'relieve', phase: 'handing-over', since: 5, from, to: 'self' };
   const state = { elastic: { moving: [range] } };
@@ -40,7 +40,7 @@ it('a range is not copied again while its state "taken" is on its way to the dis
   expect(tick).toHaveBeenCalled();
   const noted = incomingRanges.note(range, { since: 5, state: 'taken' });
   tick.mockClear();
-  // The member that gives its copy up is declared dead.
+  // The sender is declared dead.
   store.current = topologyWith(undefined, ['self', 'b']);
   moving.follow(store.current);
   await setImmediate();
@@ -61,7 +61,7 @@ it('a damaged copy is erased only if a member with another copy answers', async 
   state = 'alive';
   expect(await moving.restartCopies([range])).toEqual(new Set([range]));
   expect([batch.mock.calls.length, parts.incomingRanges.of(range)?.state]).toEqual([1, 'copying']);
-  // The member that gives its copy up is declared dead.
+  // The sender is declared dead.
   parts.store.current = topologyWith(undefined, ['self']);
   expect(await moving.restartCopies([range])).toEqual(new Set());
   expect(batch).toHaveBeenCalledTimes(1);

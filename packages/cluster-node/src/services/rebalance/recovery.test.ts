@@ -148,7 +148,7 @@ describe('a cluster that has lost most of its voters for good', () => {
     expect(await recover(first)).toMatchObject({ outcome: 'refused', error: { code: 'MEMBER_ALIVE' } });
     expect(await recover(first, { lost: lost.slice(1) })).toMatchObject({ error: { code: 'MEMBER_ALIVE' } });
     for (const member of [second, ...others.slice(0, 1)]) await cluster.kill(member);
-    // Who hears nobody any more doubts itself first.
+    // A member that hears no other one doubts itself first.
     await cluster.elapse(3 * downMs);
     const { error } = (await recover(first)) as { error?: Error };
     expect(error).toMatchObject({

@@ -6,7 +6,7 @@ import type { TestMember } from '../../testing/test-member.ts';
 
 const turn = () => setImmediate();
 const bytesOf = (text: string) => new TextEncoder().encode(text);
-/** Only what is asked for brings owners together. */
+/** Background repair is off, so only requests make the owners equal. */
 const options = { repairIntervalMs: 3_600_000 };
 
 let cluster: TestCluster;

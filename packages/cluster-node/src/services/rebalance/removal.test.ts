@@ -19,7 +19,7 @@ function clusterOf(members: number, replicas = 3): TopologyState {
   });
 }
 
-/** By word of the first member, which holds the second one for dead and all others for alive, but for one that it never heard. */
+/** The view of the first member: the second is down, one was never heard, and all others are alive. */
 function changed(
   state: TopologyState,
   change: MemberChange,

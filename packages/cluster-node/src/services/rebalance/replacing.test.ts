@@ -7,7 +7,7 @@ import type { TestMember } from '../../testing/test-member.ts';
 const turn = () => setImmediate();
 const bytesOf = (text: string) => new TextEncoder().encode(text);
 const keys = Array.from({ length: 40 }, (_, key) => `key ${key}`);
-/** Only what is asked for brings owners together. */
+/** Background repair is off, so only requests make the owners equal. */
 const options = { repairIntervalMs: 3_600_000 };
 
 let cluster: TestCluster;
@@ -84,7 +84,7 @@ describe('a member that is down for good', () => {
     await writeAll(first, 'old');
     cluster.cut(third, first);
     cluster.cut(third, second);
-    // What the third one misses only the second one keeps for it.
+    // Only the second member has hints for the writes that the third misses.
     await writeAll(second, 'new');
     await cluster.kill(second);
     cluster.join(third, first);

@@ -20,7 +20,7 @@ async function started(members: number, replicas: number): Promise<TestMember> {
     { name: 'strong', replicas, mode: 'strong' },
     { name: 'beside', replicas, conflict: 'siblings' },
   ] as const;
-  // Only what is asked for brings owners together.
+  // Background repair is off, so only requests make the owners equal.
   cluster = await TestCluster.start({ turn, members, keyspaces, options: { repairIntervalMs: 3_600_000 } });
   await cluster.elapse(100);
   return cluster.members[0] as TestMember;
@@ -36,7 +36,7 @@ async function alter(at: TestMember, name: string, replicas: number): Promise<To
 
 const movingAt = ({ node }: TestMember): number => node?.topology.state.elastic?.moving.length ?? 0;
 
-/** Until no copy moves any more; `meanwhile` happens all the time. */
+/** Waits until no copy moves, and calls `meanwhile` repeatedly. */
 async function settled(at: TestMember, meanwhile: () => Promise<void> = () => Promise.resolve()): Promise<void> {
   for (let turns = 0; movingAt(at) > 0 && turns < 400; turns += 1) {
     await meanwhile();
@@ -191,7 +191,7 @@ describe('another number of copies', () => {
     cluster = await TestCluster.start({ turn, members: 2, keyspaces });
     await cluster.elapse(100);
     const [first] = cluster.members as [TestMember];
-    // Whoever takes a range over hears late what the other one knows.
+    // The receiver of a range gets the sender's answer late.
     for (const member of cluster.members) {
       member.intercept = (frame, from) => {
         const ms = decodeFrame(frame).message.type === 'handed-over' ? 1000 : 0;

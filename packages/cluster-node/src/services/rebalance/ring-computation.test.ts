@@ -1,4 +1,4 @@
-/** To compute a ring takes long: requests have their turn meanwhile. */
+/** Computing a ring takes long, so it must yield to requests. */
 import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { TimeSlices } from '../../base/time-slices.ts';

@@ -14,7 +14,7 @@ const first = firstTopology({ clusterId: idOf(0), partitions: 64, members: [1, 2
 let now = 0;
 let topology: PlacedTopology = new RingTopology(first);
 
-/** Of the first member, which goes by `now` and `topology`. */
+/** The plans of the first member, which uses `now` and `topology`. */
 function startedPlans(): MovePlans {
   const stats = { memtableBytes: 0, runBytes: 0, valueBytes: 0, garbageBytes: 0 };
   return new MovePlans({

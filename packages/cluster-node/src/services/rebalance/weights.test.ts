@@ -30,7 +30,7 @@ it('a member gets as much of the data as its weight says, also after that change
     for (const key of keys) expect(await cluster.get(second, key, { r: 3 }), key).toMatchObject(found);
   };
 
-  // Of 192 copies each of six members has 32; with twice the weight of the others, one has two sevenths.
+  // Each of six members has 32 of the 192 copies. With twice the weight of the others, one has two sevenths.
   const before = copies();
   expect(Math.abs(before - 32)).toBeLessThan(4);
   expect((await first.node?.plans.preview(weigh('node-2', 2)))?.copies.left).toBeGreaterThan(15);

@@ -5,10 +5,10 @@ import type { ScalingDecision, ScalingSituation } from '../../base/scaling-ports
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 
-/** Wants what a test says, and remembers what it was told, and by whom. */
+/** A policy that wants the number that the test sets, and records its inputs and callers. */
 class Policy {
   members = 3;
-  /** Of members that start from now on. */
+  /** The ports of members that start from now on. */
   acts = true;
   asked: { readonly by: string; readonly situation: ScalingSituation }[] = [];
 
@@ -146,7 +146,7 @@ describe('the wanted number of members', () => {
     policy.members = 3;
     for (let step = 0; step < 500; step += 1) {
       await cluster.elapse(10);
-      // Whoever starts and stops members never sees a number without its reason.
+      // The tool that starts and stops members never sees a number without its reason.
       for (const told of scalingOf(cluster)) {
         if (told?.wanted !== 3) expect(told).toMatchObject({ wanted: 2, decision: { members: 2 } });
       }
