@@ -4,19 +4,26 @@ import type { Message } from '@kv/wire';
 import { expect, it, vi } from 'vitest';
 import { IncomingRanges } from '../replica/ranges/incoming-ranges.ts';
 import { notReceivedYet } from '../replica/ranges/range-ownership.ts';
+import { replicaService } from '../replica/replica-service.ts';
+import { antiEntropyService } from '../services/anti-entropy/service.ts';
 import { VirtualTime } from '../testing/virtual-time.ts';
 import { MemberServer } from './member-server.ts';
 import type { Parts } from './parts.ts';
 
 const requestBytes = 100_000;
-const place = { partition: 1, key: Uint8Array.of(1) };
-const read = { type: 'replica-read', ...place, want: 'value' } as const;
-const record = { ...place, meta: new Uint8Array(0), value: new Uint8Array(10_000) };
+const recordKey = { partition: 1, key: Uint8Array.of(1) };
+const read = { type: 'replica-read', ...recordKey, want: 'value' } as const;
+const record = { ...recordKey, meta: new Uint8Array(0), value: new Uint8Array(10_000) };
 const write = { type: 'replica-write', ...record } as const;
 const repair = { type: 'repair-write', ...record, watermark: zeroStamp } as const;
 
+function serverOf(fakes: object): MemberServer {
+  const parts = fakes as Parts;
+  return new MemberServer({ ...parts, services: [replicaService(parts), antiEntropyService(parts)] });
+}
+
 /** A member that is receiving a range, and never finishes. */
-function takingMember(sloppy: boolean, giver = 'alive') {
+function receivingMember(sloppy: boolean, senderState = 'alive') {
   const timers = new VirtualTime();
   const incomingRanges = new IncomingRanges({ scan: () => [] } as never, 'self');
   const whenTaken = incomingRanges.whenTaken.bind(incomingRanges);
@@ -29,32 +36,32 @@ function takingMember(sloppy: boolean, giver = 'alive') {
       kept -= 1;
     };
   };
-  const server = new MemberServer({
+  const server = serverOf({
     ...{ clock: timers, timers, incomingRanges, ready: () => true, ownership: { refusal: () => notReceivedYet } },
     ...{ self: 'self', options: { requestBytes } },
     topology: () => ({
       epoch: 1,
       keyspaceById: () => ({ id: 1, since: 1, sloppy }),
-      moveOf: () => ({ owners: ['self'], step: { from: 'giver' } }),
+      moveOf: () => ({ owners: ['self'], step: { from: 'sender' } }),
     }),
-    stateOf: (member: string) => (member === 'giver' ? giver : 'alive'),
-  } as unknown as Parts);
+    stateOf: (member: string) => (member === 'sender' ? senderState : 'alive'),
+  });
   const answers: Message[] = [];
   const ask = (message: Message, from = 'other'): void => {
-    const asked = { from, keyspaceId: 1, epoch: 1, message, deadline: 1000, traceparent: undefined, isRepair: false };
-    server.serve(asked, (answer) => answers.push(answer));
+    const request = { from, keyspaceId: 1, epoch: 1, message, deadline: 1000, traceparent: undefined, isRepair: false };
+    server.serve(request, (answer) => answers.push(answer));
   };
   return { timers, answers, ask, kept: () => kept };
 }
 
 it.each([
-  ['others can stand in for the owner', true, 'alive', read],
+  ['a fallback can replace the owner', true, 'alive', read],
   ['the member that has the range is down', false, 'down', read],
   ['it is for a repair', false, 'alive', repair],
 ])(
   'a request for a range that is not received in time is refused, and not kept, if %s',
-  (_, sloppy, giver, message) => {
-    const { timers, answers, ask, kept } = takingMember(sloppy, giver);
+  (_, sloppy, senderState, message) => {
+    const { timers, answers, ask, kept } = receivingMember(sloppy, senderState);
     ask(message);
     expect([answers.length, kept()]).toEqual([0, 1]);
     timers.advance(300);
@@ -63,7 +70,7 @@ it.each([
 );
 
 it('requests that wait for a range are limited in bytes, and no member uses up the whole limit', () => {
-  const { timers, answers, ask, kept } = takingMember(true);
+  const { timers, answers, ask, kept } = receivingMember(true);
   for (let n = 0; n < 20; n += 1) ask(write);
   const ofOne = kept();
   expect(ofOne).toBeGreaterThan(1);
@@ -83,17 +90,17 @@ it.each([
 ])('the hash tree of a range that is to be compared is built %s', async (_, isReceiver, scans) => {
   let left = 3;
   const buildRange = vi.fn(() => (left -= 1) >= 0);
-  const server = new MemberServer({
+  const server = serverOf({
     ...{ clock: { monotonicMs: () => 0 }, options: { requestBytes }, ready: () => true },
     ownership: { givesTo: () => isReceiver, owns: () => true, refusal: () => undefined },
     topology: () => ({ epoch: 1, keyspaceById: () => ({ id: 1, since: 1 }) }),
     trees: { of: () => ({ complete: false }), buildRange },
-  } as unknown as Parts);
+  });
   const answers: Message[] = [];
   const tree = { level: 0, nodes: [], hashes: new Uint8Array(0), watermark: zeroStamp };
   const message = { type: 'tree-compare', partition: 1, ...tree } as const;
-  const asked = { from: 'other', keyspaceId: 1, epoch: 1, deadline: 1000, traceparent: undefined, isRepair: false };
-  server.serve({ ...asked, message }, (answer) => answers.push(answer));
+  const request = { from: 'other', keyspaceId: 1, epoch: 1, deadline: 1000, traceparent: undefined, isRepair: false };
+  server.serve({ ...request, message }, (answer) => answers.push(answer));
   await setImmediate();
   expect(buildRange).toHaveBeenCalledTimes(scans);
   expect(answers).toMatchObject([{ code: 'NOT_READY' }]);

@@ -105,8 +105,8 @@ const maxAtOnce = 16;
 const yieldAfterMs = 5;
 
 /**
- * Owners cache the dead keys that they skipped, for a given `deadBy`. Rounding it lets coordinators with slightly
- * different clocks share that.
+ * Owners remember stretches of keys that are dead as of a `deadBy`. Rounding it lets coordinators with slightly
+ * different clocks share them.
  */
 const deadByStepMs = 10_000;
 

@@ -213,8 +213,8 @@ export class Purger {
       this.#sweptRange = range;
       do {
         await this.#waitForTime();
-        const { purgeable: spent, through } = await trees.purgeableIn(range, after, sweptAtOnce);
-        if ((await Promise.all(spent.map(purge))).includes(false)) deletions.note(range);
+        const { purgeable, through } = await trees.purgeableIn(range, after, sweptAtOnce);
+        if ((await Promise.all(purgeable.map(purge))).includes(false)) deletions.note(range);
         after = through;
       } while (after !== undefined);
       this.#sweptRange = undefined;
