@@ -11,6 +11,10 @@ const depConstraints = [
   { sourceTag: 'layer:member', onlyDependOnLibsWithTags: ['layer:core', 'layer:protocol'] },
   { sourceTag: 'layer:host', onlyDependOnLibsWithTags: ['layer:core', 'layer:member'] },
   {
+    sourceTag: 'layer:embedded',
+    onlyDependOnLibsWithTags: ['layer:core', 'layer:protocol', 'layer:member', 'layer:host', 'layer:client'],
+  },
+  {
     sourceTag: 'layer:simulation',
     onlyDependOnLibsWithTags: ['layer:core', 'layer:protocol', 'layer:member', 'layer:client'],
   },
@@ -38,6 +42,7 @@ const depConstraints = [
       'layer:member',
       'layer:host',
       'layer:client',
+      'layer:embedded',
       'layer:simulation',
       'layer:outside',
     ],

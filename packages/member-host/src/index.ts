@@ -1,8 +1,23 @@
 /**
- * The ports of a cluster member, implemented with Node.js. This entry loads no compiled package; `@kv/member-host/disk` does.
+ * The ports of a cluster member, implemented with Node.js, and the layout of a data folder. This entry loads no compiled package;
+ * `@kv/member-host/disk` does.
  * @packageDocumentation
  */
-export { FolderError, makeFolder, usualMode } from './make-folder.ts';
+export {
+  inventCluster,
+  type LocalMember,
+  type LocalTopology,
+  markCreated,
+  numberOf,
+  readCluster,
+  type RememberedCluster,
+  type RememberedMember,
+  topologyOf,
+  writeCluster,
+} from './cluster-file.ts';
+export { clusterFileName, prepareDataFolder, writeFileAtomically } from './data-folder.ts';
+export { FolderError, type FolderErrorCode } from './folder-error.ts';
+export { makeFolder, usualMode } from './make-folder.ts';
 export { whenReady } from './readiness.ts';
 export { systemClock, systemRandom, systemTimers } from './system-ports.ts';
 export { advisedThreads, type ThreadPool, threadPool } from './thread-pool.ts';

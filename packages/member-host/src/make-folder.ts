@@ -4,20 +4,15 @@
  */
 import { mkdirSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
+import { FolderError } from './folder-error.ts';
 
 /** The mode of folders that hold no data, keys or tokens. The user's `umask` restricts it. */
 export const usualMode = 0o777;
 
-/** A folder cannot be made. The message names it and gives the reason; the cause has the system's code. */
-export class FolderError extends Error {
-  override readonly name = 'FolderError';
-  readonly code = 'FOLDER_UNAVAILABLE';
-}
-
 /**
  * Does nothing if the folder exists. Missing parents get the usual mode.
  * @param mode by default other users cannot read the folder, because data on disk is not encrypted
- * @throws FolderError
+ * @throws FolderError FOLDER_UNAVAILABLE
  */
 export function makeFolder(path: string, mode = 0o700): void {
   makeStep(resolve(path), mode);
@@ -33,7 +28,7 @@ function makeStep(path: string, mode: number): void {
     // Another process may have made it at the same moment.
     if (isFolder(path)) return;
     const reason = reasonOf(cause as NodeJS.ErrnoException, parent);
-    throw new FolderError(`cannot make the folder ${path}: ${reason}`, { cause });
+    throw new FolderError('FOLDER_UNAVAILABLE', `cannot make the folder ${path}: ${reason}`, { cause });
   }
 }
 

@@ -18,6 +18,8 @@ describe('who may import whom', () => {
     ['the member the simulation', 'packages/cluster-node/src/index.ts', '@kv/simulation'],
     ['the SDK the member', 'packages/client-sdk/src/index.ts', '@kv/cluster-node'],
     ['the SDK the storage engine', 'packages/client-sdk/src/index.ts', '@kv/lsm-storage'],
+    ['the host of a member the SDK', 'packages/member-host/src/index.ts', '@kv/client-sdk'],
+    ['the SDK the embedded store', 'packages/client-sdk/src/index.ts', '@kv/embedded'],
     ['a package an app', 'packages/cluster-node/src/index.ts', '@kv/node'],
     ['the simulation an app', 'packages/simulation/src/index.ts', '@kv/node'],
     ['an end-to-end test an app', 'test-e2e/src/index.ts', '@kv/node'],

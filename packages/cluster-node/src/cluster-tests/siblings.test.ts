@@ -1,12 +1,11 @@
 import { setImmediate } from 'node:timers/promises';
-import { CrashableFileSystem } from '@kv/lsm-storage/contract';
+import { CrashableFileSystem, MemoryManifest } from '@kv/lsm-storage/contract';
 import { StorageError } from '@kv/lsm-storage/core';
 import type { Version } from '@kv/quorum';
 import { decodeFrame, encodeFrame, encodeRecordMeta, type Message } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { defaultOptions } from '../base/options.ts';
 import type { GetResult, PutRequest, PutResult } from '../base/requests.ts';
-import { MemoryManifest } from '../testing/memory-manifest.ts';
 import { TestCluster } from '../testing/test-cluster.ts';
 import type { TestMember } from '../testing/test-member.ts';
 

@@ -1,11 +1,10 @@
 import { setImmediate } from 'node:timers/promises';
-import { CrashableFileSystem } from '@kv/lsm-storage/contract';
+import { CrashableFileSystem, MemoryManifest } from '@kv/lsm-storage/contract';
 import { compareStamps, HybridLogicalClock } from '@kv/quorum';
 import { decodeFrame, encodeFrame, type Message } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { RequestError } from '../base/errors.ts';
 import { type ClusterNodeOptions, defaultOptions, maxTimeoutMs } from '../base/options.ts';
-import { MemoryManifest } from '../testing/memory-manifest.ts';
 import { TestCluster } from '../testing/test-cluster.ts';
 import type { TestMember } from '../testing/test-member.ts';
 

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { CrashableFileSystem, seededRandom } from '@kv/lsm-storage/contract';
+import { CrashableFileSystem, MemoryManifest, seededRandom } from '@kv/lsm-storage/contract';
 import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
 import { type Ballot, HybridLogicalClock, noOperations } from '@kv/quorum';
 import {
@@ -20,7 +20,6 @@ import { BallotCeiling } from '../cluster/clocks/ballot-ceiling.ts';
 import { firstTopology } from '../cluster/topology/first-topology.ts';
 import { RingTopology } from '../cluster/topology/ring-topology.ts';
 import { defaultStrategies } from '../node/strategies.ts';
-import { MemoryManifest } from '../testing/memory-manifest.ts';
 import { unsliced } from '../testing/virtual-time.ts';
 import { AcceptorStore } from './acceptor-store.ts';
 import { Deletions } from './ranges/deletions.ts';

@@ -1,4 +1,4 @@
-import { CrashableFileSystem } from '@kv/lsm-storage/contract';
+import { CrashableFileSystem, MemoryManifest } from '@kv/lsm-storage/contract';
 import { inlineJobs, noCodec, StorageEngine, StorageError } from '@kv/lsm-storage/core';
 import { HybridLogicalClock, noSiblings, writeSibling } from '@kv/quorum';
 import { encodeRecordMeta, encodeSiblings } from '@kv/wire';
@@ -10,7 +10,6 @@ import { StorageFailures } from '../base/storage-failures.ts';
 import { firstTopology } from '../cluster/topology/first-topology.ts';
 import { RingTopology } from '../cluster/topology/ring-topology.ts';
 import { defaultStrategies } from '../node/strategies.ts';
-import { MemoryManifest } from '../testing/memory-manifest.ts';
 import { unsliced } from '../testing/virtual-time.ts';
 import { Deletions } from './ranges/deletions.ts';
 import { Watermarks } from './ranges/watermarks.ts';

@@ -18,6 +18,7 @@ export {
 export { fileSystemContract } from './file-system-contract.ts';
 export { jobsContract, rehearse } from './jobs-contract.ts';
 export { manifestContract, type ManifestHome } from './manifest-contract.ts';
+export { MemoryManifest } from './memory-manifest.ts';
 export type { Matchers, Subject, SubjectFactory, TestPrimitives } from './primitives.ts';
 export { Survival } from './survival.ts';
 export { seededRandom, type Random } from './random.ts';

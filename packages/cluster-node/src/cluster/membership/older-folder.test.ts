@@ -1,9 +1,8 @@
 /** After all members were down, one whose folder is older than what it acknowledged does not serve; any other does. */
 import { setImmediate } from 'node:timers/promises';
-import { CrashableFileSystem, seededRandom } from '@kv/lsm-storage/contract';
+import { CrashableFileSystem, MemoryManifest, seededRandom } from '@kv/lsm-storage/contract';
 import { decodeFrame, encodeFrame, type Lives } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { MemoryManifest } from '../../testing/memory-manifest.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 

@@ -1,11 +1,10 @@
 import { HashTree, type Listing } from '@kv/anti-entropy';
-import { CrashableFileSystem } from '@kv/lsm-storage/contract';
+import { CrashableFileSystem, MemoryManifest } from '@kv/lsm-storage/contract';
 import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
 import { zeroStamp } from '@kv/quorum';
 import { encodeRecordMeta, type MoveStep, versionBytesOfMeta } from '@kv/wire';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { defaultStrategies } from '../../node/strategies.ts';
-import { MemoryManifest } from '../../testing/memory-manifest.ts';
 import { Deletions } from '../ranges/deletions.ts';
 import { versionedRecords } from '../ranges/range-records.ts';
 import { RangeTrees } from './range-trees.ts';

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { CrashableFileSystem } from '@kv/lsm-storage/contract';
+import { CrashableFileSystem, MemoryManifest } from '@kv/lsm-storage/contract';
 import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
 import { zeroStamp } from '@kv/quorum';
 import { type CopiedRange, encodeRecordMeta, type Message, type TakingRecord } from '@kv/wire';
@@ -11,7 +11,6 @@ import { rangesIn } from '../../cluster/topology/ranges.ts';
 import { recordsIn } from '../../replica/ranges/range-records.ts';
 import { RangeTree } from '../../replica/trees/range-tree.ts';
 import { RangeTrees } from '../../replica/trees/range-trees.ts';
-import { MemoryManifest } from '../../testing/memory-manifest.ts';
 import { unsliced, VirtualTime } from '../../testing/virtual-time.ts';
 import { TransferThrottle } from '../throttle/transfer-throttle.ts';
 import { RangeReceiver, type RangeReceiverDependencies } from './range-receiver.ts';

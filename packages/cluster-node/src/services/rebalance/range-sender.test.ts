@@ -1,10 +1,9 @@
-import { CrashableFileSystem } from '@kv/lsm-storage/contract';
+import { CrashableFileSystem, MemoryManifest } from '@kv/lsm-storage/contract';
 import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
 import { zeroStamp } from '@kv/quorum';
 import { type CopiedRange, encodeFrame, type Message } from '@kv/wire';
 import { describe, expect, it } from 'vitest';
 import { recordsIn } from '../../replica/ranges/range-records.ts';
-import { MemoryManifest } from '../../testing/memory-manifest.ts';
 import { type RangeSenderParts, sendRange } from './range-sender.ts';
 
 const range = { partition: 1, keyspaceId: 1 };

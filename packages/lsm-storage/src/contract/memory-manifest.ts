@@ -1,17 +1,17 @@
-/** An in-memory manifest that survives the restarts of a test member. */
+/** A manifest in memory, without SQLite. It keeps its state after `close`, so a store can be opened again. It makes no checkpoints. */
 import {
   emptyManifestState,
   type Manifest,
   type ManifestEdit,
   type ManifestState,
   type RunPage,
-} from '@kv/lsm-storage/core';
+} from '../core/index.ts';
 
 export class MemoryManifest implements Manifest {
   #state: ManifestState = emptyManifestState;
   readonly #pages = new Map<number, readonly RunPage[]>();
 
-  /** Returns an independent copy. */
+  /** Returns an independent manifest with the same state. */
   clone(): MemoryManifest {
     const clone = new MemoryManifest();
     clone.#state = this.#state;
@@ -44,11 +44,11 @@ export class MemoryManifest implements Manifest {
   }
 
   async copyTo(): Promise<void> {
-    throw new Error('nothing in this package makes checkpoints');
+    throw new Error('a manifest in memory makes no checkpoints');
   }
 
   async openCopy(): Promise<Manifest> {
-    throw new Error('nothing in this package makes checkpoints');
+    throw new Error('a manifest in memory makes no checkpoints');
   }
 
   async close(): Promise<void> {}

@@ -1,0 +1,94 @@
+/** Keeps one member's files in a data folder that `kv start` can also serve. This module loads compiled packages. */
+import { join, resolve } from 'node:path';
+import type { ClusterNode } from '@kv/cluster-node';
+import { type FileLock, NodeFileSystem, openManifestFile } from '@kv/lsm-storage';
+import {
+  inventCluster,
+  makeFolder,
+  markCreated,
+  prepareDataFolder,
+  readCluster,
+  topologyOf,
+  writeCluster,
+} from '@kv/member-host';
+import { diskPorts } from '@kv/member-host/disk';
+import { EmbeddedError, type EmbeddedErrorCode } from './errors.ts';
+import { addressAt, type OpenMember, type Store } from './store.ts';
+import { systemClocks } from './time.ts';
+
+/**
+ * Keeps two first openers from each writing a `cluster.json`, and holds the folder while the node is stopped. The member's own lock
+ * excludes servers. Both are locks of the operating system, so they end with their process.
+ */
+const lockFile = 'embedded.lock';
+
+/** Maps the codes of the data folder, the storage engine and the member. */
+const codes: Readonly<Record<string, EmbeddedErrorCode>> = {
+  FOLDER_UNAVAILABLE: 'DATA_UNWRITABLE',
+  DATA_UNWRITABLE: 'DATA_UNWRITABLE',
+  DATA_FOREIGN: 'DATA_FOREIGN',
+  DATA_DAMAGED: 'DATA_DAMAGED',
+  CORRUPTION: 'DATA_DAMAGED',
+  IDENTITY_MISSING: 'DATA_DAMAGED',
+  IDENTITY_MISMATCH: 'DATA_DAMAGED',
+  STORAGE_MISSING: 'DATA_DAMAGED',
+};
+
+/** @throws EmbeddedError */
+export async function folderStore(data: string): Promise<Store> {
+  const folder = resolve(data);
+  let lock: FileLock | undefined;
+  try {
+    prepareDataFolder(folder);
+    const held = (lock = await new NodeFileSystem(folder).lock(lockFile));
+    const known = readCluster(folder);
+    const cluster = known ?? inventCluster(1);
+    if (known === undefined) writeCluster(folder, cluster);
+    if (cluster.members.length > 1) throw ofCluster(folder, cluster.members.length);
+    return {
+      topology: topologyOf(cluster, addressAt),
+      clocks: systemClocks(),
+      openMember: (id, open) => openMember(folder, id, open),
+      close: () => held.release(),
+    };
+  } catch (error) {
+    await lock?.release();
+    throw explain(error, folder);
+  }
+}
+
+async function openMember(folder: string, id: string, open: OpenMember): Promise<ClusterNode> {
+  let member: ClusterNode | undefined;
+  try {
+    const listed = readCluster(folder)?.members.find((each) => each.id === id);
+    if (listed === undefined) throw new EmbeddedError('DATA_DAMAGED', `${folder} no longer holds this store`);
+    const path = join(folder, listed.name);
+    makeFolder(path);
+    // A server keeps the manifest on a thread that never ends. Here no thread may outlast `close`.
+    member = await open({ ...diskPorts(path), openManifest: async () => openManifestFile(path) }, !listed.created);
+    if (!listed.created) markCreated(folder, id);
+    // Servers that joined from other folders are not in `cluster.json`.
+    const { length } = member.topology.state.members;
+    if (length > 1) throw ofCluster(folder, length);
+    return member;
+  } catch (error) {
+    await member?.close();
+    throw explain(error, folder);
+  }
+}
+
+function ofCluster(folder: string, nodes: number): EmbeddedError {
+  const advice = 'serve it with kv start --data DIR, and use connect in place of openKv';
+  return new EmbeddedError('DATA_OF_CLUSTER', `${folder} belongs to a cluster of ${nodes} nodes: ${advice}`);
+}
+
+function explain(cause: unknown, folder: string): EmbeddedError {
+  if (cause instanceof EmbeddedError) return cause;
+  const { code = '', message } = cause as NodeJS.ErrnoException;
+  if (code === 'LOCKED') {
+    const advice = 'close the other store, or to share the data, run kv start --data DIR and use connect';
+    return new EmbeddedError('DATA_IN_USE', `${folder} is in use (${message}): ${advice}`, { cause });
+  }
+  const text = message.includes(folder) ? message : `cannot open ${folder}: ${message}`;
+  return new EmbeddedError(codes[code] ?? 'OPEN_FAILED', text, { cause });
+}

@@ -1,0 +1,34 @@
+/** Keeps the members' files in memory, also while a member is stopped. It loads no compiled package and starts no thread. */
+import { CrashableFileSystem, MemoryManifest } from '@kv/lsm-storage/contract';
+import { inlineJobs, noCodec } from '@kv/lsm-storage/core';
+import { inventCluster, topologyOf } from '@kv/member-host';
+import type { StoragePorts } from '@kv/member-host/disk';
+import { addressAt, type Store } from './store.ts';
+import { testClocks } from './time.ts';
+
+/** This cluster never grows. With few partitions, starts and scans are quick. */
+const partitions = 32;
+
+export function memoryStore(nodes: number): Store {
+  const storage = new Map<string, StoragePorts>();
+  return {
+    topology: { ...topologyOf(inventCluster(nodes), addressAt), partitions },
+    clocks: testClocks(),
+    openMember(id, open) {
+      const ports = storage.get(id) ?? emptyStorage();
+      storage.set(id, ports);
+      return open(ports, true);
+    },
+    close: async () => storage.clear(),
+  };
+}
+
+function emptyStorage(): StoragePorts {
+  const manifest = new MemoryManifest();
+  return {
+    fileSystem: new CrashableFileSystem(),
+    openManifest: async () => manifest,
+    jobs: inlineJobs,
+    codec: noCodec,
+  };
+}

@@ -1,0 +1,104 @@
+/** Carries frames between the members of one process, and between them and the client. Each frame arrives in a later turn, in order. */
+import type { Link, LinkHandlers, Transport as ClientTransport } from '@kv/client-sdk';
+import type { ClusterNode, Transport } from '@kv/cluster-node';
+import { decodeFrame, encodeFrame } from '@kv/wire';
+import { defer } from './time.ts';
+
+/** One run of a member, from its start to its stop. */
+interface Endpoint {
+  readonly member: ClusterNode;
+  readonly address: string;
+  /** The endpoints that it has exchanged hellos with. */
+  readonly greeted: WeakSet<Endpoint>;
+  /** Each function ends one link of the client. */
+  readonly links: Set<(reason: string) => void>;
+}
+
+export class Network implements ClientTransport {
+  /** The running members, by id. */
+  readonly #endpoints = new Map<string, Endpoint>();
+  /** The reason why the member at an address has stopped. */
+  readonly #reasons = new Map<string, string>();
+
+  get members(): readonly ClusterNode[] {
+    return Array.from(this.#endpoints.values(), ({ member }) => member);
+  }
+
+  attach(member: ClusterNode, address: string): void {
+    this.#endpoints.set(member.id, { member, address, greeted: new WeakSet(), links: new Set() });
+  }
+
+  /** Cuts all links of the member, as the end of its process would. Frames on their way to or from it are lost. */
+  detach(id: string, reason: string): void {
+    const endpoint = this.#endpoints.get(id);
+    if (endpoint === undefined) return;
+    this.#endpoints.delete(id);
+    this.#reasons.set(endpoint.address, reason);
+    for (const lose of endpoint.links) lose(reason);
+    for (const other of this.members) defer(() => other.linkLost(id));
+  }
+
+  /** Returns the transport over which this member reaches the others. */
+  transportOf(id: string): Transport {
+    const send = (to: string, _address: string, frame: Uint8Array): void => {
+      const [sender, receiver] = [this.#endpoints.get(id), this.#endpoints.get(to)];
+      defer(() => {
+        if (!this.#isRunning(sender)) return;
+        if (!this.#isRunning(receiver)) return sender.member.linkLost(to);
+        if (!sender.greeted.has(receiver)) greet(sender, receiver);
+        receiver.member.receive(id, frame);
+      });
+    };
+    return { send, queuedBytes: () => 0 };
+  }
+
+  /** Opens a link of the client. */
+  open(address: string, handlers: LinkHandlers): Link {
+    const endpoint = [...this.#endpoints.values()].find((each) => each.address === address);
+    let isOpen = true;
+    let isClosed = false;
+    const whileOpen = (run: () => void): void => defer(() => void (isOpen && run()));
+    const cut = (): void => {
+      isOpen = false;
+      endpoint?.links.delete(lose);
+    };
+    const lose = (reason: string): void => {
+      cut();
+      defer(() => void (isClosed || handlers.closed(reason)));
+    };
+    const close = (): void => {
+      cut();
+      isClosed = true;
+    };
+    if (endpoint === undefined) {
+      lose(this.#reasons.get(address) ?? 'no node has this address');
+      return { send: () => undefined, close };
+    }
+
+    const { member } = endpoint;
+    const budget = member.admission.client();
+    const reply = (frame: Uint8Array, left: () => void): void =>
+      defer(() => {
+        left();
+        if (isOpen) handlers.received(frame);
+      });
+    // The first frame is the client's hello.
+    let receive = (hello: Uint8Array): void => {
+      receive = (request) => member.serve(request, reply, budget);
+      handlers.received(encodeFrame(decodeFrame(hello).header, member.hello('node')));
+    };
+    endpoint.links.add(lose);
+    whileOpen(() => handlers.opened());
+    return { send: (frame) => whileOpen(() => receive(frame)), close };
+  }
+
+  #isRunning(endpoint: Endpoint | undefined): endpoint is Endpoint {
+    return endpoint !== undefined && this.#endpoints.get(endpoint.member.id) === endpoint;
+  }
+}
+
+function greet(sender: Endpoint, receiver: Endpoint): void {
+  sender.greeted.add(receiver);
+  receiver.member.checkHello(sender.member.hello('node'));
+  sender.member.checkHello(receiver.member.hello('node'), receiver.address);
+}

@@ -1,0 +1,48 @@
+/** The options of `openKv`, and their checks. */
+import { inspect } from 'node:util';
+import type { ConnectOptions } from '@kv/client-sdk';
+import { EmbeddedError } from './errors.ts';
+
+export interface OpenKvOptions {
+  /** The folder of a durable store, which is made if it does not exist. Default: the store is in memory. */
+  readonly data?: string | undefined;
+  /** The number of nodes of a store in memory, 1 to 32. Default 1. */
+  readonly nodes?: number | undefined;
+  /** Memory for each node's memtables, cache and indexes, in MiB, at least 16. Default 32. */
+  readonly memoryBudget?: number | undefined;
+  /** The time for each call that does not name its own, in milliseconds. Default 5000. */
+  readonly timeoutMs?: number | undefined;
+  /** Makes a span for each call, as the option of `connect` does. */
+  readonly tracer?: ConnectOptions['tracer'];
+}
+
+const ranges = { nodes: [1, 32], memoryBudget: [16, 1_048_576], timeoutMs: [1, 2 ** 31 - 1] } as const;
+const names = ['data', ...Object.keys(ranges), 'tracer'];
+
+/** @throws EmbeddedError INVALID_OPTION */
+export function checkOptions(options: OpenKvOptions): void {
+  // A string, URL or array here is meant as a folder. Without this check the store would silently be in memory.
+  if (Object.prototype.toString.call(options) !== '[object Object]') {
+    throw invalid(`openKv takes an object such as { data: './data' }, got ${inspect(options, { depth: -1 })}`);
+  }
+  const unknown = Object.keys(options).find((name) => !names.includes(name));
+  if (unknown !== undefined) throw invalid(`openKv has no option ${unknown}: its options are ${names.join(', ')}`);
+  for (const [name, [min, max]] of Object.entries(ranges)) {
+    const value = options[name as keyof typeof ranges];
+    if (value === undefined || (Number.isInteger(value) && value >= min && value <= max)) continue;
+    throw invalid(`${name} must be a whole number from ${min} to ${max}, got ${inspect(value)}`);
+  }
+  const { data, nodes = 1, tracer } = options;
+  if (tracer !== undefined && typeof tracer?.startSpan !== 'function') {
+    throw invalid("tracer must be the result of trace.getTracer('name') of @opentelemetry/api");
+  }
+  if (data === undefined) return;
+  if (typeof data !== 'string' || data === '') throw invalid(`data must be the path of a folder, got ${inspect(data)}`);
+  if (data === ':memory:') throw invalid('for a store in memory, leave out the option data');
+  if (nodes > 1)
+    throw invalid(`a store in a folder has one node: for ${nodes}, run kv start --nodes ${nodes} --data DIR`);
+}
+
+function invalid(message: string): EmbeddedError {
+  return new EmbeddedError('INVALID_OPTION', message);
+}

@@ -1,0 +1,66 @@
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { type Keyspace, openKv } from './index.ts';
+
+const hourMs = 3_600_000;
+
+afterEach(() => void vi.useRealTimers());
+
+async function expectExpiry(keyspace: Keyspace, key: string): Promise<void> {
+  await keyspace.set(key, 'value', { ttlMs: hourMs });
+  vi.advanceTimersByTime(hourMs / 2);
+  expect(await keyspace.get(key)).toBe('value');
+  vi.advanceTimersByTime(hourMs / 2);
+  expect(await keyspace.get(key)).toBeUndefined();
+}
+
+describe.each([1, 3])('%i node(s) under fake timers', (nodes) => {
+  it.each([0, Date.UTC(2001, 0), Date.UTC(2100, 0)])('expire keys of all kinds when the date was %i', async (now) => {
+    vi.useFakeTimers({ now });
+    await using kv = await openKv({ nodes });
+    await kv.keyspaces.create('strong', { mode: 'strong' });
+    await kv.keyspaces.create('siblings', { conflict: 'siblings' });
+    for (const name of ['default', 'strong', 'siblings']) await expectExpiry(kv.keyspace(name), 'key');
+    await kv.node(1).stop();
+    await kv.node(1).start();
+    expect(await kv.keyspace('strong').set('key', 1, { ifAbsent: true })).toMatchObject({ outcome: 'applied' });
+    expect(vi.getTimerCount()).toBe(0);
+  });
+
+  it('follow each test that sets an earlier date, and keep keys between the tests', async () => {
+    await using kv = await openKv({ nodes });
+    const keyspace = kv.keyspace('default');
+    await keyspace.set('lasting', 'value', { ttlMs: 24 * hourMs });
+    for (const key of ['first', 'second']) {
+      vi.useFakeTimers({ now: 0 });
+      await expectExpiry(keyspace, key);
+      vi.useRealTimers();
+      expect(await keyspace.get('lasting')).toBe('value');
+    }
+  });
+});
+
+it('counts a time to live from the advanced time, however small the steps were', async () => {
+  vi.useFakeTimers();
+  await using kv = await openKv();
+  const keyspace = kv.keyspace('default');
+  for (const stepMs of [900, 1000, 5000]) {
+    await keyspace.set('before', 'value', { ttlMs: hourMs });
+    vi.advanceTimersByTime(stepMs);
+    await keyspace.set('after', 'value', { ttlMs: hourMs });
+    const [before, after] = await Promise.all([keyspace.getEntry('before'), keyspace.getEntry('after')]);
+    const expiry = (entry: typeof before): number => Number(entry.found && entry.expiresAt);
+    expect(expiry(after) - expiry(before)).toBeGreaterThanOrEqual(stepMs - 1);
+  }
+});
+
+it('completes calls that are under way while the time advances', async () => {
+  vi.useFakeTimers();
+  await using kv = await openKv({ nodes: 3 });
+  await kv.keyspaces.create('strong', { mode: 'strong' });
+  const counters = kv.keyspace<number>('strong');
+  const calls: Promise<unknown>[] = [];
+  setInterval(() => calls.push(counters.update('runs', (runs = 0) => runs + 1)), 60_000);
+  await vi.advanceTimersByTimeAsync(10 * 60_000);
+  await Promise.all(calls);
+  expect(await counters.get('runs')).toBe(10);
+});
