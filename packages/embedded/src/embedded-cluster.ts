@@ -5,7 +5,7 @@ import { defaultFounding } from '@kv/wire';
 import { EmbeddedError } from './errors.ts';
 import { Network } from './network.ts';
 import type { Store } from './store.ts';
-import { BackgroundTimers, foregroundTimers, keepAlive } from './time.ts';
+import { BackgroundTimers, defer, foregroundTimers, keepAlive } from './time.ts';
 
 const mebibyte = 1024 * 1024;
 /** Only a defect makes a start take this long. */
@@ -67,6 +67,8 @@ export class EmbeddedCluster {
       } finally {
         await this.#store.close();
       }
+      // The last frames are dropped in the next turn. After it nothing is pending.
+      await new Promise<void>((resolve) => defer(resolve));
     });
     return this.#closing;
   }

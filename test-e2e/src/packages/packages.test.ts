@@ -3,7 +3,7 @@
  * type-checked under both kinds of module resolution, imported, and used against a running cluster.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { readdir, writeFile } from 'node:fs/promises';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
@@ -13,6 +13,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { workspace } from '../bundled-command.ts';
 import { type RunningCluster, startCluster } from '../running-cluster.ts';
 import { makeTemporaryFolder, type TemporaryFolder } from '../temporary-folder.ts';
+import { embeddedJestTest, embeddedNodeTest } from './embedded-tests.ts';
 import { PackedPackages } from './packed-packages.ts';
 
 const run = promisify(execFile);
@@ -102,8 +103,9 @@ beforeAll(async () => {
   [folder, running] = await Promise.all([makeTemporaryFolder(), startCluster()]);
   // @kv/local-cluster ships only inside the command.
   libraries = (await readdir(join(workspace, 'packages'))).filter((name) => name !== 'local-cluster');
-  const others = libraries.filter((name) => name !== 'client-sdk').map((name) => `./packages/${name}`);
-  packed = await PackedPackages.pack(folder.path, ['./dist/client-sdk', ...others]);
+  const bundled = ['client-sdk', 'embedded'];
+  const folders = libraries.map((name) => `./${bundled.includes(name) ? 'dist' : 'packages'}/${name}`);
+  packed = await PackedPackages.pack(folder.path, folders);
   installedFromGit = packed.install('kv-from-git', [`git+${pathToFileURL(workspace).href}`]);
   installedFromGit.catch(() => undefined);
 }, 180_000);
@@ -185,10 +187,25 @@ describe('the libraries', () => {
 
   it('work in Jest with its default settings', { timeout: 120_000 }, async () => {
     await writeFile(join(home, 'client.test.cjs'), jestTest);
+    await writeFile(join(home, 'embedded.test.cjs'), embeddedJestTest);
     const env = { ...process.env, KV_URL: running.connection };
     const { stderr } = await run(join(home, 'node_modules/.bin/jest'), [], { cwd: home, env });
-    expect(stderr).toContain('1 passed');
+    expect(stderr).toContain('4 passed');
   });
+
+  it('work in node:test', { timeout: 120_000 }, async () => {
+    await writeFile(join(home, 'embedded-check.mjs'), embeddedNodeTest);
+    const { stdout } = await run(process.execPath, ['--test', 'embedded-check.mjs'], { cwd: home });
+    expect(stdout).toContain('pass 1');
+  });
+});
+
+it('the package kv from git runs the first program of the README as it is printed', { timeout: 900_000 }, async () => {
+  const home = await installedFromGit;
+  const [, program = ''] = /^```js\n([\s\S]*?)^```$/m.exec(await readFile(join(workspace, 'README.md'), 'utf8')) ?? [];
+  await writeFile(join(home, 'app.mjs'), program);
+  const { stdout } = await run(process.execPath, ['app.mjs'], { cwd: home });
+  expect(stdout).toBe("{ name: 'Ada', age: 36 }\n");
 });
 
 it('the package kv from git starts a cluster and has the client', { timeout: 900_000 }, async () => {
@@ -205,7 +222,7 @@ it('the package kv from git starts a cluster and has the client', { timeout: 900
     const { stdout } = await run(process.execPath, ['application.js', `kv://${address}`], { cwd: home });
     expect(stdout.trim()).toBe('applied 36');
     // Without the flag, Node would load ES modules here too.
-    const required = "require('kv'); require('kv/keyv'); require('kv/unstorage')";
+    const required = "require('kv'); require('kv/embedded'); require('kv/keyv'); require('kv/unstorage')";
     await run(process.execPath, ['--no-experimental-require-module', '--eval', required], { cwd: home });
   } finally {
     cluster.kill('SIGTERM');

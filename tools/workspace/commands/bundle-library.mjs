@@ -10,7 +10,7 @@ import { readJson, root } from '../places.mjs';
  * The folders of `packages/` that are published as bundles. To add one, name it here and set the `packageRoot` of its
  * `nx-release-publish` target to `dist/NAME`.
  */
-export const bundledLibraries = ['client-sdk'];
+export const bundledLibraries = ['client-sdk', 'embedded'];
 
 /** @param {string} name of a folder in `packages/` @returns {string} the folder that is packed and published */
 export function publishedFolder(name) {

@@ -9,11 +9,20 @@ const fencedBlock = /^```(?:ts|js)\n([\s\S]*?)^```$/gm;
 const expectation = /\/\/ → (.*)$/gm;
 /** The cluster of `npm start`; where `KV_URL` names another one, the blocks use that. */
 const clusterOfStart = /'kv:\/\/127\.0\.0\.1:7400[^']*'/g;
+/** The entry points of the package `kv` are bundles, which may not be built. Examples get the packages that they come from. */
+const sourcesOfKv = new Map([
+  ['kv', '@kv/client-sdk'],
+  ['kv/embedded', '@kv/embedded'],
+]);
 
 export function readmeTests(): Plugin {
   return {
     name: 'kv-readme-tests',
     enforce: 'pre',
+    resolveId(id, importer) {
+      const source = sourcesOfKv.get(id);
+      return source === undefined ? undefined : this.resolve(source, importer);
+    },
     load(id) {
       const [path = '', query] = id.split('?', 2);
       if (!path.endsWith('README.md')) return undefined;
