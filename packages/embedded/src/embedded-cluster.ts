@@ -108,12 +108,12 @@ export class EmbeddedCluster {
   }
 
   async #untilReady(): Promise<void> {
-    const { monotonicMs } = this.#store.clocks.member;
-    const deadline = monotonicMs() + startTimeoutMs;
+    const clock = this.#store.clocks.member;
+    const deadline = clock.monotonicMs() + startTimeoutMs;
     const isReady = (member: ClusterNode): boolean =>
       member.ready && member.status().members.every(({ id, state }) => state === 'alive' || !this.isRunning(id));
     while (!this.network.members.every(isReady)) {
-      if (monotonicMs() > deadline) {
+      if (clock.monotonicMs() > deadline) {
         throw new EmbeddedError('OPEN_FAILED', `the nodes were not ready after ${startTimeoutMs} ms`);
       }
       await new Promise<void>((resolve) => foregroundTimers.set(1, resolve));
