@@ -88,7 +88,7 @@ export function topologyHandlers({ addresses, failures, ready, store, voter }: T
     serve(message, _, reply) {
       if (!ready()) return reply(refusal('NOT_READY', 'this member is still starting'));
       voter.serve(message, reply, (error) => {
-        reply(refusal('STORAGE_FAILED', 'this voter could not make its vote durable'));
+        reply(refusal('STORAGE_FAILED', 'this voter could not make its word durable'));
         failures.writeFailed(error);
       });
     },
