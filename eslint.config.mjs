@@ -54,6 +54,7 @@ const layersOf = {
   'apps/node': ['base', 'system', 'config', 'network', 'security', 'bootstrap', 'backups', 'peers', 'fronts'],
   'packages/anti-entropy': [],
   'packages/autoscaler': [],
+  'apps/cli': ['terminal', 'command-line', 'certificates', 'admin', 'kubernetes', 'backup', 'commands'],
   'packages/lsm-storage': ['core', 'contract', 'node', 'level'],
   'packages/cluster-node': ['base', 'cluster', 'replica', 'coordinator', 'services', 'node'],
   'packages/gossip': ['messages', 'api', 'detection', 'members'],

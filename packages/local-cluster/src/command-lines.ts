@@ -95,5 +95,5 @@ function commandLine(command: string, separator: string, words: readonly (string
 
 /** The text as one word of a POSIX shell, quoted where it must be. */
 export function shellWord(text: string): string {
-  return /^[\w./:@%+-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+  return /^[\w./:@%+,-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

@@ -10,9 +10,9 @@
  */
 import { closeSync, existsSync, fsyncSync, openSync, readdirSync, renameSync, rmSync, writeSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
+import { makeFolder } from '@kv/member-host';
 import { type Asked, CommandLines } from './command-lines.ts';
 import { LocalClusterError, systemErrorCode } from './errors.ts';
-import { makeFolder } from './make-folder.ts';
 
 /** Paths inside one data folder; nothing is read or written except by `prepare`. */
 export class DataFolder {

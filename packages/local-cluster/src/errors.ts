@@ -29,3 +29,8 @@ export function systemErrorCode(error: unknown): string | undefined {
   if (!(error instanceof Error) || !('code' in error)) return undefined;
   return typeof error.code === 'string' ? error.code : undefined;
 }
+
+/** Rethrows the cluster's refusal to change its members. */
+export function asLocalClusterError({ message }: Error): never {
+  throw new LocalClusterError('NODES_DIFFER', message);
+}

@@ -11,19 +11,17 @@
  *
  * @packageDocumentation
  */
-export { type Bounds, CommandLines, type Launcher } from './command-lines.ts';
-export { askNode, type Credentials, requestNode } from './ask-node.ts';
-export { askToLeave, askToRecover, askToRemove, type MemberStatus, parseStatus } from './cluster-status.ts';
+export { askNode, type Credentials, type MemberStatus, requestNode } from '@kv/admin-client';
+export { type Bounds, CommandLines, type Launcher, shellWord } from './command-lines.ts';
+export { askToLeave, askToRecover, fetchOutlook, parseStatus } from './deprecated.ts';
 export { LocalClusterError, type LocalClusterErrorCode } from './errors.ts';
-export { findProblems, type HealthStatus } from './health.ts';
 export { clusterLimits } from './limits.ts';
 export { type LaunchedNode, LocalCluster, type LocalClusterOptions } from './local-cluster.ts';
 export type { LocalNode } from './local-node.ts';
 export { nodeCommand, type NodeCommandOptions } from './node-command.ts';
 export type { NodeExit, NodeLaunch } from './node-process.ts';
 export { openLocalNode } from './open-node.ts';
-export { fetchOutlook } from './outlook.ts';
 export { findFreePorts } from './ports.ts';
 export { identify, type ProcessIdentity } from './process-identity.ts';
 export { formatMembers, startCommand, type StartCommandOptions } from './start-command.ts';
-export type { Terminal } from './terminal.ts';
+export { alignTable, type Terminal } from './terminal.ts';

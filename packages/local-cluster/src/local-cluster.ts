@@ -1,11 +1,11 @@
 /** A cluster of real nodes on this machine: one process each, on the loopback address, over one data folder. */
 import { existsSync } from 'node:fs';
-import type { Credentials } from './ask-node.ts';
+import { askToLeave, type Credentials, fetchStatus, type MemberStatus } from '@kv/admin-client';
 import { inventCluster, numberOf, readCluster, writeCluster } from './cluster-file.ts';
-import { askToLeave, fetchStatus, findDoubt, type MemberStatus } from './cluster-status.ts';
 import type { CommandLines, Launcher } from './command-lines.ts';
 import { DataFolder } from './data-folder.ts';
-import { LocalClusterError } from './errors.ts';
+import { asLocalClusterError, LocalClusterError } from './errors.ts';
+import { findDoubt } from './find-doubt.ts';
 import { clusterLimits } from './limits.ts';
 import { LocalNode, requireStopped } from './local-node.ts';
 import { describeExit, type NodeLaunch } from './node-process.ts';
@@ -205,7 +205,7 @@ export class LocalCluster implements AsyncDisposable {
   async dismiss(number: number): Promise<void> {
     const node = this.node(number);
     const other = this.nodes.find((each) => each !== node && each.running) ?? node;
-    await askToLeave(other.address, node.name);
+    await askToLeave(other.address, node.name).catch(asLocalClusterError);
   }
 
   /** Takes in the members that joined or left by word of others. */

@@ -1,6 +1,6 @@
 /** A node of a local cluster: the same member across the processes that run it one after another. */
+import { fetchStatus } from '@kv/admin-client';
 import { markCreated, numberOf, readCluster } from './cluster-file.ts';
-import { fetchStatus } from './cluster-status.ts';
 import type { DataFolder } from './data-folder.ts';
 import { LocalClusterError } from './errors.ts';
 import { addMember, forgetMember } from './members.ts';

@@ -1,8 +1,8 @@
 /** One node of the cluster that lives in a data folder: a member that it has, or a new one that joins it. */
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { fetchStatus, type MemberStatus } from '@kv/admin-client';
 import { numberOf, readCluster } from './cluster-file.ts';
-import { fetchStatus, type MemberStatus } from './cluster-status.ts';
 import { DataFolder } from './data-folder.ts';
 import { LocalClusterError } from './errors.ts';
 import { clusterLimits } from './limits.ts';

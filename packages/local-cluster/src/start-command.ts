@@ -1,5 +1,5 @@
 /** `npm start`: starts a local cluster, says when it is whole, and watches over it until it is told to stop. */
-import type { MemberStatus } from './cluster-status.ts';
+import type { MemberStatus } from '@kv/admin-client';
 import { type Bounds, formatBounds } from './command-lines.ts';
 import { LocalClusterError } from './errors.ts';
 import { followAutoscaler } from './follow-autoscaler.ts';

@@ -75,7 +75,7 @@ export async function runAutoscaling(options: AutoscalingOptions): Promise<Autos
       try {
         await delay(leastSeconds * 1000);
         await Promise.race([watched.until(size), gone]);
-        const scaling = await askNode<{ wanted: number }>(address, '/v1/cluster/autoscaler', { patienceMs: 10_000 });
+        const scaling = await askNode<{ wanted: number }>(address, '/v1/cluster/autoscaler', { timeoutMs: 10_000 });
         await load.stop();
         return { ...load.endPhase(), wanted: scaling?.wanted };
       } finally {

@@ -101,8 +101,10 @@ let installedFromGit: Promise<string>;
 
 beforeAll(async () => {
   [folder, running] = await Promise.all([makeTemporaryFolder(), startCluster()]);
-  // @kv/local-cluster ships only inside the command.
-  libraries = (await readdir(join(workspace, 'packages'))).filter((name) => name !== 'local-cluster');
+  // These two ship only inside the command.
+  libraries = (await readdir(join(workspace, 'packages'))).filter(
+    (name) => !['admin-client', 'local-cluster'].includes(name),
+  );
   const bundled = ['client-sdk', 'embedded'];
   const folders = libraries.map((name) => `./${bundled.includes(name) ? 'dist' : 'packages'}/${name}`);
   packed = await PackedPackages.pack(folder.path, folders);

@@ -33,10 +33,8 @@ async function bundleCommand() {
   const bundle = await rolldown({
     ...shared,
     input: {
-      kv: 'tools/workspace/kv.mjs',
+      kv: 'apps/cli/src/kv.ts',
       node: 'apps/node/src/main.ts',
-      setup: 'apps/cli/src/main.ts',
-      way: 'apps/cli/src/admin/endpoint.ts',
       'node/job-worker': `${engine}/job-worker.ts`,
       'node/manifest-worker': `${engine}/manifest-worker.ts`,
     },
@@ -48,5 +46,5 @@ async function bundleCommand() {
     chunkFileNames: '[name].js',
     codeSplitting: { groups: [finder] },
   });
-  copyFileSync(join(root, 'tools/workspace/kv.cjs'), join(root, 'dist/cli/kv.cjs'));
+  copyFileSync(join(root, 'apps/cli/src/kv.cjs'), join(root, 'dist/cli/kv.cjs'));
 }

@@ -63,9 +63,13 @@ describe('a program written for an earlier release', () => {
   const now = new Map(Object.entries({ commands: commands(), HTTP: routes(), ...packages.exportedNames() }));
 
   describe.each(['0.1.0', '0.2.0'])('%s', (release) => {
-    it.each([...released(release)])('finds all that it knows of %s', (title, names) => {
-      expect(missing(names, now.get(title))).toEqual([]);
-    });
+    // apps/cli checks the section `kv` against its table of commands.
+    it.each([...released(release)].filter(([title]) => title !== 'kv'))(
+      'finds all that it knows of %s',
+      (title, names) => {
+        expect(missing(names, now.get(title))).toEqual([]);
+      },
+    );
   });
 
   it('compiles', () => {

@@ -2,14 +2,14 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { builtinModules, isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import { Linter } from 'eslint';
-import ts from 'typescript';
 import { describe, expect, it, vi } from 'vitest';
+import ts from 'typescript';
 import { enter } from '../enter.mjs';
 import { describeOldNode } from '../node-version.mjs';
 import { root } from './repository.ts';
 
 const folder = join(root, 'tools/workspace');
-const entries = ['start.mjs', 'node.mjs', 'test.mjs', 'run.mjs', 'bundle.mjs', 'kv.mjs'];
+const entries = ['start.mjs', 'node.mjs', 'test.mjs', 'run.mjs', 'bundle.mjs'];
 
 /** What an old Node parses and links before the version check has run. */
 const beforeTheCheck = [...entries, 'enter.mjs', 'node-version.mjs'];
@@ -36,6 +36,10 @@ function readScript(file: string): string {
 describe('what runs before the version check', () => {
   it.each(beforeTheCheck)('%s has only syntax that Node 14 parses', (file) => {
     expect(complaintsOfNode14(readScript(file))).toEqual([]);
+  });
+
+  it('the executable kv has only such syntax too', () => {
+    expect(complaintsOfNode14(readScript('../../apps/cli/src/kv.cjs'))).toEqual([]);
   });
 
   it.each(['a ??= 1;', 'await 1;', 'class A { #b = 1; }', 'const a = 1_000;'])('could not be %s', (text) => {

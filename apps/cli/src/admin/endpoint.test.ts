@@ -4,8 +4,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { run as init } from '../commands/init.ts';
-import { askAny, credentialsOf, findEndpoint } from './endpoint.ts';
+import { init } from '../testing/commands.ts';
+import { askAny } from './ask.ts';
+import { authOf, findEndpoint } from './endpoint.ts';
 
 let here: string;
 beforeEach(() => {
@@ -29,11 +30,11 @@ it('the cluster is that of the command line, else of the environment, else of a 
   expect(found()).toEqual(['127.0.0.1:7400']);
   startedHere('127.0.0.1:7800');
   expect(found()).toEqual(['127.0.0.1:7800']);
-  await init(['10.0.0.1'], 'kv');
+  await init(['10.0.0.1']);
   expect(found()).toEqual(['10.0.0.1:7400']);
   vi.stubEnv('KV_URL', 'kv://127.0.0.1:7900');
   expect(found()).toEqual(['127.0.0.1:7900']);
-  await init(['10.0.0.2', '--out', 'other'], 'kv');
+  await init(['10.0.0.2', '--out', 'other']);
   expect(found('other')).toEqual(['10.0.0.2:7400']);
 });
 
@@ -44,7 +45,7 @@ it('the environment counts before what was started here', () => {
 });
 
 it('the administrator asks where the variables that kv init printed name his cluster', async () => {
-  const printed = await init(['10.0.0.1', '10.0.0.2'], 'kv');
+  const printed = await init(['10.0.0.1', '10.0.0.2']);
   const [, url = '', ca = '', token = ''] = /^export KV_URL=(\S+) KV_CA=(\S+) KV_TOKEN=(\S+)$/m.exec(printed) ?? [];
   for (const [name, value] of Object.entries({ KV_URL: url, KV_CA: ca, KV_TOKEN: token })) vi.stubEnv(name, value);
   expect(findEndpoint(undefined)).toEqual(findEndpoint('kv-cluster'));
@@ -55,7 +56,7 @@ it('the administrator asks where the variables that kv init printed name his clu
 it('a token is not sent where nothing is encrypted', () => {
   vi.stubEnv('KV_URL', 'kv://127.0.0.1:7900');
   vi.stubEnv('KV_TOKEN', 'kv_abcdefgh_x');
-  expect(credentialsOf(findEndpoint(undefined))).toEqual({ headers: {} });
+  expect(authOf(findEndpoint(undefined))).toEqual({ headers: {} });
 });
 
 it('says why a node does not answer, also if its name has several addresses', async () => {

@@ -4,11 +4,11 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import type { SecureContextOptions } from 'node:tls';
+import { type Auth, authOptions, type Credentials } from '@kv/admin-client';
 import { fromEnv, type TlsOptions } from '@kv/client-sdk';
 import type { MemberConfig, TopologyConfig } from '@kv/cluster-node';
-import { askNode, decodeSavedAscii, type NodeAnswer } from '@kv/node/system';
-import { ClusterFolder, defaultFolder } from '../certificates/cluster-folder.ts';
+import { decodeSavedAscii } from '@kv/node/system';
+import { currentMembers, defaultFolder, readClusterIn } from '../certificates/cluster-description.ts';
 import { CommandError } from '../terminal/command-error.ts';
 
 export interface Endpoint {
@@ -36,8 +36,8 @@ export function findEndpoint(folder: string | undefined): Endpoint {
 }
 
 function administratorEndpoint(folder: string): Endpoint {
-  const cluster = ClusterFolder.open(folder);
-  return endpointAs('admin', cluster.path, cluster.members);
+  const path = resolve(folder);
+  return endpointAs('admin', path, currentMembers(readClusterIn(path)));
 }
 
 /**
@@ -69,47 +69,15 @@ function endpointAs(name: string, folder: string, members: readonly MemberConfig
   return { addresses, tls, variables: { KV_URL: `kvs://${addresses.join(',')}`, KV_CA: ca } };
 }
 
-/** What a request needs beside its target. */
-export function credentialsOf({ tls, token }: Endpoint): {
-  readonly tls?: SecureContextOptions;
-  readonly headers: Readonly<Record<string, string>>;
-} {
-  // Nodes without TLS need no token, and others could read it on the way.
-  if (tls === undefined) return { headers: {} };
-  const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
-  const [ca, cert, key] = [tls.ca, tls.certificate, tls.key].map((pem) => pem && decodeSavedAscii(Buffer.from(pem)));
-  return { tls: { ca, cert, key }, headers };
+/** Returns undefined for nodes without TLS: they need no token, and others could read it in transit. */
+export function credentialsOf({ tls, token }: Endpoint): Credentials | undefined {
+  if (tls === undefined) return undefined;
+  const [ca, certificate, key] = [tls.ca, tls.certificate, tls.key].map(
+    (pem) => pem && decodeSavedAscii(Buffer.from(pem)),
+  );
+  return { ca, certificate, key, token };
 }
 
-/** @throws CommandError for an answer that refuses, or if the node does not answer */
-export async function askMember(
-  endpoint: Endpoint,
-  address: string,
-  { method, path, withinMs }: { readonly method: string; readonly path: string; readonly withinMs?: number },
-): Promise<unknown> {
-  const request = { method, path, withinMs, ...credentialsOf(endpoint) };
-  const answer = await askNode(address, request).catch(({ message }: Error) => {
-    throw new CommandError(`${address} does not answer: ${message}`);
-  });
-  return answerOf(address, answer);
-}
-
-/** Of the first node that answers. @throws CommandError */
-export async function askAny(endpoint: Endpoint, method: string, path: string, body?: object): Promise<unknown> {
-  const failures: string[] = [];
-  for (const address of endpoint.addresses) {
-    const answer = await askNode(address, { method, path, body, ...credentialsOf(endpoint) }).catch(
-      (error: Error) => error,
-    );
-    if (!(answer instanceof Error)) return answerOf(address, answer);
-    failures.push(`${address} (${answer.message})`);
-  }
-  throw new CommandError(`no node answers at ${failures.join(', ')}: ${nameAnother}`);
-}
-
-/** The body, or `behind`: the members that may not have heard of a change yet. @throws CommandError */
-function answerOf(address: string, { status, headers, body }: NodeAnswer): unknown {
-  if (status < 300) return body ?? { behind: JSON.parse(String(headers['kv-behind'] ?? '[]')) as unknown };
-  const { detail, code } = (body ?? {}) as { readonly detail?: string; readonly code?: string };
-  throw new CommandError(detail ?? `${address} answers ${status}`, code);
+export function authOf(endpoint: Endpoint): Auth {
+  return authOptions(credentialsOf(endpoint));
 }

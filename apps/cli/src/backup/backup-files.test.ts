@@ -10,9 +10,8 @@ import { runInNewContext } from 'node:vm';
 import { eventually } from '@kv/node/testing';
 import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { findEndpoint } from '../admin/endpoint.ts';
-import { run as backup } from '../commands/backup.ts';
-import { run as restore } from '../commands/restore.ts';
 import { useFolder, useSource } from '../testing/backup-setup.ts';
+import { backup, restore } from '../testing/commands.ts';
 import { type BackupDocument, writeDocument } from './backup-document.ts';
 import { copyCluster } from './copy-cluster.ts';
 import { fetchFile } from './fetch-file.ts';
@@ -21,8 +20,8 @@ import { FolderTarget } from './folder-target.ts';
 const folder = useFolder();
 afterAll(() => vi.unstubAllEnvs());
 
-const backUp = (...more: string[]): Promise<string> => backup(['--to', folder, ...more], 'kv');
-const restoreFrom = (...more: string[]): Promise<string> => restore(['--from', folder, ...more], 'kv');
+const backUp = (...more: string[]): Promise<string> => backup(['--to', folder, ...more]);
+const restoreFrom = (...more: string[]): Promise<string> => restore(['--from', folder, ...more]);
 const filesIn = (): string[] => readdirSync(folder, { recursive: true, encoding: 'utf8' });
 
 describe('of a running node', () => {
@@ -220,7 +219,7 @@ describe('of a running node', () => {
 
   it('an error names what is missing', async () => {
     await expect(restoreFrom()).rejects.toThrow('has no backup');
-    await expect(backup([], 'kv')).rejects.toThrow('write kv backup --to DIR');
+    await expect(backup([])).rejects.toThrow('write kv backup --to DIR');
     await backUp('--name', 'one');
     await expect(backUp('--name', 'one')).rejects.toThrow('there is a backup one');
     await expect(restoreFrom('--name', 'two')).rejects.toThrow('no backup two: choose one of one');

@@ -6,11 +6,11 @@ import { AccessControl } from '@kv/cluster-node';
 import { eventually, memberId } from '@kv/node/testing';
 import { afterEach, expect, it, vi } from 'vitest';
 import { findEndpoint } from '../admin/endpoint.ts';
-import { run as backUp, stepsToFollow } from '../commands/backup.ts';
-import { run as restore } from '../commands/restore.ts';
 import { useFolder, useSource } from '../testing/backup-setup.ts';
+import { backup as backUp, restore } from '../testing/commands.ts';
 import { copyCluster } from './copy-cluster.ts';
 import { FolderTarget } from './folder-target.ts';
+import { stepsToFollow } from './follow-steps.ts';
 import { LogFollower } from './log-follower.ts';
 
 const source = useSource({ nodes: 3 }, 'each');
@@ -26,7 +26,7 @@ const follow = async (name: string, last?: LogFollower): Promise<LogFollower> =>
   );
 };
 const fetchNow = (backup: LogFollower): Promise<Date> => backup.fetch(findEndpoint(undefined));
-const restoreFrom = (...more: string[]): Promise<string> => restore(['--from', folder, ...more], 'kv');
+const restoreFrom = (...more: string[]): Promise<string> => restore(['--from', folder, ...more]);
 
 it('brings back what there was at a moment between two fetches, in every kind of keyspace', async () => {
   await source.kv.keyspaces.create('counters', { mode: 'strong' });
@@ -183,7 +183,7 @@ it('names the latest moment that it has if its last segments are missing or cut'
   // Only the header is left, which makes a valid segment.
   truncateSync(second, 64);
   await expect(restoreFrom('--keyspace', 'default')).rejects.toThrow(`written later, add --at ${early}`);
-  await expect(backUp(['--to', folder, '--verify'], 'kv')).rejects.toThrow(`are missing or damaged after ${early}`);
+  await expect(backUp(['--to', folder, '--verify'])).rejects.toThrow(`are missing or damaged after ${early}`);
   expect(await restoreFrom('--keyspace', 'default', '--at', early)).not.toContain('damaged');
   expect(await values.get('key')).toBe('early');
 }, 60_000);
@@ -212,7 +212,7 @@ it('stays whole if a member restarts, or if its index is damaged while it is fol
   await eventually(() => source.cluster.node(0).member.status().canLose.availability === 1);
   await values.set('second', 2);
   const until = await fetchNow(backup);
-  expect(await backUp(['--to', folder, '--verify'], 'kv')).toContain(`written until ${until.toISOString()}`);
+  expect(await backUp(['--to', folder, '--verify'])).toContain(`written until ${until.toISOString()}`);
   await restoreFrom('--keyspace', 'default');
   expect(await values.get('second')).toBe(2);
 }, 60_000);

@@ -1,6 +1,7 @@
 /** Makes a backup: brings the copies of all members to a target, verifies them, and writes the description. */
 import type { CopiedStorage } from '@kv/node/formats';
-import { askMember, type Endpoint } from '../admin/endpoint.ts';
+import { askMember } from '../admin/ask.ts';
+import type { Endpoint } from '../admin/endpoint.ts';
 import { CommandError } from '../terminal/command-error.ts';
 import {
   type BackedUpMember,
@@ -175,7 +176,7 @@ class Transfer {
   }
 
   async #damageAt({ name, address }: Member, over: AbortSignal): Promise<string[]> {
-    const request = { method: 'POST', path: `${this.#copies.path}/verify`, withinMs: 60_000 };
+    const request = { method: 'POST', path: `${this.#copies.path}/verify`, timeoutMs: 60_000 };
     for (;;) {
       over.throwIfAborted();
       const { done, damage } = (await askMember(this.#endpoint, address, request).catch((error: CommandError) => {

@@ -4,8 +4,8 @@ import { createWriteStream } from 'node:fs';
 import { type IncomingMessage, request as requestPlain } from 'node:http';
 import { request as requestTls } from 'node:https';
 import { pipeline } from 'node:stream/promises';
-import { splitAddress } from '@kv/node/system';
-import { credentialsOf, type Endpoint } from '../admin/endpoint.ts';
+import { splitAddress } from '@kv/node/formats';
+import { authOf, type Endpoint } from '../admin/endpoint.ts';
 import { CommandError } from '../terminal/command-error.ts';
 import type { Target } from './target.ts';
 
@@ -64,7 +64,7 @@ async function getFrom(
   endpoint: Endpoint,
   { member: { address }, path, silentMs: timeout = 60_000, stopped }: MemberFile,
 ): Promise<IncomingMessage> {
-  const { tls, headers } = credentialsOf(endpoint);
+  const { tls, headers } = authOf(endpoint);
   const options = { ...splitAddress(address), path, headers, timeout, signal: stopped, agent: false, ...tls };
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const request = (tls === undefined ? requestPlain : requestTls)(options, resolve);

@@ -1,7 +1,8 @@
 /** Copies what the members write after a backup, so that it can be restored as of a later moment too. */
 import { isDeepStrictEqual } from 'node:util';
 import type { KeptSegments, LogSegment } from '@kv/node/formats';
-import { askMember, type Endpoint } from '../admin/endpoint.ts';
+import { askMember } from '../admin/ask.ts';
+import type { Endpoint } from '../admin/endpoint.ts';
 import { CommandError } from '../terminal/command-error.ts';
 import { listDocuments } from './backup-document.ts';
 import { fetchFile } from './fetch-file.ts';

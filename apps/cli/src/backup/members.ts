@@ -3,7 +3,8 @@ import type { ringSchema, StatusView } from '@kv/node/formats';
 import { majority } from '@kv/quorum';
 import { defaultFounding } from '@kv/wire';
 import type { z } from 'zod';
-import { askAny, askMember, type Endpoint } from '../admin/endpoint.ts';
+import { askAny, askMember } from '../admin/ask.ts';
+import type { Endpoint } from '../admin/endpoint.ts';
 import { CommandError } from '../terminal/command-error.ts';
 
 export type Member = Pick<StatusView['members'][number], 'id' | 'name' | 'address'>;
@@ -80,7 +81,7 @@ export async function askEach(
   method: string,
   path: string,
 ): Promise<unknown[]> {
-  const request = { method, path, withinMs: answerWithinMs };
+  const request = { method, path, timeoutMs: answerWithinMs };
   const answers = members.map(({ address }) => askMember(endpoint, address, request));
   // A request that is still on its way would overtake the caller's clean-up, and leave a copy that blocks the next backup.
   await Promise.allSettled(answers);

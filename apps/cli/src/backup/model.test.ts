@@ -9,8 +9,8 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import fc from 'fast-check';
 import { findEndpoint } from '../admin/endpoint.ts';
-import { run as restore } from '../commands/restore.ts';
 import { useSource } from '../testing/backup-setup.ts';
+import { restore } from '../testing/commands.ts';
 import { copyCluster } from './copy-cluster.ts';
 import { FolderTarget } from './folder-target.ts';
 import { LogFollower } from './log-follower.ts';
@@ -96,7 +96,7 @@ class Trial {
     const good = await this.good();
     for (const name of readdirSync(this.folder).flatMap((file) => /^(.*)\.json$/.exec(file)?.[1] ?? [])) {
       const before = await this.#write();
-      const said = await restore(['--from', this.folder, '--name', name, '--keyspace', 'default'], 'kv').catch(
+      const said = await restore(['--from', this.folder, '--name', name, '--keyspace', 'default']).catch(
         (error: Error) => (good.includes(name) || error.name !== 'CommandError' ? Promise.reject(error) : undefined),
       );
       const until = /written until (\S+)/.exec(said ?? '')?.[1];

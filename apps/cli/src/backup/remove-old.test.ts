@@ -5,9 +5,8 @@ import { join } from 'node:path';
 import { memberId } from '@kv/node/testing';
 import { afterEach, beforeAll, expect, it, vi } from 'vitest';
 import { findEndpoint } from '../admin/endpoint.ts';
-import { run as backup } from '../commands/backup.ts';
-import { run as restore } from '../commands/restore.ts';
 import { useFolder, useSource } from '../testing/backup-setup.ts';
+import { backup, restore } from '../testing/commands.ts';
 import { type BackupDocument, filesOf, writeDocument } from './backup-document.ts';
 import { copyCluster } from './copy-cluster.ts';
 import { FolderTarget } from './folder-target.ts';
@@ -21,11 +20,10 @@ beforeAll(async () => {
 });
 afterEach(() => vi.restoreAllMocks());
 
-const backUp = (name: string, ...more: string[]): Promise<string> =>
-  backup(['--to', folder, '--name', name, ...more], 'kv');
-const verify = (): Promise<string> => backup(['--to', folder, '--verify'], 'kv');
+const backUp = (name: string, ...more: string[]): Promise<string> => backup(['--to', folder, '--name', name, ...more]);
+const verify = (): Promise<string> => backup(['--to', folder, '--verify']);
 const restoreFrom = (...more: string[]): Promise<string> =>
-  restore(['--from', folder, '--keyspace', 'default', ...more], 'kv');
+  restore(['--from', folder, '--keyspace', 'default', ...more]);
 const names = (): string[] => readdirSync(folder).flatMap((file) => /^(.*)\.json$/.exec(file)?.[1] ?? []);
 const documentOf = (name: string): BackupDocument =>
   JSON.parse(readFileSync(join(folder, `${name}.json`), 'utf8')) as BackupDocument;

@@ -3,18 +3,17 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { startNode } from '@kv/node';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { run as backup } from '../commands/backup.ts';
-import { run as restore } from '../commands/restore.ts';
 import { useFolder, useSource } from '../testing/backup-setup.ts';
+import { backup, restore } from '../testing/commands.ts';
 import { type BackupDocument, writeDocument } from './backup-document.ts';
 import { FolderTarget } from './folder-target.ts';
 
 const source = useSource({ nodes: 3, dataCentres: ['berlin', 'berlin', 'paris'] });
 const folder = useFolder();
 
-const backUp = (name: string): Promise<string> => backup(['--to', folder, '--name', name], 'kv');
+const backUp = (name: string): Promise<string> => backup(['--to', folder, '--name', name]);
 const restoreFrom = (name: string, keyspace: string): Promise<string> =>
-  restore(['--from', folder, '--name', name, '--keyspace', keyspace], 'kv');
+  restore(['--from', folder, '--name', name, '--keyspace', keyspace]);
 const centresOf = (name: string): unknown =>
   source.cluster
     .node(0)

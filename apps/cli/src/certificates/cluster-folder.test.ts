@@ -7,10 +7,7 @@ import { holderOf } from '@kv/node/formats';
 import { checkSafety } from '@kv/node/testing';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { findEndpoint } from '../admin/endpoint.ts';
-import { run as certificate } from '../commands/certificate.ts';
-import { run as init } from '../commands/init.ts';
-import { run as runInvite } from '../commands/invite.ts';
-import { run as runJoin } from '../commands/join.ts';
+import { certificate, init, invite as runInvite, join as runJoin } from '../testing/commands.ts';
 import { ClusterFolder } from './cluster-folder.ts';
 
 const dayMs = 86_400_000;
@@ -25,18 +22,18 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
-const invite = (...args: string[]): Promise<string> => runInvite([...args, '--ca', made], 'kv');
+const invite = (...args: string[]): Promise<string> => runInvite([...args, '--ca', made]);
 const certificateIn = (path: string): X509Certificate => new X509Certificate(readFileSync(path));
 
 async function initDaysAgo(days: number): Promise<void> {
   const clock = vi.spyOn(Date, 'now').mockReturnValue(Date.now() - days * dayMs);
-  await init(['127.0.0.1:7411', '127.0.0.1:7412', '--out', made], 'kv');
+  await init(['127.0.0.1:7411', '127.0.0.1:7412', '--out', made]);
   clock.mockRestore();
 }
 
 /** Joins with the latest invitation of node-2. */
 async function joinIn(name: string, from = made): Promise<Config> {
-  await runJoin([join(from, 'node-2.invitation'), '--only-write', '--data', join(folder, name)], 'kv');
+  await runJoin([join(from, 'node-2.invitation'), '--only-write', '--data', join(folder, name)]);
   return readConfig(['--config', join(folder, name, 'node.yaml')], {}) as Config;
 }
 
@@ -73,7 +70,7 @@ it('a folder without ca.key names its cluster, and commands that sign or would r
   for (const args of ['node-1', '--new 127.0.0.1:7413', '--move node-1 127.0.0.1:7413', '--replace node-1']) {
     await expect(invite(...args.split(' '))).rejects.toThrow('needs the key of the authority');
   }
-  await expect(init(['127.0.0.1:7413', '--out', made], 'kv')).rejects.toThrow('holds the keys of a cluster already');
+  await expect(init(['127.0.0.1:7413', '--out', made])).rejects.toThrow('holds the keys of a cluster already');
   expect(readFileSync(join(made, 'cluster.json'), 'utf8')).toBe(before);
 });
 
@@ -82,7 +79,7 @@ describe('an old authority', () => {
     await initDaysAgo(3645);
     const warned = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
     await invite('node-2');
-    await certificate(['shop', '--ca', made], 'kv');
+    await certificate(['shop', '--ca', made]);
     const signed = [(await joinIn('data')).tlsCertificate!, join(made, 'shop.pem')].map(certificateIn);
     for (const { validTo } of signed) expect(validTo).toBe(certificateIn(join(made, 'ca.pem')).validTo);
     const warning = expect.stringMatching(/^the authority expires on .* kv init --topology/) as string;
@@ -97,7 +94,7 @@ describe('an old authority', () => {
       (error: Error) => error,
     );
     const [, args = ''] = /^the authority expired on .* kv init (.*) DIR$/.exec(message) ?? [];
-    await init([...args.split(' '), join(folder, 'renewed')], 'kv');
+    await init([...args.split(' '), join(folder, 'renewed')]);
     const config = await joinIn('data', join(folder, 'renewed'));
     const { clusterId } = holderOf(certificateIn(join(made, 'admin.pem')))!;
     const { credentials } = await checkSafety(config, { clusterId, ...ClusterFolder.open(made).members[1]! });

@@ -10,46 +10,21 @@
 import { X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import type { MemberConfig, TopologyConfig } from '@kv/cluster-node';
+import type { MemberConfig } from '@kv/cluster-node';
 import { makeFolder } from '@kv/member-host';
 import { certificateDays, certify, createAuthority, type Credential } from '@kv/node/certificates';
 import { clientNamePattern } from '@kv/node/formats';
 import { CommandError } from '../terminal/command-error.ts';
-import { exportCommand } from '../terminal/command-line.ts';
+import { exportCommand } from '../terminal/export-command.ts';
 import { warn } from '../terminal/say.ts';
+import { type Cluster, currentMembers, readCluster, readClusterIn, readIn } from './cluster-description.ts';
 import { hostOf, isShared } from './first-members.ts';
 import { type Invitation, writeInvitation } from './invitation.ts';
 import { writeWhole } from './write-whole.ts';
 
-export const defaultFolder = 'kv-cluster';
 /** The text of a `.gitignore` that makes git ignore the whole folder. */
 const everything = '*\n';
 const dayMs = 86_400_000;
-
-export interface Cluster {
-  readonly topology: TopologyConfig;
-  /** Names that certificates of all members have, as that of a load balancer. */
-  readonly alsoNamed: readonly string[];
-  /** Servers that were invited when the cluster ran already. */
-  readonly joined?: readonly MemberConfig[];
-  /** Ids of the joined servers that were invited in place of a member, each with the name of that member. */
-  readonly replacing?: Readonly<Record<string, string>>;
-}
-
-/** What `kv init` wrote of a cluster; undefined: the file is another one. */
-export function readCluster(path: string): Cluster | undefined {
-  try {
-    const {
-      topology,
-      alsoNamed = [],
-      joined = [],
-      replacing = {},
-    } = JSON.parse(readFileSync(path, 'utf8')) as Partial<Cluster>;
-    return topology && { topology, alsoNamed, joined, replacing };
-  } catch {
-    return undefined;
-  }
-}
 
 export class ClusterFolder {
   readonly path: string;
@@ -61,12 +36,8 @@ export class ClusterFolder {
     this.#cluster = cluster;
   }
 
-  /** The latest member of each address and each name: it has taken the place of those that were invited before it. */
   get members(): readonly MemberConfig[] {
-    return this.#everyMember.filter(({ name, address }, index, all) => {
-      const later = all.slice(index + 1);
-      return !later.some((member) => member.name === name || member.address === address);
-    });
+    return currentMembers(this.#cluster);
   }
 
   get #everyMember(): readonly MemberConfig[] {
@@ -113,7 +84,7 @@ export class ClusterFolder {
   /** @throws CommandError */
   static open(name: string): ClusterFolder {
     const path = resolve(name);
-    return new ClusterFolder(path, JSON.parse(readIn(path, 'cluster.json')) as Cluster);
+    return new ClusterFolder(path, readClusterIn(path));
   }
 
   /**
@@ -235,15 +206,5 @@ export class ClusterFolder {
 
   #write(file: string, text: string, mode = 0o600): void {
     writeWhole(join(this.path, file), text, mode);
-  }
-}
-
-/** @throws CommandError */
-function readIn(folder: string, file: string, remedy = 'name the folder that kv init wrote with --ca DIR'): string {
-  const path = join(folder, file);
-  try {
-    return readFileSync(path, 'utf8');
-  } catch (error) {
-    throw new CommandError(`${path} cannot be read (${(error as NodeJS.ErrnoException).code}): ${remedy}`);
   }
 }

@@ -11,8 +11,7 @@ import { encodeDataKey, encodeSiblings, type SiblingValue } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { FolderTarget } from '../backup/folder-target.ts';
 import { restoreKeyspace } from '../backup/restore-keyspace.ts';
-import { run as backup } from './backup.ts';
-import { run as restore } from './restore.ts';
+import { backup, restore } from '../testing/commands.ts';
 
 let folder: string;
 let cluster: TestCluster;
@@ -42,8 +41,8 @@ async function end(): Promise<void> {
 }
 
 const to = (): string => join(folder, 'backups');
-const backUp = (...more: string[]): Promise<string> => backup(['--to', to(), ...more], 'kv');
-const restoreFrom = (...more: string[]): Promise<string> => restore(['--from', to(), ...more], 'kv');
+const backUp = (...more: string[]): Promise<string> => backup(['--to', to(), ...more]);
+const restoreFrom = (...more: string[]): Promise<string> => restore(['--from', to(), ...more]);
 
 it('brings everything back into another cluster of another size', async () => {
   await kv.keyspaces.create('counters', { mode: 'strong', readLevel: 'quorum' });

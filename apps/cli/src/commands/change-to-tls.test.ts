@@ -5,8 +5,7 @@ import { join } from 'node:path';
 import { readConfig, startNode } from '@kv/node';
 import { type ClientTls, eventually, send, TestCluster } from '@kv/node/testing';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { run as runInit } from './init.ts';
-import { run as runJoin } from './join.ts';
+import { init as runInit, join as runJoin } from '../testing/commands.ts';
 
 const document = readFileSync(new URL('../../../../docs/operations.md', import.meta.url), 'utf8');
 const path = '/v1/keyspaces/default/keys/kept';
@@ -49,8 +48,8 @@ async function readWith(options: readonly string[], folder: string): Promise<str
 
 it('a node changes to TLS with certificates that kv init made', async () => {
   const [made, tls] = [fileOf('kv-cluster'), fileOf('tls')];
-  await runInit(['--topology', cluster.topologyFile, '--out', made], 'kv');
-  await runJoin([join(made, 'node-1.invitation'), '--only-write', '--data', tls], 'kv');
+  await runInit(['--topology', cluster.topologyFile, '--out', made]);
+  await runJoin([join(made, 'node-1.invitation'), '--only-write', '--data', tls]);
   const options = blockBehind('Change an existing cluster to TLS').replaceAll(' tls/', ` ${tls}/`);
   expect(await readWith(options.split(/\s+/), made)).toBe('as it was');
 });

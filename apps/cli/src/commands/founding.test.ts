@@ -2,15 +2,13 @@
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { requestJson } from '@kv/admin-client';
 import { type Config, readConfig, type RunningNode, startNode } from '@kv/node';
 import { foundingFile, readFounding } from '@kv/node/formats';
-import { askNode } from '@kv/node/system';
 import { freePorts } from '@kv/node/testing';
 import { afterAll, afterEach, expect, it, vi } from 'vitest';
-import { credentialsOf, findEndpoint } from '../admin/endpoint.ts';
-import { run as runInit } from './init.ts';
-import { run as runInvite } from './invite.ts';
-import { run as runJoin } from './join.ts';
+import { authOf, findEndpoint } from '../admin/endpoint.ts';
+import { init as runInit, invite as runInvite, join as runJoin } from '../testing/commands.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'kv-founding-'));
 const made = join(folder, 'kv-cluster');
@@ -26,7 +24,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 
 /** Joins and starts, as a service does at every start. */
 async function start(name: string, ...more: string[]): Promise<RunningNode> {
-  await runJoin([join(made, `${name}.invitation`), '--only-write', '--data', join(folder, name)], 'kv');
+  await runJoin([join(made, `${name}.invitation`), '--only-write', '--data', join(folder, name)]);
   const args = ['--config', join(folder, name, 'node.yaml'), '--log-level', 'silent', '--memory-budget', '16'];
   const ignore = (): void => undefined;
   const node = await startNode(readConfig([...args, ...more], {}) as Config, {
@@ -42,8 +40,8 @@ const foundingOf = ({ member }: RunningNode): string => member.status().founding
 
 it('a cluster that lost its folders is not the old cluster', async () => {
   const [first = '', second = '', third = ''] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
-  await runInit([first, second, '--out', made], 'kv');
-  const ask = (path: string) => askNode(first, { method: 'GET', path, ...credentialsOf(findEndpoint(made)) });
+  await runInit([first, second, '--out', made]);
+  const ask = (path: string) => requestJson(first, { method: 'GET', path, ...authOf(findEndpoint(made)) });
   const missing = { status: 503, body: { detail: expect.stringContaining('waits for node-2') as string } };
   const expectWaiting = () => vi.waitFor(async () => expect(await ask('/readyz')).toMatchObject(missing), 10_000);
 
@@ -72,16 +70,16 @@ it('a cluster that lost its folders is not the old cluster', async () => {
   // Release 0.2.0 names no founding.
   expect(() => a.member.checkHello({ ...oldHello, authentication: new Uint8Array(0) })).not.toThrow();
 
-  await runInvite(['--new', `node-3=${third}`, '--ca', made], 'kv');
+  await runInvite(['--new', `node-3=${third}`, '--ca', made]);
   expect(foundingOf(await start('node-3'))).toBe(foundingOf(a));
 }, 60_000);
 
 /** Makes a cluster with one founder, and lets a second server join. */
 async function grow(): Promise<{ founding: string; first: string; second: string }> {
   const [first = '', second = ''] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
-  await runInit([first, '--out', made], 'kv');
+  await runInit([first, '--out', made]);
   const founding = foundingOf(await start('node-1'));
-  await runInvite(['--new', `node-2=${second}`, '--ca', made], 'kv');
+  await runInvite(['--new', `node-2=${second}`, '--ca', made]);
   const { member } = await start('node-2');
   await vi.waitFor(() => expect(member.ready).toBe(true), 10_000);
   await stopAll();
@@ -96,11 +94,11 @@ it.each(['names', 'does not know'])(
   async (kind) => {
     const { first } = await grow();
     const ask = (method: string, path: string, body?: object) =>
-      askNode(first, {
+      requestJson(first, {
         method,
         path: `/v1/keyspaces/${path}`,
         ...(body && { body }),
-        ...credentialsOf(findEndpoint(made)),
+        ...authOf(findEndpoint(made)),
       });
     const startReady = async (...more: string[]): Promise<RunningNode> => {
       const node = await start('node-1', ...more);
@@ -146,7 +144,7 @@ it('a member that does not know the founding id hands on none, and learns it fro
 
   vi.spyOn(member, 'founding', 'get').mockReturnValue(undefined);
   const again = { method: 'PUT', path: `/v1/cluster/members/${member.id}`, body: { name: 'node-2', address: second } };
-  const { status, body } = await askNode(second, { ...again, ...credentialsOf(findEndpoint(made)) });
+  const { status, body } = await requestJson(second, { ...again, ...authOf(findEndpoint(made)) });
   expect(status).toBe(200);
   expect(body).not.toHaveProperty('founding');
 }, 60_000);

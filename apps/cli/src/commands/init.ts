@@ -1,35 +1,32 @@
 /** `kv init`: what a first cluster needs, and the command for each of its servers. */
 import { drawToken, readTopologyFile } from '@kv/node/formats';
-import { type Cluster, ClusterFolder, defaultFolder, readCluster } from '../certificates/cluster-folder.ts';
+import { type Cluster, readCluster } from '../certificates/cluster-description.ts';
+import { ClusterFolder } from '../certificates/cluster-folder.ts';
 import { layOutCluster } from '../certificates/first-members.ts';
 import { joinCommand } from '../certificates/invitation.ts';
+import type { Invocation } from '../command-line/command.ts';
 import { CommandError } from '../terminal/command-error.ts';
-import { readCommandLine } from '../terminal/command-line.ts';
 
-export async function run(args: readonly string[], kv: string): Promise<string> {
-  const usage = `${kv} init HOST HOST HOST, or ${kv} init --topology FILE`;
-  const { values, positionals } = readCommandLine(args, {
-    usage,
-    options: {
-      out: { type: 'string', default: defaultFolder },
-      'also-named': { type: 'string', multiple: true, default: [] },
-      topology: { type: 'string' },
-    },
-    arguments: [0, Infinity],
-  });
-  if ((positionals.length === 0) === (values.topology === undefined)) {
+interface Options {
+  readonly out: string;
+  readonly 'also-named': readonly string[];
+  readonly topology?: string;
+}
+
+export async function run({ options, args, kv, usage }: Invocation<Options>): Promise<string> {
+  if ((args.length === 0) === (options.topology === undefined)) {
     throw new CommandError(`name the servers, or the topology of a cluster that there is: write ${usage}`);
   }
   const { text: KV_TOKEN, entry } = drawToken(Date.now());
   const first = { ...entry, name: 'applications', admin: false, metrics: true, grants: [allKeys] };
   // A cluster that there is has agreed on its tokens, if it has any.
   const { alsoNamed, ...cluster }: Cluster =
-    values.topology === undefined
-      ? { topology: { ...layOutCluster(positionals), access: [first] }, alsoNamed: [] }
-      : readExisting(values.topology);
-  const folder = await ClusterFolder.create(values.out, {
+    options.topology === undefined
+      ? { topology: { ...layOutCluster(args), access: [first] }, alsoNamed: [] }
+      : readExisting(options.topology);
+  const folder = await ClusterFolder.create(options.out, {
     ...cluster,
-    alsoNamed: [...alsoNamed, ...values['also-named']],
+    alsoNamed: [...alsoNamed, ...options['also-named']],
   });
   const lines = [];
   for (const member of folder.members) {
@@ -40,7 +37,7 @@ export async function run(args: readonly string[], kv: string): Promise<string> 
     `${folder.path} holds the keys of this cluster: keep it where only you can read it`,
     '',
     ...lines,
-    ...(values.topology === undefined
+    ...(options.topology === undefined
       ? ['where applications run:', folder.export({ KV_TOKEN })]
       : ['to administer it:', admin, '', `each application gets a token: ${kv} token create --help`]),
   ].join('\n');

@@ -4,32 +4,28 @@
  */
 import { randomUUID } from 'node:crypto';
 import type { MemberConfig } from '@kv/cluster-node';
-import { ClusterFolder, defaultFolder } from '../certificates/cluster-folder.ts';
+import { ClusterFolder } from '../certificates/cluster-folder.ts';
 import { layOutNewcomer, movedAddress } from '../certificates/first-members.ts';
 import { joinCommand } from '../certificates/invitation.ts';
+import type { Invocation } from '../command-line/command.ts';
 import { CommandError } from '../terminal/command-error.ts';
-import { readCommandLine } from '../terminal/command-line.ts';
 
-export async function run(args: readonly string[], kv: string): Promise<string> {
-  const usage = `${kv} invite MEMBER, ${kv} invite --new HOST, ${kv} invite --move MEMBER HOST, or ${kv} invite --replace MEMBER [HOST]`;
-  const { values, positionals } = readCommandLine(args, {
-    usage,
-    options: {
-      ca: { type: 'string', default: defaultFolder },
-      new: { type: 'boolean', default: false },
-      move: { type: 'string' },
-      replace: { type: 'string' },
-    },
-    arguments: [0, 1],
-  });
-  const { ca, new: isNew, move, replace } = values;
+interface Options {
+  readonly ca: string;
+  readonly new: boolean;
+  readonly move?: string;
+  readonly replace?: string;
+}
+
+export async function run({ options, args, kv, usage }: Invocation<Options>): Promise<string> {
+  const { ca, new: isNew, move, replace } = options;
   if (move !== undefined) {
-    const [to] = positionals;
+    const [to] = args;
     if (to === undefined || isNew || replace !== undefined)
       throw new CommandError(`write ${kv} invite --move MEMBER HOST`);
     return joinCommand(await inviteMoved(ClusterFolder.open(ca), move, to), kv);
   }
-  const [asked, host] = replace === undefined ? positionals : [replace, ...positionals];
+  const [asked, host] = replace === undefined ? args : [replace, ...args];
   if (asked === undefined) throw new CommandError(`something is missing: write ${usage}`);
   const folder = ClusterFolder.open(ca);
   const { members } = folder;

@@ -3,22 +3,23 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer, isIP } from 'node:net';
 import { createInterface } from 'node:readline';
+import { shellWord } from '@kv/local-cluster';
 import { decodeSavedAscii } from '@kv/node/system';
 import { hostOf } from '../certificates/first-members.ts';
 import { forThisMachine, invitationStart, readInvitation } from '../certificates/invitation.ts';
 import { writeJoinedFolder } from '../certificates/joined-folder.ts';
+import type { Invocation } from '../command-line/command.ts';
+import { becomeNode } from '../command-line/installation.ts';
 import { CommandError } from '../terminal/command-error.ts';
-import { readCommandLine, shellWord } from '../terminal/command-line.ts';
 
-/** Returns what to print, or nothing: then this process is the node. */
-export async function run(args: readonly string[], kv: string): Promise<string | undefined> {
-  const { values, positionals } = readCommandLine(args, {
-    usage: `${kv} join FILE`,
-    options: { data: { type: 'string', default: '.data' }, 'only-write': { type: 'boolean', default: false } },
-    arguments: [1, 1],
-  });
-  const invitation = forThisMachine(readInvitation(await readLine(positionals[0] ?? '')));
-  const { path, configuration, host, listen, isRenewed } = writeJoinedFolder(values.data, invitation);
+interface Options {
+  readonly data: string;
+  readonly 'only-write': boolean;
+}
+
+export async function run({ options, args, kv }: Invocation<Options>): Promise<string | undefined> {
+  const invitation = forThisMachine(readInvitation(await readLine(args[0] ?? '')));
+  const { path, configuration, host, listen, isRenewed } = writeJoinedFolder(options.data, invitation);
   if (isRenewed && (await isTaken(listen))) {
     return `${invitation.node} has a new certificate, and uses it within ten seconds if it is what runs at ${listen}`;
   }
@@ -27,12 +28,10 @@ export async function run(args: readonly string[], kv: string): Promise<string |
   if (isIP(host) !== 0 && hostOf(listen) !== host) {
     notes.push(`this machine has no address ${host}: it is forwarded here, or this is another server's command`);
   }
-  if (values['only-write']) return [...notes, `start it with: ${start}`].join('\n');
+  if (options['only-write']) return [...notes, `start it with: ${start}`].join('\n');
   // Standard output is the log's.
   process.stderr.write(`${[...notes, `start it again with: ${start}`].join('\n')}\n`);
-  process.argv = [process.execPath, kv, '--config', configuration];
-  await import('@kv/node/main');
-  return undefined;
+  return becomeNode(['--config', configuration]);
 }
 
 /** Whether something listens there. */

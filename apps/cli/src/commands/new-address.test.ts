@@ -8,9 +8,7 @@ import { type Config, readConfig, type RunningNode, startNode } from '@kv/node';
 import { eventually, freePorts, TestCluster } from '@kv/node/testing';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { readInvitation } from '../certificates/invitation.ts';
-import { run as runInit } from './init.ts';
-import { run as runInvite } from './invite.ts';
-import { run as runJoin } from './join.ts';
+import { init as runInit, invite as runInvite, join as runJoin } from '../testing/commands.ts';
 
 let folder: string;
 let cluster: TestCluster | undefined;
@@ -116,15 +114,15 @@ it('a server with a certificate moves by the steps in docs/operations.md', async
   const made = join(folder, 'kv-cluster');
   const yamlOf = (name: string): string => join(folder, name, 'node.yaml');
   const paste = async (name: string, printed: string, ...more: string[]): Promise<RunningNode> => {
-    await runJoin([/kvi1\.\S+/.exec(printed)?.[0] ?? '', '--only-write', '--data', join(folder, name)], 'kv');
+    await runJoin([/kvi1\.\S+/.exec(printed)?.[0] ?? '', '--only-write', '--data', join(folder, name)]);
     return start(readConfig(['--config', yamlOf(name), '--log-level', 'silent', ...more], {}) as Config);
   };
-  const printed = await runInit([first, second, '--out', made], 'kv');
+  const printed = await runInit([first, second, '--out', made]);
   const a = await paste('node-1', printed.slice(printed.indexOf(`on ${first}`)), '--create');
   const b = await paste('node-2', printed.slice(printed.indexOf(`on ${second}`)), '--create');
   await allFound([a, b], [first, second]);
 
-  const command = await runInvite([...invite.split(' ').slice(3), '--ca', made], 'kv');
+  const command = await runInvite([...invite.split(' ').slice(3), '--ca', made]);
   await stop(b);
   writeFileSync(yamlOf('node-2'), `${line}\n`, { flag: 'a' });
   await allFound([a, await paste('node-2', command)], [first, moved]);
@@ -132,8 +130,8 @@ it('a server with a certificate moves by the steps in docs/operations.md', async
 
 it('kv invite --move makes a certificate for the new host, and never lists an address twice', async () => {
   const made = join(folder, 'kv-cluster');
-  await runInit(['10.0.0.1:7500', '10.0.0.2:7500', '--out', made], 'kv');
-  const move = (...args: string[]): Promise<string> => runInvite(['--ca', made, '--move', ...args], 'kv');
+  await runInit(['10.0.0.1:7500', '10.0.0.2:7500', '--out', made]);
+  const move = (...args: string[]): Promise<string> => runInvite(['--ca', made, '--move', ...args]);
   const { certificate, topology } = readInvitation(/kvi1\.\S+/.exec(await move('node-1', '10.0.0.2'))?.[0] ?? '');
   expect(new X509Certificate(certificate).checkIP('10.0.0.2')).toBe('10.0.0.2');
   expect(topology.members.map(({ address }) => address)).toEqual(['10.0.0.2:7500', '10.0.0.1:7500']);

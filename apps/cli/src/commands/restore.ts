@@ -10,29 +10,28 @@ import { OpenCopies } from '../backup/open-copies.ts';
 import { restoreKeyspace } from '../backup/restore-keyspace.ts';
 import { openTarget, type Target } from '../backup/target.ts';
 import { makeTemporaryFolder } from '../backup/temporary-folder.ts';
+import type { Invocation } from '../command-line/command.ts';
 import { CommandError } from '../terminal/command-error.ts';
-import { readCommandLine } from '../terminal/command-line.ts';
 import { untilStopped } from '../terminal/until-stopped.ts';
 
-export async function run(args: readonly string[], kv: string): Promise<string> {
-  const usage = `${kv} restore --from DIR`;
-  const { values } = readCommandLine(args, {
-    usage,
-    options: {
-      ...{ from: { type: 'string' }, name: { type: 'string' }, at: { type: 'string' }, ca: { type: 'string' } },
-      keyspace: { type: 'string', multiple: true, default: [] },
-    },
-    arguments: [0, 0],
-  });
-  if (!values.from) throw new CommandError(`say where the backup is: write ${usage}`);
-  const at = values.at === undefined ? undefined : readTime(values.at);
-  const endpoint = findEndpoint(values.ca);
-  const target = await openTarget(values.from);
+interface Options {
+  readonly ca?: string;
+  readonly from?: string;
+  readonly name?: string;
+  readonly at?: string;
+  readonly keyspace: readonly string[];
+}
+
+export async function run({ options, usage }: Invocation<Options>): Promise<string> {
+  if (!options.from) throw new CommandError(`say where the backup is: write ${usage}`);
+  const at = options.at === undefined ? undefined : readTime(options.at);
+  const endpoint = findEndpoint(options.ca);
+  const target = await openTarget(options.from);
   let client: KvClient | undefined;
   try {
-    const { backup, warnings } = await chooseBackup(target, values.name, at);
+    const { backup, warnings } = await chooseBackup(target, options.name, at);
     const to = (client = await connect({ nodes: endpoint.addresses, tls: endpoint.tls, token: endpoint.token }));
-    const keyspaces = await chooseKeyspaces(to, backup, values.keyspace);
+    const keyspaces = await chooseKeyspaces(to, backup, options.keyspace);
     await checkRoom(to, keyspaces);
     const lines = await untilStopped((stopped) => restoreAll(to, target, backup, { keyspaces, endpoint, stopped }));
     const left = (await to.keyspaces.list()).filter(isRestoring).map((each) => each.name);

@@ -1,125 +1,29 @@
-/**
- * `kv scale`: starts and ends the pods of a StatefulSet until there are as many members as the cluster wants. A pod ends only after its
- * member has given all its data to the others.
- */
+/** `kv scale`: keeps a StatefulSet at the size that the cluster's autoscaler wants, until it is stopped. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { askAny, type Endpoint, findEndpoint } from '../admin/endpoint.ts';
-import { hostOf } from '../certificates/first-members.ts';
+import { findEndpoint } from '../admin/endpoint.ts';
+import type { Invocation } from '../command-line/command.ts';
+import { scalePods } from '../kubernetes/scale-pods.ts';
 import { accountOfPod, StatefulSet } from '../kubernetes/stateful-set.ts';
 import { CommandError } from '../terminal/command-error.ts';
-import { readCommandLine } from '../terminal/command-line.ts';
 import { say } from '../terminal/say.ts';
 import { untilStopped } from '../terminal/until-stopped.ts';
 
-/** The part of `GET /v1/cluster/status` that says how many members there are, and how many are wanted. */
-export interface ClusterSize {
-  readonly members: readonly { readonly name: string; readonly address: string; readonly state: string }[];
-  readonly scaling: {
-    /** Without those that leave. */
-    readonly members: number;
-    readonly wanted: number;
-    readonly decision?: { readonly acts: boolean; readonly because: string };
-  };
+interface Options {
+  readonly ca?: string;
 }
-
-export type Step =
-  | {
-      readonly type: 'start';
-      readonly replicas: number;
-      /** Numbers of the new pods that no member has: their volumes are of members that have left. */
-      readonly empty: readonly number[];
-    }
-  | { readonly type: 'end'; readonly replicas: number }
-  | { readonly type: 'leave'; readonly member: string };
 
 const everyMs = 10_000;
 
-export async function run(args: readonly string[], kv: string): Promise<string> {
-  const usage = `${kv} scale statefulset/NAME`;
-  const { values, positionals } = readCommandLine(args, {
-    usage,
-    options: { ca: { type: 'string' } },
-    arguments: [1, 1],
-  });
-  const [, name] = /^statefulset\/([a-z0-9][a-z0-9-]*)$/.exec(positionals[0] ?? '') ?? [];
+export async function run({ options, args, usage }: Invocation<Options>): Promise<string> {
+  const [, name] = /^statefulset\/([a-z0-9][a-z0-9-]*)$/.exec(args[0] ?? '') ?? [];
   if (name === undefined) throw new CommandError(`say which pods are the nodes: write ${usage}`);
   const set = new StatefulSet(name, accountOfPod(process.env));
   return untilStopped(async (stopped) => {
-    await followWishes(set, () => findEndpoint(values.ca), {
+    await scalePods(set, () => findEndpoint(options.ca), {
       stopped,
       say,
       wait: () => pause(everyMs, undefined, { signal: stopped }).catch(() => undefined),
     });
     return 'stopped';
   });
-}
-
-export interface Following {
-  readonly stopped: AbortSignal;
-  readonly say: (message: string) => void;
-  /** Until it is time to look again. */
-  readonly wait: () => Promise<unknown>;
-}
-
-/** @param way looked up each time: certificates are replaced now and then */
-export async function followWishes(
-  set: StatefulSet,
-  endpoint: () => Endpoint,
-  { stopped, say, wait }: Following,
-): Promise<void> {
-  let failure = '';
-  let last: Step | undefined;
-  for (; !stopped.aborted; await wait()) {
-    try {
-      const size = (await askAny(endpoint(), 'GET', '/v1/cluster/status')) as ClusterSize;
-      const scale = await set.readScale();
-      const step = nextStep(set.name, scale.replicas, size);
-      const because = size.scaling.decision?.because ?? 'the cluster wants it';
-      if (step?.type === 'leave') {
-        await askAny(endpoint(), 'DELETE', `/v1/cluster/members/${step.member}`);
-        say(`${step.member} gives its data to the others, and then leaves: ${because}`);
-      } else if (step?.type === 'start') {
-        for (const pod of step.empty) await set.removeVolume(pod);
-        await set.setReplicas(step.replicas, scale);
-        say(`there are to be ${step.replicas} pods: ${step.empty.length > 0 ? because : 'a member has none'}`);
-      } else if (step?.type === 'end' && last?.type === 'end') {
-        // Seen twice, because the node that answered may not have heard of a new member yet.
-        await set.setReplicas(step.replicas, scale);
-        say(`there are to be ${step.replicas} pods: no member is in the others`);
-      }
-      last = step;
-      failure = '';
-    } catch (error) {
-      const { message } = error as Error;
-      if (message !== failure) say(message);
-      failure = message;
-    }
-  }
-}
-
-/** @throws CommandError where no member is in a pod of this StatefulSet */
-export function nextStep(set: string, replicas: number, { members, scaling }: ClusterSize): Step | undefined {
-  const podForm = new RegExp(`^${set}-(\\d+)(?:\\.|$)`);
-  const own = new Map(
-    members.flatMap(({ name, address }) => {
-      const pod = podForm.exec(hostOf(address))?.[1];
-      return pod === undefined ? [] : [[Number(pod), name] as const];
-    }),
-  );
-  if (own.size === 0) throw new CommandError(`no member has an address like ${set}-0.${set}.default.svc`);
-  const last = Math.max(...own.keys());
-  const isOneLeaving = members.length > scaling.members;
-  // A node that is cut off may know neither all members nor what is wanted by now.
-  const isWhole = members.every(({ state }) => state === 'alive');
-  const newcomers = isOneLeaving || !isWhole ? 0 : Math.max(0, scaling.wanted - scaling.members);
-  // The pod of a member always runs, even if somebody has set another number.
-  const needed = Math.max(last + 1, own.size + newcomers);
-  if (replicas < needed) {
-    const started = Array.from({ length: needed - replicas }, (_, index) => replicas + index);
-    return { type: 'start', replicas: needed, empty: started.filter((pod) => !own.has(pod)) };
-  }
-  if (!isWhole || scaling.decision?.acts !== true) return undefined;
-  if (replicas > needed) return { type: 'end', replicas: needed };
-  if (scaling.wanted >= scaling.members || isOneLeaving) return undefined;
-  return { type: 'leave', member: own.get(last) ?? '' };
 }

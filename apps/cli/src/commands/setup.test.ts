@@ -22,9 +22,9 @@ import { certify, type Credential, validFor } from '@kv/node/certificates';
 import { holderOf, idOfToken, isOfMember, isTokenOf, readFounding } from '@kv/node/formats';
 import { checkSafety, freePorts } from '@kv/node/testing';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { credentialsOf } from '../admin/endpoint.ts';
+import { authOf } from '../admin/endpoint.ts';
 import { type Invitation, readInvitation, writeInvitation } from '../certificates/invitation.ts';
-import { main } from '../main.ts';
+import { runCommand } from '../main.ts';
 
 let folder: string;
 beforeEach(() => {
@@ -37,11 +37,7 @@ afterEach(() => {
 
 /** What a command prints. Folders that it names are relative to one of this test. */
 async function kv(name: string, ...args: readonly string[]): Promise<string> {
-  const written: string[] = [];
-  const print = vi.spyOn(process.stdout, 'write').mockImplementation((text) => written.push(String(text)) > 0);
-  const code = await main(name, args, 'kv').finally(() => print.mockRestore());
-  expect(code).toBe(0);
-  return written.join('');
+  return `${await runCommand([name, ...args], 'kv')}\n`;
 }
 
 const out = (name = 'kv-cluster'): string => join(folder, name);
@@ -188,7 +184,7 @@ describe('kv join', () => {
     expect((await checkSafety(config, owner)).address).toMatchObject({ host: '127.0.0.1', port: 7411 });
     const authorities = out('data/security/ca.pem');
     const endpoint = { addresses: [], variables: {}, tls: { ca: readFileSync(authorities) } };
-    expect(credentialsOf(endpoint).tls?.ca).toContain('-----BEGIN CERTIFICATE-----');
+    expect(authOf(endpoint).tls?.ca).toContain('-----BEGIN CERTIFICATE-----');
     const [renewed = ''] = linesIn(await kv('init', '--topology', topologyOf(line), '--out', out('more')));
     await kv('join', renewed, '--only-write', '--data', out('data'));
     const known = readFileSync(authorities, 'utf8');
@@ -479,9 +475,5 @@ describe('a command that cannot do what it was asked', () => {
     for (const [code, [name = '', ...args]] of Object.entries(commands)) {
       await expect(kv(name, ...args), code).rejects.toMatchObject({ exitCode: 1, code });
     }
-  });
-
-  it('keeps the stack of a defect', async () => {
-    await expect(main('token', undefined as never, 'kv')).rejects.toBeInstanceOf(TypeError);
   });
 });

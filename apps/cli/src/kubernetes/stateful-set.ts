@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
-import { askNode, type NodeRequest } from '@kv/node/system';
+import { type JsonRequest, requestJson } from '@kv/admin-client';
 import { CommandError } from '../terminal/command-error.ts';
 
 /** The address of the Kubernetes API, and the account of this pod. */
@@ -69,14 +69,14 @@ export class StatefulSet {
     const { address, folder } = this.#account;
     // Kubernetes replaces the token every hour.
     const read = (file: string): string => readFileSync(join(folder, file), 'utf8').trim();
-    const request: NodeRequest = {
+    const request: JsonRequest = {
       method,
       path: `/${group}/namespaces/${read('namespace')}/${resource}`,
       headers: { authorization: `Bearer ${read('token')}`, 'content-type': 'application/merge-patch+json' },
       body,
       tls: { ca: read('ca.crt') },
     };
-    const answer = await askNode(address, request).catch(({ message }: Error) => {
+    const answer = await requestJson(address, request).catch(({ message }: Error) => {
       throw new CommandError(`Kubernetes does not answer at ${address}: ${message}`);
     });
     if (answer.status < 300) return answer.body;

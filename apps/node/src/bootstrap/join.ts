@@ -6,6 +6,7 @@ import { randomUUID, X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join as joinPath } from 'node:path';
+import { requestJson } from '@kv/admin-client';
 import { NodeFileSystem } from '@kv/lsm-storage';
 import { replaceFile } from '@kv/lsm-storage/core';
 import { makeFolder } from '@kv/member-host';
@@ -16,7 +17,6 @@ import { StartError } from '../base/start-error.ts';
 import type { Config } from '../config/config.ts';
 import { splitAddress } from '../config/listen-address.ts';
 import { weightIn } from '../config/weight.ts';
-import { askNode } from '../network/ask-node.ts';
 import { holderOf } from '../security/certificate-holder.ts';
 import type { CredentialFiles } from '../security/credentials.ts';
 import { filesOf } from '../security/safe-start.ts';
@@ -142,7 +142,7 @@ async function askToJoin(members: readonly string[], { id, files, asked }: Entra
         key: readPem(files.key),
       };
       const request = { method: 'PUT', path: `/v1/cluster/members/${id}`, body: asked, tls };
-      const { status, body } = await askNode(at, request);
+      const { status, body } = await requestJson(at, request);
       if (status === 200) return answerSchema.parse(body);
       why = problemSchema.safeParse(body).data?.detail ?? `${at} answers ${status}`;
       if (status < 500) throw new StartError('CANNOT_JOIN', why);

@@ -4,9 +4,9 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import type { SecureContextOptions } from 'node:tls';
+import { requestJson } from '@kv/admin-client';
 import type { Log } from '@kv/cluster-node';
 import { z } from 'zod';
-import { askNode } from '../network/ask-node.ts';
 import { Founder } from './founder.ts';
 import { foundingPath, type FoundingRecord, foundingViewSchema, readFounding, writeFounding } from './founding-file.ts';
 
@@ -38,7 +38,12 @@ export function openFounder({ data, clusterId, create, tls, log }: FounderOption
 }
 
 async function askFounder(address: string, clusterId: string, tls?: SecureContextOptions): Promise<FoundingRecord> {
-  const { status, body } = await askNode(address, { method: 'GET', path: foundingPath, tls, withinMs: answerWithinMs });
+  const { status, body } = await requestJson(address, {
+    method: 'GET',
+    path: foundingPath,
+    tls,
+    timeoutMs: answerWithinMs,
+  });
   const problem = problemSchema.safeParse(body).data;
   // Release 0.2.0 lacks the route. Its nodes never wait, so one that accepts this node's certificate is founded.
   if (problem?.code === 'NOT_FOUND') return {};

@@ -7,3 +7,4 @@ export { clientNamePattern, holderOf, isOfMember, uriOf } from '../security/cert
 export { drawToken, idOfToken, isTokenOf } from '../security/tokens.ts';
 export type { CopiedStorage } from '../backups/storage-copy.ts';
 export { readTopologyFile } from '../config/topology-file.ts';
+export { splitAddress } from '../config/listen-address.ts';

@@ -87,7 +87,7 @@ async function copiesTakenBy(nodes: readonly LocalNode[]): Promise<number> {
   let taken = 0;
   for (const { name, address } of nodes) {
     const status = await askNode<{ counters: { copiesTaken: number } }>(address, '/v1/cluster/status', {
-      patienceMs: 10_000,
+      timeoutMs: 10_000,
     });
     if (status === undefined) throw new Error(`${name} does not tell its status`);
     taken += status.counters.copiesTaken;

@@ -16,7 +16,7 @@ export interface MovedCopies {
 }
 
 const lookEveryMs = 250;
-const patienceMs = 10_000;
+const timeoutMs = 10_000;
 /** More than twice as long as two nodes take to leave, one after the other: what is not over by then never will be. */
 const longestMs = 1_800_000;
 
@@ -39,7 +39,7 @@ export class PlanWatch implements Disposable {
   async until(members: number): Promise<void> {
     const deadline = performance.now() + longestMs;
     for (;;) {
-      const plan = await askNode<Plan>(this.#address, '/v1/cluster/plan', { patienceMs });
+      const plan = await askNode<Plan>(this.#address, '/v1/cluster/plan', { timeoutMs });
       this.#signal?.throwIfAborted();
       if (this.#isOver) throw new Error('nobody waits for the plan any more');
       if (plan !== undefined) {

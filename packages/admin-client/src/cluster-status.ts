@@ -1,6 +1,5 @@
 /** What one node says of all members: `GET /v1/cluster/status`. Any node takes the request that one of them leaves. */
-import { type Asking, askNode, type Credentials, requestNode } from './ask-node.ts';
-import { LocalClusterError } from './errors.ts';
+import { askNode, type AskOptions, type Credentials, requestNode } from './ask-node.ts';
 
 export interface MemberStatus {
   readonly id: string;
@@ -14,16 +13,16 @@ export interface MemberStatus {
 const states = ['alive', 'suspect', 'down'] as const;
 
 /**
- * Asks a node; undefined when it does not answer within `patienceMs`, or with anything but a member list.
+ * Asks a node; undefined when it does not answer within `timeoutMs`, or with anything but a member list.
  * @param address `host:port`.
  * @param credentials of a node that speaks TLS
  */
 export async function fetchStatus(
   address: string,
-  patienceMs?: number,
+  timeoutMs?: number,
   credentials?: Credentials,
 ): Promise<readonly MemberStatus[] | undefined> {
-  return parseStatus(await askNode(address, '/v1/cluster/status', { patienceMs, credentials }));
+  return parseStatus(await askNode(address, '/v1/cluster/status', { timeoutMs, credentials }));
 }
 
 /**
@@ -56,11 +55,11 @@ export async function askToRecover(
   await change(address, `/v1/cluster/recover?${query}`, { method: 'POST', credentials }, refused);
 }
 
-async function change(address: string, path: string, asking: Asking, refused: string): Promise<void> {
-  const answer = await requestNode(address, path, { ...asking, patienceMs: 10_000 });
+async function change(address: string, path: string, options: AskOptions, refused: string): Promise<void> {
+  const answer = await requestNode(address, path, { ...options, timeoutMs: 10_000 });
   if (answer?.isOk === true) return;
   const { detail = `${address} does not answer` } = (answer?.body ?? {}) as { readonly detail?: string };
-  throw new LocalClusterError('NODES_DIFFER', `${refused}: ${detail}`);
+  throw new Error(`${refused}: ${detail}`);
 }
 
 /** Reads a status document; undefined when it is not one. */
@@ -77,23 +76,4 @@ function parseMember(value: unknown): MemberStatus | undefined {
   if (typeof id !== 'string' || typeof name !== 'string' || typeof address !== 'string') return undefined;
   if (known === undefined || typeof share !== 'number') return undefined;
   return { id, name, address, state: known, share };
-}
-
-/**
- * Why the cluster is not whole yet: the first node that does not answer, or does not see a member alive.
- * Undefined when every node sees every member alive.
- */
-export function findDoubt(
-  members: readonly { readonly id: string; readonly name: string }[],
-  statuses: ReadonlyMap<string, readonly MemberStatus[] | undefined>,
-): string | undefined {
-  for (const observer of members) {
-    const status = statuses.get(observer.id);
-    if (status === undefined) return `${observer.name} does not answer`;
-    for (const member of members) {
-      const state = status.find(({ id }) => id === member.id)?.state;
-      if (state !== 'alive') return `${observer.name} sees ${member.name} ${state ?? 'nowhere'}`;
-    }
-  }
-  return undefined;
 }

@@ -1,11 +1,11 @@
-/** One request to the HTTP API of a node, whose answer is JSON or nothing. */
+/** One HTTP request whose answer is JSON or empty. It does not use `fetch`, which takes no certificates and refuses ports such as 6000. */
 import { type IncomingHttpHeaders, request as requestPlain } from 'node:http';
 import { request as requestTls } from 'node:https';
 import { text } from 'node:stream/consumers';
 import type { SecureContextOptions } from 'node:tls';
-import { splitAddress } from '../config/listen-address.ts';
+import { urlToHttpOptions } from 'node:url';
 
-export interface NodeRequest {
+export interface JsonRequest {
   readonly method: string;
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>> | undefined;
@@ -13,10 +13,10 @@ export interface NodeRequest {
   /** The TLS options, if the node speaks TLS. */
   readonly tls?: SecureContextOptions | undefined;
   /** Default: ten seconds. */
-  readonly withinMs?: number | undefined;
+  readonly timeoutMs?: number | undefined;
 }
 
-export interface NodeAnswer {
+export interface JsonAnswer {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   /** The parsed JSON; undefined if the answer has no body. */
@@ -24,14 +24,14 @@ export interface NodeAnswer {
 }
 
 /** Rejects if the node does not answer in time, or not in JSON. */
-export function askNode(
+export async function requestJson(
   address: string,
-  { method, path, headers, body, tls, withinMs = 10_000 }: NodeRequest,
-): Promise<NodeAnswer> {
-  const { host, port } = splitAddress(address);
+  { method, path, headers, body, tls, timeoutMs = 10_000 }: JsonRequest,
+): Promise<JsonAnswer> {
+  const { hostname, port } = urlToHttpOptions(new URL(`${tls === undefined ? 'http' : 'https'}://${address}`));
   const options = {
-    ...{ host, port, method, path, agent: false, ...tls, rejectUnauthorized: true },
-    ...{ headers: { 'content-type': 'application/json', ...headers }, signal: AbortSignal.timeout(withinMs) },
+    ...{ hostname, port, method, path, agent: false, ...tls, rejectUnauthorized: true },
+    ...{ headers: { 'content-type': 'application/json', ...headers }, signal: AbortSignal.timeout(timeoutMs) },
   };
   return new Promise((resolve, reject) => {
     (tls === undefined ? requestPlain : requestTls)(options, (response) => {

@@ -6,7 +6,7 @@ import { connect, fromEnv } from '@kv/client-sdk';
 import { idOfToken } from '@kv/node/formats';
 import { eventually, freePorts, memberId, TestCertificates, TestCluster } from '@kv/node/testing';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { run } from './token.ts';
+import { token as run } from '../../testing/commands.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'kv-token-'));
 const certificates = await TestCertificates.create();
@@ -33,7 +33,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-const kv = (...args: readonly string[]): Promise<string> => run(args, 'kv');
+const kv = (...args: readonly string[]): Promise<string> => run(args);
 const idIn = (printed: string): string => idOfToken(printed.replace('export KV_TOKEN=', '')) ?? '';
 
 it('makes tokens, shows what they may do, replaces and revokes them', async () => {

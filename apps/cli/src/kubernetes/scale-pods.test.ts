@@ -8,8 +8,9 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { TestCertificates } from '@kv/node/testing';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { accountOfPod, StatefulSet } from '../kubernetes/stateful-set.ts';
-import { type ClusterSize, followWishes, nextStep, run } from './scale.ts';
+import { scale as run } from '../testing/commands.ts';
+import { type ClusterSize, nextStep, scalePods } from './scale-pods.ts';
+import { accountOfPod, StatefulSet } from './stateful-set.ts';
 
 const memberOf = (pod: number) => ({ name: `kv-${pod}`, address: `kv-${pod}.kv.default.svc:7400`, state: 'alive' });
 
@@ -89,7 +90,7 @@ describe('the pods of a cluster', () => {
   async function follow(...events: (() => unknown)[]): Promise<string[]> {
     const stop = new AbortController();
     const said: string[] = [];
-    await followWishes(set, () => ({ addresses: [process.env['KV_URL']!.slice(5)], variables: {} }), {
+    await scalePods(set, () => ({ addresses: [process.env['KV_URL']!.slice(5)], variables: {} }), {
       stopped: stop.signal,
       say: (message) => said.push(message),
       wait: async () => {
@@ -172,7 +173,7 @@ it('is asked where Kubernetes says, in a pod only', async () => {
     address: '[fd00::1]:6443',
   });
   vi.stubEnv('KUBERNETES_SERVICE_HOST', '');
-  await expect(run(['statefulset/kv'], 'kv')).rejects.toThrow('only works in a pod of Kubernetes');
-  await expect(run(['kv'], 'kv')).rejects.toThrow('write kv scale statefulset/NAME');
+  await expect(run(['statefulset/kv'])).rejects.toThrow('only works in a pod of Kubernetes');
+  await expect(run(['kv'])).rejects.toThrow('write kv scale statefulset/NAME');
   vi.unstubAllEnvs();
 });

@@ -2,31 +2,31 @@ import { EventEmitter } from 'node:events';
 import type { RequestOptions } from 'node:http';
 import { Readable } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import type { Endpoint } from '../admin/endpoint.ts';
 
 /** What the client says that cannot connect. */
 let failure: string;
-/** The folder that the command line named when the cluster was looked for. */
-let folder: string | undefined;
+let endpoint: Endpoint;
+const findEndpoint = vi.fn((_folder: string | undefined) => endpoint);
 
 beforeEach(() => {
   failure = 'no node answered: is it running?';
-  folder = undefined;
+  endpoint = { addresses: ['127.0.0.1:7800', '127.0.0.1:7801'], variables: {} };
+  vi.doMock('../admin/endpoint.ts', async (original) => ({ ...(await original<object>()), findEndpoint }));
   vi.resetModules();
 });
 afterEach(() => {
   vi.doUnmock('node:http');
   vi.doUnmock('node:https');
   vi.doUnmock('@kv/client-sdk');
+  vi.doUnmock('../admin/endpoint.ts');
+  vi.resetModules();
 });
 
-const caller = {
-  kv: 'npx kv',
-  print: vi.fn<(text: string) => void>(),
-  findWay: (asked: string | undefined) => {
-    folder = asked;
-    return { addresses: ['127.0.0.1:7800', '127.0.0.1:7801'] };
-  },
-};
+async function kv(...argv: string[]): Promise<string> {
+  const { runCommand } = await import('../main.ts');
+  return String(await runCommand(argv, 'npx kv'));
+}
 
 interface Answer {
   readonly status?: number;
@@ -44,7 +44,7 @@ function nodesThat(answer: (method: string, url: string) => Answer | undefined):
       const found = answer(method, `http://${hostname}:${port}${path}`);
       if (found === undefined) return void sent.emit('error', new Error('refused'));
       const body = found.body === undefined ? [] : [Buffer.from(JSON.stringify(found.body))];
-      respond(Object.assign(Readable.from(body), { statusCode: found.status ?? 200 }));
+      respond(Object.assign(Readable.from(body), { statusCode: found.status ?? 200, headers: {} }));
     };
     return Object.assign(sent, { end });
   };
@@ -58,8 +58,7 @@ async function statusWith(running: string | undefined, ...argv: string[]): Promi
   const members = [{ id: 'b', name: 'node-2', address: running, state: 'alive', share: 1 }];
   nodesThat((_method, url) => (url.startsWith(`http://${running}/`) ? { body: { members } } : undefined));
   vi.doMock('@kv/client-sdk', () => ({ connect: () => Promise.reject(new Error(failure)) }));
-  const { status } = await import('../commands/members.mjs');
-  return status(argv, caller);
+  return kv('status', ...argv);
 }
 
 describe('kv status', () => {
@@ -69,7 +68,7 @@ describe('kv status', () => {
 
   it('asks the node that is typed, and looks for the cluster in the folder that is', async () => {
     expect(await statusWith('127.0.0.1:7900', '127.0.0.1:7900', '--ca', 'other')).toContain('node-2');
-    expect(folder).toBe('other');
+    expect(findEndpoint).toHaveBeenLastCalledWith('other');
   });
 
   it('asks at the usual port where none is typed', async () => {
@@ -77,7 +76,7 @@ describe('kv status', () => {
   });
 
   it.each([[['a:1', 'b:1']], [['--data', 'x']], [['--ca']]])('says what to write in place of %j', async (argv) => {
-    await expect(statusWith(undefined, ...argv)).rejects.toThrow('write: npx kv status HOST:PORT');
+    await expect(statusWith(undefined, ...argv)).rejects.toThrow('write npx kv status HOST:PORT');
   });
 
   it.each([
@@ -92,35 +91,32 @@ describe('kv status', () => {
     const detail = 'token abcdefgh (web) may not see how the cluster is';
     nodesThat(() => ({ status: 403, body: { detail } }));
     vi.doMock('@kv/client-sdk', () => ({ connect: async () => ({ close: async () => undefined }) }));
-    const { status } = await import('../commands/members.mjs');
-    await expect(status([], caller)).rejects.toThrow(detail);
+    await expect(kv('status')).rejects.toThrow(detail);
   });
 
   it('tells below the members how many more can be lost, where the node says it', async () => {
     nodesThat(() => ({ body: { members: [], canLose: { data: 2, availability: 1 } } }));
-    const { status } = await import('../commands/members.mjs');
-    expect(await status([], caller)).toContain('any node can fail, and requests still succeed');
+    expect(await kv('status')).toContain('any node can fail, and requests still succeed');
   });
 
   it('tells a script whether requests fail, by --json and by --check', async () => {
     const members = [{ id: 'b', name: 'node-2', address: '', state: 'down', share: 1 }];
     const body = { name: 'node-1', ready: true, members, keyspaces: [], canLose: { data: 1, availability: 0 } };
     nodesThat(() => ({ body }));
-    const { status } = await import('../commands/members.mjs');
-    expect(JSON.parse(await status(['--json', '--check'], caller))).toEqual({ healthy: true, problems: [], ...body });
+    expect(JSON.parse(await kv('status', '--json', '--check'))).toEqual({ healthy: true, problems: [], ...body });
 
     body.canLose.availability = -1;
     const problem = 'too few copies of some keys are available: node-2 is down';
-    const json = await status(['--json'], caller);
+    const json = await kv('status', '--json');
     expect(JSON.parse(json)).toMatchObject({ healthy: false, problems: [problem] });
-    await expect(status(['--json', '--check'], caller)).rejects.toMatchObject({ exitCode: 1, message: problem });
-    expect(caller.print).toHaveBeenLastCalledWith(json);
+    const print = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+    await expect(kv('status', '--json', '--check')).rejects.toMatchObject({ exitCode: 1, message: problem });
+    expect(print.mock.lastCall?.[0]).toBe(`${json}\n`);
   });
 
   it('says what a node waits for that does not serve yet', async () => {
     nodesThat(() => ({ status: 503, body: { code: 'NOT_READY', detail: 'it waits for node-3' } }));
-    const { status } = await import('../commands/members.mjs');
-    await expect(status([], caller)).rejects.toThrow('127.0.0.1:7800 does not serve yet: it waits for node-3');
+    await expect(kv('status')).rejects.toThrow('127.0.0.1:7800 does not serve yet: it waits for node-3');
   });
 
   it('names the command as npx runs it when no node answers', async () => {
@@ -132,9 +128,8 @@ describe('kv status', () => {
   it('names no command that starts a cluster on this machine when the nodes speak TLS', async () => {
     nodesThat(() => undefined);
     vi.doMock('@kv/client-sdk', () => ({ connect: () => Promise.reject(new Error(failure)) }));
-    const { status } = await import('../commands/members.mjs');
-    const withTls = { ...caller, findWay: () => ({ ...caller.findWay(undefined), tls: {} }) };
-    await expect(status([], withTls)).rejects.toThrow(/is it running\?$/);
+    endpoint = { ...endpoint, tls: {} };
+    await expect(kv('status')).rejects.toThrow(/is it running\?$/);
   });
 });
 
@@ -150,8 +145,7 @@ describe('kv leave, kv remove and kv recover', () => {
       asked.push(`${method} ${url}`);
       return method === 'GET' ? { body: { members: [] } } : answer;
     });
-    const commands = await import('../commands/members.mjs');
-    return { asked, printed: await commands[command](argv, caller) };
+    return { asked, printed: await kv(command, ...argv) };
   }
 
   it('name all lost members, and say whether data may be lost', async () => {

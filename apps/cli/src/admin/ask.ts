@@ -1,0 +1,37 @@
+/** Requests to the admin API whose failure ends the command. */
+import { type JsonAnswer, requestJson } from '@kv/admin-client';
+import { CommandError } from '../terminal/command-error.ts';
+import { authOf, type Endpoint, nameAnother } from './endpoint.ts';
+
+/** @throws CommandError for an answer that refuses, or if the node does not answer */
+export async function askMember(
+  endpoint: Endpoint,
+  address: string,
+  { method, path, timeoutMs }: { readonly method: string; readonly path: string; readonly timeoutMs?: number },
+): Promise<unknown> {
+  const request = { method, path, timeoutMs, ...authOf(endpoint) };
+  const answer = await requestJson(address, request).catch(({ message }: Error) => {
+    throw new CommandError(`${address} does not answer: ${message}`);
+  });
+  return answerOf(address, answer);
+}
+
+/** Of the first node that answers. @throws CommandError */
+export async function askAny(endpoint: Endpoint, method: string, path: string, body?: object): Promise<unknown> {
+  const failures: string[] = [];
+  for (const address of endpoint.addresses) {
+    const answer = await requestJson(address, { method, path, body, ...authOf(endpoint) }).catch(
+      (error: Error) => error,
+    );
+    if (!(answer instanceof Error)) return answerOf(address, answer);
+    failures.push(`${address} (${answer.message})`);
+  }
+  throw new CommandError(`no node answers at ${failures.join(', ')}: ${nameAnother}`);
+}
+
+/** The body, or `behind`: the members that may not have heard of a change yet. @throws CommandError */
+function answerOf(address: string, { status, headers, body }: JsonAnswer): unknown {
+  if (status < 300) return body ?? { behind: JSON.parse(String(headers['kv-behind'] ?? '[]')) as unknown };
+  const { detail, code } = (body ?? {}) as { readonly detail?: string; readonly code?: string };
+  throw new CommandError(detail ?? `${address} answers ${status}`, code);
+}

@@ -1,0 +1,45 @@
+import { type Credentials, type HealthStatus, type MemberStatus, parseStatus, requestNode } from '@kv/admin-client';
+import { connect } from '@kv/client-sdk';
+import { CommandError } from '../terminal/command-error.ts';
+import { credentialsOf, type Endpoint } from './endpoint.ts';
+
+export interface ServingNode {
+  readonly address: string;
+  readonly credentials: Credentials | undefined;
+  readonly members: readonly MemberStatus[];
+  /** The whole answer to `GET /v1/cluster/status`. */
+  readonly status: HealthStatus;
+}
+
+/**
+ * Returns the first node that reports the cluster's status.
+ * @throws CommandError with the most specific reason why none does
+ */
+export async function findNode(endpoint: Endpoint, kv: string): Promise<ServingNode> {
+  const { addresses, tls, token } = endpoint;
+  const credentials = credentialsOf(endpoint);
+  let refusal: string | undefined;
+  let starting: string | undefined;
+  for (const address of addresses) {
+    const answer = await requestNode(address, '/v1/cluster/status', { credentials });
+    const members = parseStatus(answer?.body);
+    if (members !== undefined) return { address, credentials, members, status: answer?.body as HealthStatus };
+    const { code, detail } = (answer?.body ?? {}) as { readonly code?: string; readonly detail?: string };
+    refusal ??= detail;
+    if (code === 'NOT_READY') starting ??= `${address} does not serve yet: ${detail}`;
+  }
+  if (starting !== undefined) throw new CommandError(starting);
+  // The client SDK explains more failures, above all those of certificates. If it can connect, the node refused only this request.
+  const failure = await connect({ nodes: addresses, tls, token }).then(
+    (client) => client.close().then(() => refusal),
+    ({ message }: Error) => message,
+  );
+  if (failure?.includes('write kvs://')) {
+    const remedy = `paste the export command that ${kv} init printed, then try again`;
+    throw new CommandError(`${addresses.join(', ')} may speak TLS: ${remedy}`);
+  }
+  // `kv start` cannot start a cluster that speaks TLS, so it is no remedy for one.
+  if (failure !== undefined && (tls !== undefined || !failure.endsWith('is it running?')))
+    throw new CommandError(failure);
+  throw new CommandError(`no node answers at ${addresses.join(', ')}: is it running? ${kv} start`);
+}

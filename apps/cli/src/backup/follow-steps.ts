@@ -1,0 +1,126 @@
+/** The steps of `kv backup --follow` against a real cluster and target. */
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Endpoint } from '../admin/endpoint.ts';
+import { CommandError } from '../terminal/command-error.ts';
+import { say, warn } from '../terminal/say.ts';
+import { removeLog } from './backup-log.ts';
+import { describeBackup, nameOf, warnWaiting } from './backup-report.ts';
+import { type CopiedCluster, copyCluster } from './copy-cluster.ts';
+import { follow, type FollowSteps } from './follow.ts';
+import { LogFollower } from './log-follower.ts';
+import { removeOld } from './remove-old.ts';
+import type { Target } from './target.ts';
+
+interface FollowOptions {
+  /** Days of history. */
+  readonly keep: number;
+  readonly stopped: AbortSignal;
+  /** How often logs are fetched while files are copied. */
+  readonly everyMs?: number;
+}
+
+export async function followUntilStopped(
+  endpoint: () => Endpoint,
+  target: Target,
+  options: FollowOptions,
+): Promise<string> {
+  const steps = stepsToFollow(endpoint, target, options);
+  try {
+    await follow(steps);
+  } finally {
+    await steps.close();
+  }
+  return 'stopped: everything that was written until now is copied';
+}
+
+/** @param way looked up each time: tokens and certificates are replaced now and then */
+export function stepsToFollow(
+  endpoint: () => Endpoint,
+  target: Target,
+  { keep, ...options }: FollowOptions,
+): FollowSteps<LogFollower> & { close(): Promise<void> } {
+  const { stopped } = options;
+  let endRemoval = async (): Promise<void> => undefined;
+  return {
+    stopped,
+    async begin(last) {
+      // The removal of old backups could delete files that the new backup needs.
+      await endRemoval();
+      const { copied, log } = await beginFollowed(endpoint(), target, last, options);
+      if (last !== undefined) await endFollowed(endpoint(), last, log);
+      say(`${describeBackup(target, copied)}\nwhat is written from now on is copied too, until you stop this command`);
+      endRemoval = removeBeside(target, copied, keep);
+      return log;
+    },
+    fetch: async (log) => log.fetch(endpoint()),
+    end: async (log) => log.end(endpoint()),
+    warn,
+    wait: (ms) => pause(ms, undefined, { signal: stopped }).catch(() => undefined),
+    close: () => endRemoval(),
+  };
+}
+
+/** Removes old backups while the new one is followed: that may take long, and must go on if this fails. @returns what ends it */
+function removeBeside(target: Target, copied: CopiedCluster, days: number): () => Promise<void> {
+  const end = new AbortController();
+  const removed = removeOld(target, copied, days, end.signal).then(
+    (lines) => lines.forEach(say),
+    ({ message }: Error) => {
+      if (!end.signal.aborted) warn(`old backups are not removed: ${message}`);
+    },
+  );
+  return () => {
+    end.abort();
+    return removed;
+  };
+}
+
+/**
+ * Members keep only a limited log. So it is fetched also while the files are copied.
+ * @param last the backup that was followed until now
+ */
+async function beginFollowed(
+  endpoint: Endpoint,
+  target: Target,
+  last: LogFollower | undefined,
+  options: Omit<FollowOptions, 'keep'>,
+): Promise<{ readonly copied: CopiedCluster; readonly log: LogFollower }> {
+  const name = nameOf(new Date());
+  let log: LogFollower | undefined;
+  const meanwhile = (copies: Pick<CopiedCluster, 'path' | 'present'>): Promise<unknown> => {
+    log ??= new LogFollower(target, name, copies);
+    return Promise.allSettled([log.fetchEarly(endpoint), last?.fetch(endpoint)]);
+  };
+  try {
+    const beside = last?.path.split('/').at(-1);
+    const copied = await copyCluster(endpoint, target, {
+      ...options,
+      name,
+      follows: true,
+      beside,
+      meanwhile,
+      waiting: warnWaiting,
+    });
+    return { copied, log: log ?? new LogFollower(target, name, copied) };
+  } catch (error) {
+    if (log !== undefined) await removeLog(target, name, log.members).catch(() => undefined);
+    throw error;
+  }
+}
+
+/** Copies the log of the last backup up to the beginning of the next one, so that there is no gap between them. */
+async function endFollowed(endpoint: Endpoint, last: LogFollower, next: LogFollower): Promise<void> {
+  try {
+    await last.fetch(endpoint);
+  } catch (error) {
+    // Members that have only the log of the new backup say that another one took the place of the last.
+    if (!['UNKNOWN_BACKUP', 'BACKUP_REPLACED'].includes((error as CommandError).code ?? '')) {
+      await next.end(endpoint);
+      throw error;
+    }
+    warn(
+      `the log of backup ${last.name} could not be copied to its end: the last moments before ${next.name} are missing`,
+    );
+  }
+  await last.end(endpoint);
+}

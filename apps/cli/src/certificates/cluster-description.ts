@@ -1,0 +1,59 @@
+/** Reads the folder that `kv init` writes, without the large library that makes certificates. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { MemberConfig, TopologyConfig } from '@kv/cluster-node';
+import { CommandError } from '../terminal/command-error.ts';
+
+export const defaultFolder = 'kv-cluster';
+
+export interface Cluster {
+  readonly topology: TopologyConfig;
+  /** Names that certificates of all members have, as that of a load balancer. */
+  readonly alsoNamed: readonly string[];
+  /** Servers that were invited when the cluster ran already. */
+  readonly joined?: readonly MemberConfig[];
+  /** Ids of the joined servers that were invited in place of a member, each with the name of that member. */
+  readonly replacing?: Readonly<Record<string, string>>;
+}
+
+/** What `kv init` wrote of a cluster; undefined: the file is another one. */
+export function readCluster(path: string): Cluster | undefined {
+  try {
+    const {
+      topology,
+      alsoNamed = [],
+      joined = [],
+      replacing = {},
+    } = JSON.parse(readFileSync(path, 'utf8')) as Partial<Cluster>;
+    return topology && { topology, alsoNamed, joined, replacing };
+  } catch {
+    return undefined;
+  }
+}
+
+/** @throws CommandError */
+export function readIn(
+  folder: string,
+  file: string,
+  remedy = 'name the folder that kv init wrote with --ca DIR',
+): string {
+  const path = join(folder, file);
+  try {
+    return readFileSync(path, 'utf8');
+  } catch (error) {
+    throw new CommandError(`${path} cannot be read (${(error as NodeJS.ErrnoException).code}): ${remedy}`);
+  }
+}
+
+/** @throws CommandError */
+export function readClusterIn(folder: string): Cluster {
+  return JSON.parse(readIn(folder, 'cluster.json')) as Cluster;
+}
+
+/** Returns the latest member for each address and each name. It has replaced those that were invited before it. */
+export function currentMembers({ topology, joined = [] }: Cluster): readonly MemberConfig[] {
+  return [...topology.members, ...joined].filter(({ name, address }, index, all) => {
+    const later = all.slice(index + 1);
+    return !later.some((member) => member.name === name || member.address === address);
+  });
+}

@@ -1,0 +1,16 @@
+/** `kv node`: runs one node of the local cluster by its number, or any node by the options of the node program. */
+import { nodeCommand } from '@kv/local-cluster';
+import type { Invocation } from '../command-line/command.ts';
+import { becomeNode, nodeProgram } from '../command-line/installation.ts';
+import { createTerminal, launcherOf } from '../terminal/local-terminal.ts';
+
+interface Options {
+  readonly data?: string;
+}
+
+export async function run({ options, args, kv, isPassedOn }: Invocation<Options>): Promise<number | undefined> {
+  if (isPassedOn) return becomeNode(args);
+  const launcher = launcherOf(kv);
+  const { data = launcher.data } = options;
+  return nodeCommand({ number: Number(args[0]), data, program: nodeProgram(), launcher }, createTerminal());
+}

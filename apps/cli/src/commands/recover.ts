@@ -1,0 +1,16 @@
+/** `kv recover`: continues without the named members after the cluster has lost most of its voters. */
+import { askToRecover } from '@kv/admin-client';
+import { findEndpoint } from '../admin/endpoint.ts';
+import { findNode } from '../admin/find-node.ts';
+import type { Invocation } from '../command-line/command.ts';
+
+interface Options {
+  readonly ca?: string;
+  readonly 'accept-data-loss': boolean;
+}
+
+export async function run({ options, args: lost, kv }: Invocation<Options>): Promise<string> {
+  const { address, credentials } = await findNode(findEndpoint(options.ca), kv);
+  await askToRecover(address, { lost, acceptDataLoss: options['accept-data-loss'] }, credentials);
+  return `the cluster goes on without ${lost.join(', ')}: ${kv} status tells how far it is`;
+}

@@ -1,0 +1,29 @@
+/** `kv token create`: makes a token for a client. */
+import { type Destination, type Grant, issueToken } from '../../admin/tokens.ts';
+import type { Invocation } from '../../command-line/command.ts';
+import { CommandError } from '../../terminal/command-error.ts';
+
+interface Options extends Destination {
+  readonly allow: readonly string[];
+  readonly admin: boolean;
+  readonly metrics: boolean;
+  readonly ttl?: string;
+}
+
+export async function run({ options, args: [name], usage }: Invocation<Options>): Promise<string> {
+  const { admin, metrics, ttl } = options;
+  const allow = options.allow.map(readGrant);
+  if (allow.length === 0 && !admin && !metrics) throw new CommandError(`say what it may do: write ${usage}`);
+  return issueToken(options, '/v1/access', { name, allow, admin, metrics, ttl });
+}
+
+/** `get,put shop/cart:`; `*` stands for every keyspace. @throws CommandError */
+function readGrant(text: string): Grant {
+  const [, verbs = '', keyspace = '', prefix] = /^([a-z,]+) +([^/\s]+)(?:\/(.*))?$/s.exec(text) ?? [];
+  if (verbs === '') {
+    throw new CommandError(
+      `--allow takes what may be done and where, such as 'get,put shop/cart:' or 'get *', got '${text}'`,
+    );
+  }
+  return { verbs: verbs.split(','), ...(keyspace !== '*' && { keyspace }), ...(prefix && { prefix }) };
+}

@@ -1,0 +1,42 @@
+/** The terminal and the hints of the commands that run a local cluster. */
+import { resolve } from 'node:path';
+import type { Launcher, Terminal } from '@kv/local-cluster';
+import { withoutEcho } from '@kv/node/system';
+
+export function launcherOf(kv: string): Launcher {
+  return { start: `${kv} start`, node: `${kv} node`, separator: '', data: resolve('.data') };
+}
+
+/** Shows one step at a time with its seconds: in place on a terminal, line by line in a log. */
+export function createTerminal(stream: NodeJS.WriteStream = process.stdout): Terminal {
+  // A closed terminal or pipe must not end the process before it has stopped its nodes.
+  stream.on('error', () => undefined);
+  const clear = stream.isTTY ? '\r\u001B[K' : '';
+  let timer: NodeJS.Timeout | undefined;
+  const line = (text: string): void => void stream.write(`${clear}${text}\n`);
+  const endStep = (text: string): void => {
+    clearInterval(timer);
+    line(text);
+  };
+  return {
+    line,
+    problem: endStep,
+    step(label) {
+      const started = performance.now();
+      const show = (): void => void stream.write(`${clear}… ${label} ${since(started)}${stream.isTTY ? '' : '\n'}`);
+      show();
+      clearInterval(timer);
+      timer = setInterval(show, stream.isTTY ? 1_000 : 10_000).unref();
+      return (outcome) => endStep(`${outcome} ${since(started)}`);
+    },
+    onInterrupt(listener) {
+      const once = withoutEcho(listener);
+      for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, once);
+    },
+  };
+}
+
+function since(started: number): string {
+  const elapsedMs = performance.now() - started;
+  return `${(elapsedMs / 1000).toFixed(elapsedMs < 10_000 ? 1 : 0)} s`;
+}

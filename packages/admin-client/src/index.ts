@@ -1,0 +1,16 @@
+/**
+ * Requests to the admin API of a node.
+ * @packageDocumentation
+ */
+export { askNode, type AskOptions, type Auth, authOptions, type Credentials, requestNode } from './ask-node.ts';
+export {
+  askToLeave,
+  askToRecover,
+  askToRemove,
+  fetchStatus,
+  type MemberStatus,
+  parseStatus,
+} from './cluster-status.ts';
+export { findProblems, type HealthStatus } from './health.ts';
+export { fetchOutlook } from './outlook.ts';
+export { type JsonAnswer, type JsonRequest, requestJson } from './request-json.ts';
