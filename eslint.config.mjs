@@ -51,6 +51,8 @@ const depConstraints = [
 
 /** The layers inside a project, lowest first, as folders below `src`. Imports may only point downwards. */
 const layersOf = {
+  'packages/admin-client': [],
+  'packages/local-cluster': [],
   'apps/node': ['base', 'system', 'config', 'network', 'security', 'bootstrap', 'backups', 'peers', 'fronts'],
   'packages/anti-entropy': [],
   'packages/autoscaler': [],

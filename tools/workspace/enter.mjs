@@ -1,4 +1,4 @@
-/** How every npm script begins: the version check, then the command, then one line for whatever it refuses. */
+/** Starts an npm script: checks the version of Node, runs the command, and prints a refusal as one line. */
 import { readFileSync } from 'fs';
 import { describeOldNode } from './node-version.mjs';
 
@@ -27,5 +27,5 @@ export async function enter(load) {
   }
 }
 
-/** What the system says where the disk, or the rights of this user, end a command: no fault of the command. */
+/** These errors come from the disk or the rights of the user. They are no defects of the command. */
 const unwritable = ['EACCES', 'EPERM', 'EROFS', 'ENOSPC', 'EDQUOT'];

@@ -1,4 +1,4 @@
-/** Finds out of npm's output why an installation failed, and says it in one line with what to do. */
+/** Reads from npm's output why an installation failed, and gives the reason and the remedy in one line. */
 
 /**
  * @param {string} log npm's whole output

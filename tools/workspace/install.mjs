@@ -1,7 +1,7 @@
 /**
- * Installs the packages when, and only when, what is installed does not belong to this lock file, this Node and this
- * platform. A stamp inside node_modules says what it belongs to; `npm ci` removes it with the rest, so an installation
- * that was interrupted or made by hand has none and is made again.
+ * Installs the packages only if the installation does not match this lock file, this Node and this platform. A stamp
+ * inside node_modules records all three. `npm ci` removes the stamp, so an interrupted or manual installation has none
+ * and is repeated.
  */
 import { createHash } from 'node:crypto';
 import {
@@ -30,7 +30,7 @@ import { Refusal } from './refusal.mjs';
  */
 
 /**
- * What an installation belongs to.
+ * Returns the stamp that identifies an installation.
  *
  * @param {Surroundings} surroundings
  * @returns {string}
@@ -112,7 +112,7 @@ export function npmCommand({ npm_execpath: running = '' } = process.env) {
 }
 
 /**
- * Packages with a compiled part are only proven to be installed by loading them: npm can be told to skip their scripts.
+ * Only loading a compiled package proves that it is installed, because npm can be told to skip its scripts.
  *
  * @param {number} output
  * @param {string} logFile

@@ -8,18 +8,18 @@ const listeners = new Set();
 const signals = /** @type {const} */ (['SIGINT', 'SIGTERM', 'SIGHUP']);
 
 /**
- * Calls back at each request to stop, until the returned function is called. While anybody listens the process does
- * not end by itself; with nobody listening a request ends it at once, as it would any program.
+ * Calls back at each request to stop, until the returned function is called. While there is a listener, a
+ * request does not end the process. Without one it does so at once.
  *
  * @param {InterruptListener} listener
  * @returns {() => void}
  */
 export function onInterrupt(listener) {
-  if (listeners.size === 0) for (const signal of signals) process.on(signal, tell);
+  if (listeners.size === 0) for (const signal of signals) process.on(signal, notify);
   listeners.add(listener);
   return () => {
     listeners.delete(listener);
-    if (listeners.size === 0) for (const signal of signals) process.off(signal, tell);
+    if (listeners.size === 0) for (const signal of signals) process.off(signal, notify);
   };
 }
 
@@ -29,13 +29,13 @@ export function onInterrupt(listener) {
  */
 const echoMs = 500;
 
-let lastTold = -Infinity;
+let lastNotified = -Infinity;
 
 /** @param {NodeJS.Signals} signal */
-function tell(signal) {
+function notify(signal) {
   const now = performance.now();
-  if (now - lastTold < echoMs) return;
-  lastTold = now;
+  if (now - lastNotified < echoMs) return;
+  lastNotified = now;
   const reason = new Interrupted(/** @type {typeof signals[number]} */ (signal));
   for (const listener of [...listeners]) listener(reason);
 }

@@ -11,7 +11,7 @@ import { Refusal } from './refusal.mjs';
  * @property {string} command what a person types before the options: `npm start --`
  * @property {readonly string[]} names the options that take a value: `nodes`
  * @property {string} usage the whole command in one line
- * @property {number} [positionals] how many arguments stand for themselves; default 0
+ * @property {number} [positionals] the number of positional arguments; default 0
  */
 
 /**
@@ -100,8 +100,7 @@ export function shellWord(text) {
 }
 
 /**
- * What the numbers of `npm start` may be: the limits of @kv/local-cluster, which is not built yet when they are asked
- * for. A test holds the two together.
+ * A copy of the limits of @kv/local-cluster, which is not built yet when options are checked. A test keeps the two equal.
  */
 export const limits = { nodes: { from: 1, to: 32 }, port: { from: 1024, to: 65503 } };
 
@@ -122,7 +121,7 @@ export function readNumber(options, name) {
 }
 
 /**
- * Between how many nodes a cluster chooses by itself: `3..6`.
+ * Reads the bounds of the autoscaler, such as `3..6`.
  *
  * @param {Map<string, string>} options
  * @returns {{ autoscale?: { from: number, to: number } }} nothing when the option was not given
@@ -134,8 +133,8 @@ export function readAutoscale(options) {
   if (text.split('..').length === 2 && from >= limits.nodes.from && to >= from && to <= limits.nodes.to) {
     return { autoscale: { from, to } };
   }
-  const { from: least, to: most } = limits.nodes;
-  throw new Refusal(`--autoscale needs two numbers of nodes from ${least} to ${most}, such as 3..6, got "${text}"`);
+  const { from: min, to: max } = limits.nodes;
+  throw new Refusal(`--autoscale needs two numbers of nodes from ${min} to ${max}, such as 3..6, got "${text}"`);
 }
 
 /**

@@ -1,4 +1,4 @@
-/** Where things are in this workspace, and what its projects are called. */
+/** The folders and projects of this workspace. */
 import { accessSync, constants, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -9,8 +9,7 @@ export const root = fileURLToPath(new URL('../../', import.meta.url));
 export const scratch = join(root, '.nx');
 
 /**
- * Whether the workspace is as it is: it belongs to somebody else, or is mounted read-only. Then nothing is installed or built, and what
- * there is is used.
+ * True if the workspace belongs to another user or is mounted read-only. Then the scripts install and build nothing.
  *
  * @returns {boolean}
  */

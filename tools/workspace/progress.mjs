@@ -5,9 +5,9 @@
  * @property {(text: string) => void} line prints one line
  * @property {(text: string) => void} problem prints one line that says what went wrong, in place of the steps
  * @property {(label: string) => (outcome: string) => void} step shows a step until the returned function is called
- *   with what came of it
+ *   with its outcome
  * @property {<Result>(label: string, work: () => Promise<Result>, outcome: (result: Result) => string) =>
- *   Promise<Result>} during shows a step for as long as the work takes; of work that fails nothing is left to be seen
+ *   Promise<Result>} during shows a step for as long as the work takes; work that fails leaves no line
  */
 
 /**

@@ -1,4 +1,4 @@
-/** What ends a command early: `enter` prints the message and ends with the exit code. */
+/** Errors that end a command early. `enter` prints their message and exits with their code. */
 
 /** The command cannot do what was asked; the message says in one line what to do. */
 export class Refusal extends Error {

@@ -1,4 +1,6 @@
-/** Turns what the tools report into one count of passed, failed and skipped; what did not run has not passed. */
+/**
+ * Turns the reports of the tools into one count of passed, failed and skipped. A check that did not run has not passed.
+ */
 
 /**
  * @typedef {object} Failure
@@ -74,7 +76,7 @@ export function readVitestResults(project, report, code, output) {
   )) {
     failures.push({ name: `${project}: ${file.name}`, output: '' });
   }
-  // Vitest's own words show the difference and the line, once for all tests that failed alike.
+  // Vitest's own report shows the difference and the line, once for all tests that failed alike.
   const [first] = failures;
   if (first !== undefined) failures[0] = { ...first, output: explanation(output) };
   const known = new Set(['passed', 'failed']);

@@ -1,4 +1,4 @@
-/** Our own terminal, as the commands of @kv/local-cluster expect one. */
+/** Adapts the progress display to the terminal interface of @kv/local-cluster. */
 import { onInterrupt } from './interrupts.mjs';
 
 /** @param {import('./progress.mjs').Progress} progress */

@@ -1,4 +1,4 @@
-/** What one node says of all members: `GET /v1/cluster/status`. Any node takes the request that one of them leaves. */
+/** Reads and changes the members of a cluster. Any node accepts these requests. */
 import { askNode, type AskOptions, type Credentials, requestNode } from './ask-node.ts';
 
 export interface MemberStatus {
@@ -12,11 +12,7 @@ export interface MemberStatus {
 
 const states = ['alive', 'suspect', 'down'] as const;
 
-/**
- * Asks a node; undefined when it does not answer within `timeoutMs`, or with anything but a member list.
- * @param address `host:port`.
- * @param credentials of a node that speaks TLS
- */
+/** Returns undefined if the node does not answer with a member list within `timeoutMs`. */
 export async function fetchStatus(
   address: string,
   timeoutMs?: number,
@@ -26,8 +22,8 @@ export async function fetchStatus(
 }
 
 /**
- * Has a member leave the cluster, by word of any member. Resolves when that is decided: it gives its data to the others then, and ends
- * by itself. Throws `NODES_DIFFER` with the reason if it may not.
+ * Makes a member leave the cluster. Resolves when the cluster has decided so; the member then hands its data over and
+ * stops. Rejects with the reason if the cluster refuses.
  */
 export async function askToLeave(address: string, name: string, credentials?: Credentials): Promise<void> {
   const path = `/v1/cluster/members/${encodeURIComponent(name)}`;
@@ -44,7 +40,7 @@ export async function askToRemove(
   await change(address, path, { method: 'POST', credentials }, `${name} cannot be removed`);
 }
 
-/** Has the other members go on without these, which are gone for good. Throws as {@link askToLeave}. */
+/** Makes the other members continue without these, which are gone for good. Throws as {@link askToLeave}. */
 export async function askToRecover(
   address: string,
   { lost, acceptDataLoss }: { readonly lost: readonly string[]; readonly acceptDataLoss: boolean },

@@ -1,7 +1,7 @@
-/** Tells a script whether the cluster serves reads and writes: `kv status --check` and `--json`. */
+/** Decides whether the cluster serves reads and writes, for `kv status --check` and `--json`. */
 import { askNode, type Credentials } from './ask-node.ts';
 
-/** The part of `GET /v1/cluster/status` that tells the health. Release 0.1.0 lacks `canLose`. */
+/** The part of `GET /v1/cluster/status` that describes the health. Release 0.1.0 lacks `canLose`. */
 export interface HealthStatus {
   readonly name: string;
   readonly ready: boolean;

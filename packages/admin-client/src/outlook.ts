@@ -1,4 +1,4 @@
-/** What `kv status` says below the members: how many more can be lost, and what moves. */
+/** The lines of `kv status` below the members: how many more nodes may fail, and the progress of a rebalance. */
 import { askNode, type Credentials } from './ask-node.ts';
 
 interface Losable {
@@ -19,7 +19,7 @@ interface Plan {
   readonly stalled?: { readonly seconds: number; readonly because: string };
 }
 
-/** A line each. Nothing of a node that does not say it. */
+/** Leaves out the lines for which the node gives no data. */
 export async function fetchOutlook(address: string, credentials?: Credentials): Promise<string[]> {
   const asked = ['status', 'plan'].map((path) => askNode(address, `/v1/cluster/${path}`, { credentials }));
   const [status, plan] = await Promise.all(asked);

@@ -1,7 +1,7 @@
 /**
- * `cluster.json`: what a data folder remembers of its cluster between starts. It holds no address (those change
- * freely) and no secret. A member's `created` tells the first start of a node, which writes its identity, from a
- * later one, where a missing identity means a wiped disk and must be refused.
+ * `cluster.json` keeps the identity of a cluster between starts. It holds no addresses, which may change, and no
+ * secrets. A member's `created` tells its first start, which writes its identity, from a later one, where a missing
+ * identity means a wiped disk and must be refused.
  */
 import { randomUUID } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
@@ -19,16 +19,16 @@ export interface RememberedMember {
 
 export interface RememberedCluster {
   readonly clusterId: string;
-  /** In the order of their numbers. Those of members that left are missing. */
+  /** Sorted by number, without the members that have left. */
   readonly members: readonly RememberedMember[];
 }
 
-/** 2 of `node-2`; NaN of a name that is none of ours. */
+/** Returns 2 for `node-2`, and NaN for a name of another form. */
 export function numberOf(name: string): number {
   return Number(/^node-([1-9]\d*)$/.exec(name)?.[1]);
 }
 
-/** A cluster that has never run: fresh identities, nothing created. */
+/** Returns a cluster that has never run, with new ids. */
 export function inventCluster(nodes: number): RememberedCluster {
   const members = Array.from({ length: nodes }, (_, index) => ({
     id: randomUUID(),
@@ -38,7 +38,7 @@ export function inventCluster(nodes: number): RememberedCluster {
   return { clusterId: randomUUID(), members };
 }
 
-/** The cluster that lives in the folder, or undefined when the folder has never held one. */
+/** Returns undefined if the folder has never held a cluster. */
 export function readCluster(folder: DataFolder): RememberedCluster | undefined {
   let text: string;
   try {
@@ -88,7 +88,7 @@ function parseMember(folder: DataFolder, value: unknown, index: number): Remembe
   return { id, name, created };
 }
 
-/** Node folders without their `cluster.json` would be given new identities and lose what they hold. */
+/** Without `cluster.json`, node folders would get new identities and lose their data. */
 function refuseOrphanNodes(folder: DataFolder): void {
   if (!existsSync(folder.path)) return;
   const orphan = readdirSync(folder.path).find((name) => /^node-\d+$/.test(name));

@@ -1,17 +1,17 @@
 /**
- * The commands that a hint names. A hint is right only if it can be typed as it stands: it leads to the same data folder
- * and keeps what was asked for, but for what it says to change.
+ * Builds the command lines that hints suggest. The user must be able to type one as it stands, so it keeps the data
+ * folder and all options but those that the hint changes.
  */
 import { fileURLToPath } from 'node:url';
 
-/** Where `npm start` keeps its data when it is not told. */
+/** The default data folder of `npm start`. */
 export const defaultDataFolder: string = fileURLToPath(new URL('../../../.data', import.meta.url));
 
 /** How the user starts a cluster and a node: by the npm scripts of a checkout, or by the installed command `kv`. */
 export interface Launcher {
   readonly start: string;
   readonly node: string;
-  /** What stands between a command and its options: npm keeps options for itself unless `--` comes before them. */
+  /** Goes between a command and its options: npm keeps options for itself unless `--` precedes them. */
   readonly separator: '' | '--';
   /** Absolute path of the data folder that the commands use when none is named. */
   readonly data: string;
@@ -28,7 +28,7 @@ export interface Asked {
   readonly autoscale?: Bounds | undefined;
 }
 
-/** Between how many nodes the cluster chooses by itself. */
+/** The smallest and the largest number of nodes that the autoscaler may choose. */
 export interface Bounds {
   readonly from: number;
   readonly to: number;
@@ -39,8 +39,8 @@ export class CommandLines {
   readonly #asked: Asked;
 
   /**
-   * @param data absolute path of the data folder.
-   * @param asked what `npm start` was asked for; nothing for a command that has no such options.
+   * @param data the absolute path of the data folder
+   * @param asked the options of `npm start`; empty for a command without such options
    */
   constructor(data: string, asked: Asked = {}) {
     this.#data = data;
@@ -66,7 +66,7 @@ export class CommandLines {
   #start(changes: Asked, dataArgument: readonly string[]): string {
     const { nodes, port, autoscale } = { ...this.#asked, ...changes };
     const words: (string | number)[] = [];
-    // The cluster chooses how many, and has grown since perhaps.
+    // With autoscaling the cluster chooses its size, and may have grown since the start.
     if (nodes !== undefined && autoscale === undefined) words.push('--nodes', nodes);
     if (typeof port === 'number') words.push('--port', port);
     if (autoscale !== undefined) words.push('--autoscale', formatBounds(autoscale));

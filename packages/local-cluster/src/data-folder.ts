@@ -10,11 +10,11 @@
  */
 import { closeSync, existsSync, fsyncSync, openSync, readdirSync, renameSync, rmSync, writeSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { makeFolder } from '@kv/member-host';
+import { FolderError, makeFolder } from '@kv/member-host';
 import { type Asked, CommandLines } from './command-lines.ts';
 import { LocalClusterError, systemErrorCode } from './errors.ts';
 
-/** Paths inside one data folder; nothing is read or written except by `prepare`. */
+/** Knows the paths inside one data folder. Only `prepare` reads or writes. */
 export class DataFolder {
   readonly path: string;
   /** The commands that work on this folder, for hints. */
@@ -23,7 +23,7 @@ export class DataFolder {
   /**
    * @param path absolute, or relative to the working directory of this process. An empty one is refused: it would be
    *   the working directory itself.
-   * @param asked what `npm start` was asked for, so that hints keep it.
+   * @param asked the options of `npm start`, which hints repeat.
    */
   constructor(path: string, asked: Asked = {}) {
     this.path = resolve(path);
@@ -60,8 +60,8 @@ export class DataFolder {
   }
 
   /**
-   * Creates the folder and proves that files can be written in it, before any process is started. A folder with
-   * somebody else's files in it is refused before anything is written.
+   * Creates the folder and checks that it is writable, before any process starts. Refuses a folder with foreign files
+   * before it writes anything.
    */
   prepare(): void {
     this.#try(() => makeFolder(this.path));
@@ -78,7 +78,7 @@ export class DataFolder {
       write();
     } catch (error) {
       const code = systemErrorCode(error);
-      const what = code === undefined && error instanceof Error ? error.message : `cannot write in it (${code})`;
+      const what = error instanceof FolderError ? error.message : `cannot write in it (${code})`;
       throw new LocalClusterError(
         'DATA_UNWRITABLE',
         `cannot use the data folder ${this.path}: ${what}: choose a folder that you can write in: ` +
@@ -102,11 +102,14 @@ export class DataFolder {
   }
 }
 
-/** What a start that was cut off leaves behind. Of node folders without `cluster.json` others know more to say. */
+/**
+ * The files that an interrupted start leaves behind. Node folders without `cluster.json` get a better message in
+ * `readCluster`.
+ */
 const ownNames =
   /^(starter\.lock|topology\.json|node-\d+(\.pid)?|\.probe-\d+|.+\.json\.\d+\.tmp|node-\d+\.pid\.\d+\.tmp)$/;
 
-/** What systems put into folders that are empty to everyone else. */
+/** Operating systems create these entries in folders that users regard as empty. */
 const emptyFolderNames = new Set(['lost+found', '.DS_Store']);
 
 /** Replaces a file so that a crash leaves either the old text or the new, never a part. */

@@ -1,4 +1,4 @@
-/** What can go wrong while a local cluster is started, one code per situation. */
+/** The ways in which starting or changing a local cluster can fail. */
 export type LocalClusterErrorCode =
   | 'INVALID_OPTION'
   | 'PROGRAM_MISSING'

@@ -11,20 +11,20 @@ interface Scaling {
 }
 
 const lookEveryMs = 1000;
-/** After a node that could not start, or was not allowed to leave. */
+/** The pause after a node failed to start or was not allowed to leave. */
 const retryAfterMs = 10_000;
 
-/** Until the signal ends it. */
+/** Runs until the signal aborts. */
 export async function followAutoscaler(cluster: LocalCluster, terminal: Terminal, signal: AbortSignal): Promise<void> {
-  let told = 0;
+  let reported = 0;
   while (!signal.aborted) {
     let pauseMs = lookEveryMs;
-    const { members, wanted, decision } = (await fetchScaling(cluster)) ?? { members: told, wanted: told };
-    if (wanted !== members && wanted !== told) {
+    const { members, wanted, decision } = (await fetchScaling(cluster)) ?? { members: reported, wanted: reported };
+    if (wanted !== members && wanted !== reported) {
       const why = decision === undefined ? '' : `: ${decision.because}`;
       terminal.line(`the cluster wants ${wanted} nodes, and has ${members}${why}`);
     }
-    told = wanted;
+    reported = wanted;
     try {
       if (wanted > members) await cluster.join();
       // One at a time: as long as one leaves, there are more nodes than members that stay.
@@ -40,7 +40,7 @@ export async function followAutoscaler(cluster: LocalCluster, terminal: Terminal
   }
 }
 
-/** Of the first node that answers. */
+/** Returns the answer of the first node that answers. */
 async function fetchScaling({ nodes }: LocalCluster): Promise<Scaling | undefined> {
   for (const { address } of nodes) {
     const scaling = await askNode<Scaling>(address, '/v1/cluster/autoscaler');

@@ -1,14 +1,14 @@
-/** How large a local cluster may be, and where it may listen: what can be known before anything is looked at. */
+/** The allowed sizes and ports of a local cluster. */
 
 interface Limits {
   readonly from: number;
   readonly to: number;
 }
 
-const mostNodes = 32;
+const maxNodes = 32;
 
-/** Ports below 1024 need a privilege; above the last one a cluster of the most nodes would not fit. */
+/** Ports below 1024 need a privilege. Above the last port, the largest cluster would not fit. */
 export const clusterLimits: { readonly nodes: Limits; readonly port: Limits } = {
-  nodes: { from: 1, to: mostNodes },
-  port: { from: 1024, to: 65_535 - mostNodes },
+  nodes: { from: 1, to: maxNodes },
+  port: { from: 1024, to: 65_535 - maxNodes },
 };

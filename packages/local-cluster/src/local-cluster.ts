@@ -5,7 +5,6 @@ import { inventCluster, numberOf, readCluster, writeCluster } from './cluster-fi
 import type { CommandLines, Launcher } from './command-lines.ts';
 import { DataFolder } from './data-folder.ts';
 import { asLocalClusterError, LocalClusterError } from './errors.ts';
-import { findDoubt } from './find-doubt.ts';
 import { clusterLimits } from './limits.ts';
 import { LocalNode, requireStopped } from './local-node.ts';
 import { describeExit, type NodeLaunch } from './node-process.ts';
@@ -13,32 +12,33 @@ import { findNodeProgram, nextNumber, openNewNode, unknownNode } from './open-no
 import { findFreePorts, requireFreePorts, row } from './ports.ts';
 import { claim, release } from './process-file.ts';
 import { layOutTopology, readTopology, writeTopology } from './topology-file.ts';
+import { whyNotReady } from './why-not-ready.ts';
 
 export interface LocalClusterOptions {
-  /** Of a new cluster, within `clusterLimits`. One that there is starts with those that it has. Default 3. */
+  /** The size of a new cluster, within `clusterLimits`. An existing cluster starts with its own members. Default: 3. */
   readonly nodes?: number;
-  /** Of node 1; the others follow. `'free'` takes a row of free ports. Default 7400. */
+  /** The port of node 1; the others follow. `'free'` picks consecutive free ports. Default: 7400. */
   readonly port?: number | 'free';
-  /** Where all nodes are reached. Default `127.0.0.1`. On any other address they need certificates, see `credentials`. */
+  /** The host of all nodes. Default: `127.0.0.1`. On any other address they need certificates, see `credentials`. */
   readonly host?: string;
-  /** Of nodes that speak TLS, which `launch` or `environment` tells them: with what they are asked how they are. */
+  /** Used to read the status of nodes that speak TLS. `launch` or `environment` turns TLS on. */
   readonly credentials?: Credentials | undefined;
   /** The data folder; made if it does not exist. One cluster at a time runs over it. */
   readonly data: string;
   /** The node's main script. Default: the built `apps/node` of this workspace. */
   readonly program?: string;
-  /** Receives one line for each thing that happened. */
+  /** Receives one line for each event. */
   readonly log?: (line: string) => void;
   /**
-   * Says for each node, once and before the first of them starts, what is put between it and its world. Default: nothing.
-   * A node that is told to listen elsewhere (`KV_LISTEN`) is reached through whatever listens on its address.
+   * Returns the wrapper command and the environment of a node. It is called once for each node, before the first one
+   * starts. If a node listens elsewhere (`KV_LISTEN`), others reach it through the proxy on its address.
    */
   readonly launch?: (node: LaunchedNode) => NodeLaunch | Promise<NodeLaunch>;
-  /** Variables that every node has beside those of this process, also one that joins later. */
+  /** Additional environment variables of every node, including nodes that join later. */
   readonly environment?: Readonly<Record<string, string>>;
   /** The commands that hints name. Default: the npm scripts of this workspace. */
   readonly launcher?: Launcher;
-  /** Ends a start that is under way: what runs is stopped, and `start` rejects. */
+  /** Aborts a start: the running nodes are stopped, and `start` rejects. */
   readonly signal?: AbortSignal;
 }
 
@@ -48,7 +48,7 @@ export interface LaunchedNode {
   readonly number: number;
   readonly id: string;
   readonly name: string;
-  /** `host:port`, where the others look for it. */
+  /** The `host:port` at which other nodes reach it. */
   readonly address: string;
   /** Absolute path of its own folder, which may not exist yet. */
   readonly folder: string;
@@ -65,7 +65,7 @@ export class LocalCluster implements AsyncDisposable {
   readonly #environment: NodeLaunch['environment'];
   readonly #credentials: Credentials | undefined;
   #nodes: readonly LocalNode[];
-  /** On its way into the cluster. */
+  /** The node that is joining now. */
   #joining: LocalNode | undefined;
   #stopped: Promise<void> | undefined;
 
@@ -83,7 +83,7 @@ export class LocalCluster implements AsyncDisposable {
     this.data = folder.path;
   }
 
-  /** In the order of their numbers. */
+  /** Sorted by number. */
   get nodes(): readonly LocalNode[] {
     return this.#nodes;
   }
@@ -117,7 +117,7 @@ export class LocalCluster implements AsyncDisposable {
     const places = port === 'free' ? await findFreePorts(last) : row(port, last);
     const ports = numbers.map((number) => places[number - 1] ?? 0);
     if (port !== 'free') await requireFreePorts(ports, folder.commands);
-    // Nothing is remembered of a first start that was refused.
+    // A first start that is refused leaves no `cluster.json`.
     if (remembered === undefined) writeCluster(folder, settled);
     const topology = layOutTopology(settled, ports, options.host);
     writeTopology(folder, topology);
@@ -141,7 +141,7 @@ export class LocalCluster implements AsyncDisposable {
       await node.start();
       log?.(`${node.name} listens on ${node.address} (process ${node.pid})`);
     });
-    // Every process must exist before it can be stopped, so the other starts are seen to their end first.
+    // A process must exist before it can be stopped, so wait for the other starts first.
     const stop = async (): Promise<void> => {
       await this.#stopNodes();
       await Promise.allSettled(starts);
@@ -151,7 +151,7 @@ export class LocalCluster implements AsyncDisposable {
     signal?.addEventListener('abort', abort);
     try {
       await Promise.all(starts);
-      // What was aborted while the last node told that it listens is on its way down.
+      // If the signal came while the last node reported that it listens, the nodes are already stopping.
       signal?.throwIfAborted();
     } catch (error) {
       await stop();
@@ -168,7 +168,7 @@ export class LocalCluster implements AsyncDisposable {
     return node;
   }
 
-  /** One more node. Resolves when it listens; it takes over its part of the data after that. */
+  /** Adds a node. Resolves when it listens; its ranges are handed over after that. */
   async join(): Promise<LocalNode> {
     const number = nextNumber(this.nodes);
     const node = await openNewNode(this.#folder, this.#program, number, this.#launch);
@@ -191,7 +191,10 @@ export class LocalCluster implements AsyncDisposable {
     return this.#environment === undefined ? {} : { environment: this.#environment };
   }
 
-  /** Has a node give all its data to the others, and resolves when it has ended and its folder is gone. Throws `NODES_DIFFER`. */
+  /**
+   * Makes a node hand its data over to the others. Resolves when it has ended and its folder is gone. Throws
+   * `NODES_DIFFER`.
+   */
   async leave(number: number): Promise<void> {
     const node = this.node(number);
     const { exited } = node;
@@ -208,7 +211,7 @@ export class LocalCluster implements AsyncDisposable {
     await askToLeave(other.address, node.name).catch(asLocalClusterError);
   }
 
-  /** Takes in the members that joined or left by word of others. */
+  /** Updates `nodes` with the members that other processes have added or removed. */
   follow(): void {
     if (!existsSync(this.#folder.topologyFile)) return;
     const [folder, program, launch] = [this.#folder, this.#program, this.#launch];
@@ -219,11 +222,11 @@ export class LocalCluster implements AsyncDisposable {
   }
 
   /**
-   * Waits until every node sees every member alive, and answers the members as the first one sees them. Throws
-   * `NODE_FAILED` as soon as a node is not running, `NOT_READY` with the reason after `patienceMs`.
+   * Waits until every node sees every member alive, and returns the members as the first node sees them. Throws
+   * `NODE_FAILED` as soon as a node is not running, and `NOT_READY` with the reason after `timeoutMs`.
    */
-  async waitReady(patienceMs = 60_000): Promise<readonly MemberStatus[]> {
-    const deadline = performance.now() + patienceMs;
+  async waitReady(timeoutMs = 60_000): Promise<readonly MemberStatus[]> {
+    const deadline = performance.now() + timeoutMs;
     for (;;) {
       const stopped = this.nodes.find((node) => !node.running);
       // It had given its data to the others before this start, and learned only now that it has left.
@@ -232,12 +235,12 @@ export class LocalCluster implements AsyncDisposable {
       const statuses = new Map(
         await Promise.all(this.nodes.map(async ({ id, address }) => [id, await this.#ask(address)] as const)),
       );
-      const doubt = findDoubt(this.nodes, statuses);
-      if (doubt === undefined) return statuses.get(this.nodes[0]?.id ?? '') ?? [];
+      const reason = whyNotReady(this.nodes, statuses);
+      if (reason === undefined) return statuses.get(this.nodes[0]?.id ?? '') ?? [];
       if (performance.now() > deadline) {
         throw new LocalClusterError(
           'NOT_READY',
-          `after ${Math.round(patienceMs / 1000)} s not every node sees the others: ${doubt} (logs: ${this.data})`,
+          `after ${Math.round(timeoutMs / 1000)} s not every node sees the others: ${reason} (logs: ${this.data})`,
         );
       }
       await new Promise((resolve) => setTimeout(resolve, 100));
@@ -248,12 +251,12 @@ export class LocalCluster implements AsyncDisposable {
     return fetchStatus(address, undefined, this.#credentials);
   }
 
-  /** The commands that work on this cluster, as it was asked for: for hints. */
+  /** The command lines for hints, with the options that this cluster was started with. */
   get commands(): CommandLines {
     return this.#folder.commands;
   }
 
-  /** Ends every node cleanly, by force where that takes more than 10 s, and gives the data folder free. */
+  /** Stops every node, kills those that take more than 10 s, and releases the data folder. */
   stop(): Promise<void> {
     this.#stopped ??= this.#stopNodes().finally(() => release(this.#folder.lockFile, process.pid));
     return this.#stopped;

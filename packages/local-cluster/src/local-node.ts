@@ -9,18 +9,18 @@ import { awaitVacancy, readHolder, recordChild, release } from './process-file.t
 import type { TopologyMember } from './topology-file.ts';
 
 export interface LocalNodeOptions {
-  /** Without an id if it is to join. */
+  /** A node that has yet to join has no id. */
   readonly member: TopologyMember;
   readonly folder: DataFolder;
   /** The node's main script. */
   readonly program: string;
   readonly launch: NodeLaunch;
-  /** Address of a member. A node that is none yet joins the cluster there when it is started. */
+  /** The address of a member. A new node joins the cluster there when it starts. */
   readonly joinAt?: string;
 }
 
-/** Of a node that has just begun to listen, on a machine that has much else to do. */
-const answerWithinMs = 10_000;
+/** Allows for a node that has just begun to listen on a busy machine. */
+const answerTimeoutMs = 10_000;
 
 export class LocalNode {
   /** 1 for the first. */
@@ -47,31 +47,28 @@ export class LocalNode {
     return this.#id;
   }
 
-  /** Whether it was opened to join the cluster. */
+  /** True if it was opened to join the cluster. */
   get isNew(): boolean {
     return this.#options.joinAt !== undefined;
   }
 
-  /** Whether this process has started it, or tried to. */
+  /** True if this process has started it, or tried to. */
   get isOurs(): boolean {
     return this.#process !== undefined;
   }
 
-  /** Whether a process of ours runs it. */
+  /** True if a child of this process runs it. */
   get running(): boolean {
     return this.#process?.running ?? false;
   }
 
-  /**
-   * The process that runs it now, whoever started it: `npm run node` in another terminal counts. Undefined when none
-   * does.
-   */
+  /** The id of the process that runs it now, even if another terminal started it. Undefined if none does. */
   get runningPid(): number | undefined {
     if (this.running) return this.#latest().pid;
     return readHolder(this.#options.folder.nodePidFile(this.name))?.process.pid;
   }
 
-  /** Of our latest process, which may be gone. */
+  /** The id of our latest child process, which may have ended. */
   get pid(): number {
     return this.#latest().pid;
   }
@@ -81,12 +78,12 @@ export class LocalNode {
     return this.#latest().exited;
   }
 
-  /** How this process ended, or will; undefined if others started it. */
+  /** Returns how the process ends, or undefined if it is not our latest child. */
   exitOf(pid: number): Promise<NodeExit> | undefined {
     return this.#process?.pid === pid ? this.#process.exited : undefined;
   }
 
-  /** Of one whose process has ended: whether it is no member any more. */
+  /** True if the node has left the cluster. Call it after the process has ended. */
   async hasLeft(): Promise<boolean> {
     return this.#process !== undefined && (await this.#process.exited).how === 'left';
   }
@@ -97,8 +94,8 @@ export class LocalNode {
   }
 
   /**
-   * Starts a process and waits until it listens. Throws `NODE_RUNNING` when some process runs the node already, and
-   * `NODE_FAILED`, with what the node said, when the process ends instead.
+   * Starts a process and waits until it listens. Throws `NODE_RUNNING` if a process already runs the node, and
+   * `NODE_FAILED` with the node's message if the process ends instead.
    */
   async start(): Promise<void> {
     const { folder, program, launch, joinAt } = this.#options;
@@ -136,11 +133,11 @@ export class LocalNode {
     else if (!created) markCreated(folder, this.id);
   }
 
-  /** The cluster took it in under an id that it drew itself. */
+  /** Records the id that the node chose when it joined. */
   async #noteJoined(): Promise<void> {
     const { name, address } = this;
     const { folder, member } = this.#options;
-    const id = (await fetchStatus(address, answerWithinMs))?.find((each) => each.name === name)?.id;
+    const id = (await fetchStatus(address, answerTimeoutMs))?.find((each) => each.name === name)?.id;
     if (id === undefined) throw new LocalClusterError('NOT_READY', `${name} joined, but does not answer at ${address}`);
     this.#id = id;
     addMember(folder, { ...member, id });
@@ -154,15 +151,15 @@ export class LocalNode {
     if (!(await running.ready)) throw await this.#failure(running);
   }
 
-  /** Sends a signal, by default the one that no process can catch; `SIGSTOP` and `SIGCONT` pause and resume. */
+  /** Sends a signal. `SIGSTOP` and `SIGCONT` pause and resume the node. */
   kill(signal: NodeJS.Signals = 'SIGKILL'): void {
     this.#process?.kill(signal);
   }
 
-  /** Ends the process cleanly, or by force after `patienceMs`; at once if there is none. */
-  async stop(patienceMs = 10_000): Promise<void> {
+  /** Stops the process, and kills it after `timeoutMs`. Does nothing if there is no process. */
+  async stop(timeoutMs = 10_000): Promise<void> {
     this.#isWanted = false;
-    await this.#process?.stop(patienceMs);
+    await this.#process?.stop(timeoutMs);
   }
 
   #latest(): NodeProcess {
@@ -177,7 +174,7 @@ export class LocalNode {
   }
 }
 
-/** Throws `NODE_RUNNING` when a process runs the node; one whose launcher vanished gets the time to end first. */
+/** Throws `NODE_RUNNING` if a process runs the node. A process whose launcher has died gets time to end first. */
 export async function requireStopped(folder: DataFolder, name: string): Promise<void> {
   const holder = await awaitVacancy(folder.nodePidFile(name));
   if (holder === undefined) return;

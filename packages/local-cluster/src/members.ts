@@ -1,13 +1,13 @@
 /**
- * Members that come and go while the cluster runs, as the data folder names them: in `cluster.json` for good, and in `topology.json`
- * with the addresses of the latest start.
+ * Records members that join or leave while the cluster runs: permanently in `cluster.json`, and with the addresses of
+ * the latest start in `topology.json`.
  */
 import { rmSync } from 'node:fs';
 import { numberOf, readCluster, writeCluster } from './cluster-file.ts';
 import type { DataFolder } from './data-folder.ts';
 import { readTopology, type TopologyMember, writeTopology } from './topology-file.ts';
 
-/** Notes a member that joined, and has an identity on disk. */
+/** Records a member that has joined and has an identity on disk. */
 export function addMember(folder: DataFolder, member: TopologyMember): void {
   const { id, name } = member;
   const topology = readTopology(folder);
@@ -18,7 +18,9 @@ export function addMember(folder: DataFolder, member: TopologyMember): void {
   writeCluster(folder, { ...cluster, members });
 }
 
-/** Removes a member that left, with its own folder: the others have all that it had, and it can never come back under its id. */
+/**
+ * Removes a member that has left, and its folder: the others have all its data, and it can never return under its id.
+ */
 export function forgetMember(folder: DataFolder, name: string): void {
   const cluster = readCluster(folder);
   if (cluster === undefined) return;
@@ -28,7 +30,7 @@ export function forgetMember(folder: DataFolder, name: string): void {
   rmSync(folder.nodeFolder(name), { recursive: true, force: true });
 }
 
-/** By their numbers. */
+/** Sorts members by number. */
 export function inOrder<Named extends { readonly name: string }>(members: readonly Named[]): Named[] {
   return [...members].sort((a, b) => numberOf(a.name) - numberOf(b.name));
 }

@@ -16,7 +16,7 @@ export interface NodeCommandOptions {
   readonly launcher?: Launcher;
 }
 
-/** Answers the exit code: 0 after a stop that was asked for, 1 when the node cannot start or ends by itself. */
+/** Returns the exit code: 0 after a requested stop, 1 if the node cannot start or ends by itself. */
 export async function nodeCommand(options: NodeCommandOptions, terminal: Terminal): Promise<number> {
   let interrupts = 0;
   try {

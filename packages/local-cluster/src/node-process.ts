@@ -1,7 +1,6 @@
 /**
- * One operating system process that runs one node, from its spawn to its end. The process speaks to us by an IPC
- * channel, whose closing also tells it that we are gone; it is a process group of its own, so that a Ctrl-C in the
- * terminal reaches it only through us.
+ * The process of one node, from spawn to exit. It reports over an IPC channel, whose closing also tells it that its
+ * parent has died. It has its own process group, so that a Ctrl-C in the terminal reaches it only through its parent.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, writeSync } from 'node:fs';
@@ -14,22 +13,22 @@ export interface NodeCommand {
   readonly name: string;
   /** The node's own folder. */
   readonly data: string;
-  /** Options that say which cluster it is a member of, or joins. */
+  /** The options that name the cluster which it belongs to or joins. */
   readonly origin: readonly string[];
   /** Receives everything that the node prints, appended. */
   readonly logFile: string;
   readonly launch: NodeLaunch;
 }
 
-/** What is put between a node and its world. */
+/** Changes how the process of a node is started. */
 export interface NodeLaunch {
-  /** A command that becomes the one given after it, in the same process: `nsenter --mount=…`. */
+  /** A wrapper that replaces itself with the command after it, such as `nsenter --mount=…`. */
   readonly through?: readonly string[];
-  /** Variables that the node has beside those of this process. */
+  /** Additional environment variables. */
   readonly environment?: Readonly<Record<string, string>>;
 }
 
-/** How a process ended; `message` is what it said last about why, if it said anything. */
+/** How a process ended. `message` is the last reason that it gave, if any. */
 export type NodeExit =
   /** It gave its data to the others first, and is no member any more. */
   | { readonly how: 'left' }
@@ -53,7 +52,7 @@ export class NodeProcess {
   readonly #child: ChildProcess;
   readonly #log: number;
   #tail = '';
-  /** Of what was to be written to the log. */
+  /** The number of lines that could not be written to the log. */
   #lostLines = 0;
   #failure: string | undefined;
   #hasLeft = false;
@@ -69,7 +68,7 @@ export class NodeProcess {
       // A node cannot size its own thread pool: it needs 32 threads for reads of the disk, and some for syncs.
       env: { UV_THREADPOOL_SIZE: '40', ...process.env, ...environment },
     });
-    // An error here is a signal or a message that came too late; the end of the process is told by `close`.
+    // An error here means that a signal or a message came too late. `close` reports the end of the process.
     child.on('error', (error) => this.#keep(`${error.message}\n`));
     // A spawn of our own interpreter fails only when the system is out of processes or memory.
     if (child.pid === undefined) throw new Error(`could not start a process for ${command.name}`);
@@ -95,12 +94,12 @@ export class NodeProcess {
     if (this.running) this.#child.kill(signal);
   }
 
-  /** Asks for a clean end, and ends the process by force if it takes longer than `patienceMs`. */
-  async stop(patienceMs: number): Promise<NodeExit> {
+  /** Asks the process to stop, and kills it after `timeoutMs`. */
+  async stop(timeoutMs: number): Promise<NodeExit> {
     this.kill('SIGTERM');
     // A paused process receives the request only when it runs again.
     this.kill('SIGCONT');
-    const force = setTimeout(() => this.kill('SIGKILL'), patienceMs);
+    const force = setTimeout(() => this.kill('SIGKILL'), timeoutMs);
     try {
       return await this.exited;
     } finally {
@@ -122,7 +121,7 @@ export class NodeProcess {
     if (message.type === 'left') this.#hasLeft = true;
   }
 
-  /** What the log has no room for, as on a full disk, is lost: it must not end the process that the nodes depend on. */
+  /** Drops text that does not fit on the disk: a full disk must not end the process that the nodes depend on. */
   #keep(text: string): void {
     this.#tail = (this.#tail + text).slice(-longestTail);
     try {

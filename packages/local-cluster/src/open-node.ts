@@ -1,4 +1,4 @@
-/** One node of the cluster that lives in a data folder: a member that it has, or a new one that joins it. */
+/** Opens one node of the cluster in a data folder: an existing member, or a new node that joins. */
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { fetchStatus, type MemberStatus } from '@kv/admin-client';
@@ -12,10 +12,7 @@ import type { NodeLaunch } from './node-process.ts';
 import { isFree } from './ports.ts';
 import { readTopology, type TopologyMember } from './topology-file.ts';
 
-/**
- * To be started beside or instead of the process that ran the node, at the address of the cluster's latest start. Throws
- * `UNKNOWN_NODE`.
- */
+/** Opens an existing node at the address that it had in the cluster's latest start. Throws `UNKNOWN_NODE`. */
 export function openLocalNode(options: NodeCommandOptions): LocalNode {
   const folder = folderOf(options);
   const { members } = readTopology(folder);
@@ -24,7 +21,7 @@ export function openLocalNode(options: NodeCommandOptions): LocalNode {
   return new LocalNode({ member, folder, program: findNodeProgram(options.program), launch: {} });
 }
 
-/** As {@link openLocalNode}; the next number after those that there are is a new node, which joins when it is started. */
+/** Like {@link openLocalNode}, but the next unused number gives a new node, which joins when it starts. */
 export async function openOrAddNode(options: NodeCommandOptions): Promise<LocalNode> {
   const folder = folderOf(options);
   const { members } = readTopology(folder);
@@ -40,7 +37,7 @@ export function nextNumber(members: readonly { readonly name: string }[]): numbe
   return next;
 }
 
-/** Throws `NOT_READY` when there is nobody to join. */
+/** Throws `NOT_READY` if no member is running. */
 export async function openNewNode(
   folder: DataFolder,
   program: string,
@@ -52,14 +49,14 @@ export async function openNewNode(
   if (number > to) throw new LocalClusterError('INVALID_OPTION', `a cluster on one machine has at most ${to} nodes`);
   const known = readTopology(folder).members;
   const { joinAt, members } = await findRunning(folder, known, name);
-  // It was about to join before, and the others wait for it there.
+  // If an earlier attempt to join was interrupted, the others expect the node at that address.
   const begun = members.find((member) => member.name === name);
   const address = begun?.address ?? (await freeAddress(number, known, members));
   const member = { id: begun?.id ?? '', name, address, weight: 1 };
   return new LocalNode({ member, folder, program, launch, joinAt });
 }
 
-/** A member that answers, and all that it knows. */
+/** Returns a member that answers, with the members that it knows. */
 async function findRunning(
   { path, commands }: DataFolder,
   known: readonly TopologyMember[],
@@ -75,7 +72,7 @@ async function findRunning(
   );
 }
 
-/** In the row of the others if its place there is free. */
+/** Prefers the port that continues the row of the other nodes. */
 async function freeAddress(
   number: number,
   known: readonly TopologyMember[],

@@ -1,4 +1,4 @@
-/** Ports on the loopback address: which are taken, and where a free row of them begins. */
+/** Finds out which ports on the loopback address are free. */
 import { randomInt } from 'node:crypto';
 import { createServer } from 'node:net';
 import type { CommandLines } from './command-lines.ts';
@@ -38,7 +38,7 @@ export async function findFreePorts(count: number): Promise<readonly number[]> {
   );
 }
 
-/** Whether a server could listen on the port at this moment. */
+/** True if a server could listen on the port at this moment. */
 export function isFree(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();
@@ -47,7 +47,7 @@ export function isFree(port: number): Promise<boolean> {
   });
 }
 
-/** So many ports from the first one on. */
+/** Returns `count` consecutive ports. */
 export function row(first: number, count: number): number[] {
   return Array.from({ length: count }, (_, index) => first + index);
 }

@@ -1,6 +1,6 @@
 /**
- * A file that says which process holds something: the whole data folder, or one node. Whoever finds the file asks
- * whether that very process still runs; a file left behind by a killed process holds nothing.
+ * A lock file that names the process which holds the data folder or one node. A reader checks that this process still
+ * runs, so the file of a killed process locks nothing.
  */
 import { closeSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
 import { writeFileAtomically } from './data-folder.ts';
@@ -10,13 +10,13 @@ import { identify, isRunning, parseIdentity, type ProcessIdentity } from './proc
 export interface Holder {
   /** The process that holds it. */
   readonly process: ProcessIdentity;
-  /** The process that started the holder and whose end is the holder's end; the holder itself if nobody did. */
+  /** The parent with which the holder ends; the holder itself if it has none. */
   readonly launcher: ProcessIdentity;
 }
 
 export type ClaimOutcome = { readonly type: 'claimed' } | { readonly type: 'held'; readonly holder: Holder };
 
-/** The live holder named in the file; undefined when there is no file, no sense in it, or no such process any more. */
+/** Returns undefined if the file is missing or malformed, or if its process has ended. */
 export function readHolder(path: string): Holder | undefined {
   let parsed: unknown;
   try {
@@ -32,7 +32,7 @@ export function readHolder(path: string): Holder | undefined {
   return { process: holder, launcher };
 }
 
-/** Takes the file for this process, exclusively: of two that try at once, one is told who was first. */
+/** Takes the file for this process. If two processes try at once, the loser learns which one won. */
 export function claim(path: string): ClaimOutcome {
   const self = identifySelf();
   for (;;) {
@@ -50,21 +50,21 @@ export function claim(path: string): ClaimOutcome {
   }
 }
 
-/** Says in the file that a process started by this one holds it. A process that is already gone is not recorded. */
+/** Records a child of this process as the holder, unless it has already ended. */
 export function recordChild(path: string, pid: number): void {
   const child = identify(pid);
   if (child !== undefined) writeFileAtomically(path, JSON.stringify({ process: child, launcher: identifySelf() }));
 }
 
-/** Removes the file of a process that is gone or gives up, unless another process holds the file by now. */
+/** Removes the file, unless another process holds it by now. */
 export function release(path: string, pid: number): void {
   const holder = readHolder(path);
   if (holder === undefined || holder.process.pid === pid) rmSync(path, { force: true });
 }
 
 /**
- * Waits until no process holds the file. One whose launcher vanished gets the time to notice it and end (a node does
- * within 5 s); any other is answered at once. Undefined when the file is free.
+ * Returns the holder, or undefined if the file is free. If the holder's launcher has died, it first waits for the
+ * holder to end, which a node does within 5 s.
  */
 export async function awaitVacancy(path: string, orphanPatienceMs = 10_000): Promise<Holder | undefined> {
   const deadline = performance.now() + orphanPatienceMs;

@@ -1,6 +1,6 @@
 /**
- * Names a process beyond its number: numbers are used again, also after a reboot, so a pid in a file says little.
- * The moment of its start makes the pair unique.
+ * Identifies a process by its id and its start time. The id alone is not enough, because ids are reused, also after a
+ * reboot.
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -17,7 +17,7 @@ export function identify(pid: number): ProcessIdentity | undefined {
   return started === undefined ? undefined : { pid, started };
 }
 
-/** Whether exactly this process still runs. */
+/** True if exactly this process still runs. */
 export function isRunning(identity: ProcessIdentity): boolean {
   return identify(identity.pid)?.started === identity.started;
 }

@@ -1,4 +1,4 @@
-/** `npm start`: starts a local cluster, says when it is whole, and watches over it until it is told to stop. */
+/** `npm start` and `kv start`: starts a local cluster, reports when it is ready, and watches it until it is stopped. */
 import type { MemberStatus } from '@kv/admin-client';
 import { type Bounds, formatBounds } from './command-lines.ts';
 import { LocalClusterError } from './errors.ts';
@@ -10,18 +10,18 @@ import { watchNodes } from './watch-nodes.ts';
 
 export interface StartCommandOptions extends Pick<LocalClusterOptions, 'port' | 'program' | 'launcher'> {
   readonly data: string;
-  /** How many there are to be: further ones join, or the last ones leave. Default: those that there are, or 3. */
+  /** The wanted number of nodes: more join, or the last ones leave. Default: the existing nodes, or 3. */
   readonly nodes?: number;
-  /** Lets the cluster choose how many, between these: nodes come and go with its load. A new one begins with the fewest. */
+  /** Lets the cluster choose its size within these bounds, by its load. A new cluster starts with the minimum. */
   readonly autoscale?: Bounds;
 }
 
-/** Runs until the cluster is stopped (0), cannot start, or has lost its last node (1). Answers the exit code. */
+/** Returns the exit code: 0 after a requested stop, 1 if the cluster cannot start or has lost its last node. */
 export async function startCommand(options: StartCommandOptions, terminal: Terminal): Promise<number> {
   const interrupted = new AbortController();
   let cluster: LocalCluster | undefined;
   terminal.onInterrupt(() => {
-    // Whoever asks twice does not want to wait for a clean end.
+    // A second interrupt kills the nodes at once.
     if (interrupted.signal.aborted) cluster?.nodes.forEach((node) => node.kill('SIGKILL'));
     interrupted.abort();
   });
@@ -77,14 +77,14 @@ async function runCluster(
 }
 
 interface Beginning {
-  /** How many nodes there are to be. */
+  /** The wanted number of nodes. */
   readonly nodes: number | undefined;
   readonly started: (outcome: string) => void;
-  /** Whether the cluster chooses how many there are from then on. */
+  /** True if the autoscaler chooses the size after the start. */
   readonly isScaled: boolean;
 }
 
-/** Waits until the cluster is whole, and has the nodes that it is to have. Answers its members. */
+/** Waits until the cluster is ready and has the wanted number of nodes. Returns its members. */
 async function begin(
   cluster: LocalCluster,
   { nodes = cluster.nodes.length, started }: Beginning,

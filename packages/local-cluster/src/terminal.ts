@@ -1,11 +1,11 @@
-/** What the commands of this package need of a terminal, so that their behaviour can be tested without one. */
+/** The commands of this package use a terminal only through this interface, so that tests need no real one. */
 
 export interface Terminal {
   /** Prints one line. */
   line(text: string): void;
   /** Prints one line that says what went wrong. */
   problem(text: string): void;
-  /** Shows a step, with the seconds that it takes, until the returned function is called with what came of it. */
+  /** Shows a step and its seconds, until the returned function is called with the outcome. */
   step(label: string): (outcome: string) => void;
   /** Calls back at each request to stop (Ctrl-C, SIGTERM, a closed terminal). */
   onInterrupt(listener: () => void): void;

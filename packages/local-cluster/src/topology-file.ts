@@ -1,4 +1,6 @@
-/** `topology.json`: what every node of a local cluster is given at its start. Addresses live here and nowhere else. */
+/**
+ * `topology.json` is the configuration that every node of a local cluster starts with. Only this file holds addresses.
+ */
 import { readFileSync } from 'node:fs';
 import type { RememberedCluster } from './cluster-file.ts';
 import { type DataFolder, writeFileAtomically } from './data-folder.ts';
@@ -20,7 +22,7 @@ export interface TopologyFile {
   readonly keyspaces: readonly { readonly id: number; readonly name: string; readonly replicas: number }[];
 }
 
-/** Equal members, each at its port. Three copies of everything, or as many as there are nodes. */
+/** Lays out members of equal weight. Each key has three copies, or one on each node if there are fewer. */
 export function layOutTopology(
   cluster: RememberedCluster,
   ports: readonly number[],

@@ -1,6 +1,6 @@
 /**
- * Watches over the nodes of a running cluster: says which one is gone and how to start it again, which one came back, and which
- * one joined or left, by this process or by another one that says so in the data folder.
+ * Watches the nodes of a running cluster. Reports which node has died and how to restart it, which has returned, and
+ * which has joined or left, also through another process.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { LocalCluster } from './local-cluster.ts';
@@ -8,10 +8,10 @@ import type { LocalNode } from './local-node.ts';
 import { describeExit } from './node-process.ts';
 import type { Terminal } from './terminal.ts';
 
-/** How soon a return is noticed. The end of a process of our own is noticed at once. */
+/** The polling interval. The exit of our own child is noticed at once. */
 const lookEveryMs = 500;
 
-/** The processes that ran the nodes when they were looked at last; undefined: none did. */
+/** The process id of each node at the last poll; undefined if it was not running. */
 type Known = Map<LocalNode, number | undefined>;
 
 /** Settles when no process runs any node, or when the signal ends the watch. */
@@ -34,7 +34,7 @@ export async function watchNodes(
   return 'stopped';
 }
 
-/** Brings what is known up to date with what runs, and tells each difference. */
+/** Updates `known`, and reports each change. */
 async function look(cluster: LocalCluster, known: Known, terminal: Terminal): Promise<void> {
   cluster.follow();
   const { nodes, commands } = cluster;

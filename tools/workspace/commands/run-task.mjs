@@ -52,7 +52,7 @@ export async function main([name, ...argv]) {
 }
 
 /**
- * Goes on as another program in this process: signals, exit code and terminal are that program's own.
+ * Runs another program in this process, which then owns the signals, the exit code and the terminal.
  *
  * @param {string} file
  * @param {string[]} argv
@@ -66,8 +66,7 @@ async function become(file, argv) {
 }
 
 /**
- * An example shows what a program of one's own looks like and catches nothing; what the client says of a cluster that
- * is not there is an answer to the person who typed the command, not a fault with a stack.
+ * Examples catch no errors, to stay short. If the cluster is not running, the user gets the client's message without a stack.
  *
  * @param {string} file
  * @param {string[]} argv
@@ -138,10 +137,10 @@ async function soak(argv, progress) {
   return failed;
 }
 
-/** A long test that takes longer is stuck, and must not keep the others from running. */
+/** A long test that exceeds this limit is stuck, and must not hold up the others. */
 const limit = { limitMs: 30 * 60_000 };
 
-/** Each the folder of a program, and its options. */
+/** Each entry is the folder of a program, followed by its options. */
 const longTests = [
   'test-e2e faults',
   'test-e2e faults --machines',

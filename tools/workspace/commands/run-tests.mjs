@@ -27,10 +27,10 @@ const progress = createProgress({ stream: process.stdout });
 /** Tests that take longer are stuck: no project comes near it, however slow the machine is. */
 const longestTestRunMs = 60 * 60_000;
 
-/** What is begun first, so that none of the slow ones is left to run alone at the end. */
+/** These projects start first, so that no slow one runs alone at the end. */
 const slow = ['workspace', 'test-e2e', 'simulation', 'lsm-storage', 'node', 'cluster-node'];
 
-/** Its tests build, which exchanges the files in `dist`. */
+/** The tests of this project build, which replaces the files in `dist`. */
 const builder = 'workspace';
 /** Their tests start programs from `dist`. */
 const starters = ['test-e2e', 'node', 'cli', 'bench', 'local-cluster', 'examples'];
@@ -90,7 +90,7 @@ function useOfBuilt(name) {
 }
 
 /**
- * @param {readonly Check[]} checks begun in this order; but what is built is not changed while somebody uses it
+ * @param {readonly Check[]} checks started in this order, except that no check rebuilds `dist` while another one uses it
  * @returns {Promise<Results[]>}
  */
 async function runAll(checks) {
@@ -143,12 +143,12 @@ async function checkBuild(projects) {
   return readTaskResults(readTasks(output), expected, code, output);
 }
 
-/** In one process for all projects, which reads what they share once; `npm run lint` goes project by project. */
+/** Lints all projects in one process, which reads shared files once. `npm run lint` goes project by project. */
 function checkLint() {
   return checkWith('lint', ['node_modules/eslint/bin/eslint.js', '.']);
 }
 
-/** As lint: in one process. What was built is up to date, so that only what is not built is looked at. */
+/** Checks all projects in one process. The compiler skips those that the build has already checked. */
 function checkTypes() {
   return checkWith('types', ['node_modules/typescript/bin/tsc', '--build']);
 }

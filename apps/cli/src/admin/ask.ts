@@ -3,7 +3,7 @@ import { type JsonAnswer, requestJson } from '@kv/admin-client';
 import { CommandError } from '../terminal/command-error.ts';
 import { authOf, type Endpoint, nameAnother } from './endpoint.ts';
 
-/** @throws CommandError for an answer that refuses, or if the node does not answer */
+/** @throws CommandError if the node refuses or does not answer */
 export async function askMember(
   endpoint: Endpoint,
   address: string,
@@ -16,7 +16,7 @@ export async function askMember(
   return answerOf(address, answer);
 }
 
-/** Of the first node that answers. @throws CommandError */
+/** Returns the answer of the first node that answers. @throws CommandError */
 export async function askAny(endpoint: Endpoint, method: string, path: string, body?: object): Promise<unknown> {
   const failures: string[] = [];
   for (const address of endpoint.addresses) {
@@ -29,7 +29,10 @@ export async function askAny(endpoint: Endpoint, method: string, path: string, b
   throw new CommandError(`no node answers at ${failures.join(', ')}: ${nameAnother}`);
 }
 
-/** The body, or `behind`: the members that may not have heard of a change yet. @throws CommandError */
+/**
+ * Returns the body. Without one, returns `behind`: the members that may not know of the change yet. @throws
+ * CommandError
+ */
 function answerOf(address: string, { status, headers, body }: JsonAnswer): unknown {
   if (status < 300) return body ?? { behind: JSON.parse(String(headers['kv-behind'] ?? '[]')) as unknown };
   const { detail, code } = (body ?? {}) as { readonly detail?: string; readonly code?: string };

@@ -1,6 +1,6 @@
 /**
- * How a command reaches a running cluster, and as whom. The command line says which cluster that is, else the environment, else what is in
- * this folder.
+ * Finds the addresses of a running cluster and the credentials for it: on the command line, else in the environment,
+ * else in the working directory.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -16,14 +16,17 @@ export interface Endpoint {
   /** Undefined: the nodes do not speak TLS. */
   readonly tls?: TlsOptions | undefined;
   readonly token?: string | undefined;
-  /** Of the environment, for programs that do not know the cluster. */
+  /** The environment variables that point other programs to this cluster. */
   readonly variables: Readonly<Record<string, string>>;
 }
 
 /** Ends an error message: the command may have asked another cluster than the user meant. */
 export const nameAnother = 'to name another cluster, write --ca DIR, or set KV_URL';
 
-/** @param folder that `kv init` wrote, as it was typed @throws CommandError */
+/**
+ * @param folder the value of `--ca`
+ * @throws CommandError
+ */
 export function findEndpoint(folder: string | undefined): Endpoint {
   try {
     if (folder !== undefined) return administratorEndpoint(folder);
@@ -41,8 +44,9 @@ function administratorEndpoint(folder: string): Endpoint {
 }
 
 /**
- * @param administrator by the folder that is here. If it is of the same cluster, it is used in place of the token in the environment: the
- *   one that `kv init` prints allows only what applications do.
+ * @param administrator the endpoint from `kv-cluster` in the working directory. If it belongs to the same cluster, it
+ *   replaces the token in the environment, because the token that `kv init` prints has only the rights of an
+ *   application.
  */
 function environmentEndpoint(administrator: Endpoint | undefined): Endpoint {
   const { nodes, tls, token } = fromEnv();
@@ -59,7 +63,7 @@ function localEndpoint(): Endpoint {
   return { addresses: members.map(({ address }) => address), variables: {} };
 }
 
-/** @param name of the certificate in this folder, and of its key */
+/** @param name the base name of the certificate and its key in this folder */
 function endpointAs(name: string, folder: string, members: readonly MemberConfig[]): Endpoint {
   const [ca = '', certificate = '', key = ''] = ['ca.pem', `${name}.pem`, `${name}.key`].map((file) =>
     join(folder, file),

@@ -14,12 +14,12 @@ export interface Grant {
   readonly encoding?: string;
 }
 
-/** A user may type the whole token in place of its id: nobody else needs to see that. */
+/** A user may type the whole token in place of its id. Only the id is sent and printed. */
 export function idIn([typed = '']: readonly string[]): string {
   return idOfToken(typed) ?? typed;
 }
 
-/** To nodes that ask for tokens. @param folder as it was typed @throws CommandError */
+/** @throws CommandError if the nodes do not speak TLS, and so use no tokens */
 export function findTlsEndpoint(folder: string | undefined): Endpoint {
   const endpoint = findEndpoint(folder);
   if (endpoint.tls !== undefined) return endpoint;
@@ -29,11 +29,11 @@ export function findTlsEndpoint(folder: string | undefined): Endpoint {
 
 export interface Destination {
   readonly ca?: string | undefined;
-  /** A file for the token. Applications may read it at any moment, so that it changes as a whole. */
+  /** A file for the token. It is replaced atomically, because applications may read it at any moment. */
   readonly to?: string | undefined;
 }
 
-/** What tells an application of its token. @throws CommandError */
+/** Asks for a new token, and returns the `export` command that gives it to an application. @throws CommandError */
 export async function issueToken({ ca: folder, to }: Destination, path: string, body: object): Promise<string> {
   const next = to && `${to}.new`;
   const write = (text: string): void => {
@@ -43,7 +43,7 @@ export async function issueToken({ ca: folder, to }: Destination, path: string, 
       throw new CommandError(`cannot write ${next}: ${(error as Error).message}`);
     }
   };
-  // Before there is a token that nobody would get.
+  // Check that the file is writable first, or the new token would be lost.
   write('');
   const endpoint = findTlsEndpoint(folder);
   const { token } = (await askAny(endpoint, 'POST', path, body)) as { readonly token: string };

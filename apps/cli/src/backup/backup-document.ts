@@ -28,7 +28,7 @@ const documentSchema = z.object({
       name: z.string(),
       /** Number of the last write in the copy. A restore repeats only later writes from the log. */
       sequence: z.number().int(),
-      /** By the name that the file has in the storage: its name in the target's folder of the member. */
+      /** Maps each file's name in the member's storage to its name in the target. */
       files: z.record(fileName, fileName),
     }),
   ),

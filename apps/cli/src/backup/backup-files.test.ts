@@ -284,7 +284,7 @@ describe('of members that are not as they should be', () => {
   });
 
   const impatiently = (): Promise<unknown> =>
-    copyCluster(findEndpoint(undefined), new FolderTarget(folder), { name: 'one', patienceMs: 100 });
+    copyCluster(findEndpoint(undefined), new FolderTarget(folder), { name: 'one', timeoutMs: 100 });
 
   it('a member that is down is left out where the others have all keys', async () => {
     status.members.push({ id: id.replace(/1$/, '2'), name: 'node-2', state: 'down' });

@@ -1,10 +1,10 @@
-/** Has all members copy their storage in the same moment. */
+/** Makes all members copy their storage at the same moment. */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Endpoint } from '../admin/endpoint.ts';
 import { CommandError } from '../terminal/command-error.ts';
 import type { BackupDocument } from './backup-document.ts';
-import { askEach, checkHandovers, letGo, type Members, readMembers, readStatus, unsettled } from './members.ts';
+import { askEach, checkHandovers, discardCopies, type Members, readMembers, readStatus, unsettled } from './members.ts';
 
 interface Moment extends Pick<BackupDocument, 'partitions'> {
   readonly epoch: number;
@@ -21,25 +21,25 @@ export interface Copies extends Members, Pick<BackupDocument, 'partitions' | 'cr
 export interface CopyAtOnceOptions {
   /** If true, the members keep their log from now on. */
   readonly follows?: boolean;
-  /** Id of the backup for which they have kept it until now, and still do. */
+  /** The id of the previous backup, for which they also keep their log. */
   readonly beside?: string | undefined;
   readonly stopped?: AbortSignal | undefined;
-  /** How long to wait for a cluster whose copies move. Default: ten minutes. */
-  readonly patienceMs?: number;
+  /** How long to wait for a rebalance. Default: ten minutes. */
+  readonly timeoutMs?: number;
   /** Called once if the wait takes more than a few seconds. */
   readonly waiting?: ((reason: string) => void) | undefined;
 }
 
 const busy = 'MEMBERS_BUSY';
 /** Each try holds up all writes for two seconds if the members are busy. */
-const mostBusyTries = 5;
+const maxBusyTries = 5;
 const firstPauseMs = 50;
 const longestPauseMs = 3200;
 
 /** Tries again while ranges are handed over. @throws CommandError */
 export async function copyAtOnce(endpoint: Endpoint, options: CopyAtOnceOptions): Promise<Copies> {
-  const { stopped, patienceMs = 600_000, waiting } = options;
-  const deadline = performance.now() + patienceMs;
+  const { stopped, timeoutMs = 600_000, waiting } = options;
+  const deadline = performance.now() + timeoutMs;
   let busyTries = 0;
   for (let pauseMs = firstPauseMs; ; pauseMs *= 2) {
     stopped?.throwIfAborted();
@@ -49,7 +49,7 @@ export async function copyAtOnce(endpoint: Endpoint, options: CopyAtOnceOptions)
       const { code, message } = error as CommandError;
       if (code === busy) busyTries += 1;
       else if (code !== unsettled) throw error;
-      if (busyTries >= mostBusyTries || performance.now() >= deadline)
+      if (busyTries >= maxBusyTries || performance.now() >= deadline)
         throw new CommandError(`${message}. Try again later`);
       if (pauseMs === longestPauseMs) waiting?.(message);
     }
@@ -79,8 +79,8 @@ async function tryOnce(endpoint: Endpoint, { follows = false, beside = '' }: Cop
     const created = new Date(Math.max(...moments.map(({ nowMs }) => nowMs))).toISOString();
     return { ...members, path, created, partitions: moments[0]?.partitions ?? 1 };
   } catch (error) {
-    await letGo(endpoint, present, path);
-    await letGo(endpoint, present, `${path}/log`);
+    await discardCopies(endpoint, present, path);
+    await discardCopies(endpoint, present, `${path}/log`);
     const { code, message } = error as CommandError;
     if (code === busy || code === unsettled) throw error;
     // A member that has just joined may not serve yet, and one that has just left has stopped.

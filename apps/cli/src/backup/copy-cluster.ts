@@ -14,8 +14,8 @@ import {
 } from './backup-document.ts';
 import { type Copies, copyAtOnce, type CopyAtOnceOptions } from './copy-at-once.ts';
 import { fetchFile } from './fetch-file.ts';
-import { areTooFewLeft, askEach, letGo, type Member, reportStored } from './members.ts';
-import { repeatBeside } from './repeat-beside.ts';
+import { areTooFewLeft, askEach, discardCopies, type Member, reportStored } from './members.ts';
+import { repeatDuring } from './repeat-during.ts';
 import { splitStoredName, stemOf, StoredFiles } from './stored-files.ts';
 import type { Target } from './target.ts';
 
@@ -63,9 +63,9 @@ export async function copyCluster(endpoint: Endpoint, target: Target, options: C
     }
   };
   // Members keep their copies only while this command asks for them. So it goes on asking while it fetches a log.
-  const storeKept = (): Promise<BackupDocument> => repeatBeside(storeAll, listFiles, everyMs);
+  const storeKept = (): Promise<BackupDocument> => repeatDuring(storeAll, listFiles, everyMs);
   try {
-    const document = await repeatBeside(storeKept, async () => meanwhile?.(copies), everyMs);
+    const document = await repeatDuring(storeKept, async () => meanwhile?.(copies), everyMs);
     await reportStored(endpoint, present, path, new Date(created));
     const { newFiles, newBytes, warnings, files: verified } = transfer;
     return { name, document, path, present, absent, newFiles, newBytes, warnings, verified };
@@ -73,10 +73,10 @@ export async function copyCluster(endpoint: Endpoint, target: Target, options: C
     transfer.abort(error);
     // The description may lack files. If this command has not written it, it belongs to another backup.
     if (isWritten) await removeDocument(target, name).catch(() => undefined);
-    await letGo(endpoint, present, `${path}/log`);
+    await discardCopies(endpoint, present, `${path}/log`);
     throw error;
   } finally {
-    await letGo(endpoint, present, path);
+    await discardCopies(endpoint, present, path);
   }
 }
 

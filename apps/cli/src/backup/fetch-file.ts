@@ -1,4 +1,6 @@
-/** Fetches files from members: each comes with its digest, so that nothing is kept which was damaged on its way. */
+/**
+ * Fetches files from members. Each file comes with its digest, so that a file that was damaged in transit is not kept.
+ */
 import { createHash } from 'node:crypto';
 import { createWriteStream } from 'node:fs';
 import { type IncomingMessage, request as requestPlain } from 'node:http';
@@ -11,18 +13,18 @@ import type { Target } from './target.ts';
 
 export interface MemberFile {
   readonly member: { readonly name: string; readonly address: string };
-  /** Of the request. */
+  /** The path of the request. */
   readonly path: string;
   readonly name: string;
   readonly bytes: number;
-  /** After how much silence the member counts as gone. Default: a minute. */
+  /** The member counts as gone after this much silence. Default: a minute. */
   readonly silentMs?: number;
   /** Ends the fetch. */
   readonly stopped?: AbortSignal;
 }
 
 export interface FetchedFile {
-  /** Where it is now. */
+  /** The local path of the file. */
   readonly path: string;
   /** In hexadecimal digits. */
   readonly sha256: string;

@@ -8,7 +8,7 @@ import type { Target } from './target.ts';
 
 /** Backups are not encrypted. */
 const onlyForOwner = { recursive: true, mode: 0o700 };
-/** A command that has made no file for so many milliseconds was killed. */
+/** A command that has written no file for this long counts as killed. */
 const leftAfterMs = 86_400_000;
 
 export class FolderTarget implements Target {
@@ -89,7 +89,7 @@ export class FolderTarget implements Target {
   }
 }
 
-/** Has the file, or the names in the folder, survive a loss of power. */
+/** Makes the file, or the entries of the folder, durable. */
 async function sync(path: string): Promise<void> {
   const file = await open(path, 'r');
   try {

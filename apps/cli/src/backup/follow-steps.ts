@@ -33,7 +33,7 @@ export async function followUntilStopped(
   return 'stopped: everything that was written until now is copied';
 }
 
-/** @param way looked up each time: tokens and certificates are replaced now and then */
+/** @param endpoint called for each request, because tokens and certificates are replaced from time to time */
 export function stepsToFollow(
   endpoint: () => Endpoint,
   target: Target,
@@ -49,7 +49,7 @@ export function stepsToFollow(
       const { copied, log } = await beginFollowed(endpoint(), target, last, options);
       if (last !== undefined) await endFollowed(endpoint(), last, log);
       say(`${describeBackup(target, copied)}\nwhat is written from now on is copied too, until you stop this command`);
-      endRemoval = removeBeside(target, copied, keep);
+      endRemoval = removeInBackground(target, copied, keep);
       return log;
     },
     fetch: async (log) => log.fetch(endpoint()),
@@ -60,8 +60,11 @@ export function stepsToFollow(
   };
 }
 
-/** Removes old backups while the new one is followed: that may take long, and must go on if this fails. @returns what ends it */
-function removeBeside(target: Target, copied: CopiedCluster, days: number): () => Promise<void> {
+/**
+ * Removes old backups in the background: that may take long, and its failure must not end the following. Returns a
+ * function that stops it.
+ */
+function removeInBackground(target: Target, copied: CopiedCluster, days: number): () => Promise<void> {
   const end = new AbortController();
   const removed = removeOld(target, copied, days, end.signal).then(
     (lines) => lines.forEach(say),

@@ -1,8 +1,10 @@
-/** Goes on to copy what is written after a backup, whatever happens meanwhile, and begins another backup only if it must. */
+/** Keeps copying the writes after a backup, through failures, and begins another backup only if it must. */
 import { CommandError } from '../terminal/command-error.ts';
 
 export interface FollowSteps<Backup> {
-  /** @param last what was followed until now, if there is still a log for it: then there is no gap between the two */
+  /**
+   * @param last the backup that was followed until now, if it still has a log. Then there is no gap between the two.
+   */
   begin(last?: Backup): Promise<Backup>;
   /** @throws CommandError UNKNOWN_BACKUP if there is no log for it any more, BACKUP_REPLACED if another command has begun to follow */
   fetch(backup: Backup): Promise<unknown>;
@@ -15,20 +17,23 @@ export interface FollowSteps<Backup> {
 
 const everyMs = 10_000;
 const longestMs = 3_600_000;
-/** About a day: with each of them there are more files, and more to repeat when it is restored. */
-const mostFetches = 8640;
+/** About a day. Each fetch adds files, and lengthens the replay in a restore. */
+const maxFetches = 8640;
 const fetchesInHour = 360;
 
 /** @throws CommandError if the first backup or the last copy fails, or BACKUP_REPLACED */
 export async function follow<Backup>(steps: FollowSteps<Backup>): Promise<void> {
   const { stopped } = steps;
   let backup: Backup | undefined = await steps.begin();
-  /** Backups that were begun since something was fetched: each of them has all writes wait. */
+  /**
+   * The number of backups begun since the last successful fetch. Each one holds up all writes, so the pause grows with
+   * it.
+   */
   let begun = 1;
   let fetches = 0;
   let said = '';
   while (!stopped.aborted) {
-    await steps.wait(backup === undefined ? pauseBehind(begun) : everyMs);
+    await steps.wait(backup === undefined ? backoffMs(begun) : everyMs);
     if (stopped.aborted) break;
     try {
       if (backup === undefined) {
@@ -50,7 +55,7 @@ export async function follow<Backup>(steps: FollowSteps<Backup>): Promise<void> 
       if (message !== said && !stopped.aborted) steps.warn(`${message}: ${next}`);
       said = message;
     }
-    if (backup === undefined || fetches < mostFetches || stopped.aborted) continue;
+    if (backup === undefined || fetches < maxFetches || stopped.aborted) continue;
     try {
       backup = await steps.begin(backup);
       fetches = 0;
@@ -76,6 +81,6 @@ async function finish<Backup>(steps: FollowSteps<Backup>, backup: Backup | undef
   }
 }
 
-function pauseBehind(begun: number): number {
+function backoffMs(begun: number): number {
   return begun === 0 ? 0 : Math.min(everyMs * 2 ** begun, longestMs);
 }

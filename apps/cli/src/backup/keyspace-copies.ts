@@ -17,8 +17,8 @@ export interface KeyspaceCopies {
   readonly lacking: readonly string[];
 }
 
-/** In one data centre, or in a keyspace without data centres. */
-const mostReplicas = 7;
+/** The limit for one data centre, or for a keyspace without data centres. */
+const maxReplicas = 7;
 
 /**
  * A keyspace that is replaced keeps its present data centres: somebody may have moved it since the backup, for example for legal reasons.
@@ -39,6 +39,6 @@ export function copiesFor(keyspace: BackedUpKeyspace, { members, keyspaces }: De
       lacking,
     };
   }
-  const count = Math.min(keyspace.replicas, members.length, mostReplicas);
+  const count = Math.min(keyspace.replicas, members.length, maxReplicas);
   return { replicas: count, count, lacking };
 }

@@ -7,7 +7,7 @@ import { CommandError } from '../terminal/command-error.ts';
 import { listDocuments } from './backup-document.ts';
 import { fetchFile } from './fetch-file.ts';
 import { extendChain, folderOfLog, type LogIndex, withMark, writeIndex } from './log-index.ts';
-import { letGo, type Member, readMembers, reportStored } from './members.ts';
+import { discardCopies, type Member, readMembers, reportStored } from './members.ts';
 import type { Target } from './target.ts';
 
 /** The last segment that was copied from a member, and the checksum of all up to it. */
@@ -67,9 +67,9 @@ export class LogFollower {
     return { until, present };
   }
 
-  /** The members keep their log no longer. */
+  /** Makes the members stop keeping their log. */
   end(endpoint: Endpoint): Promise<void> {
-    return letGo(endpoint, this.members, `${this.path}/log`);
+    return discardCopies(endpoint, this.members, `${this.path}/log`);
   }
 
   /** @returns milliseconds since 1970: the target has every write that the member acknowledged before */

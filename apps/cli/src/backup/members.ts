@@ -19,7 +19,7 @@ export interface Members extends Pick<StatusView, 'clusterId' | 'founding' | 'ep
 export const unsettled = 'CLUSTER_UNSETTLED';
 
 /** A member flushes its memtables before it answers. */
-const answerWithinMs = 120_000;
+const answerTimeoutMs = 120_000;
 
 /** Nodes of release 0.2.0 name no founding. */
 type Status = Omit<StatusView, 'founding'> & Partial<Pick<StatusView, 'founding'>>;
@@ -81,15 +81,15 @@ export async function askEach(
   method: string,
   path: string,
 ): Promise<unknown[]> {
-  const request = { method, path, timeoutMs: answerWithinMs };
+  const request = { method, path, timeoutMs: answerTimeoutMs };
   const answers = members.map(({ address }) => askMember(endpoint, address, request));
   // A request that is still on its way would overtake the caller's clean-up, and leave a copy that blocks the next backup.
   await Promise.allSettled(answers);
   return Promise.all(answers);
 }
 
-/** Has the members remove what they have for a backup. Copies that cannot be removed expire. */
-export async function letGo(endpoint: Endpoint, members: readonly Member[], path: string): Promise<void> {
+/** Makes the members remove their copies for a backup. Copies that cannot be removed expire. */
+export async function discardCopies(endpoint: Endpoint, members: readonly Member[], path: string): Promise<void> {
   await Promise.allSettled(members.map(({ address }) => askMember(endpoint, address, { method: 'DELETE', path })));
 }
 

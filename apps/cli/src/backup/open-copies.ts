@@ -1,4 +1,4 @@
-/** Opens what a backup has of each member. Where a copy is damaged, it is left out if the others have all that it has there. */
+/** Opens the copy of each member in a backup. A damaged part of a copy is skipped if enough other copies have it. */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { storedDataCentres, type StoredKeyspace } from '@kv/cluster-node';
@@ -16,7 +16,7 @@ interface Copy {
   readonly member: string;
   /** Undefined: it cannot be read at all. */
   readonly store: StorageEngine | undefined;
-  /** The first that was found. */
+  /** The first damage that was found. */
   damage: StorageError | undefined;
   /** If only its log is incomplete: how many marks, from the oldest on, it can serve. */
   readonly intactMarks?: number;
@@ -40,7 +40,7 @@ export function memoryForEach(members: number): number {
 export class OpenCopies {
   readonly #copies: Copy[] = [];
   readonly #backup: ChosenBackup;
-  /** What the logs have. */
+  /** Holds the writes from the logs. */
   #later: StorageEngine | undefined;
 
   private constructor(backup: ChosenBackup) {
@@ -104,7 +104,7 @@ export class OpenCopies {
     const isTooMuch = (damaged: number): boolean => areTooFewLeft(replicas, { damaged, absent });
     const tooFew = 'too few copies of it can be read';
     if (isTooMuch(closed))
-      throw new CommandError(`keyspace ${name} is not restored: ${tooFew}. ${this.#wayOut(replicas)}`);
+      throw new CommandError(`keyspace ${name} is not restored: ${tooFew}. ${this.#remedy(replicas)}`);
     const stores = [...open.map(({ store }) => store), this.#later].filter((store) => store !== undefined);
     const damagedIn = new Map<number, Set<number>>();
     return {
@@ -121,7 +121,7 @@ export class OpenCopies {
   }
 
   /** Names the latest moment that enough copies still have. */
-  #wayOut(replicas: number): string {
+  #remedy(replicas: number): string {
     const { document, log } = this.#backup;
     const hasMarks = (count: number, absent: number): boolean => {
       const damaged = this.#copies.filter(({ store, intactMarks = -1 }) => store === undefined && intactMarks < count);
@@ -163,7 +163,7 @@ async function openCopy(
   return { member: member.name, store, damage };
 }
 
-/** @throws whatever is no damage */
+/** Returns the damage that `read` finds, and rethrows other errors. */
 async function damageIn(read: () => Promise<void>): Promise<StorageError | undefined> {
   try {
     await read();

@@ -1,6 +1,6 @@
 /**
- * Writes what a backup has of a keyspace to a running cluster. It gets a keyspace of its own, which takes the name when it is whole: so
- * clients never see a part of it, and what was deleted since the backup does not win over it.
+ * Writes one keyspace of a backup to a running cluster. The values go to a temporary keyspace, which takes over the
+ * name when it is complete. So clients never see a part of it, and later tombstones do not win over its values.
  */
 import { randomBytes } from 'node:crypto';
 import type { BatchOperation, Keyspace, KvClient, KvError } from '@kv/client-sdk';
@@ -17,8 +17,8 @@ export interface BackedUpStores extends Pick<BackupDocument, 'partitions'>, Pick
   readonly stopped?: AbortSignal;
 }
 
-const mostOperations = 1000;
-const mostBytes = 4 * 1024 * 1024;
+const maxOperations = 1000;
+const maxBytes = 4 * 1024 * 1024;
 const timeoutMs = 60_000;
 
 interface WrittenValues {
@@ -56,7 +56,7 @@ export async function restoreKeyspace(
       () => undefined,
       (refused: Partial<KvError>) => refused.code ?? '',
     );
-    // It has its new name: only the answer was lost.
+    // The rename succeeded: only its answer was lost.
     if (code === 'UNKNOWN_KEYSPACE') return { ...values, behind: [] };
     throw failed(code === undefined ? 'is not restored' : 'may be restored or not', error);
   }
@@ -67,7 +67,7 @@ async function writeValues(
   from: BackedUpStores,
   keyspace: BackedUpKeyspace,
 ): Promise<WrittenValues> {
-  // A strong keyspace knows no other level.
+  // A strong keyspace accepts no level.
   const level = keyspace.mode === 'strong' ? undefined : 'quorum';
   const crowded: string[] = [];
   let written = 0;
@@ -93,7 +93,7 @@ async function writeValues(
     const ttlMs = deadline === undefined ? 0 : Math.max(1, Math.ceil(deadline - Date.now()));
     operations.push({ type: 'set', key, value, contentType, ttlMs, level, timeoutMs });
     bytes += key.length + value.length;
-    if (operations.length >= mostOperations || bytes >= mostBytes) await write();
+    if (operations.length >= maxOperations || bytes >= maxBytes) await write();
   }
   if (operations.length > 0) await write();
   from.stopped?.throwIfAborted();

@@ -1,6 +1,6 @@
 /**
- * Backups in storage that speaks the protocol of S3: `s3://BUCKET/FOLDER`. Whatever the client needs to know comes from the environment.
- * It asks nobody else: by itself it would look for credentials at addresses that only machines of a cloud have.
+ * Stores backups in S3 or a compatible service: `s3://BUCKET/FOLDER`. All settings come from the environment. The
+ * client's own search for credentials is turned off, because it would contact the metadata addresses of a cloud.
  */
 import { createHash, randomUUID } from 'node:crypto';
 import { createWriteStream } from 'node:fs';
@@ -32,14 +32,17 @@ export function loadLibrary(): Library {
   }
 }
 
-/** Larger files are sent in parts. Each part is in memory: the client sends nothing again that it reads from a file. */
+/**
+ * Larger files are sent in parts. Each part is held in memory, because the client does not retry a body that it streams
+ * from a file.
+ */
 const partBytes = 16 * 1024 * 1024;
-const mostParts = 10_000;
+const maxParts = 10_000;
 
 export interface S3Options {
-  /** Settings of the client, beside those from the environment. */
+  /** Settings of the client in addition to those from the environment. */
   readonly client?: S3.S3ClientConfig;
-  /** Before each further try of a request: hours of work must not be lost to a short outage, or to `SlowDown`. */
+  /** The pause before each retry. A short outage or a `SlowDown` must not waste hours of work. */
   readonly pausesMs?: readonly number[];
 }
 
@@ -83,7 +86,7 @@ export class S3Target implements Target {
   async list(folder: string): Promise<readonly string[]> {
     const prefix = this.#prefix + (folder === '' ? '' : `${folder}/`);
     const asked = { Bucket: this.#bucket, Prefix: prefix, Delimiter: '/' };
-    return this.#patiently(async () => {
+    return this.#withRetries(async () => {
       const names: string[] = [];
       for await (const { Contents = [] } of this.#library.paginateListObjectsV2({ client: this.#client }, asked)) {
         names.push(...Contents.map(({ Key = '' }) => Key.slice(prefix.length)));
@@ -98,7 +101,7 @@ export class S3Target implements Target {
     if (size > partBytes) await this.#keepInParts(file, size, object);
     else {
       const put = { ...object, ...bodyOf(await readFile(file)) };
-      await this.#patiently(() => this.#client.send(new this.#library.PutObjectCommand(put)));
+      await this.#withRetries(() => this.#client.send(new this.#library.PutObjectCommand(put)));
     }
     await rm(file);
   }
@@ -121,7 +124,7 @@ export class S3Target implements Target {
   }
 
   async remove(name: string): Promise<void> {
-    await this.#patiently(() => this.#client.send(new this.#library.DeleteObjectCommand(this.#object(name))));
+    await this.#withRetries(() => this.#client.send(new this.#library.DeleteObjectCommand(this.#object(name))));
   }
 
   async close(): Promise<void> {
@@ -134,7 +137,7 @@ export class S3Target implements Target {
   }
 
   /** Repeats a request after failures that may pass. The client itself gives up within a second or two. */
-  async #patiently<Result>(request: () => Promise<Result>, stopped?: AbortSignal): Promise<Result> {
+  async #withRetries<Result>(request: () => Promise<Result>, stopped?: AbortSignal): Promise<Result> {
     for (const pauseMs of this.#pausesMs) {
       try {
         return await request();
@@ -157,7 +160,7 @@ export class S3Target implements Target {
     const get = async (): Promise<Result> =>
       use((await this.#client.send(new GetObjectCommand(this.#object(name)))).Body as Readable);
     try {
-      return await this.#patiently(get, stopped);
+      return await this.#withRetries(get, stopped);
     } catch (cause) {
       if (cause instanceof NoSuchKey) throw new StorageError('NOT_FOUND', `${name} is not in ${this.name}`, { cause });
       throw cause;
@@ -172,21 +175,21 @@ export class S3Target implements Target {
       CompleteMultipartUploadCommand,
       AbortMultipartUploadCommand,
     } = this.#library;
-    const { UploadId } = await this.#patiently(() => this.#client.send(new CreateMultipartUploadCommand(object)));
+    const { UploadId } = await this.#withRetries(() => this.#client.send(new CreateMultipartUploadCommand(object)));
     const upload = { ...object, UploadId };
     const file = await open(path);
-    const most = Math.max(partBytes, Math.ceil(size / mostParts));
+    const most = Math.max(partBytes, Math.ceil(size / maxParts));
     try {
       const Parts: { PartNumber: number; ETag: string | undefined }[] = [];
       for (let at = 0; at < size; at += most) {
         const PartNumber = Parts.length + 1;
         const { buffer, bytesRead } = await file.read(Buffer.alloc(Math.min(most, size - at)), { position: at });
         const part = { ...upload, PartNumber, ...bodyOf(buffer.subarray(0, bytesRead)) };
-        const { ETag } = await this.#patiently(() => this.#client.send(new UploadPartCommand(part)));
+        const { ETag } = await this.#withRetries(() => this.#client.send(new UploadPartCommand(part)));
         Parts.push({ PartNumber, ETag });
       }
       const complete = { ...upload, MultipartUpload: { Parts } };
-      await this.#patiently(() => this.#client.send(new CompleteMultipartUploadCommand(complete)));
+      await this.#withRetries(() => this.#client.send(new CompleteMultipartUploadCommand(complete)));
     } catch (error) {
       await this.#client.send(new AbortMultipartUploadCommand(upload)).catch(() => undefined);
       throw error;
@@ -196,7 +199,7 @@ export class S3Target implements Target {
   }
 }
 
-/** Buckets with Object Lock refuse uploads without a checksum, and all storage knows this one. */
+/** Buckets with Object Lock refuse uploads without a checksum, and every service knows MD5. */
 function bodyOf(Body: Buffer): { Body: Buffer; ContentLength: number; ContentMD5: string } {
   return { Body, ContentLength: Body.length, ContentMD5: createHash('md5').update(Body).digest('base64') };
 }
@@ -222,7 +225,7 @@ function settingsIn(environment: NodeJS.ProcessEnv): S3.S3ClientConfig {
   return {
     region,
     requestHandler: { connectionTimeout: 10_000, socketTimeout: 60_000 },
-    // The client finds the endpoint itself. Other storage than Amazon's mostly has no host name for each bucket.
+    // The client reads the endpoint itself. Most services other than Amazon's have no host name for each bucket.
     forcePathStyle: Boolean(AWS_ENDPOINT_URL_S3) || Boolean(AWS_ENDPOINT_URL),
     credentials: { accessKeyId, secretAccessKey, ...(AWS_SESSION_TOKEN && { sessionToken: AWS_SESSION_TOKEN }) },
     // `auto` would look for the region at an address of the cloud.

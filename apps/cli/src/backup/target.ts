@@ -1,4 +1,4 @@
-/** Where backups are kept. */
+/** A target stores backups: a folder, or a bucket. */
 import { FolderTarget } from './folder-target.ts';
 import { S3Target } from './s3-target.ts';
 
@@ -15,7 +15,10 @@ export interface Target {
   read(name: string): Promise<string>;
   /** Reads a file, and returns its SHA-256 in hexadecimal digits; undefined if it is missing, or the disk cannot read it. */
   digest(name: string, stopped?: AbortSignal): Promise<string | undefined>;
-  /** Has the contents of what was kept at this path, maybe by a link, which leads nowhere if it is missing. @throws StorageError NOT_FOUND */
+  /**
+   * Makes a stored file readable at `path`. It may use a link, which dangles if the file is missing. @throws
+   * StorageError NOT_FOUND
+   */
   fetch(name: string, path: string): Promise<void>;
   remove(name: string): Promise<void>;
   close(): Promise<void>;

@@ -38,7 +38,7 @@ async function removeLeft(): Promise<void> {
   }
 }
 
-/** Returns whether a command of this user made the folder and does not run any more. */
+/** True if a command of this user made the folder and no longer runs. */
 async function isLeft(path: string): Promise<boolean> {
   const files = new NodeFileSystem(path);
   try {

@@ -8,15 +8,15 @@ export const defaultFolder = 'kv-cluster';
 
 export interface Cluster {
   readonly topology: TopologyConfig;
-  /** Names that certificates of all members have, as that of a load balancer. */
+  /** Additional names in the certificates of all members, such as that of a load balancer. */
   readonly alsoNamed: readonly string[];
-  /** Servers that were invited when the cluster ran already. */
+  /** Servers that were invited after `kv init`. */
   readonly joined?: readonly MemberConfig[];
   /** Ids of the joined servers that were invited in place of a member, each with the name of that member. */
   readonly replacing?: Readonly<Record<string, string>>;
 }
 
-/** What `kv init` wrote of a cluster; undefined: the file is another one. */
+/** Reads a `cluster.json` of `kv init`. Returns undefined for any other file. */
 export function readCluster(path: string): Cluster | undefined {
   try {
     const {

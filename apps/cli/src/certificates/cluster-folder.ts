@@ -53,9 +53,11 @@ export class ClusterFolder {
   }
 
   /**
-   * Writes the folder of a new cluster. It replaces the files of an interrupted `kv init`, which has not come as far as `ca.key`.
-   * @throws CommandError where the folder is that of another cluster, or has files of another program that this would replace
-   * @throws StartError where it cannot be made
+   * Writes the folder of a new cluster. It replaces the files of a `kv init` that was interrupted before it wrote
+   * `ca.key`.
+   * @throws CommandError if the folder belongs to another cluster, or has files of another program that this would
+   *   replace
+   * @throws FolderError if it cannot be made
    */
   static async create(name: string, cluster: Cluster): Promise<ClusterFolder> {
     const path = resolve(name);
@@ -137,7 +139,7 @@ export class ClusterFolder {
     const { id, name, address } = member;
     const { topology, alsoNamed } = this.#cluster;
     const authority = this.#signer();
-    // Of servers that share an invitation, each draws an id when it joins.
+    // Servers that share an invitation each choose their id when they join.
     const holder = isShared(address) ? undefined : ({ type: 'member', clusterId: topology.clusterId, id } as const);
     const credential = await certify(authority, holder, [hostOf(address), ...alsoNamed]);
     // The founding members may have left since.
@@ -154,7 +156,7 @@ export class ClusterFolder {
   }
 
   /**
-   * A certificate for a client. Returns the command that tells programs of it and of the cluster.
+   * Writes a certificate for a client, and returns the `export` command that makes programs use it.
    * @throws CommandError
    */
   async certifyClient(name: string): Promise<string> {
@@ -168,12 +170,12 @@ export class ClusterFolder {
     return this.export({
       KV_CLIENT_CERTIFICATE: join(this.path, `${name}.pem`),
       KV_CLIENT_KEY: join(this.path, `${name}.key`),
-      // Else a token that is there would count.
+      // A token that is already in the environment would take precedence.
       KV_TOKEN: '',
     });
   }
 
-  /** The command that tells programs of the cluster, and of who they are. */
+  /** Returns the `export` command that gives programs the cluster's address and this identity. */
   export(identity: Readonly<Record<string, string>>): string {
     const url = `kvs://${this.members.map(({ address }) => address).join(',')}`;
     return exportCommand({ KV_URL: url, KV_CA: join(this.path, 'ca.pem'), ...identity });

@@ -8,7 +8,7 @@ const form = /^(?:([a-z0-9][a-z0-9._-]{0,63})=)?(\[[^\]]+\]|[^:@=[\]]+)(?::(\d{1
 const defaultPort = 7400;
 
 /**
- * A cluster of these, with new ids and three copies of each key.
+ * Lays out a cluster of these servers, with new ids and three copies of each key.
  * @throws CommandError, ClusterNodeError
  */
 export function layOutCluster(typed: readonly string[]): TopologyConfig {
@@ -58,7 +58,7 @@ export function movedAddress(typed: string, { address }: MemberConfig): string {
   throw new CommandError(`a member that moves keeps its name and its rack: write only HOST[:PORT], got ${typed}`);
 }
 
-/** Whether it stands for all servers of a domain, as `*.kv.default.svc` does. */
+/** True if the address stands for all servers of a domain, as `*.kv.default.svc` does. */
 export function isShared(address: string): boolean {
   return address.startsWith('*.');
 }
@@ -87,7 +87,7 @@ function unbracketed(host: string): string {
   return host.replace(/^\[(.+)\]$/, '$1');
 }
 
-/** `kv-0` of `kv-0.kv.default.svc`. */
+/** Returns `kv-0` for `kv-0.kv.default.svc`. */
 function labelOf(host: string): string | undefined {
   return host.split('.')[0]?.toLowerCase();
 }

@@ -1,4 +1,4 @@
-/** One line that holds all that a server needs to be a member: `kvi1.`, what it says, and a checksum. */
+/** An invitation is one line with all that a server needs to become a member: `kvi1.`, the content, and a checksum. */
 import { createHash } from 'node:crypto';
 import { hostname } from 'node:os';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
@@ -6,18 +6,20 @@ import type { MemberConfig, TopologyConfig } from '@kv/cluster-node';
 import { CommandError } from '../terminal/command-error.ts';
 import { isShared } from './first-members.ts';
 
-/** Whoever reads it can pretend to be this member. */
+/** An invitation is secret: it contains the member's private key. */
 export interface Invitation {
   /** The member's name in the topology. */
   readonly node: string;
   readonly topology: TopologyConfig;
-  /** Of a server that the topology does not name: it joins the cluster of those that it names. */
+  /** Set for a server that is not in the topology. It joins the members that are. */
   readonly joining?: MemberConfig;
   /** Name of a member that is down for good, if the server takes its place. */
   readonly replace?: string | undefined;
-  /** Invitations of the earlier members of this name. One counts instead in a folder that holds its member. */
+  /**
+   * The invitations of earlier members with this name. In the folder of such a member, its invitation applies instead.
+   */
   readonly earlier?: readonly Invitation[];
-  /** PEM, as all that follows. */
+  /** This field and the following ones are PEM. */
   readonly ca: string;
   readonly certificate: string;
   readonly key: string;
@@ -31,14 +33,14 @@ export function writeInvitation(invitation: Invitation): string {
 }
 
 /**
- * What to type on the member's server. The invitation is no argument, because other users can see the arguments of a process, and npx
- * writes them to its log.
+ * Returns the command to type on the member's server. The invitation is not an argument, because other users can see
+ * the arguments of a process, and npx writes them to its log.
  */
 export function joinCommand(line: string, kv: string): string {
   return `echo ${line} | ${kv} join -`;
 }
 
-/** @throws CommandError where a part is missing, as of a line that was cut when it was copied */
+/** @throws CommandError if a part is missing, for example because the line was cut when it was copied */
 export function readInvitation(line: string): Invitation {
   // Terminals and mails break long lines.
   const [start, content = '', checksum] = line.replaceAll(/\s/g, '').split('.');

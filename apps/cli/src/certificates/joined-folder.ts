@@ -24,18 +24,18 @@ import { writeWhole } from './write-whole.ts';
 export interface JoinedFolder {
   readonly path: string;
   readonly configuration: string;
-  /** Of the member's address. */
+  /** The host of the member's address. */
   readonly host: string;
   /** Where the node listens. */
   readonly listen: string;
-  /** It was that of this member before, and has another certificate now: the node may be running. */
+  /** True if the folder already belonged to this member and now has a new certificate. The node may be running. */
   readonly isRenewed: boolean;
 }
 
 /**
- * Writes what a node starts from. In the folder of the same member it replaces an older certificate, and leaves the configuration to
- * whoever changed it.
- * @throws CommandError where the folder is somebody else's
+ * Writes the files that a node starts from. In an existing folder of the same member it replaces an older certificate,
+ * but keeps the configuration, which the user may have changed.
+ * @throws CommandError if the folder belongs to another member
  */
 export function writeJoinedFolder(name: string, invitation: Invitation): JoinedFolder {
   const path = resolve(name);
@@ -104,7 +104,7 @@ function holds(certificateFile: string, { certificate }: Invitation): boolean {
   return held !== undefined && invited !== undefined && uriOf(held) === uriOf(invited);
 }
 
-/** @throws CommandError where it is that of another one */
+/** @throws CommandError if the folder belongs to another member */
 function isOfSameMember(path: string, certificateFile: string, certificate: string): boolean {
   const elsewhere = 'choose another folder with --data DIR';
   if (existsSync(join(path, 'cluster.json'))) {

@@ -1,4 +1,4 @@
-/** `kv certificate`: lets a client in. */
+/** `kv certificate`: makes a client certificate with all rights. */
 import { ClusterFolder } from '../certificates/cluster-folder.ts';
 import type { Invocation } from '../command-line/command.ts';
 

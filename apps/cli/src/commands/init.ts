@@ -1,4 +1,4 @@
-/** `kv init`: what a first cluster needs, and the command for each of its servers. */
+/** `kv init`: makes the certificates of a cluster, and prints the command for each of its servers. */
 import { drawToken, readTopologyFile } from '@kv/node/formats';
 import { type Cluster, readCluster } from '../certificates/cluster-description.ts';
 import { ClusterFolder } from '../certificates/cluster-folder.ts';
@@ -19,7 +19,7 @@ export async function run({ options, args, kv, usage }: Invocation<Options>): Pr
   }
   const { text: KV_TOKEN, entry } = drawToken(Date.now());
   const first = { ...entry, name: 'applications', admin: false, metrics: true, grants: [allKeys] };
-  // A cluster that there is has agreed on its tokens, if it has any.
+  // An existing cluster keeps the tokens that it has, so only a new one gets the first token.
   const { alsoNamed, ...cluster }: Cluster =
     options.topology === undefined
       ? { topology: { ...layOutCluster(args), access: [first] }, alsoNamed: [] }
@@ -45,7 +45,10 @@ export async function run({ options, args, kv, usage }: Invocation<Options>): Pr
 
 const allKeys = { verbs: ['get', 'put', 'delete', 'scan'], keyspace: '', prefix: '' } as const;
 
-/** By its topology; or by the `cluster.json` of an authority before, which names the servers that joined later too. @throws CommandError */
+/**
+ * Reads a topology file, or the `cluster.json` of an earlier authority, which also names the servers that joined later.
+ * @throws CommandError
+ */
 function readExisting(path: string): Cluster {
   const known = readCluster(path);
   if (known !== undefined) return known;

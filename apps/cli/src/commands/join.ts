@@ -29,12 +29,12 @@ export async function run({ options, args, kv }: Invocation<Options>): Promise<s
     notes.push(`this machine has no address ${host}: it is forwarded here, or this is another server's command`);
   }
   if (options['only-write']) return [...notes, `start it with: ${start}`].join('\n');
-  // Standard output is the log's.
+  // The node's log goes to standard output.
   process.stderr.write(`${[...notes, `start it again with: ${start}`].join('\n')}\n`);
   return becomeNode(['--config', configuration]);
 }
 
-/** Whether something listens there. */
+/** True if a process listens at the address. */
 async function isTaken(address: string): Promise<boolean> {
   const server = createServer();
   try {
@@ -42,7 +42,7 @@ async function isTaken(address: string): Promise<boolean> {
     await once(server, 'listening');
     return false;
   } catch (error) {
-    // Of every other reason the node itself says more.
+    // The node itself explains every other error better.
     return (error as NodeJS.ErrnoException).code === 'EADDRINUSE';
   } finally {
     server.close();

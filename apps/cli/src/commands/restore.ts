@@ -52,7 +52,10 @@ function readTime(text: string): Date {
   throw new CommandError(`--at takes a time such as 2026-12-31T23:59:00Z, got ${text}`);
 }
 
-/** Without names, all keyspaces, and none may have values yet. Keyspaces that are named are replaced. @throws CommandError */
+/**
+ * Returns the named keyspaces, which will be replaced. Without names it returns all, and requires that they are empty
+ * in the cluster. @throws CommandError
+ */
 async function chooseKeyspaces(
   client: KvClient,
   { document: { keyspaces }, log }: ChosenBackup,

@@ -12,7 +12,7 @@ import type { StatefulSet } from './stateful-set.ts';
 export interface ClusterSize {
   readonly members: readonly { readonly name: string; readonly address: string; readonly state: string }[];
   readonly scaling: {
-    /** Without those that leave. */
+    /** Does not count members that are leaving. */
     readonly members: number;
     readonly wanted: number;
     readonly decision?: { readonly acts: boolean; readonly because: string };
@@ -23,7 +23,9 @@ export type Step =
   | {
       readonly type: 'start';
       readonly replicas: number;
-      /** Numbers of the new pods that no member has: their volumes are of members that have left. */
+      /**
+       * The numbers of the new pods that belong to no member. Their volumes are left over from members that have left.
+       */
       readonly empty: readonly number[];
     }
   | { readonly type: 'end'; readonly replicas: number }
@@ -32,11 +34,11 @@ export type Step =
 export interface ScaleOptions {
   readonly stopped: AbortSignal;
   readonly say: (message: string) => void;
-  /** Until it is time to look again. */
+  /** Resolves when the next poll is due. */
   readonly wait: () => Promise<unknown>;
 }
 
-/** @param way looked up each time: certificates are replaced now and then */
+/** @param endpoint called for each request, because certificates are replaced from time to time */
 export async function scalePods(
   set: StatefulSet,
   endpoint: () => Endpoint,
@@ -58,7 +60,7 @@ export async function scalePods(
         await set.setReplicas(step.replicas, scale);
         say(`there are to be ${step.replicas} pods: ${step.empty.length > 0 ? because : 'a member has none'}`);
       } else if (step?.type === 'end' && last?.type === 'end') {
-        // Seen twice, because the node that answered may not have heard of a new member yet.
+        // Act only on the second poll: the node that answered may not have known of a new member yet.
         await set.setReplicas(step.replicas, scale);
         say(`there are to be ${step.replicas} pods: no member is in the others`);
       }
@@ -72,7 +74,7 @@ export async function scalePods(
   }
 }
 
-/** @throws CommandError where no member is in a pod of this StatefulSet */
+/** @throws CommandError if no member runs in a pod of this StatefulSet */
 export function nextStep(set: string, replicas: number, { members, scaling }: ClusterSize): Step | undefined {
   const podForm = new RegExp(`^${set}-(\\d+)(?:\\.|$)`);
   const own = new Map(
@@ -84,7 +86,7 @@ export function nextStep(set: string, replicas: number, { members, scaling }: Cl
   if (own.size === 0) throw new CommandError(`no member has an address like ${set}-0.${set}.default.svc`);
   const last = Math.max(...own.keys());
   const isOneLeaving = members.length > scaling.members;
-  // A node that is cut off may know neither all members nor what is wanted by now.
+  // A partitioned node may know neither all members nor the wanted size.
   const isWhole = members.every(({ state }) => state === 'alive');
   const newcomers = isOneLeaving || !isWhole ? 0 : Math.max(0, scaling.wanted - scaling.members);
   // The pod of a member always runs, even if somebody has set another number.

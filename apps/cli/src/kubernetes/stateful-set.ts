@@ -1,6 +1,6 @@
 /**
- * The pods of a StatefulSet. Kubernetes gives each pod the address of its API and an account: this asks nobody else, and looks for no
- * other configuration.
+ * Reads and changes the size of a StatefulSet. It uses only the API address and the account that Kubernetes gives each
+ * pod, and looks for no other configuration.
  */
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
@@ -11,12 +11,12 @@ import { CommandError } from '../terminal/command-error.ts';
 /** The address of the Kubernetes API, and the account of this pod. */
 export interface PodAccount {
   readonly address: string;
-  /** With the files `token`, `ca.crt` and `namespace`. */
+  /** Holds the files `token`, `ca.crt` and `namespace`. */
   readonly folder: string;
 }
 
 export interface Scale {
-  /** How many pods there are to be. */
+  /** The wanted number of pods. */
   readonly replicas: number;
   /** Changes with every change of the StatefulSet. */
   readonly version: string;
@@ -55,7 +55,7 @@ export class StatefulSet {
     await this.#ask('PATCH', this.#scalePath, { metadata: { resourceVersion: version }, spec: { replicas } });
   }
 
-  /** Removes what a pod with this number had, so that the next one begins with an empty volume. @throws CommandError */
+  /** Removes the volume of the pod with this number, so that its successor starts empty. @throws CommandError */
   async removeVolume(pod: number): Promise<void> {
     await this.#ask('DELETE', ['api/v1', `persistentvolumeclaims/data-${this.name}-${pod}`]);
   }
@@ -64,7 +64,7 @@ export class StatefulSet {
     return ['apis/apps/v1', `statefulsets/${this.name}/scale`];
   }
 
-  /** @returns what is there; undefined: nothing */
+  /** Returns the resource, or undefined if a resource to delete does not exist. */
   async #ask(method: string, [group, resource]: readonly [string, string], body?: object): Promise<unknown> {
     const { address, folder } = this.#account;
     // Kubernetes replaces the token every hour.

@@ -17,7 +17,7 @@ export async function run({ options, args: [name], usage }: Invocation<Options>)
   return issueToken(options, '/v1/access', { name, allow, admin, metrics, ttl });
 }
 
-/** `get,put shop/cart:`; `*` stands for every keyspace. @throws CommandError */
+/** Parses a grant such as `get,put shop/cart:`. `*` stands for every keyspace. @throws CommandError */
 function readGrant(text: string): Grant {
   const [, verbs = '', keyspace = '', prefix] = /^([a-z,]+) +([^/\s]+)(?:\/(.*))?$/s.exec(text) ?? [];
   if (verbs === '') {

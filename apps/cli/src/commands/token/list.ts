@@ -20,7 +20,7 @@ export async function run({ options }: Invocation<Options>): Promise<string> {
   return alignTable([['id', 'name', 'created', 'expires', 'may'], ...rows]).join('\n');
 }
 
-/** As it is typed. */
+/** Formats the rights in the syntax of `--allow`. */
 function describeRights({ admin, metrics, allow }: Rights): string {
   const grants = allow.map(({ verbs, keyspace = '*', prefix, encoding }) => {
     return `${verbs.join(',')} ${keyspace}${prefix === undefined ? '' : `/${prefix}`}${encoding ? ` (${encoding})` : ''}`;

@@ -1,10 +1,10 @@
 import type { MemberStatus } from '@kv/admin-client';
 
 /**
- * Why the cluster is not whole yet: the first node that does not answer, or does not see a member alive.
+ * Says why the cluster is not ready: names the first node that does not answer, or does not see a member alive.
  * Undefined when every node sees every member alive.
  */
-export function findDoubt(
+export function whyNotReady(
   members: readonly { readonly id: string; readonly name: string }[],
   statuses: ReadonlyMap<string, readonly MemberStatus[] | undefined>,
 ): string | undefined {

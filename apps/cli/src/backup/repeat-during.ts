@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 
-/** Does something again and again until the work is over. If it fails, it is tried again the next time. */
-export async function repeatBeside<Result>(
+/** Calls `again` periodically until `work` has ended. Failures of `again` are ignored. */
+export async function repeatDuring<Result>(
   work: () => Promise<Result>,
   again: () => Promise<unknown>,
   everyMs: number,

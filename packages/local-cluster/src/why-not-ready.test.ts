@@ -1,6 +1,6 @@
 import type { MemberStatus } from '@kv/admin-client';
 import { describe, expect, it } from 'vitest';
-import { findDoubt } from './find-doubt.ts';
+import { whyNotReady } from './why-not-ready.ts';
 
 const one: MemberStatus = { id: 'a', name: 'node-1', address: '127.0.0.1:1', state: 'alive', share: 0.5 };
 const two: MemberStatus = { id: 'b', name: 'node-2', address: '127.0.0.1:2', state: 'alive', share: 0.5 };
@@ -9,7 +9,7 @@ describe('a cluster is whole', () => {
   it('when every node sees every member alive', () => {
     const both = [one, two];
     expect(
-      findDoubt(
+      whyNotReady(
         both,
         new Map([
           ['a', both],
@@ -23,7 +23,7 @@ describe('a cluster is whole', () => {
     const both = [one, two];
     const suspecting: MemberStatus[] = [{ ...one, state: 'suspect' }, two];
     expect(
-      findDoubt(
+      whyNotReady(
         both,
         new Map([
           ['a', both],
@@ -32,7 +32,7 @@ describe('a cluster is whole', () => {
       ),
     ).toBe('node-2 does not answer');
     expect(
-      findDoubt(
+      whyNotReady(
         both,
         new Map([
           ['a', both],
@@ -41,7 +41,7 @@ describe('a cluster is whole', () => {
       ),
     ).toBe('node-2 sees node-1 suspect');
     expect(
-      findDoubt(
+      whyNotReady(
         both,
         new Map([
           ['a', [one]],
