@@ -41,7 +41,7 @@ async function bundle(entry: string): Promise<Bundle> {
 describe('a bundle of the client', () => {
   it('holds no coordinator, and no format of records that only nodes keep', async () => {
     const { code, files } = await bundle('node/index.ts');
-    expect(files).toContain('client-sdk/src/core/request-run.ts');
+    expect(files).toContain('client-sdk/src/core/routing/request-driver.ts');
     expect(files).toContain('wire/src/frames/frame.ts');
     expect(files).not.toContain('wire/src/records/node-records.ts');
     const quorum = files.filter((file) => file.startsWith('quorum/'));

@@ -16,6 +16,8 @@ interface AbortSignal {
   removeEventListener(type: 'abort', listener: () => void): void;
 }
 interface String {
-  /** No half of a surrogate pair is in it. Not in the lib of ES2023, but in all that runs it. */
+  /**
+   * True if the text has no lone surrogate. The lib of ES2023 lacks this method, but every supported runtime has it.
+   */
   isWellFormed(): boolean;
 }

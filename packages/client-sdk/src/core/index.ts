@@ -1,20 +1,28 @@
 /**
- * The client without a platform: everything that touches sockets, clocks or randomness comes in through ports.
+ * The client without a platform: sockets, clocks and randomness come in through ports.
+ *
+ * The folders are layers, and import only downwards: api, operations, routing, transport, telemetry, values. A `set`
+ * passes through:
+ *
+ * 1. `api/keyspace.ts` encodes the value.
+ * 2. `api/calls.ts` orders the writes to one key, and starts the timeout and the span.
+ * 3. `operations/keyspace-call.ts` finds the owners of the key, and builds a `WriteRequest`.
+ * 4. `routing/request-driver.ts` waits in the send queue, picks a node, retries and hedges.
+ * 5. `transport/session.ts` writes the frame to the link, and hands the answer back to the driver.
+ * 6. `operations/verdict.ts` turns the answer into a result, an error or another attempt.
  * @packageDocumentation
  */
-export { type CloseOptions, type ClusterInfo, connectWith, type KeyspaceInfo, KvClient } from './client.ts';
-export { KvError, type KvErrorCode, type KvErrorDetails } from './errors.ts';
+export { type CloseOptions, connectWith, KvClient } from './api/client.ts';
+export type { ClusterInfo, KeyspaceInfo } from './routing/topology-view.ts';
+export { KvError, type KvErrorCode, type KvErrorDetails } from './values/errors.ts';
 export type { ConsistencyLevel } from '@kv/quorum';
-export type { Key } from './key.ts';
-export type { BatchOperation, BatchResult, Outcome } from './batch.ts';
-export type { IncrementOptions } from './increment.ts';
-export type { Entry } from './entry-reader.ts';
-export {
-  Keyspace,
-  type KeyspaceOptions,
-  type UpdateOptions,
-  type UpdateResult,
-} from './keyspace.ts';
+export type { Key } from './values/key.ts';
+export type { BatchOperation, BatchResult } from './operations/batch.ts';
+export type { Outcome } from './values/errors.ts';
+export type { IncrementOptions } from './operations/increment.ts';
+export type { Entry } from './operations/entry-reader.ts';
+export { Keyspace, type KeyspaceOptions, type UpdateOptions } from './api/keyspace.ts';
+export type { UpdateResult } from './operations/update.ts';
 export {
   type ChangedKeyspace,
   type EnsuredKeyspace,
@@ -22,16 +30,23 @@ export {
   Keyspaces,
   type ListedKeyspace,
   type NewKeyspace,
-} from './keyspaces.ts';
-export type { CallReport, NodeReport, Observer } from './observer.ts';
-export type { CallOptions, Conditions, DeleteOptions, ReadOptions, SetOptions, WriteOptions } from './options.ts';
-export type { ClientPorts, Clock, Link, LinkHandlers, Random, Timer, Timers, Transport } from './ports.ts';
-export type { Receipt, ReplicaReceipt, WriteResult } from './receipt.ts';
-export type { PageOptions, ScanBounds, ScanEntry, ScanOptions, ScanPage } from './scan.ts';
-export type { Resolve, Sibling, SiblingsEntry } from './siblings.ts';
-export type { SchemaInput, SchemaIssue, SchemaOutput, SchemaResult, StandardSchema } from './standard-schema.ts';
-export type { Stored } from './stored.ts';
-export { type ConnectOptions, splitAddress } from './target.ts';
-export type { TlsOptions } from './tls-options.ts';
-export type { TouchOptions } from './touch.ts';
-export type { Span, SpanAttributes, Tracer } from './tracing.ts';
+} from './api/keyspaces.ts';
+export type { CallReport, NodeReport, Observer } from './telemetry/observer.ts';
+export type {
+  CallOptions,
+  Conditions,
+  DeleteOptions,
+  ReadOptions,
+  SetOptions,
+  WriteOptions,
+} from './values/options.ts';
+export type { ClientPorts, Clock, Link, LinkHandlers, Random, Timer, Timers, Transport } from './transport/ports.ts';
+export type { Receipt, ReplicaReceipt, WriteResult } from './values/receipt.ts';
+export type { PageOptions, ScanBounds, ScanEntry, ScanOptions, ScanPage } from './operations/scan.ts';
+export type { Resolve, Sibling, SiblingsEntry } from './values/siblings.ts';
+export type { SchemaInput, SchemaIssue, SchemaOutput, SchemaResult, StandardSchema } from './values/standard-schema.ts';
+export type { Stored } from './values/stored.ts';
+export { type ConnectOptions, splitAddress } from './transport/target.ts';
+export type { TlsOptions } from './transport/tls-options.ts';
+export type { TouchOptions } from './operations/touch.ts';
+export type { Span, SpanAttributes, Tracer } from './telemetry/tracing.ts';

@@ -2,14 +2,17 @@
  * The keys of an adapter, among the other keys of a keyspace. Up to release 0.2.0 some adapters stored keys where they could not be told
  * from others. Such a value is still read at its former key, until it is written or deleted.
  */
-import { isBytes } from '../core/bytes.ts';
 import { type Keyspace, KvError, type ScanEntry } from '../core/index.ts';
+import { isBytes } from '../core/values/bytes.ts';
 
-export interface Place {
+export interface KeyLocation {
   readonly key: string;
   /** The key under which release 0.2.0 stored the value, if that is another one. */
   readonly former?: string | undefined;
-  /** Set if the former value may belong to somebody else. A note under this key then hides it, unless it may be deleted. */
+  /**
+   * Set if the former value may belong to another program. A note under this key then hides it, unless it may be
+   * deleted.
+   */
   readonly note?: string | undefined;
 }
 
@@ -34,8 +37,8 @@ export class AdapterKeys {
   readonly #mayDelete: MayDelete;
 
   /**
-   * @param isOwn says whether an unmarked value at a former key may belong to this adapter
-   * @param mayDelete says whether it surely does; asked only for places with a note
+   * @param isOwn returns true if an unmarked value at a former key may belong to this adapter
+   * @param mayDelete returns true if it certainly does; called only for locations with a note
    */
   constructor(keyspace: Keyspace, isOwn: IsOwn, mayDelete: MayDelete = () => false) {
     this.#mayDelete = mayDelete;
@@ -43,30 +46,30 @@ export class AdapterKeys {
     this.#isOwn = isOwn;
   }
 
-  async get(place: Place): Promise<unknown> {
-    const value = await this.#keyspace.get(place.key);
-    return value === undefined ? await this.#formerValue(place) : value;
+  async get(location: KeyLocation): Promise<unknown> {
+    const value = await this.#keyspace.get(location.key);
+    return value === undefined ? await this.#formerValue(location) : value;
   }
 
-  async getMany(places: readonly Place[]): Promise<unknown[]> {
-    const keys = places.map(({ key }) => key);
+  async getMany(locations: readonly KeyLocation[]): Promise<unknown[]> {
+    const keys = locations.map(({ key }) => key);
     const values = await this.#keyspace.getMany(keys, { values: true });
-    const orFormer = async (place: Place, index: number): Promise<unknown> =>
-      values[index] === undefined ? await this.#formerValue(place) : values[index];
-    return await Promise.all(places.map(orFormer));
+    const orFormer = async (location: KeyLocation, index: number): Promise<unknown> =>
+      values[index] === undefined ? await this.#formerValue(location) : values[index];
+    return await Promise.all(locations.map(orFormer));
   }
 
-  async has(place: Place): Promise<boolean> {
-    return (await this.#keyspace.has(place.key)) || (await this.#formerValue(place)) !== undefined;
+  async has(location: KeyLocation): Promise<boolean> {
+    return (await this.#keyspace.has(location.key)) || (await this.#formerValue(location)) !== undefined;
   }
 
-  async set(place: Place, value: unknown, ttlMs: number | undefined): Promise<void> {
+  async set(location: KeyLocation, value: unknown, ttlMs: number | undefined): Promise<void> {
     const contentType = contentTypeOf(value) + mark;
-    await this.#inPlaceOf(place, this.#keyspace.set(place.key, value, { ttlMs, contentType }));
+    await this.#inPlaceOf(location, this.#keyspace.set(location.key, value, { ttlMs, contentType }));
   }
 
-  async delete(place: Place): Promise<void> {
-    await this.#inPlaceOf(place, this.#keyspace.delete(place.key));
+  async delete(location: KeyLocation): Promise<void> {
+    await this.#inPlaceOf(location, this.#keyspace.delete(location.key));
   }
 
   /** Stores a note that hides former values. It never expires. */
@@ -85,19 +88,19 @@ export class AdapterKeys {
   }
 
   /** Removes the former value once the write is made: else it would show again when the new one is gone. */
-  async #inPlaceOf(place: Place, write: Promise<unknown>): Promise<void> {
-    const { former, note } = place;
+  async #inPlaceOf(location: KeyLocation, write: Promise<unknown>): Promise<void> {
+    const { former, note } = location;
     if (former === undefined) return void (await write);
-    const [entry] = await Promise.all([this.#formerEntry(place), write]);
+    const [entry] = await Promise.all([this.#formerEntry(location), write]);
     if (entry === undefined) return;
     await (note === undefined || this.#mayDelete(former, entry) ? this.#keyspace.delete(former) : this.setNote(note));
   }
 
-  async #formerValue(place: Place): Promise<unknown> {
-    return (await this.#formerEntry(place))?.value;
+  async #formerValue(location: KeyLocation): Promise<unknown> {
+    return (await this.#formerEntry(location))?.value;
   }
 
-  async #formerEntry({ former, note }: Place): Promise<FormerEntry | undefined> {
+  async #formerEntry({ former, note }: KeyLocation): Promise<FormerEntry | undefined> {
     if (former === undefined) return undefined;
     try {
       const entry = await this.#keyspace.getEntry(former);

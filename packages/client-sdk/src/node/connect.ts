@@ -1,10 +1,10 @@
 /** `connect` with the clocks, timers, randomness and sockets of Node. */
 import { randomBytes } from 'node:crypto';
-import { type ClientPorts, connectWith, type ConnectOptions, type KvClient } from '../core/index.ts';
+import { type ClientPorts, type ConnectOptions, connectWith, type KvClient } from '../core/index.ts';
 import { nodeTransport } from './node-transport.ts';
 import { clearImmediate, clearTimeout, monotonicMs, setImmediate, setTimeout } from './real-time.ts';
 
-/** The warnings that this process has got: each is given once. */
+/** Each warning is emitted only once. */
 const warned = new Set<string>();
 
 const nodePorts: ClientPorts = {
@@ -12,7 +12,7 @@ const nodePorts: ClientPorts = {
   timers: {
     set(delayMs, run) {
       let immediate: NodeJS.Immediate | undefined;
-      // Sockets are read between the two.
+      // Node polls its sockets between a timeout and an immediate, so answers that have arrived are read first.
       const timeout = setTimeout(() => (immediate = setImmediate(run)), delayMs);
       return {
         cancel: () => {
@@ -32,8 +32,9 @@ const nodePorts: ClientPorts = {
 };
 
 /**
- * @param target `kv://host:port,host:port`, `kvs://` where nodes speak TLS, or `{ nodes: ['host:port'], tls }`; one node is enough, the
- *   others are learnt. With a timeout it waits that long for the cluster; without one it tries each address once.
+ * @param target `kv://host:port,host:port`, `kvs://` for TLS, or `{ nodes: ['host:port'], tls }`. One node is enough,
+ *   because the client learns the others. With a timeout it waits that long for the cluster; without one it tries each
+ *   address once.
  * @throws KvError INVALID_TARGET, INVALID_OPTION, or UNREACHABLE naming every address that was tried
  */
 export function connect(target: string | ConnectOptions): Promise<KvClient> {

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { parseTarget } from '../core/target.ts';
+import { parseTarget } from '../core/transport/target.ts';
 import { fromEnv } from './from-env.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'kv-env-'));

@@ -1,19 +1,19 @@
-/** Where a cluster is and how to meet it, from the environment: the variables that `kv init` prints. */
+/** Reads the address and the credentials of a cluster from the environment variables that `kv init` prints. */
 import { readFileSync } from 'node:fs';
 import { type ConnectOptions, KvError, type TlsOptions } from '../core/index.ts';
-import { atCaller } from '../core/errors.ts';
-import { hasToken } from '../core/redact.ts';
-import { parseTarget } from '../core/target.ts';
-import { asciiText } from '../core/tls-options.ts';
+import { parseTarget } from '../core/transport/target.ts';
+import { asciiText } from '../core/transport/tls-options.ts';
+import { atCaller } from '../core/values/errors.ts';
+import { hasToken } from '../core/values/redact.ts';
 
 /** Variables that name files. */
 const files = { ca: 'KV_CA', certificate: 'KV_CLIENT_CERTIFICATE', key: 'KV_CLIENT_KEY' } as const;
 
 /**
- * `KV_URL` names the cluster. Where that is `kvs://`, `KV_CA`, `KV_CLIENT_CERTIFICATE` and `KV_CLIENT_KEY` name PEM files, which are
- * read again for every new connection. `KV_TOKEN` says who the client is, or `KV_TOKEN_FILE` names a file with the token, which is read
- * again as well.
- * @throws KvError INVALID_TARGET naming the variable that is missing, or leads nowhere
+ * `KV_URL` names the cluster. For `kvs://`, `KV_CA`, `KV_CLIENT_CERTIFICATE` and `KV_CLIENT_KEY` name PEM files.
+ * `KV_TOKEN` holds the client's token, or `KV_TOKEN_FILE` names a file with it. All files are read again for every new
+ * connection.
+ * @throws KvError INVALID_TARGET, naming the variable that is missing or names no readable file
  */
 export function fromEnv(
   environment: Readonly<Record<string, string | undefined>> = process.env,

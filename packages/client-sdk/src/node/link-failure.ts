@@ -1,6 +1,6 @@
-/** Why a connection was not made or was lost, and what to do about it where that is known. */
+/** Describes why a connection failed or was lost, with advice where there is any. */
 
-/** The nodes' certificate leads to nobody that this client trusts. */
+/** These codes mean that no trusted CA signed the node's certificate. */
 const unknownSigner = new Set([
   'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
   'UNABLE_TO_GET_ISSUER_CERT',
@@ -13,9 +13,9 @@ const unknownSigner = new Set([
 interface Failure extends NodeJS.ErrnoException {
   /** The message of OpenSSL, without its numbers and files. */
   readonly reason?: string;
-  /** Of a certificate that is for another host. */
+  /** Set if the certificate is for another host. */
   readonly cert?: { readonly subjectaltname?: string };
-  /** Of a host with several addresses: the failure of each address. The error itself has no message then. */
+  /** For a host with several addresses: the failure of each address. The error itself has no message then. */
   readonly errors?: readonly Failure[];
 }
 
@@ -32,7 +32,7 @@ export function describeFailure(error: Failure, isEncrypted: boolean): string {
     case 'ECONNREFUSED':
       return 'connection refused';
     case 'ECONNRESET':
-      // What a node that speaks TLS makes of a request in plain text.
+      // A node that speaks TLS hangs up on a request in plain text.
       if (!isEncrypted && message === 'socket hang up') return 'it hung up: if it speaks TLS, write kvs://';
       return 'connection reset';
     case 'ENOTFOUND':
@@ -57,7 +57,7 @@ export function describeAnswer(status: number | undefined, isEncrypted: boolean)
   return `answered ${status}, not a connection of frames${hint}`;
 }
 
-/** The hosts among the names of a certificate, of which others say who holds it. */
+/** Returns the host names and addresses of a certificate. Its other names identify the holder. */
 function namesIn({ cert }: Failure): string {
   const names = (cert?.subjectaltname ?? '').split(', ').filter((name) => /^(DNS|IP Address):/.test(name));
   return names.map((name) => name.replace(/^[^:]+:/, '')).join(', ') || 'no host';

@@ -1,12 +1,13 @@
-/** Connections of frames by `node:net` and `node:tls`: an HTTP request that asks for the upgrade, then the raw socket. */
+/**
+ * The transport for Node: an HTTP or HTTPS request asks for the upgrade, and then frames travel over the raw socket.
+ */
 import { type ClientRequest, request } from 'node:http';
 import { request as requestEncrypted } from 'node:https';
-import type { Duplex } from 'node:stream';
 import { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import type { SecureContextOptions } from 'node:tls';
 import { FramePool, Outbox } from '@kv/wire';
-import type { Link, LinkHandlers, TlsOptions, Transport } from '../core/index.ts';
-import { splitAddress } from '../core/index.ts';
+import { type Link, type LinkHandlers, splitAddress, type TlsOptions, type Transport } from '../core/index.ts';
 import { describeAnswer, describeFailure } from './link-failure.ts';
 import { setImmediate, setTimeout } from './real-time.ts';
 
@@ -35,7 +36,7 @@ class NodeLink implements Link {
     try {
       this.#upgrade = this.#ask(address, tls?.());
     } catch (error) {
-      // Certificates that cannot be read, or do not fit together.
+      // The certificates cannot be read, or do not match the key.
       setImmediate(() => this.#fail(error as Error));
     }
   }
@@ -107,7 +108,7 @@ class NodeLink implements Link {
   }
 }
 
-/** Under the names that Node has for them. */
+/** Renames the options for `node:tls`. */
 function secretsOf({ ca, certificate, key }: TlsOptions): SecureContextOptions {
   const toBuffer = (pem: string | Uint8Array | undefined): Buffer | undefined =>
     pem === undefined ? undefined : Buffer.from(pem);

@@ -1,4 +1,4 @@
-/** What a test has the nodes of a {@link FakeCluster} answer. */
+/** Answers that a test can give to the nodes of a {@link FakeCluster}. */
 import type { Version } from '@kv/quorum';
 import { encodeRecordMeta, type WriteReply } from '@kv/wire';
 import type { Behaviour, FakeCluster } from './fake-cluster.ts';
@@ -32,7 +32,7 @@ export function found(
   return () => ({ type: 'get-reply', found: 'found', meta, value, receipt: cluster.receipt(2, 2) });
 }
 
-/** Of every put that arrived anywhere, in the order of the nodes. */
+/** Covers every put that arrived at any node, in the order of the nodes. */
 export function putVersions(cluster: FakeCluster): (Version | undefined)[] {
   return cluster.nodes.flatMap((node) => node.got('put').map(({ version }) => version));
 }

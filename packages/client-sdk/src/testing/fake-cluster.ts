@@ -24,7 +24,7 @@ import { VirtualTime } from './virtual-time.ts';
 
 export const clusterId = '11111111-1111-4111-8111-111111111111';
 
-/** What a node does with a request: an answer, silence, or a broken link. */
+/** A node's reaction to a request: an answer, silence, or a broken link. */
 export type Behaviour = (message: Message, node: FakeNode) => Message | 'silence' | 'break';
 
 const oneWayMs = 1;
@@ -94,7 +94,7 @@ export class FakeCluster {
   epoch = 1;
   /** Those that nodes take. Undefined: they ask nobody who he is. */
   tokens: ReadonlySet<string> | undefined;
-  /** What is different about the keyspace. */
+  /** Overrides for the settings of the keyspace. */
   keyspace: { readonly ttlMs?: number } = {};
   /** The stamp of every frame that a node sends, beside the time since the test began. */
   stampOf: () => Stamp = () => ({ ms: Math.trunc(this.time.clock.wallMs()), counter: 0 });

@@ -8,7 +8,7 @@ interface Event {
 }
 
 export class VirtualTime implements Timers {
-  /** What the wall clock is ahead of the time since the test began. */
+  /** How far the wall clock is ahead of the time since the test began. */
   wallAheadMs = 1_700_000_000_000;
   #now = 0;
   #order = 0;

@@ -5,7 +5,7 @@
  */
 import { EventEmitter } from 'node:events';
 import { type Keyspace, KvError } from '../../core/index.ts';
-import { AdapterKeys, type FormerEntry, isMarked, type Place } from '../adapter-keys.ts';
+import { AdapterKeys, type FormerEntry, isMarked, type KeyLocation } from '../adapter-keys.ts';
 import { Users } from './users.ts';
 import { WriteOrder } from './write-order.ts';
 
@@ -90,15 +90,15 @@ export class KeyvKv extends EventEmitter {
   }
 
   async get<Value>(key: string): Promise<Value | undefined> {
-    return (await this.#keys.get(this.#placeOf(key))) as Value | undefined;
+    return (await this.#keys.get(this.#locate(key))) as Value | undefined;
   }
 
   async getMany<Value>(keys: string[]): Promise<(Value | undefined)[]> {
-    return (await this.#keys.getMany(keys.map((key) => this.#placeOf(key)))) as (Value | undefined)[];
+    return (await this.#keys.getMany(keys.map((key) => this.#locate(key)))) as (Value | undefined)[];
   }
 
   async has(key: string): Promise<boolean> {
-    return await this.#keys.has(this.#placeOf(key));
+    return await this.#keys.has(this.#locate(key));
   }
 
   async hasMany(keys: string[]): Promise<boolean[]> {
@@ -106,9 +106,9 @@ export class KeyvKv extends EventEmitter {
   }
 
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
-    const place = this.#placeOf(key);
+    const location = this.#locate(key);
     const ttlMs = ttl === undefined ? undefined : Math.ceil(ttl);
-    await this.#order.run(place.key, 'set', () => this.#keys.set(place, value, ttlMs));
+    await this.#order.run(location.key, 'set', () => this.#keys.set(location, value, ttlMs));
     return true;
   }
 
@@ -120,11 +120,11 @@ export class KeyvKv extends EventEmitter {
 
   /** Returns true if there was a value. */
   async delete(key: string): Promise<boolean> {
-    const place = this.#placeOf(key);
+    const location = this.#locate(key);
     await this.#asLongAsSet();
-    return await this.#order.run(place.key, 'delete', async () => {
-      const isThere = await this.#keys.has(place);
-      await this.#keys.delete(place);
+    return await this.#order.run(location.key, 'delete', async () => {
+      const isThere = await this.#keys.has(location);
+      await this.#keys.delete(location);
       return isThere;
     });
   }
@@ -137,7 +137,7 @@ export class KeyvKv extends EventEmitter {
     return this.#version === 6 ? wereThere : wereThere.includes(true);
   }
 
-  /** Removes what is in the namespace. If Keyv 5 was told to use none, that is all that is in the keyspace. */
+  /** Removes all keys of the namespace. If Keyv 5 has no namespace, these are all keys of the keyspace. */
   async clear(): Promise<void> {
     const caller = this.#usersOf5.isShared ? this.#usersOf5.takeClearing() : { namespace: this.#namespace };
     if (caller === undefined) throw this.#refusal('clear()');
@@ -172,12 +172,12 @@ export class KeyvKv extends EventEmitter {
     return this.#mayHaveFormerKeysOutside() && (await this.#keyspace.has(notePrefix + this.#prefixOf(this.#namespace)));
   }
 
-  #placeOf(key: string): Place {
+  #locate(key: string): KeyLocation {
     const namespace = this.#namespace;
     const prefix = this.#prefixOf(namespace);
     this.#isInUse = true;
     if (this.#version === 6) {
-      return namespace ? { key: prefix + key, former: `${namespace}::${key}` } : barePlace(prefix, key);
+      return namespace ? { key: prefix + key, former: `${namespace}::${key}` } : bareLocation(prefix, key);
     }
     if (key.startsWith(prefix)) return { key };
     if (this.#usersOf5.isShared) {
@@ -185,7 +185,7 @@ export class KeyvKv extends EventEmitter {
       throw this.#refusal('a key without a prefix');
     }
     this.#getsBareKeys = true;
-    return barePlace(prefix, key);
+    return bareLocation(prefix, key);
   }
 
   /** Also warns once, because Keyv 5 by default hides the errors of its store. */
@@ -203,7 +203,7 @@ export class KeyvKv extends EventEmitter {
 }
 
 /** Release 0.2.0 stored this key without a namespace, among the keys of the application. */
-function barePlace(prefix: string, key: string): Place {
+function bareLocation(prefix: string, key: string): KeyLocation {
   return { key: prefix + key, former: key, note: notePrefix + prefix + key };
 }
 

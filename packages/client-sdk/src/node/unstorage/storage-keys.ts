@@ -5,7 +5,7 @@
  * does not delete them. It stores a note under the prefix itself, which hides them from this storage.
  */
 import type { Keyspace, ScanEntry } from '../../core/index.ts';
-import { AdapterKeys, isMarked, type Place } from '../adapter-keys.ts';
+import { AdapterKeys, isMarked, type KeyLocation } from '../adapter-keys.ts';
 
 export class StorageKeys {
   readonly values: AdapterKeys;
@@ -21,7 +21,7 @@ export class StorageKeys {
     this.values = new AdapterKeys(keyspace, () => this.#showsFormerKeys());
   }
 
-  placeOf(key: string): Place {
+  locate(key: string): KeyLocation {
     return { key: this.#prefix + key, former: this.#former && this.#former + key };
   }
 
@@ -40,7 +40,7 @@ export class StorageKeys {
     if (former === undefined) return;
     for await (const key of this.#formerKeys(base)) {
       if (base === '') return await this.values.setNote(this.#prefix);
-      await this.values.delete(this.placeOf(key));
+      await this.values.delete(this.locate(key));
     }
   }
 

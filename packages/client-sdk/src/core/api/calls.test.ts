@@ -1,0 +1,105 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import { found, refuse, writeReply } from '../../testing/fake-answers.ts';
+import { FakeCluster } from '../../testing/fake-cluster.ts';
+import type { CallReport, NodeReport } from '../telemetry/observer.ts';
+import type { KvClient } from './client.ts';
+
+let cluster: FakeCluster;
+let kv: KvClient;
+
+beforeEach(async () => {
+  cluster = new FakeCluster();
+  kv = await cluster.connect();
+  cluster.everywhere(writeReply(cluster, 'applied'));
+});
+
+describe('an observer', () => {
+  it('hears of every call that ends, with its duration and its error', async () => {
+    const reports: CallReport[] = [];
+    const stop = kv.observe({ call: (report) => reports.push(report) });
+    const values = kv.keyspace();
+    await cluster.settle(values.set('a', 1));
+    await cluster.settle(values.batch([{ type: 'delete', key: 'a' }]));
+    cluster.everywhere(refuse('INVALID_QUORUM'));
+    const error = await cluster.failure(values.get('a'));
+    stop();
+    await cluster.failure(values.get('a'));
+    expect(reports).toEqual([
+      { operation: 'set', keyspace: 'default', ms: 2 + 2, error: undefined },
+      { operation: 'delete', keyspace: 'default', ms: expect.any(Number) as number, error: undefined },
+      { operation: 'get', keyspace: 'default', ms: expect.any(Number) as number, error },
+    ]);
+  });
+
+  it('hears when a node is lost, and when it is found again', async () => {
+    const reports: unknown[] = [];
+    const note = (event: string) => (report: NodeReport) => void reports.push({ event, ...report });
+    kv.observe({ nodeLost: note('lost'), nodeFound: note('found') });
+    const values = kv.keyspace();
+    const callAll = (): Promise<unknown> =>
+      cluster.settle(Promise.all(Array.from({ length: 20 }, (_, n) => values.set(`${n}`, n))));
+    await callAll();
+    cluster.stop(cluster.node(1));
+    await callAll();
+    const node = { address: '127.0.0.1:7401', name: 'node-2' };
+    expect(reports).toEqual([{ event: 'lost', ...node, reason: 'connection reset' }]);
+    cluster.node(1).isUp = true;
+    await cluster.time.pass(2000);
+    await callAll();
+    expect(reports.slice(1)).toEqual([{ event: 'found', ...node }]);
+  });
+});
+
+describe('close', () => {
+  const slowly = (): void => {
+    for (const node of cluster.nodes) node.worksForMs = 1000;
+  };
+
+  it('fails what is under way', async () => {
+    slowly();
+    const call = kv.keyspace().set('a', 1);
+    await cluster.time.pass(100);
+    await kv.close();
+    expect((await cluster.failure(call)).outcome).toBe('unknown');
+  });
+
+  it('lets calls finish if it has a timeout, a whole batch too, and lets none begin', async () => {
+    slowly();
+    const values = kv.keyspace();
+    const batch = values.setMany(Array.from({ length: 200 }, (_, n) => [`${n}`, n] as const));
+    const closed = kv.close({ timeoutMs: 60_000 });
+    expect(await cluster.failure(values.get('a'))).toMatchObject({ code: 'CLOSED' });
+    expect(await cluster.settle(batch)).toHaveLength(200);
+    await cluster.settle(closed);
+  });
+
+  it('ends with the last call each time it was asked for, as by two signals', async () => {
+    slowly();
+    const call = kv.keyspace().set('a', 1);
+    const startedAt = cluster.time.now;
+    const closed = [kv.close({ timeoutMs: 60_000 }), kv.close({ timeoutMs: 60_000 })];
+    await cluster.settle(Promise.all([call, ...closed]));
+    expect(cluster.time.now - startedAt).toBeLessThan(5000);
+  });
+
+  it('waits no longer than that, and not at all where nothing is under way', async () => {
+    cluster.everywhere(() => 'silence');
+    const call = kv.keyspace().set('a', 1, { timeoutMs: 9000 });
+    const startedAt = cluster.time.now;
+    await cluster.settle(Promise.all([kv.close({ timeoutMs: 500 }), call.catch(() => undefined)]));
+    expect(cluster.time.now - startedAt).toBeLessThan(600);
+    const idle = await cluster.connect();
+    await idle.close({ timeoutMs: 60_000 });
+  });
+});
+
+describe('has', () => {
+  it('asks for no value', async () => {
+    const values = kv.keyspace();
+    cluster.everywhere(found(cluster, 'application/json', new TextEncoder().encode('no JSON')));
+    expect(await cluster.settle(values.has('a'))).toBe(true);
+    expect(cluster.nodes.flatMap((node) => node.got('get'))).toMatchObject([{ want: 'version' }]);
+    cluster.everywhere(() => ({ type: 'get-reply', found: 'absent', receipt: cluster.receipt(2, 2) }));
+    expect(await cluster.settle(values.has('a'))).toBe(false);
+  });
+});

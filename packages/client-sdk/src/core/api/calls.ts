@@ -1,0 +1,221 @@
+/**
+ * The life cycle of a call, in two steps. Preparing copies the arguments that the caller may change, and queues a write
+ * behind earlier writes to its key. Running starts the timeout and the span, sends the requests, and reports the end to
+ * observers. A single call takes both steps at once. A batch prepares all its calls first, and then runs a few at a
+ * time.
+ */
+import type { Version } from '@kv/quorum';
+import type { Ticket } from '../operations/key-queues.ts';
+import type { KeyspaceCall, Run } from '../operations/keyspace-call.ts';
+import { KeyspaceGone } from '../routing/keyspace-gone.ts';
+import type { CallReport, Observers } from '../telemetry/observer.ts';
+import { beginSpan, endSpan, type Span, traceparentOf, type Tracer } from '../telemetry/tracing.ts';
+import type { ClientPorts, Timer } from '../transport/ports.ts';
+import { atCaller, closedError } from '../values/errors.ts';
+import { encodeKey, type Key } from '../values/key.ts';
+import type { MaybePromise } from '../values/keyspace-values.ts';
+import { checkOptions, optionNames } from '../values/option-names.ts';
+import type { CallOptions, Conditions } from '../values/options.ts';
+
+/** The part of the cluster that a keyspace uses. */
+export interface ClusterView {
+  readonly calls: CallTracker;
+  beginCall(keyspace: string, options: CallOptions, traceparent: string | undefined): KeyspaceCall;
+  ticketFor(keyspace: string, key: Uint8Array, mayWait: boolean): Ticket | undefined;
+  observed(version: Version): void;
+  warn(code: string, message: string): void;
+}
+
+type Operation = TrackedCall['operation'];
+
+interface Taken<Result> {
+  readonly run: Run<Result>;
+  readonly ticket?: Ticket | undefined;
+}
+
+export interface KeyWrite {
+  readonly key: Key;
+  readonly options: CallOptions & Conditions;
+  /** True if the write runs later than it was called, so that other calls could overtake it. */
+  readonly isLater?: boolean | undefined;
+}
+
+const undefinedCondition =
+  'a write with { ifMatch: undefined } has no condition, and replaces whatever the key has. ' +
+  'To write only if the key has no value, pass { ifAbsent: true }. To write in any case, leave ifMatch out.';
+
+/** Prepares the calls of one keyspace. */
+export class PreparedCalls {
+  readonly #cluster: ClusterView;
+  readonly #keyspace: string;
+
+  constructor(cluster: ClusterView, keyspace: string) {
+    this.#cluster = cluster;
+    this.#keyspace = keyspace;
+  }
+
+  /** @throws KvError INVALID_OPTION, CLOSED, and as `take` */
+  read<Result>(operation: Operation, options: CallOptions, take: () => Run<Result>): () => Promise<Result> {
+    return this.#prepare(operation, options, () => ({ run: take() }));
+  }
+
+  /**
+   * @param take returns the function that starts after all earlier writes to the key, or a promise of it if the schema
+   *   is asynchronous
+   * @throws as `read`
+   */
+  write<Result>(
+    operation: Operation,
+    { key, options, isLater = false }: KeyWrite,
+    take: (key: Uint8Array) => MaybePromise<Run<Result>>,
+  ): () => Promise<Result> {
+    return this.#prepare(operation, options, () => {
+      const bytes = encodeKey(key);
+      if ('ifMatch' in options && options.ifMatch === undefined && options.ifAbsent !== true) {
+        this.#cluster.warn('KV_IF_MATCH_UNDEFINED', undefinedCondition);
+      }
+      const write = take(bytes);
+      const isHeld = write instanceof Promise;
+      // The call may await it only later, and an unhandled rejection would end the process.
+      if (isHeld) write.catch(() => undefined);
+      const ticket = this.#cluster.ticketFor(this.#keyspace, bytes, isLater || isHeld);
+      if (ticket === undefined && !isHeld) return { run: write };
+      return { run: (call) => call.inOrder(ticket, write), ticket };
+    });
+  }
+
+  #prepare<Result>(operation: Operation, options: CallOptions, take: () => Taken<Result>): () => Promise<Result> {
+    const cluster = this.#cluster;
+    try {
+      checkOptions(options, optionNames[operation === 'scan' || operation === 'increment' ? operation : 'call']);
+      const call = cluster.calls.prepare(() => new PreparedCall(cluster, this.#keyspace, operation, options, take()));
+      return () => call.run();
+    } catch (error) {
+      throw errorForCaller(operation, error);
+    }
+  }
+}
+
+/** A call that may wait. It keeps little in memory, because many thousands may wait at once. */
+class PreparedCall<Result> implements TrackedCall {
+  readonly operation: Operation;
+  readonly keyspace: string;
+  startedAt = 0;
+  span: Span | undefined;
+  readonly #cluster: ClusterView;
+  readonly #options: CallOptions;
+  readonly #run: Run<Result>;
+  readonly #ticket: Ticket | undefined;
+
+  constructor(
+    cluster: ClusterView,
+    keyspace: string,
+    operation: Operation,
+    options: CallOptions,
+    { run, ticket }: Taken<Result>,
+  ) {
+    this.operation = operation;
+    this.keyspace = keyspace;
+    this.#cluster = cluster;
+    this.#options = options;
+    this.#run = run;
+    this.#ticket = ticket;
+  }
+
+  /** Must be called once. */
+  async run(): Promise<Result> {
+    const { calls } = this.#cluster;
+    let error: unknown;
+    try {
+      const call = this.#cluster.beginCall(this.keyspace, this.#options, calls.begin(this));
+      if (!call.isKnown) await call.seek();
+      try {
+        return await this.#run(call);
+      } catch (failure) {
+        if (!(failure instanceof KeyspaceGone)) throw failure;
+        // The keyspace may have been created again under its name. Then the call restarts.
+        await call.seek(failure.keyspaceId);
+      }
+      return await this.#run(call);
+    } catch (failure) {
+      error = errorForCaller(this.operation, failure instanceof KeyspaceGone ? failure.named(this.keyspace) : failure);
+      throw error;
+    } finally {
+      this.#ticket?.end();
+      calls.ended(this, error);
+    }
+  }
+}
+
+/** Operations whose errors say `rejected` if nothing more is known. */
+const writes: ReadonlySet<Operation> = new Set(['set', 'delete', 'touch', 'increment']);
+
+/** The error that the caller gets. An update makes it itself, because an error of the caller's function must stay the same object. */
+function errorForCaller(operation: Operation, error: unknown): unknown {
+  return operation === 'update' ? error : atCaller(error, writes.has(operation) ? 'rejected' : undefined);
+}
+
+export interface TrackedCall extends Pick<CallReport, 'operation' | 'keyspace'> {
+  /** In monotonic milliseconds. {@link CallTracker.begin} sets this and the span. */
+  startedAt: number;
+  /** Undefined if the call is not traced. */
+  span: Span | undefined;
+}
+
+/** Counts the calls of a client that are in flight, for `close`, and reports each to the tracer and the observers. */
+export class CallTracker {
+  readonly #ports: Pick<ClientPorts, 'clock' | 'timers'>;
+  readonly #observers: Observers;
+  readonly #tracer: Tracer | undefined;
+  #inFlight = 0;
+  #isEnding = false;
+  /** Called when no call is in flight any more. */
+  readonly #waiting = new Set<() => void>();
+
+  constructor(ports: Pick<ClientPorts, 'clock' | 'timers'>, observers: Observers, tracer?: Tracer) {
+    this.#ports = ports;
+    this.#observers = observers;
+    this.#tracer = tracer;
+  }
+
+  /**
+   * Lets a call copy its arguments at once. {@link ended} must follow.
+   * @throws KvError CLOSED, and the errors of `take`
+   */
+  prepare<Prepared extends TrackedCall>(take: () => Prepared): Prepared {
+    if (this.#isEnding) throw closedError();
+    const call = take();
+    this.#inFlight += 1;
+    return call;
+  }
+
+  /** Returns the `traceparent` that the call sends to nodes, or undefined if the call is not traced. */
+  begin(call: TrackedCall): string | undefined {
+    call.startedAt = this.#ports.clock.monotonicMs();
+    call.span = this.#tracer && beginSpan(this.#tracer, call);
+    return traceparentOf(call.span);
+  }
+
+  /** @param error undefined if the call succeeded */
+  ended({ operation, keyspace, startedAt, span }: TrackedCall, error: unknown): void {
+    if (span !== undefined) endSpan(span, error);
+    if (this.#observers.hasAny) {
+      this.#observers.notify('call', { operation, keyspace, ms: this.#ports.clock.monotonicMs() - startedAt, error });
+    }
+    this.#inFlight -= 1;
+    if (this.#inFlight === 0) for (const done of this.#waiting) done();
+  }
+
+  /** Refuses new calls. Resolves when all calls have ended, or after `withinMs`. */
+  end(withinMs: number): Promise<void> {
+    this.#isEnding = true;
+    if (this.#inFlight === 0) return Promise.resolve();
+    return new Promise((resolve) => {
+      const timer: Timer = this.#ports.timers.set(withinMs, resolve);
+      this.#waiting.add(() => {
+        timer.cancel();
+        resolve();
+      });
+    });
+  }
+}

@@ -1,0 +1,108 @@
+/** The client that `connect` returns. It opens keyspaces. */
+import type { ClusterInfo } from '../routing/topology-view.ts';
+import type { Observer } from '../telemetry/observer.ts';
+import type { ClientPorts } from '../transport/ports.ts';
+import { type ConnectOptions, parseTarget } from '../transport/target.ts';
+import { atCaller } from '../values/errors.ts';
+import { isPlain } from '../values/json-flaw.ts';
+import { checkOptions, optionNames } from '../values/option-names.ts';
+import { checkTimeout } from '../values/options.ts';
+import type { SchemaInput, SchemaOutput, StandardSchema } from '../values/standard-schema.ts';
+import type { IsAltered, Stored } from '../values/stored.ts';
+import type { ClusterView } from './calls.ts';
+import { Cluster } from './cluster.ts';
+import { Keyspace, type KeyspaceOptions } from './keyspace.ts';
+import { Keyspaces } from './keyspaces.ts';
+
+export interface CloseOptions {
+  /** How long to wait for calls in flight, in milliseconds. Default: they fail at once. */
+  readonly timeoutMs?: number | undefined;
+}
+
+type PlainKeyspaceOptions<Value> = KeyspaceOptions<Value> & { readonly schema?: undefined };
+
+export class KvClient implements AsyncDisposable {
+  readonly #cluster: Cluster;
+
+  /** Takes a cluster that is already connected. Programs use `connect` or {@link connectWith}. */
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  get cluster(): ClusterInfo {
+    return this.#cluster.topology.info;
+  }
+
+  /** Lists, creates, alters and drops keyspaces. */
+  get keyspaces(): Keyspaces {
+    return new Keyspaces(this.#cluster);
+  }
+
+  /**
+   * Opens a keyspace whose values change their type in storage: a Date is read back as text, for example. The client
+   * does not check the values.
+   */
+  keyspace<Value>(
+    this: IsAltered<Value> extends true ? KvClient : never,
+    name?: string,
+    options?: PlainKeyspaceOptions<Stored<Value>>,
+  ): Keyspace<Stored<Value>, Value | Stored<Value>>;
+  /** Opens a keyspace. The client trusts the type and does not check the values. */
+  keyspace<Value = unknown>(name?: string, options?: PlainKeyspaceOptions<Value>): Keyspace<Value>;
+  /**
+   * Opens a keyspace whose values a schema checks. A valid value is stored as it was given. Reads run the schema again,
+   * with its defaults and transformations.
+   */
+  keyspace<Schema extends StandardSchema>(
+    name: string,
+    options: KeyspaceOptions<SchemaOutput<Schema>> & { readonly schema: Schema },
+  ): Keyspace<SchemaOutput<Schema>, SchemaInput<Schema>>;
+  keyspace(name = 'default', options: KeyspaceOptions<unknown> = {}): Keyspace {
+    const cluster: ClusterView = this.#cluster;
+    return new Keyspace(cluster, name, options);
+  }
+
+  /**
+   * Reports each finished call, and each node that is lost or found, to the observer. Returns a function that removes
+   * the observer.
+   * @throws KvError INVALID_OPTION
+   */
+  observe(observer: Observer): () => void {
+    // An instance of a class may have other fields beside the handlers.
+    const isInstance = typeof observer === 'object' && observer !== null && !isPlain(observer);
+    if (!isInstance) checkOptions(observer, optionNames.observer);
+    return this.#cluster.observers.add(observer);
+  }
+
+  /**
+   * Refuses new calls and closes every connection. Calls in flight fail, at once or after `timeoutMs`. Idempotent.
+   * @throws KvError INVALID_TIMEOUT
+   */
+  async close(options: CloseOptions = {}): Promise<void> {
+    checkOptions(options, optionNames.close);
+    const { timeoutMs } = options;
+    if (timeoutMs !== undefined) {
+      checkTimeout(timeoutMs);
+      await this.#cluster.calls.end(timeoutMs);
+    }
+    this.#cluster.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}
+
+/**
+ * Connects over the given ports.
+ * @throws KvError INVALID_TARGET, INVALID_OPTION, UNREACHABLE
+ */
+export async function connectWith(ports: ClientPorts, target: string | ConnectOptions): Promise<KvClient> {
+  try {
+    const cluster = new Cluster(ports, parseTarget(target));
+    await cluster.connect();
+    return new KvClient(cluster);
+  } catch (error) {
+    throw atCaller(error);
+  }
+}

@@ -1,0 +1,309 @@
+/**
+ * Wires the parts of a client together, and keeps its topology. It fetches the topology from any node, and again when
+ * it seems stale.
+ */
+import { HedgeBudget, type Stamp, type Version } from '@kv/quorum';
+import {
+  Alarm,
+  anyClusterId,
+  changeIdAt,
+  type FrameHeader,
+  type Hello,
+  type KeyspaceChange,
+  type Message,
+  negotiate,
+  type TopologyState,
+  uuidFromBytes,
+} from '@kv/wire';
+import { KeyQueues, type Ticket } from '../operations/key-queues.ts';
+import { KeyspaceCall, type KeyspaceCallDependencies } from '../operations/keyspace-call.ts';
+import { checkChange } from '../operations/keyspace-change.ts';
+import { judgeChange } from '../operations/verdict.ts';
+import { CallClock, within } from '../routing/call-context.ts';
+import { makeContact } from '../routing/first-contact.ts';
+import { KeyspaceSeeker } from '../routing/keyspace-seeker.ts';
+import { type RequestDriverDependencies, runRequest } from '../routing/request-driver.ts';
+import { SendQueue } from '../routing/send-queue.ts';
+import { type Fetched, type FetchOptions, fetchTopology } from '../routing/topology-fetch.ts';
+import { type ClusterInfo, TopologyView } from '../routing/topology-view.ts';
+import { WriteClock } from '../routing/write-clock.ts';
+import { Observers } from '../telemetry/observer.ts';
+import { helloOf, hex } from '../transport/client-hello.ts';
+import type { ClientPorts, Transport } from '../transport/ports.ts';
+import { type NodeClock, OtherCluster } from '../transport/session.ts';
+import { Sessions } from '../transport/sessions.ts';
+import { isOnThisMachine, type Target } from '../transport/target.ts';
+import { conditionIn } from '../values/conditions.ts';
+import { atCaller, closedError, KvError } from '../values/errors.ts';
+import { checkOptions } from '../values/option-names.ts';
+import type { CallOptions, Conditions } from '../values/options.ts';
+import { CallTracker, type ClusterView, type TrackedCall } from './calls.ts';
+
+type ChangedCluster = ClusterInfo & { readonly behind: readonly string[] };
+
+const defaultTimeoutMs = 5000;
+/** The minimum time between two background fetches of the topology. */
+const refreshEveryMs = 1000;
+/**
+ * The share of requests that may hedge. Higher: more calls survive nodes that often stall. Lower: an overloaded cluster
+ * gets less extra load.
+ */
+const hedgedShare = 0.05;
+/** Enough for the requests that a busy client has at a node that falls silent. */
+const maxHedgeBurst = 100;
+
+export class Cluster implements ClusterView {
+  readonly observers: Observers = new Observers();
+  readonly calls: CallTracker;
+  readonly #ports: ClientPorts;
+  readonly #target: Target;
+  readonly #sessions: Sessions;
+  readonly #clock: WriteClock;
+  readonly #callClock: CallClock;
+  readonly #queue: SendQueue;
+  readonly #writes: KeyQueues;
+  readonly #hello: Hello;
+  /** The founding id that nodes name in their hello. A cluster that is founded again on empty disks keeps its id, but not this one. */
+  #founding: string | undefined;
+  /** The id of the node that answered first. */
+  #first: string | undefined;
+  /** The data centre of that node. The client takes it as its own, even after the node has left. */
+  #home: string | undefined;
+  #topology: TopologyView | undefined;
+  /**
+   * True if, since the last fetch, a node was lost or another member answered at its address. The node may have moved.
+   */
+  #isStale = false;
+  #refreshedAt = Number.NEGATIVE_INFINITY;
+  readonly #seeker: KeyspaceSeeker;
+  readonly #requests: RequestDriverDependencies;
+  readonly #callDependencies: KeyspaceCallDependencies;
+
+  constructor(ports: ClientPorts, target: Target) {
+    const drawId = (): string => hex(ports.random.bytes(16));
+    this.#ports = ports;
+    this.#target = target;
+    this.calls = new CallTracker(ports, this.observers, target.tracer);
+    this.#clock = new WriteClock(ports.clock, drawId);
+    this.#hello = helloOf(uuidFromBytes(ports.random.bytes(16)));
+    this.#seeker = new KeyspaceSeeker({
+      ...{ ports, seeds: target.nodes, topology: () => this.topology },
+      isClosed: () => this.#sessions.isClosed,
+      fetchTopology: (address, options) => this.#fetch(address, options),
+      replaced: (tried) => this.#replaced(tried),
+    });
+    const queuePorts = { clock: ports.clock, timers: ports.timers, heardAt: () => this.#sessions.heardAt };
+    this.#callClock = new CallClock(ports, target.timeoutMs ?? defaultTimeoutMs);
+    this.#queue = new SendQueue(queuePorts);
+    this.#writes = new KeyQueues(queuePorts);
+    this.#callDependencies = {
+      ...{ ports, clock: this.#clock, topology: () => this.topology, seeker: this.#seeker },
+      updates: new KeyQueues(queuePorts),
+      run: (request, call) => runRequest(this.#requests, request, call),
+    };
+    const { clock, timers, random } = ports;
+    const transport: Transport = { open: (address, handlers) => ports.transport.open(address, handlers, target.tls) };
+    const linked: ClientPorts = { clock, timers, random, transport };
+    this.#sessions = new Sessions(linked, {
+      hello: (address) => {
+        // The topology may name nodes on other machines. Without TLS, others could read the token on its way there.
+        const isPrivate = target.tls !== undefined || isOnThisMachine(address);
+        const authentication = new TextEncoder().encode(isPrivate ? target.token?.() : undefined);
+        return { ...this.#hello, clusterId: this.#topology?.clusterId ?? anyClusterId, authentication };
+      },
+      checkHello: (theirs, address) => this.#checkHello(theirs, address),
+      heard: (header, clock) => this.#heard(header, clock),
+      lost: () => (this.#isStale = true),
+      avoided: (address, reason) => this.#reportNode(address, reason),
+    });
+    this.#requests = {
+      ...{ ports, alarm: new Alarm(ports), queue: this.#queue, sessions: this.#sessions, clock: this.#clock },
+      hedges: new HedgeBudget(hedgedShare, maxHedgeBurst),
+      topology: this.#callDependencies.topology,
+      seeds: target.nodes,
+      replaced: (tried) => this.#replaced(tried),
+    };
+  }
+
+  /** Available only after {@link connect}. */
+  get topology(): TopologyView {
+    if (this.#topology === undefined) throw new KvError('CLOSED', 'the client is not connected');
+    return this.#topology;
+  }
+
+  /**
+   * Learns the topology from the first node that answers.
+   * @throws KvError UNREACHABLE or UNAUTHENTICATED, naming every address that was tried
+   */
+  async connect(): Promise<void> {
+    try {
+      await makeContact(this.#ports, this.#target, (address, withinMs) => this.#fetch(address, { withinMs }));
+    } catch (error) {
+      this.close();
+      throw error;
+    }
+  }
+
+  /** As {@link ClientPorts.warn}. */
+  warn(code: string, message: string): void {
+    this.#ports.warn?.(code, message);
+  }
+
+  /** Begins a call in a keyspace: its time starts here. @throws KvError INVALID_TIMEOUT, ABORTED */
+  beginCall(keyspace: string, options: CallOptions, traceparent: string | undefined): KeyspaceCall {
+    return new KeyspaceCall(this.#callDependencies, keyspace, this.#callClock.begin(options, traceparent));
+  }
+
+  /**
+   * Queues a write behind the others to its key. Returns undefined if it is sent at once and no other write is queued.
+   * @param mayWait true if the write may be sent later than it was called
+   */
+  ticketFor(keyspace: string, key: Uint8Array, mayWait: boolean): Ticket | undefined {
+    const isHeld = mayWait || this.topology.idOf(keyspace) === undefined;
+    return isHeld || this.#writes.hasTickets ? this.#writes.take(keyspace, key) : undefined;
+  }
+
+  /**
+   * Creates, alters, renames or drops a keyspace. `behind` names the members that have not confirmed the change.
+   * @throws KvError
+   */
+  async changeKeyspace(change: KeyspaceChange, options: CallOptions): Promise<ChangedCluster> {
+    const operation = `${change.kind}Keyspace` as const;
+    const call: TrackedCall = { operation, keyspace: change.name, startedAt: 0, span: undefined };
+    this.calls.prepare(() => call);
+    let error: unknown;
+    try {
+      this.calls.begin(call);
+      return await this.#changeKeyspace(change, options);
+    } catch (thrown) {
+      error = atCaller(thrown);
+      throw error;
+    } finally {
+      this.calls.ended(call, error);
+    }
+  }
+
+  async #changeKeyspace(change: KeyspaceChange, options: CallOptions & Conditions): Promise<ChangedCluster> {
+    checkOptions(options);
+    const condition = conditionIn(options);
+    if (condition === 'ifMatch' || (condition === 'ifAbsent' && change.kind !== 'create')) {
+      throw new KvError('NOT_SUPPORTED', `a keyspace has no version, so its change cannot have ${condition}`, {
+        outcome: 'rejected',
+      });
+    }
+    checkChange(change);
+    const call = this.#callClock.begin(options);
+    const message = (): Message => {
+      const id = changeIdAt(this.#clock.stamp().ms, hex(this.#ports.random.bytes(16)));
+      return { type: 'change-keyspace', id, change };
+    };
+    const request = { kind: 'write', to: this.topology.anywhere, message, bytes: 0, judge: judgeChange } as const;
+    const { topology, behind } = await this.#callDependencies.run(request, call);
+    this.#learn(topology);
+    const names = new Map(topology.members.map(({ id, name }) => [id, name]));
+    return { ...this.topology.info, behind: behind.map((id) => names.get(id) ?? id) };
+  }
+
+  /** Fetches the topology again, and returns it with the copies by data centre. @throws KvError UNREACHABLE, CLUSTER_REPLACED */
+  async refresh(options: CallOptions): Promise<TopologyState> {
+    checkOptions(options);
+    const call = this.#callClock.begin(options);
+    try {
+      return await within(call, this.#ports, { waited: this.#refreshFromAny(), question: 'what the cluster is' });
+    } catch (error) {
+      throw atCaller(error);
+    }
+  }
+
+  /** Makes all later stamps of this client higher than this version. */
+  observed(version: Version): void {
+    this.#clock.observed(version);
+  }
+
+  /** Fails the requests in flight. Idempotent. */
+  close(): void {
+    this.#sessions.close();
+    this.#queue.close();
+  }
+
+  async #refreshFromAny(): Promise<TopologyState> {
+    const sessions = this.#sessions;
+    const known = this.topology.addresses;
+    const open = known.filter((address) => sessions.isOpen(address));
+    const addresses = sessions.bestFirst([...new Set([...open, ...this.#target.nodes, ...known])]);
+    const failures: string[] = [];
+    for (const address of addresses) {
+      const fetched = await this.#fetch(address, { spread: true });
+      if (fetched.failure === undefined) return fetched.state;
+      failures.push(`${address} (${fetched.failure})`);
+    }
+    if (sessions.isClosed) throw closedError();
+    const unreachable = new KvError('UNREACHABLE', `no node answered with the topology: ${failures.join(', ')}`);
+    throw this.#replaced(() => addresses) ?? unreachable;
+  }
+
+  #reportNode(address: string, reason: string | undefined): void {
+    const node = { address, name: this.#topology?.nameAt(address) };
+    if (reason === undefined) this.observers.notify('nodeFound', node);
+    else this.observers.notify('nodeLost', { ...node, reason });
+  }
+
+  #checkHello(theirs: Hello, address: string): void {
+    negotiate(this.#hello, theirs);
+    const expected = this.#topology?.clusterId ?? theirs.clusterId;
+    if (theirs.clusterId !== expected) {
+      throw new OtherCluster(`needed a node of cluster ${expected}, got one of ${theirs.clusterId}`);
+    }
+    this.#checkFounding(hex(theirs.authentication));
+    this.#first ??= theirs.nodeId;
+    // A new address raises no epoch, so this is the only sign that the address now belongs to another member.
+    this.#isStale ||=
+      this.#topology?.info.members.some((each) => each.address === address && each.id !== theirs.nodeId) === true;
+  }
+
+  /** @param founding empty if the node names none */
+  #checkFounding(founding: string): void {
+    if (founding === '') return;
+    if (this.#topology === undefined || this.#founding === undefined) this.#founding = founding;
+    if (founding !== this.#founding) throw new OtherCluster('its cluster has the same id, but was founded again');
+  }
+
+  #heard({ stamp, epoch }: FrameHeader, clock: NodeClock | undefined): void {
+    this.#clock.heard(stamp, clock);
+    if (this.#topology !== undefined && (this.#isStale || epoch > this.#topology.epoch)) this.#refreshSoon();
+  }
+
+  /** Fetches the topology in the background, over any open session. */
+  #refreshSoon(): void {
+    const now = this.#ports.clock.monotonicMs();
+    const session = this.#sessions.anyOpen();
+    if (session === undefined || now < this.#refreshedAt + refreshEveryMs) return;
+    this.#refreshedAt = now;
+    this.#isStale = false;
+    void this.#fetch(session.address);
+  }
+
+  #fetch(address: string, options?: FetchOptions): Promise<Fetched> {
+    const { timers } = this.#ports;
+    const stamp = (): Stamp => this.#clock.latest;
+    const learn = (state: TopologyState): void => this.#learn(state);
+    return fetchTopology({ timers, sessions: this.#sessions, stamp, learn }, address, options);
+  }
+
+  #replaced(tried: () => readonly string[]): KvError | undefined {
+    const address = this.#sessions.foreignSeed(this.#target.nodes, tried);
+    if (address === undefined) return undefined;
+    const found = `another cluster answers at ${address}, and no node of cluster ${this.topology.clusterId} does`;
+    return new KvError(
+      'CLUSTER_REPLACED',
+      `${found}: if the cluster was made anew, close this client and connect again`,
+    );
+  }
+
+  /** @throws RingError when the owners are not those of a ring */
+  #learn(state: TopologyState): void {
+    if (this.#topology !== undefined && state.epoch < this.#topology.epoch) return;
+    this.#home ??= state.members.find(({ id }) => id === this.#first)?.dataCentre;
+    this.#topology = new TopologyView(state, this.#target.nodes, this.#home);
+  }
+}

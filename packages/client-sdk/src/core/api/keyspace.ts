@@ -1,0 +1,373 @@
+/** A keyspace as a map from keys to values of one type. */
+import {
+  type BatchOperation,
+  type BatchResult,
+  calledNow,
+  type Many,
+  resultsOf,
+  settleAll,
+  writeAll,
+} from '../operations/batch.ts';
+import { type Entry, EntryReader } from '../operations/entry-reader.ts';
+import { increment, type IncrementOptions } from '../operations/increment.ts';
+import type { Run } from '../operations/keyspace-call.ts';
+import { type FetchedPage, ScanWalk } from '../operations/scan-walk.ts';
+import {
+  describedEntry,
+  type PageOptions,
+  type ScanEntry,
+  scanMessage,
+  type ScanOptions,
+  type ScanPage,
+} from '../operations/scan.ts';
+import { touch, type TouchOptions } from '../operations/touch.ts';
+import type { CurrentValue, UpdateResult } from '../operations/update.ts';
+import type { SiblingsAnswer } from '../operations/verdict.ts';
+import { toBase64url } from '../values/base64url.ts';
+import { asKvError, atCaller, KvError, type Outcome } from '../values/errors.ts';
+import { encodeKey, type Key, ownKey } from '../values/key.ts';
+import { KeyspaceValues, type MaybePromise, type ValueOptions } from '../values/keyspace-values.ts';
+import { checkOptions, optionNames } from '../values/option-names.ts';
+import type { CallOptions, Conditions, DeleteOptions, ReadOptions, SetOptions } from '../values/options.ts';
+import type { WriteResult } from '../values/receipt.ts';
+import type { Resolve, SiblingsEntry } from '../values/siblings.ts';
+import type { EncodedValue } from '../values/value.ts';
+import { type ClusterView, PreparedCalls } from './calls.ts';
+
+export interface UpdateOptions extends Pick<CallOptions, 'timeoutMs' | 'signal'>, Conditions {
+  /** The time to live in milliseconds from now; 0: for ever. Default: the key keeps its deadline. */
+  readonly ttlMs?: number | undefined;
+  /** Stored with the value. Default: the type for bytes, text or JSON. */
+  readonly contentType?: string | undefined;
+}
+
+export interface KeyspaceOptions<Value> extends ValueOptions<Value> {
+  /**
+   * In a keyspace with siblings: merges several values into one. Without it, a read that finds several values throws `SIBLINGS`.
+   */
+  readonly resolve?: Resolve<Value> | undefined;
+}
+
+export class Keyspace<Value = unknown, Input = Value> {
+  readonly name: string;
+  readonly #cluster: ClusterView;
+  readonly #calls: PreparedCalls;
+  readonly #values: KeyspaceValues<Value>;
+  readonly #reader: EntryReader<Value>;
+
+  constructor(cluster: ClusterView, name: string, options: KeyspaceOptions<Value> = {}) {
+    checkOptions(options, optionNames.keyspace);
+    this.#cluster = cluster;
+    this.#calls = new PreparedCalls(cluster, name);
+    this.name = name;
+    this.#values = new KeyspaceValues(options);
+    this.#reader = new EntryReader(this.#values, options.resolve);
+  }
+
+  /**
+   * Returns the value, or undefined if there is none.
+   * @throws KvError `SIBLINGS` if there are several and the keyspace has no `resolve`, `RESOLVE` if that function threw
+   */
+  async get(key: Key, options: ReadOptions = {}): Promise<Value | undefined> {
+    return valueIn(await this.#toGet(key, options)());
+  }
+
+  /**
+   * Returns the value with its version and the answer of each replica. A value that was resolved from siblings has the
+   * version and content type of the newest.
+   * @throws KvError as `get`
+   */
+  async getEntry(key: Key, options: ReadOptions = {}): Promise<Entry<Value>> {
+    return await this.#toGet(key, options)();
+  }
+
+  /**
+   * In a keyspace with siblings: returns all values of the key that no later write has replaced.
+   * @throws KvError `NOT_SUPPORTED` in any other keyspace
+   */
+  async getSiblings(key: Key, options: ReadOptions = {}): Promise<SiblingsEntry<Value>> {
+    return await this.#calls.read('getSiblings', options, () => {
+      const bytes = encodeKey(key);
+      return async (call) => {
+        if (call.conflict !== 'siblings') {
+          throw new KvError('NOT_SUPPORTED', `keyspace ${this.name} has no siblings: of two writes the later one wins`);
+        }
+        const { version: _, ...entry } = await this.#reader.siblingsOf(key, await call.readSiblings(bytes, options));
+        return entry;
+      };
+    })();
+  }
+
+  /** Returns true if the key has a value. It fetches the value only in a keyspace with siblings. */
+  async has(key: Key, options: ReadOptions = {}): Promise<boolean> {
+    return await this.#calls.read('has', options, () => {
+      const bytes = encodeKey(key);
+      return (call) =>
+        call.conflict === 'siblings'
+          ? call.readSiblings(bytes, options).then(({ siblings }) => siblings.length > 0)
+          : call.read(bytes, options, 'version').then(({ found }) => found);
+    })();
+  }
+
+  /**
+   * Writes a value, in a strong keyspace also under a condition. In a keyspace with siblings it replaces the values that were read with
+   * `context`, and keeps all others.
+   * @throws KvError `WRITE_UNKNOWN` when it may have been stored nevertheless, `CONFLICT` when the condition does not hold
+   */
+  async set(key: Key, value: Input, options: SetOptions = {}): Promise<WriteResult> {
+    return await this.#toSet(key, (contentType) => this.#values.encode(value, contentType), options)();
+  }
+
+  /**
+   * Removes the value, if there is one, or in a strong keyspace under a condition.
+   * @throws KvError `WRITE_UNKNOWN` when it may have been removed nevertheless, `CONFLICT` when the condition does not hold
+   */
+  async delete(key: Key, options: DeleteOptions = {}): Promise<WriteResult> {
+    return await this.#toDelete(key, options)();
+  }
+
+  /**
+   * Gives the value a new time to live, counted from now, and a new version. Returns true if there is a value. A
+   * concurrent write wins over the touch. In a strong keyspace it takes a condition, as `set` does.
+   * @throws KvError as `set`; `NOT_SUPPORTED` in a keyspace with siblings
+   */
+  async touch(key: Key, options: TouchOptions = {}): Promise<boolean> {
+    return await this.#calls.write('touch', { key, options }, (bytes) => (call) => touch(call, bytes, options))();
+  }
+
+  /**
+   * Reads the value, calls `change` with it, and writes the result. `undefined` means "no value", as the argument and
+   * as the result. If `change` throws, nothing is changed.
+   *
+   * In a strong keyspace, a concurrent write makes it call `change` again with the new value. With a condition it
+   * throws `CONFLICT` instead. In a keyspace with siblings, it resolves them first, and the result replaces them all.
+   * Concurrent writes become siblings of the result.
+   * @throws KvError `NOT_SUPPORTED` in any other keyspace, `TIMEOUT` if other writers won until the deadline,
+   *   `SIBLINGS` and `RESOLVE` as `get`, `WRITE_UNKNOWN` if the last write may have been made
+   */
+  async update(
+    key: Key,
+    change: (current: Value | undefined) => Input | undefined | Promise<Input | undefined>,
+    options: UpdateOptions = {},
+  ): Promise<UpdateResult> {
+    let thrown: unknown;
+    const noted = async (current: Value | undefined): Promise<Input | undefined> => {
+      try {
+        return await change(current);
+      } catch (error) {
+        thrown = error;
+        throw error;
+      }
+    };
+    try {
+      return await this.#update(key, noted, options);
+    } catch (error) {
+      throw error === thrown ? error : atCaller(error, 'rejected');
+    }
+  }
+
+  /**
+   * In a strong keyspace: adds to the key's number, exactly once and without reading it first. A key without a value
+   * counts as 0. Returns the sum that this call made, even after a retry.
+   * @throws KvError `NOT_SUPPORTED` in any other keyspace, `CONFLICT` if the value is not a number, `WRITE_UNKNOWN` if
+   *   it may have been added, `SUM_UNKNOWN` if it was added but the sum is unknown
+   */
+  async increment(key: Key, by = 1, options: IncrementOptions = {}): Promise<number> {
+    const take = (bytes: Uint8Array): Run<number> => {
+      return (call) => increment(call, bytes, by, options);
+    };
+    return await this.#calls.write('increment', { key, options }, take)();
+  }
+
+  /**
+   * Reads many keys at once, and returns an outcome for each, in their order. The reads are independent: one failure
+   * does not affect the others, and there is no snapshot. With `values: true` it returns the values themselves, and
+   * undefined for keys without one.
+   * @throws KvError `SOME_FAILED` with `values: true` only
+   */
+  getMany(keys: readonly Key[], options: ReadOptions & { readonly values: true }): Promise<(Value | undefined)[]>;
+  getMany(
+    keys: readonly Key[],
+    options?: ReadOptions & { readonly values?: false | undefined },
+  ): Promise<Outcome<Entry<Value>>[]>;
+  async getMany(
+    keys: readonly Key[],
+    { values = false, ...options }: ReadOptions & { readonly values?: boolean | undefined } = {},
+  ): Promise<Outcome<Entry<Value>>[] | (Value | undefined)[]> {
+    const outcomes = await settleAll(keys, (key) => this.#toGet(key, options));
+    if (!values) return outcomes;
+    return resultsOf(outcomes, keys, false).map(valueIn);
+  }
+
+  /**
+   * Stores many values, from `[key, value]` pairs or a Map. The writes are independent, not a transaction. An async
+   * iterable is read only as fast as its values are written. If it throws, the call throws the same error, and earlier
+   * values stay written.
+   * @throws KvError `SOME_FAILED` once all writes have ended, with their `outcomes`; it is safe to retry them all
+   */
+  async setMany(entries: Many<readonly [Key, Input]>, options: SetOptions = {}): Promise<WriteResult[]> {
+    return await writeAll(entries, ([given, value]) => {
+      const key = ownKey(given);
+      const encode = calledNow(() => this.#values.encode(value, options.contentType));
+      return { key, take: () => this.#toSet(key, encode, options, true) };
+    });
+  }
+
+  /** Removes many values. @throws KvError as `setMany` */
+  async deleteMany(keys: Many<Key>, options: DeleteOptions = {}): Promise<WriteResult[]> {
+    // TypeScript accepts a string as an iterable of one-character keys.
+    if (typeof keys === 'string') throw new KvError('KEY_INVALID', 'deleteMany takes a list of keys, got text');
+    return await writeAll(keys, (given) => {
+      const key = ownKey(given);
+      return { key, take: () => this.#toDelete(key, options, true) };
+    });
+  }
+
+  /**
+   * Runs many operations at once, and returns an outcome for each, in their order. It is not a transaction: some may
+   * succeed and others fail. Writes to one key keep their order, but a read of that key may come before or after them.
+   */
+  async batch(
+    operations: readonly BatchOperation<Input>[],
+    options: CallOptions = {},
+  ): Promise<Outcome<BatchResult<Value>>[]> {
+    checkOptions(options);
+    return await settleAll(operations, (operation) => this.#toRun(operation, options));
+  }
+
+  /**
+   * Iterates over keys and their values, partition by partition, and in byte order within each. A key that exists
+   * throughout the scan appears exactly once. There is no snapshot, so keys that are written meanwhile may or may not
+   * appear.
+   * @throws KvError during the iteration
+   */
+  scan(options: ScanOptions & { readonly values: false }): AsyncGenerator<ScanEntry<undefined>, void, undefined>;
+  scan(options?: ScanOptions): AsyncGenerator<ScanEntry<Value>, void, undefined>;
+  scan({ limit, pageSize, ...rest }: ScanOptions = {}): AsyncGenerator<ScanEntry<Value | undefined>, void, undefined> {
+    const fetch = (pageLimit: number, cursor: string | undefined): Promise<FetchedPage<Value | undefined>> =>
+      this.#fetchPage({ ...rest, limit: pageLimit, cursor });
+    return new ScanWalk(fetch, { limit, pageSize });
+  }
+
+  /**
+   * Returns one page of a scan, and a cursor from which any client can continue.
+   * @throws KvError
+   */
+  scanPage(options: PageOptions & { readonly values: false }): Promise<ScanPage<undefined>>;
+  scanPage(options?: PageOptions): Promise<ScanPage<Value>>;
+  async scanPage(options: PageOptions = {}): Promise<ScanPage<Value | undefined>> {
+    const page = await this.#fetchPage(options);
+    return { entries: await page.entries(0, page.count), cursor: page.cursor };
+  }
+
+  async #fetchPage(options: PageOptions): Promise<FetchedPage<Value | undefined>> {
+    const { reply, hasSiblings } = await this.#calls.read('scan', options, () => {
+      const message = scanMessage(options);
+      return async (call) => {
+        const hasSiblings = call.conflict === 'siblings';
+        return { reply: await call.scan(message, options), hasSiblings };
+      };
+    })();
+    const terms = { hasSiblings, values: options.values !== false };
+    const entries = async (from: number, to: number): Promise<ScanEntry<Value | undefined>[]> => {
+      const made: ScanEntry<Value | undefined>[] = [];
+      for (const scanned of reply.entries.slice(from, to)) {
+        const [entry, version] = describedEntry(scanned);
+        this.#cluster.observed(version);
+        try {
+          const read = this.#reader.scannedOf(entry, scanned.value, terms);
+          made.push(read instanceof Promise ? await read : read);
+        } catch (error) {
+          if (options.onUnreadable === undefined || !(error instanceof KvError)) throw error;
+          options.onUnreadable(error);
+        }
+      }
+      return made;
+    };
+    return { count: reply.entries.length, cursor: reply.cursor && toBase64url(reply.cursor), entries };
+  }
+
+  #toGet(key: Key, options: ReadOptions): () => Promise<Entry<Value>> {
+    return this.#calls.read('get', options, () => {
+      const bytes = encodeKey(key);
+      return (call) => {
+        const { conflict, mode } = call.rules;
+        return conflict === 'siblings'
+          ? call.readSiblings(bytes, options).then((answer) => this.#reader.resolvedOf(key, answer))
+          : call.read(bytes, options).then((answer) => this.#reader.entryOf(key, answer, mode));
+      };
+    });
+  }
+
+  #toSet(
+    key: Key,
+    encode: (contentType: string | undefined) => MaybePromise<EncodedValue>,
+    options: SetOptions,
+    isLater?: boolean,
+  ): () => Promise<WriteResult> {
+    return this.#calls.write('set', { key, options, isLater }, (bytes) => {
+      const taken = encode(options.contentType);
+      return taken instanceof Promise
+        ? taken.then((encoded) => writing(bytes, encoded, options))
+        : writing(bytes, taken, options);
+    });
+  }
+
+  #toDelete(key: Key, options: DeleteOptions, isLater?: boolean): () => Promise<WriteResult> {
+    return this.#calls.write('delete', { key, options, isLater }, (bytes) => writing(bytes, undefined, options));
+  }
+
+  #toRun(operation: BatchOperation<Input>, shared: CallOptions): () => Promise<BatchResult<Value>> {
+    const { type, key, ...rest } = operation;
+    const { value, ...own } = { value: undefined, ...rest };
+    const options = { ...shared, ...own };
+    if (type === 'get') {
+      const get = this.#toGet(key, options);
+      return async () => ({ type, entry: await get() });
+    }
+    const write =
+      type === 'delete'
+        ? this.#toDelete(key, options, true)
+        : this.#toSet(key, (contentType) => this.#values.encode(value, contentType), options, true);
+    return async () => {
+      try {
+        return { type, ...(await write()) };
+      } catch (error) {
+        throw asKvError(error, 'unknown');
+      }
+    };
+  }
+
+  #update(
+    key: Key,
+    change: (current: Value | undefined) => Promise<Input | undefined>,
+    options: UpdateOptions,
+  ): Promise<UpdateResult> {
+    const changed = async (current: Value | undefined): Promise<EncodedValue | undefined> => {
+      const next = await change(current);
+      return next === undefined ? undefined : this.#values.encode(next, options.contentType);
+    };
+    const ofValue = async (current: CurrentValue): Promise<EncodedValue | undefined> =>
+      changed(current && (await this.#values.decode(key, current)));
+    const ofSiblings = async (read: SiblingsAnswer): Promise<EncodedValue | undefined> => {
+      const entry = await this.#reader.resolvedOf(key, read);
+      return changed(entry.found ? entry.value : undefined);
+    };
+    return this.#calls.write('update', { key, options }, (bytes) => {
+      const job = { key: bytes, options };
+      return (call) =>
+        call.conflict === 'siblings'
+          ? call.updateSiblings({ ...job, next: ofSiblings })
+          : call.update({ ...job, next: ofValue });
+    })();
+  }
+}
+
+/** A closure created inside the method would keep the caller's value in memory beside the encoded one. */
+function writing(key: Uint8Array, value: EncodedValue | undefined, options: SetOptions): Run<WriteResult> {
+  return (call) => call.write(key, value, options);
+}
+
+function valueIn<Value>(entry: Entry<Value>): Value | undefined {
+  return entry.found ? entry.value : undefined;
+}

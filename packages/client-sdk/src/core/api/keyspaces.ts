@@ -1,0 +1,192 @@
+/** Lists, creates, alters, renames and drops the keyspaces of a cluster. */
+import type { Copies } from '@kv/hash-ring';
+import type { KeyspaceChange, KeyspaceSettings } from '@kv/wire';
+import { checkChange } from '../operations/keyspace-change.ts';
+import type { KeyspaceInfo } from '../routing/topology-view.ts';
+import { KvError } from '../values/errors.ts';
+import { checkOptions } from '../values/option-names.ts';
+import type { CallOptions } from '../values/options.ts';
+import type { Cluster } from './cluster.ts';
+
+export interface NewKeyspace extends KeyspaceSettings {
+  /**
+   * N: the number of distinct servers that hold each key, or a number for each data centre: `{ berlin: 3, paris: 2 }`.
+   * Default: 3, or the number of members if that is lower.
+   */
+  readonly replicas?: Copies | undefined;
+}
+
+/** Mode and conflict rule stay as they are; a `ttlMs` of 0 is for ever. */
+export interface ChangedKeyspace extends Omit<KeyspaceSettings, 'mode' | 'conflict'> {
+  /**
+   * N, or a number for each data centre. The cluster adds or drops copies in the background, after the call returns. A
+   * lower number shows once that is done. Default: unchanged.
+   */
+  readonly replicas?: Copies | undefined;
+}
+
+export interface ListedKeyspace extends KeyspaceInfo {
+  /**
+   * The copies in each data centre, if the keyspace counts them that way. Nodes before release 0.3.0 do not report
+   * them.
+   */
+  readonly dataCentres?: Readonly<Record<string, number>>;
+}
+
+export interface EnsuredKeyspace extends ListedKeyspace {
+  /** The given settings in which the existing keyspace differs. Empty if it has them all, or if the call has made it. */
+  readonly differences: readonly (keyof NewKeyspace)[];
+}
+
+/** Says how far a committed change has spread. */
+export interface KeyspaceChangeSpread {
+  /**
+   * The names of members that are believed up, but did not confirm the change before the call ended. They learn it from
+   * the others, and may use the old settings until then. If it is empty, every member that is believed up uses the
+   * change.
+   */
+  readonly behind: readonly string[];
+}
+
+/** These calls wait for the voters to agree, which takes one round trip more than a write. */
+type ChangeOptions = Omit<CallOptions, 'level'>;
+
+export class Keyspaces {
+  readonly #cluster: Pick<Cluster, 'topology' | 'changeKeyspace' | 'refresh' | 'warn'>;
+
+  constructor(cluster: Pick<Cluster, 'topology' | 'changeKeyspace' | 'refresh' | 'warn'>) {
+    this.#cluster = cluster;
+  }
+
+  /** The keyspaces with all their settings, as a node has them now. @throws KvError UNREACHABLE */
+  async list(options: Pick<CallOptions, 'timeoutMs' | 'signal'> = {}): Promise<readonly ListedKeyspace[]> {
+    const { elastic } = await this.#cluster.refresh(options);
+    const { topology } = this.#cluster;
+    return topology.info.keyspaces.map((keyspace) => {
+      const spread = elastic?.spread.filter(({ keyspaceId }) => keyspaceId === topology.idOf(keyspace.name)) ?? [];
+      const dataCentres = Object.fromEntries(spread.map(({ dataCentre, copies }) => [dataCentre, copies]));
+      return spread.length === 0 ? keyspace : { ...keyspace, dataCentres };
+    });
+  }
+
+  /**
+   * Creates a keyspace. Afterwards every node that is believed up knows it, except those in `behind`.
+   * @throws KvError KEYSPACE_EXISTS, INVALID_KEYSPACE, TOO_MANY_KEYSPACES, TOO_FEW_VOTERS; WRITE_UNKNOWN if it may have
+   *   been created
+   */
+  create(
+    name: string,
+    settings: NewKeyspace = {},
+    options: ChangeOptions = {},
+  ): Promise<KeyspaceInfo & KeyspaceChangeSpread> {
+    return this.#change(creationOf(name, settings), options);
+  }
+
+  /**
+   * Creates a keyspace unless one has this name. An existing one stays as it is: `differences` names the given settings
+   * that it lacks, and the process gets a warning.
+   * @throws KvError as {@link create}; KEYSPACE_EXISTS only if the existing one has another mode or conflict rule
+   */
+  async ensure(name: string, settings: NewKeyspace = {}, options: ChangeOptions = {}): Promise<EnsuredKeyspace> {
+    checkOptions(options);
+    checkChange(creationOf(name, settings));
+    const find = async (): Promise<ListedKeyspace | undefined> =>
+      (await this.list(options)).find((keyspace) => keyspace.name === name);
+    let found = await find();
+    try {
+      if (found === undefined) return { ...(await this.create(name, settings, options)), differences: [] };
+    } catch (error) {
+      if (error instanceof KvError && error.code === 'KEYSPACE_EXISTS') found = await find();
+      if (found === undefined) throw error;
+    }
+    const differences = differencesOf(found, { ...settings, ...fixedIn(settings) });
+    const described = differences
+      .map((setting) => `${setting} ${JSON.stringify(settingOf(found, setting))}`)
+      .join(', ');
+    const message = `keyspace ${name} exists with other settings: it has ${described}`;
+    if (differences.includes('mode') || differences.includes('conflict')) {
+      throw new KvError('KEYSPACE_EXISTS', `${message}; mode and conflict cannot be changed`, { outcome: 'rejected' });
+    }
+    if (differences.length > 0) this.#cluster.warn('KV_KEYSPACE_DIFFERS', `${message}; keyspaces.alter changes them`);
+    return { ...found, differences };
+  }
+
+  /**
+   * @throws KvError UNKNOWN_KEYSPACE, INVALID_KEYSPACE, and as {@link create}; KEYSPACE_RESIZING, MEMBER_DOWN, MEMBERS_TOO_OLD where the number
+   *   of replicas cannot change now
+   */
+  alter(
+    name: string,
+    { replicas, ...settings }: ChangedKeyspace,
+    options: ChangeOptions = {},
+  ): Promise<KeyspaceInfo & KeyspaceChangeSpread> {
+    return this.#change({ kind: 'alter', name, ...copiesIn(replicas), settings }, options);
+  }
+
+  /**
+   * Renames a keyspace atomically. Nodes of release 0.1.0 cannot do this.
+   * @param replace true drops a keyspace that already has the new name, with all its data. Default false.
+   * @throws KvError UNKNOWN_KEYSPACE, KEYSPACE_EXISTS, INVALID_KEYSPACE, and as {@link create}
+   */
+  rename(
+    name: string,
+    to: string,
+    { replace: replaces = false, ...options }: ChangeOptions & { readonly replace?: boolean } = {},
+  ): Promise<KeyspaceInfo & KeyspaceChangeSpread> {
+    return this.#change({ kind: 'rename', name, to, replaces }, options);
+  }
+
+  /**
+   * Drops a keyspace and erases its data, including writes that a node in `behind` still acknowledges.
+   * @param confirm the name once more
+   * @throws KvError CONFIRMATION_NEEDED, UNKNOWN_KEYSPACE, and as {@link create}
+   */
+  drop(name: string, options: ChangeOptions & { readonly confirm: string }): Promise<KeyspaceChangeSpread>;
+  async drop(
+    name: string,
+    { confirm, ...options }: ChangeOptions & { readonly confirm?: string } = {},
+  ): Promise<KeyspaceChangeSpread> {
+    if (confirm !== name) {
+      throw new KvError(
+        'CONFIRMATION_NEEDED',
+        `this erases all data in ${name}: confirm it with { confirm: '${name}' }`,
+      );
+    }
+    const { behind } = await this.#cluster.changeKeyspace({ kind: 'drop', name }, options);
+    return { behind };
+  }
+
+  async #change(change: KeyspaceChange, options: ChangeOptions): Promise<KeyspaceInfo & KeyspaceChangeSpread> {
+    const { keyspaces, behind } = await this.#cluster.changeKeyspace(change, options);
+    const named = change.kind === 'rename' ? change.to : change.name;
+    const keyspace = keyspaces.find(({ name }) => name === named);
+    if (keyspace === undefined) throw new KvError('UNKNOWN_KEYSPACE', `keyspace ${named} was dropped meanwhile`);
+    return { ...keyspace, behind };
+  }
+}
+
+/** The settings that cannot be altered are compared even if the caller leaves them out. */
+function fixedIn({ mode = 'eventual', conflict = 'last-write-wins' }: NewKeyspace): NewKeyspace {
+  return { mode, conflict };
+}
+
+function differencesOf(found: ListedKeyspace, wanted: NewKeyspace): (keyof NewKeyspace)[] {
+  const comparable = (value: unknown): unknown =>
+    typeof value === 'object' && value !== null ? Object.entries(value).sort().join() : value;
+  return (Object.keys(wanted) as (keyof NewKeyspace)[]).filter(
+    (setting) => wanted[setting] !== undefined && comparable(wanted[setting]) !== comparable(settingOf(found, setting)),
+  );
+}
+
+function settingOf(keyspace: ListedKeyspace, setting: keyof NewKeyspace): unknown {
+  return (setting === 'replicas' ? keyspace.dataCentres : undefined) ?? keyspace[setting];
+}
+
+function creationOf(name: string, { replicas, ...settings }: NewKeyspace): KeyspaceChange {
+  return { kind: 'create', name, ...copiesIn(replicas), settings };
+}
+
+function copiesIn(replicas: Copies | undefined): Pick<KeyspaceChange & { kind: 'create' }, 'replicas' | 'spread'> {
+  if (typeof replicas !== 'object' || replicas === null) return replicas === undefined ? {} : { replicas };
+  return { spread: Object.entries(replicas).map(([dataCentre, copies]) => ({ dataCentre, copies })) };
+}

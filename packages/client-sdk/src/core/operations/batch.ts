@@ -1,0 +1,171 @@
+/**
+ * Runs many operations at once, each with its own outcome. The protocol has no batch message, because a coordinator
+ * would have to forward most of a batch. Each operation goes straight to a replica of its key, and is stamped, retried
+ * and answered on its own. The frames of one turn of the event loop share one write to the socket.
+ */
+import { asKvError, atCaller, KvError, type Outcome } from '../values/errors.ts';
+import { type Key, keyText } from '../values/key.ts';
+import type { DeleteOptions, ReadOptions, SetOptions } from '../values/options.ts';
+import type { WriteResult } from '../values/receipt.ts';
+import type { Entry } from './entry-reader.ts';
+
+/** One operation of a batch. Its options override those of the batch. */
+export type BatchOperation<Input> =
+  | ({ readonly type: 'get'; readonly key: Key } & ReadOptions)
+  | ({ readonly type: 'set'; readonly key: Key; readonly value: Input } & SetOptions)
+  | ({ readonly type: 'delete'; readonly key: Key } & DeleteOptions);
+
+export type BatchResult<Value> =
+  | { readonly type: 'get'; readonly entry: Entry<Value> }
+  | ({ readonly type: 'set' | 'delete' } & WriteResult);
+
+/** Higher: fills the connections of large clusters better. Lower: less memory in flight. */
+const concurrency = 64;
+
+/**
+ * Returns the outcomes of the operations, in their order. Never rejects: an unexpected error becomes the outcome of its
+ * operation.
+ * @param take called for all items at once; the functions that it returns run with limited concurrency
+ */
+export async function settleAll<Item, Result>(
+  items: readonly Item[],
+  take: (item: Item) => () => Promise<Result>,
+): Promise<Outcome<Result>[]> {
+  const runs = items.map((item) => taken(() => take(item)));
+  const outcomes: Outcome<Result>[] = [];
+  let next = 0;
+  const worker = async (): Promise<void> => {
+    for (let index = next++; index < runs.length; index = next++) {
+      outcomes[index] = await settle(runs[index] as () => Promise<Result>);
+    }
+  };
+  await Promise.all(Array.from({ length: Math.min(concurrency, runs.length) }, worker));
+  return withCallersStack(outcomes);
+}
+
+export type Many<Item> = Iterable<Item> | AsyncIterable<Item>;
+
+/** One of many writes. It has its own copy of what the caller gave: a generator may fill the same memory again. */
+interface CopiedWrite {
+  readonly key: Key;
+  /** Queues the write behind earlier writes to its key, and returns the function that runs it. */
+  readonly take: () => () => Promise<WriteResult>;
+}
+
+/** @throws KvError SOME_FAILED, and what `items` throws */
+export async function writeAll<Item>(items: Many<Item>, copy: (item: Item) => CopiedWrite): Promise<WriteResult[]> {
+  const keys: Key[] = [];
+  const noted = (item: Item): CopiedWrite['take'] => {
+    const { key, take } = copy(item);
+    keys.push(key);
+    return take;
+  };
+  const outcomes = isAsync(items)
+    ? await settleStream(items, noted)
+    : await settleAll(copied(items, noted), (take) => take());
+  return resultsOf(outcomes, keys, true);
+}
+
+function isAsync<Item>(items: Many<Item>): items is AsyncIterable<Item> {
+  return Symbol.asyncIterator in Object(items) && !(Symbol.iterator in Object(items));
+}
+
+/** Not `Array.from`: it takes an object that is not iterable for an empty list. */
+function copied<Item, Copy>(items: Iterable<Item>, copy: (item: Item) => Copy): Copy[] {
+  const copies: Copy[] = [];
+  for (const item of items) copies.push(copy(item));
+  return copies;
+}
+
+/**
+ * Like {@link settleAll}, but reads an item only when it can start it. If `items` throws, the operations in flight
+ * finish first.
+ */
+async function settleStream<Item, Result>(
+  items: AsyncIterable<Item>,
+  copy: (item: Item) => () => () => Promise<Result>,
+): Promise<Outcome<Result>[]> {
+  const all: Promise<Outcome<Result>>[] = [];
+  let inFlight = 0;
+  let hasRoom: (() => void) | undefined;
+  const ended = (): void => {
+    inFlight -= 1;
+    hasRoom?.();
+  };
+  try {
+    for await (const item of items) {
+      all.push(settle(taken(copy(item))).finally(ended));
+      inFlight += 1;
+      if (inFlight === concurrency) await new Promise<void>((resolve) => (hasRoom = resolve));
+    }
+  } catch (error) {
+    await Promise.all(all);
+    throw error;
+  }
+  return withCallersStack(await Promise.all(all));
+}
+
+/** If `take` throws, the operation fails with this error when it is run. */
+function taken<Result>(take: () => () => Promise<Result>): () => Promise<Result> {
+  try {
+    return take();
+  } catch (error) {
+    const failure = asKvError(error);
+    return () => Promise.reject(failure);
+  }
+}
+
+function withCallersStack<Result>(outcomes: Outcome<Result>[]): Outcome<Result>[] {
+  for (let index = 0; index < outcomes.length; index += 1) {
+    const outcome = outcomes[index];
+    if (outcome?.ok === false) outcomes[index] = { ok: false, error: atCaller(outcome.error) };
+  }
+  return outcomes;
+}
+
+/** Calls `take` at once, and returns a function that gives its result or throws its error. */
+export function calledNow<Result>(take: () => Result): () => Result {
+  try {
+    const result = take();
+    // If the key is refused, nothing awaits this promise, and its rejection would end the process.
+    if (result instanceof Promise) result.catch(() => undefined);
+    return () => result;
+  } catch (error) {
+    return () => {
+      throw error;
+    };
+  }
+}
+
+async function settle<Result>(run: () => Promise<Result>): Promise<Outcome<Result>> {
+  try {
+    return { ok: true, result: await run() };
+  } catch (error) {
+    return { ok: false, error: asKvError(error) };
+  }
+}
+
+/**
+ * Returns the results if all operations succeeded.
+ * @param ofWrites true if the operations are writes: the error then has an `outcome`
+ * @throws KvError SOME_FAILED, with all outcomes
+ */
+export function resultsOf<Result>(
+  outcomes: readonly Outcome<Result>[],
+  keys: readonly Key[],
+  ofWrites: boolean,
+): Result[] {
+  const failures = outcomes.flatMap((outcome, index) => (outcome.ok ? [] : [{ error: outcome.error, index }]));
+  const [first] = failures;
+  if (first === undefined) return outcomes.flatMap((outcome) => (outcome.ok ? [outcome.result] : []));
+  const key = keys[first.index];
+  const message = `${failures.length} of ${outcomes.length} failed, the first for key ${key === undefined ? '?' : keyText(key)}`;
+  const isNothingDone =
+    failures.length === outcomes.length && failures.every(({ error }) => error.outcome === 'rejected');
+  throw new KvError('SOME_FAILED', `${message}: ${first.error.message}`, {
+    outcome: ofWrites ? (isNothingDone ? 'rejected' : 'unknown') : undefined,
+    outcomes,
+    key,
+    cause: first.error,
+  });
+}

@@ -1,0 +1,127 @@
+/** Builds the `change` messages of strong keyspaces, and interprets their replies. */
+import { formatVersion, type Version } from '@kv/quorum';
+import {
+  type Change,
+  type ChangeCondition,
+  type ChangeFailure,
+  type ChangeReply,
+  type ChangeTo,
+  decodeRecordMeta,
+} from '@kv/wire';
+import type { Verdict } from '../routing/request.ts';
+import { absentVersion, conflictError } from '../values/conditions.ts';
+import { KvError, type KvErrorCode } from '../values/errors.ts';
+import { clientReceipt, type NameOf, type Receipt, type WriteResult } from '../values/receipt.ts';
+import { type EncodedValue, plain } from '../values/value.ts';
+import { diskIsFullEverywhere, noAnswer, type VersionedValue } from './verdict.ts';
+import type { Expiry, WriteKind, Written } from './write-request.ts';
+
+export type ChangeAnswer =
+  | {
+      readonly outcome: 'applied';
+      readonly version: Version;
+      /** The sum after an addition, if the key still remembers it. */
+      readonly count?: number | undefined;
+      readonly receipt: Receipt;
+    }
+  | {
+      readonly outcome: 'conflict';
+      /** The version of the key's value, or undefined if it had none. */
+      readonly version: Version | undefined;
+      /** The key's value, if the change asked for it and it still exists. */
+      readonly current: Omit<VersionedValue, 'version'> | undefined;
+      readonly receipt: Receipt;
+    };
+
+export interface KeyChange extends Written {
+  readonly condition: ChangeCondition;
+  readonly wantCurrent: boolean;
+}
+
+export const changes: WriteKind<KeyChange, ChangeAnswer> = {
+  message: changeMessage,
+  judge: (message, nameOf) => (message.type === 'change-reply' ? verdictOf(message, nameOf) : noAnswer(message)),
+};
+
+/** @param operation identifies the change, and is the same in every attempt */
+function changeMessage(change: KeyChange, operation: Version, expiry: Expiry): Change {
+  const { key, value, condition, wantCurrent } = change;
+  return { type: 'change', key, operation, condition, to: toOf(value, operation), wantCurrent, ...expiry };
+}
+
+function toOf(value: KeyChange['value'], operation: Version): ChangeTo {
+  if (value === undefined) return { type: 'delete' };
+  if ('by' in value) return value;
+  return { type: 'put', ...plain(value), ...expiryOf(value, operation) };
+}
+
+/**
+ * Converts the deadline to a time to live, for older nodes that count it from the stamp. Newer nodes use the deadline
+ * itself.
+ */
+function expiryOf({ deadline }: EncodedValue, { ms }: Version): { readonly ttlMs?: number } {
+  return deadline === undefined ? {} : { ttlMs: Math.max(1, deadline - ms) };
+}
+
+/** The result of a write, from the answer to its change. @throws KvError CONFLICT */
+export function writtenBy(answer: ChangeAnswer, isDeletion: boolean): WriteResult {
+  if (answer.outcome === 'conflict') throw conflictError(answer);
+  const { outcome, receipt } = answer;
+  const version = formatVersion(isDeletion ? absentVersion(answer.version) : answer.version);
+  return { outcome, version, winner: undefined, certain: true, receipt };
+}
+
+function verdictOf(reply: ChangeReply, nameOf: NameOf): Verdict<ChangeAnswer> {
+  const receipt = clientReceipt(reply.receipt, nameOf);
+  switch (reply.outcome) {
+    case 'applied':
+      return {
+        type: 'settled',
+        result: { outcome: 'applied', version: reply.version, count: reply.count, receipt },
+        observed: reply.version,
+      };
+    case 'conflict':
+      return { type: 'settled', result: { receipt, ...conflictIn(reply) }, observed: reply.version };
+    case 'unavailable':
+      return {
+        type: 'try-again',
+        error: failure(
+          diskIsFullEverywhere(reply.receipt.replicas) ? 'DISK_FULL' : failureCodes[reply.reason],
+          reply.reason,
+          receipt,
+        ),
+        harmless: true,
+      };
+    case 'unknown':
+      // `forgotten` means that this attempt did nothing. It says nothing about earlier attempts.
+      return {
+        type: 'try-again',
+        error: failure(failureCodes[reply.reason], reply.reason, receipt),
+        harmless: reply.reason === 'forgotten',
+      };
+  }
+}
+
+function conflictIn({
+  version,
+  current,
+}: Extract<ChangeReply, { outcome: 'conflict' }>): Omit<Extract<ChangeAnswer, { outcome: 'conflict' }>, 'receipt'> {
+  const meta = current && decodeRecordMeta(current.meta);
+  const bytes = current?.value;
+  if (meta?.kind !== 'value' || bytes === undefined) return { outcome: 'conflict', version, current: undefined };
+  const { contentType, deadline } = meta;
+  return { outcome: 'conflict', version, current: { contentType, bytes, deadline } };
+}
+
+const failureCodes: Readonly<Record<ChangeFailure, KvErrorCode>> = {
+  'too-few-replicas': 'TOO_FEW_REPLICAS',
+  deadline: 'TIMEOUT',
+  outbid: 'TIMEOUT',
+  busy: 'BUSY',
+  forgotten: 'OPERATION_FORGOTTEN',
+};
+
+function failure(code: KvErrorCode, reason: ChangeFailure, receipt: Receipt): KvError {
+  const message = `needed ${receipt.needed} of the key's owners to agree, got ${receipt.got} (${reason})`;
+  return new KvError(code, message, { receipt });
+}

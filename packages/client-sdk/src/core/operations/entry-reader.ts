@@ -1,0 +1,155 @@
+/** Turns the answers of nodes into the entries that callers get. */
+import { formatVersion } from '@kv/quorum';
+import { decodeFoundSiblings, type KeyspaceMode } from '@kv/wire';
+import { absentVersion } from '../values/conditions.ts';
+import type { Key } from '../values/key.ts';
+import type { KeyspaceValues, MaybePromise } from '../values/keyspace-values.ts';
+import type { Receipt } from '../values/receipt.ts';
+import {
+  contextText,
+  type ReadSiblings,
+  type Resolve,
+  resolved,
+  type Sibling,
+  type SiblingsEntry,
+  unresolved,
+} from '../values/siblings.ts';
+import type { DescribedEntry, ScanEntry } from './scan.ts';
+import { type ReadAnswer, type SiblingsAnswer, siblingsIn, type VersionedValue } from './verdict.ts';
+
+export type Entry<Value> =
+  | {
+      readonly found: true;
+      readonly key: Key;
+      readonly value: Value;
+      /** Identifies the write that stored the value. It is the `ETag` of the HTTP API. */
+      readonly version: string;
+      readonly contentType: string;
+      /** The time at which the value expires, in milliseconds since 1970. Undefined if it never does. */
+      readonly expiresAt: number | undefined;
+      /** In a keyspace with siblings: pass it to the `set` or `delete` that replaces this value. */
+      readonly context?: string | undefined;
+      readonly receipt: Receipt;
+    }
+  /**
+   * In a strong keyspace there is always a `version`: as `ifMatch` it means that the key still has no value. In other keyspaces it is the
+   * version of the delete or of the expired value, where one is remembered.
+   */
+  | {
+      readonly found: false;
+      readonly key: Key;
+      readonly version: string | undefined;
+      readonly context?: string | undefined;
+      readonly receipt: Receipt;
+    };
+
+interface Versioned {
+  /** The highest known version of the key. */
+  readonly version: string | undefined;
+}
+
+export class EntryReader<Value> {
+  readonly #values: KeyspaceValues<Value>;
+  readonly #resolve: Resolve<Value> | undefined;
+
+  constructor(values: KeyspaceValues<Value>, resolve: Resolve<Value> | undefined) {
+    this.#values = values;
+    this.#resolve = resolve;
+  }
+
+  /** For keyspaces without siblings. @throws KvError as {@link KeyspaceValues.decode} */
+  async entryOf(key: Key, answer: ReadAnswer, mode: KeyspaceMode): Promise<Entry<Value>> {
+    const { receipt } = answer;
+    if (!answer.found) {
+      const version = mode === 'strong' ? absentVersion(answer.version) : answer.version;
+      return { found: false, key, version: version && formatVersion(version), receipt };
+    }
+    const { contentType, deadline: expiresAt } = answer;
+    const value = await this.#values.decode(key, answer);
+    return { found: true, key, value, version: formatVersion(answer.version), contentType, expiresAt, receipt };
+  }
+
+  /** @throws KvError as {@link KeyspaceValues.decode} */
+  async siblingsOf(key: Key, answer: SiblingsAnswer): Promise<SiblingsEntry<Value> & Versioned> {
+    const siblings = await this.#decodeAll(key, answer.siblings);
+    const version = answer.version && formatVersion(answer.version);
+    return { key, siblings, version, context: contextText(answer.context), receipt: answer.receipt };
+  }
+
+  /** Resolves the siblings of the key to one value. @throws KvError SIBLINGS, RESOLVE, and as {@link siblingsOf} */
+  async resolvedOf(key: Key, answer: SiblingsAnswer): Promise<Entry<Value>> {
+    const read = await this.siblingsOf(key, answer);
+    const { siblings, version, context, receipt } = read;
+    const newest = siblings.at(-1);
+    if (newest === undefined) return { found: false, key, version, context, receipt };
+    return { found: true, ...newest, key, value: this.#oneOf(read), context, receipt };
+  }
+
+  /** Decodes the value of a scanned entry. @throws KvError as {@link siblingsOf}, RESOLVE */
+  scannedOf(
+    entry: DescribedEntry,
+    bytes: Uint8Array | undefined,
+    { hasSiblings, values }: { readonly hasSiblings: boolean; readonly values: boolean },
+  ): MaybePromise<ScanEntry<Value | undefined>> {
+    if (hasSiblings && bytes !== undefined) return this.#scannedSiblings(entry, bytes, values);
+    const read = entry as { -readonly [Name in keyof ScanEntry<Value>]: ScanEntry<Value | undefined>[Name] };
+    if (bytes === undefined) return read;
+    const value = this.#values.decode(entry.key, { contentType: entry.contentType, bytes });
+    if (value instanceof Promise) {
+      return value.then((later) => {
+        read.value = later;
+        return read;
+      });
+    }
+    read.value = value;
+    return read;
+  }
+
+  async #scannedSiblings(
+    entry: DescribedEntry,
+    bytes: Uint8Array,
+    values: boolean,
+  ): Promise<ScanEntry<Value | undefined>> {
+    const { key } = entry;
+    const found = decodeFoundSiblings(bytes);
+    const context = contextText(found.context);
+    if (!values) {
+      const siblings = siblingsIn(found).map((sibling) => ({ ...describedSibling(sibling), value: undefined }));
+      return { ...entry, value: undefined, siblings, context };
+    }
+    const read = { key, siblings: await this.#decodeAll(key, siblingsIn(found)), context };
+    if (read.siblings.length === 1 || this.#resolve !== undefined) {
+      return { ...entry, value: this.#oneOf(read), ...read };
+    }
+    // The caller may only want `siblings`, so the error waits until it reads `value`.
+    const value = { get: (): never => fail(unresolved(read)), enumerable: false };
+    return Object.defineProperty({ ...entry, ...read, value: undefined }, 'value', value);
+  }
+
+  async #decodeAll(key: Key, siblings: readonly VersionedValue[]): Promise<Sibling<Value>[]> {
+    const decoded: Sibling<Value>[] = [];
+    for (const sibling of siblings) {
+      decoded.push({ value: await this.#values.decode(key, sibling), ...describedSibling(sibling) });
+    }
+    return decoded;
+  }
+
+  #oneOf(read: ReadSiblings<Value>): Value {
+    const [only] = read.siblings;
+    if (only !== undefined && read.siblings.length === 1) return only.value;
+    if (this.#resolve === undefined) throw unresolved(read);
+    return resolved(this.#resolve, read);
+  }
+}
+
+function describedSibling({
+  version,
+  contentType,
+  deadline: expiresAt,
+}: VersionedValue): Omit<Sibling<never>, 'value'> {
+  return { version: formatVersion(version), contentType, expiresAt };
+}
+
+function fail(error: Error): never {
+  throw error;
+}

@@ -1,0 +1,244 @@
+/**
+ * Builds the requests of one call in its keyspace, and hands them to the request driver. Each goes straight to a
+ * replica of its key, within the time that the call has left. A request fails with KeyspaceGone if the nodes no longer
+ * know the keyspace's id.
+ *
+ * A method may throw at once or reject later, so `await` it inside the `try`.
+ */
+import type { AskedQuorum, Version } from '@kv/quorum';
+import type { ChangeCondition, ConflictRule, Message, Scan, ScanReply, TopologyKeyspace } from '@kv/wire';
+import { type CallContext, within } from '../routing/call-context.ts';
+import type { KeyspaceSeeker } from '../routing/keyspace-seeker.ts';
+import type { Judge, Request } from '../routing/request.ts';
+import type { Route, TopologyView } from '../routing/topology-view.ts';
+import type { WriteClock } from '../routing/write-clock.ts';
+import { hex } from '../transport/client-hello.ts';
+import type { ClientPorts } from '../transport/ports.ts';
+import { conditionOf, refuseCondition } from '../values/conditions.ts';
+import { KvError } from '../values/errors.ts';
+import type { MaybePromise } from '../values/keyspace-values.ts';
+import { type CallOptions, checkedTtl, type ReadOptions, type SetOptions } from '../values/options.ts';
+import type { WriteResult } from '../values/receipt.ts';
+import { checkSiblingOptions, contextBytes } from '../values/siblings.ts';
+import type { EncodedValue } from '../values/value.ts';
+import { type ChangeAnswer, changes, type KeyChange, writtenBy } from './change.ts';
+import type { KeyQueues, Ticket } from './key-queues.ts';
+import { startOf } from './scan.ts';
+import { type CurrentValue, update, type UpdateJob, type UpdateResult, updateSiblings } from './update.ts';
+import { judgeRead, judgeScan, judgeSiblings, type ReadAnswer, type SiblingsAnswer } from './verdict.ts';
+import { lastWriteWins, siblingWrites } from './versioned-write.ts';
+import { WriteRequest } from './write-request.ts';
+
+/**
+ * The time for which a replica may normally lack a write. Higher: more such writes win over a rewritten older value.
+ * But replicas that have purged tombstones refuse stamps that are an hour old.
+ */
+const maxReplicaLagMs = 15 * 60_000;
+
+export interface KeyspaceCallDependencies {
+  readonly ports: Pick<ClientPorts, 'clock' | 'timers' | 'random'>;
+  readonly clock: WriteClock;
+  readonly updates: KeyQueues;
+  readonly seeker: Pick<KeyspaceSeeker, 'seek'>;
+  /** Returns the current topology. */
+  readonly topology: () => TopologyView;
+  /** Rejects with a KvError, or KeyspaceGone. */
+  run<Result>(request: Request<Result>, callContext: CallContext): Promise<Result>;
+}
+
+/** Sends the requests of a call, and returns its result. */
+export type Run<Result> = (inside: KeyspaceCall) => Promise<Result>;
+
+export class KeyspaceCall {
+  readonly keyspace: string;
+  readonly #dependencies: KeyspaceCallDependencies;
+  readonly #callContext: CallContext;
+
+  constructor(dependencies: KeyspaceCallDependencies, keyspace: string, callContext: CallContext) {
+    this.#dependencies = dependencies;
+    this.keyspace = keyspace;
+    this.#callContext = callContext;
+  }
+
+  get isKnown(): boolean {
+    return this.#dependencies.topology().idOf(this.keyspace) !== undefined;
+  }
+
+  /** Looks for the keyspace. As {@link KeyspaceSeeker.seek}. */
+  seek(gone?: number): Promise<void> {
+    return this.#dependencies.seeker.seek(this.keyspace, this.#callContext, gone);
+  }
+
+  /** @throws KvError UNKNOWN_KEYSPACE */
+  get conflict(): ConflictRule {
+    return this.#dependencies.topology().keyspace(this.keyspace).conflict;
+  }
+
+  /** @throws KvError UNKNOWN_KEYSPACE */
+  get rules(): Pick<TopologyKeyspace, 'mode' | 'conflict' | 'ttlMs' | 'replicas' | 'readLevel'> {
+    return this.#dependencies.topology().keyspace(this.keyspace);
+  }
+
+  /**
+   * Starts a write once the earlier writes to its key have started.
+   * @param write a promise if the schema validates asynchronously
+   * @throws KvError TIMEOUT, ABORTED, and as `write`
+   */
+  async inOrder<Result>(ticket: Ticket | undefined, write: MaybePromise<Run<Result>>): Promise<Result> {
+    const { ports } = this.#dependencies;
+    const judged = { asked: 'schema', question: 'whether the value fits' } as const;
+    const known =
+      write instanceof Promise ? await within(this.#callContext, ports, { waited: write, ...judged }) : write;
+    await ticket?.wait(this.#callContext);
+    const result = known(this);
+    ticket?.end();
+    return result;
+  }
+
+  /** @throws KvError */
+  read(key: Uint8Array, options: ReadOptions, want: 'value' | 'version' = 'value'): Promise<ReadAnswer> {
+    const route = this.#route(key, { name: 'r', number: options.r, level: options.level }, options);
+    const replicas = route.mode === 'eventual' ? { r: route.needed, ...sloppyIn(options) } : {};
+    return this.#read({ type: 'get', key, want, ...replicas }, judgeRead, route);
+  }
+
+  /** @throws KvError */
+  readSiblings(key: Uint8Array, options: ReadOptions): Promise<SiblingsAnswer> {
+    const route = this.#route(key, { name: 'r', number: options.r, level: options.level }, options);
+    return this.#read({ type: 'get-siblings', key, r: route.needed, deadlines: true }, judgeSiblings, route);
+  }
+
+  /** @throws KvError */
+  scan(scan: Scan, options: ReadOptions): Promise<ScanReply> {
+    const topology = this.#dependencies.topology();
+    const quorum = { name: 'r', number: options.r, level: options.level } as const;
+    const begin = startOf(scan, (key) => topology.partitionOf(key));
+    const route = topology.routeToPartition(this.keyspace, begin, quorum);
+    const message: Message = {
+      ...scan,
+      ...(route.mode === 'eventual' && { r: route.needed }),
+      ...(route.conflict === 'siblings' && { siblings: true }),
+    };
+    return this.#read(message, judgeScan, route);
+  }
+
+  /**
+   * In an eventual keyspace: rewrites a value that was just read, with a new time to live. The stamp lies in the past,
+   * so that writes since the read win over it, and so do writes that the read missed.
+   * @throws KvError
+   */
+  rewrite(key: Uint8Array, found: NonNullable<CurrentValue>, options: SetOptions): Promise<WriteResult> {
+    const { version, contentType, bytes } = found;
+    const { clock, ports } = this.#dependencies;
+    const ms = Math.max(version.ms + 1, clock.stamp().ms - maxReplicaLagMs);
+    // A new actor makes the version unique.
+    const actor = hex(ports.random.bytes(16));
+    return this.write(key, { contentType, bytes }, options, { ms, counter: 0, actor });
+  }
+
+  /**
+   * In a strong keyspace: stores the value if the condition holds. `undefined` deletes the key.
+   * @throws KvError
+   */
+  change(
+    key: Uint8Array,
+    value: KeyChange['value'],
+    asked: { readonly condition: ChangeCondition; readonly wantCurrent: boolean },
+    options: CallOptions,
+  ): Promise<ChangeAnswer> {
+    const route = this.#route(key, { name: 'w' }, options);
+    return this.#change(route, { key, value, ...asked });
+  }
+
+  /** In a strong keyspace. @throws KvError */
+  async update(job: UpdateJob<CurrentValue>): Promise<UpdateResult> {
+    const route = this.#route(job.key, { name: 'w' }, job.options);
+    if (route.mode !== 'strong') {
+      const message = `update needs a strong keyspace, and ${this.keyspace} is ${route.mode}`;
+      throw new KvError('NOT_SUPPORTED', message, { outcome: 'rejected' });
+    }
+    checkSiblingOptions(this.keyspace, route, job.options);
+    const { ports } = this.#dependencies;
+    return this.#updateInOrder(job.key, () => update(this, ports, this.#callContext, job));
+  }
+
+  /** In a keyspace with siblings. @throws KvError */
+  updateSiblings(job: UpdateJob<SiblingsAnswer>): Promise<UpdateResult> {
+    refuseCondition(this.keyspace, job.options);
+    if (job.options.context !== undefined) {
+      throw new KvError(
+        'NOT_SUPPORTED',
+        'update replaces what it reads itself, so it takes no context: pass it to set',
+      );
+    }
+    const { ports } = this.#dependencies;
+    return this.#updateInOrder(job.key, () => updateSiblings(this, ports, this.#callContext, job));
+  }
+
+  async #updateInOrder(key: Uint8Array, run: () => Promise<UpdateResult>): Promise<UpdateResult> {
+    const ticket = this.#dependencies.updates.take(this.keyspace, key);
+    try {
+      await ticket.wait(this.#callContext);
+      return await run();
+    } finally {
+      ticket.end();
+    }
+  }
+
+  /**
+   * Stores the value; `undefined` deletes the key. In a strong keyspace it is a change.
+   * @throws KvError NOT_SUPPORTED for a condition in an eventual keyspace, and others
+   */
+  write(
+    key: Uint8Array,
+    value: EncodedValue | undefined,
+    options: SetOptions,
+    version?: Version,
+  ): Promise<WriteResult> {
+    const route = this.#route(key, { name: 'w', number: options.w, level: options.level }, options);
+    checkSiblingOptions(this.keyspace, route, options);
+    // The time to live is explicit, so that every attempt has the same deadline even if the keyspace's default changes.
+    const ttlMs = value && checkedTtl(options.ttlMs ?? route.ttlMs);
+    const expiring = value && { contentType: value.contentType, bytes: value.bytes, deadline: value.deadline, ttlMs };
+    if (route.mode === 'strong') {
+      const change = { key, value: expiring, condition: conditionOf(options), wantCurrent: false };
+      return this.#change(route, change).then(value === undefined ? deleted : stored);
+    }
+    refuseCondition(this.keyspace, options);
+    const write = { key, value: expiring, version, sloppy: options.sloppy, context: contextBytes(options.context) };
+    const kind = route.conflict === 'siblings' ? siblingWrites : lastWriteWins;
+    return this.#run(new WriteRequest(this.#dependencies.clock, route, write, kind));
+  }
+
+  #change(route: Route, change: KeyChange): Promise<ChangeAnswer> {
+    return this.#run(new WriteRequest(this.#dependencies.clock, route, change, changes));
+  }
+
+  /**
+   * Finds the nodes for a request. It refuses a sloppy request in a strong keyspace or one with siblings, where only
+   * owners count.
+   * @throws KvError NOT_SUPPORTED, and as {@link TopologyView.route}
+   */
+  #route(key: Uint8Array, quorum: AskedQuorum, { sloppy }: CallOptions): Route {
+    const route = this.#dependencies.topology().route(this.keyspace, key, quorum);
+    const { mode, conflict } = route;
+    if (sloppy !== true || (mode === 'eventual' && conflict !== 'siblings')) return route;
+    const why = `keyspace ${this.keyspace} ${mode === 'strong' ? 'is strong' : 'has siblings'}`;
+    throw new KvError('NOT_SUPPORTED', `${why}: only owners of the key count, so a request cannot be sloppy`);
+  }
+
+  #read<Result>(message: Message, judge: Judge<Result>, to: Route): Promise<Result> {
+    return this.#run({ kind: 'read', to, bytes: 0, judge, message: () => message });
+  }
+
+  #run<Result>(request: Request<Result>): Promise<Result> {
+    return this.#dependencies.run(request, this.#callContext);
+  }
+}
+
+const stored = (answer: ChangeAnswer): WriteResult => writtenBy(answer, false);
+const deleted = (answer: ChangeAnswer): WriteResult => writtenBy(answer, true);
+
+function sloppyIn({ sloppy }: CallOptions): { sloppy?: boolean } {
+  return sloppy === undefined ? {} : { sloppy };
+}

@@ -1,0 +1,138 @@
+/** The options of a scan, and the messages for its pages. */
+import { hashTag } from '@kv/hash-ring';
+import { formatVersion, type Version } from '@kv/quorum';
+import { decodeRecordMeta, decodeScanCursor, maxScanEntries, type Scan, type ScannedEntry, WireError } from '@kv/wire';
+import { fromBase64url } from '../values/base64url.ts';
+import { KvError } from '../values/errors.ts';
+import { decodeKey, encodeKey, encodePrefix, type Key } from '../values/key.ts';
+import { checkOptions, optionNames } from '../values/option-names.ts';
+import type { ReadOptions } from '../values/options.ts';
+import type { Sibling } from '../values/siblings.ts';
+
+/** Which keys a scan looks for, in byte order. */
+export interface ScanBounds {
+  /**
+   * Only keys with this prefix. If it contains a hash tag, as in `{user:1}/`, the scan reads one partition, and keys
+   * come in order.
+   */
+  readonly prefix?: Key | undefined;
+  /** From `gte`, included, to `lt`, excluded. */
+  readonly range?: { readonly gte?: Key | undefined; readonly lt?: Key | undefined } | undefined;
+  /** False fetches only keys and metadata. Default true. */
+  readonly values?: boolean | undefined;
+  /**
+   * Called for each value that cannot be read, with an error that has its `key` and `raw` bytes. The scan skips that
+   * entry. Default: the scan ends with the error.
+   */
+  readonly onUnreadable?: ((error: KvError) => void) | undefined;
+}
+
+/** `timeoutMs` is for each page. */
+export interface ScanOptions extends ScanBounds, ReadOptions {
+  /** The maximum number of entries over all pages. Default: no limit. */
+  readonly limit?: number | undefined;
+  /** Entries that are fetched at once, at most 1024. Default: 100, and 1024 from the second page on. */
+  readonly pageSize?: number | undefined;
+}
+
+export interface PageOptions extends ScanBounds, ReadOptions {
+  /** The maximum number of entries, 1 to 1024. Default 100. */
+  readonly limit?: number | undefined;
+  /** The cursor of the previous page, which must have the same prefix and range. Default: from the beginning. */
+  readonly cursor?: string | undefined;
+}
+
+export interface ScanEntry<Value> {
+  /** Text if the key is valid UTF-8, else bytes. */
+  readonly key: Key;
+  /** Undefined with `values: false`. */
+  readonly value: Value;
+  /** Identifies the write that stored the value. */
+  readonly version: string;
+  readonly contentType: string;
+  /** Bytes of the stored value. */
+  readonly length: number;
+  /** The time at which the value expires, in milliseconds since 1970. Undefined if it never does. */
+  readonly expiresAt: number | undefined;
+  /**
+   * In a keyspace with siblings: all values of the key, as from `getSiblings`. `value` is then the result of `get`:
+   * reading it throws `SIBLINGS` if there are several and the keyspace has no `resolve`. The other fields describe the
+   * newest sibling.
+   */
+  readonly siblings?: readonly Sibling<Value>[] | undefined;
+  /** Pass it to the `set` or `delete` that replaces the siblings. */
+  readonly context?: string | undefined;
+}
+
+export interface ScanPage<Value> {
+  /** May be empty even if more pages follow. */
+  readonly entries: readonly ScanEntry<Value>[];
+  /** The start of the next page, or undefined at the end. */
+  readonly cursor: string | undefined;
+}
+
+/** An entry before its value is read. */
+export type DescribedEntry = Omit<ScanEntry<undefined>, 'value'> & { value: unknown };
+
+const defaultLimit = 100;
+
+/** @throws KvError KEY_EMPTY, KEY_TOO_LONG, KEY_INVALID, INVALID_LIMIT, INVALID_CURSOR */
+export function scanMessage({
+  prefix = '',
+  range = {},
+  values = true,
+  limit = defaultLimit,
+  cursor,
+}: PageOptions): Scan {
+  checkOptions(range, optionNames.range);
+  const { gte, lt } = range;
+  if (!(Number.isInteger(limit) && limit >= 1 && limit <= maxScanEntries)) {
+    throw new KvError('INVALID_LIMIT', `a page has 1 to ${maxScanEntries} entries, got ${limit}`);
+  }
+  return {
+    type: 'scan',
+    prefix: encodePrefix(prefix),
+    ...(gte !== undefined && { gte: encodeKey(gte) }),
+    ...(lt !== undefined && { lt: encodeKey(lt) }),
+    ...(cursor !== undefined && { cursor: decodeCursor(cursor) }),
+    limit,
+    values,
+  };
+}
+
+/** The same text as over HTTP. @throws KvError INVALID_CURSOR */
+export function decodeCursor(text: string): Uint8Array {
+  const bytes = fromBase64url(text);
+  if (bytes !== undefined && bytes.length > 0) return bytes;
+  throw new KvError('INVALID_CURSOR', 'pass the cursor unchanged');
+}
+
+/**
+ * Returns the partition in which the page begins. Its owners can serve part of the page locally.
+ * @throws KvError INVALID_CURSOR
+ */
+export function startOf({ prefix, cursor }: Scan, partitionOf: (key: Uint8Array) => number): number {
+  if (cursor === undefined) return hashTag(prefix).length < prefix.length ? partitionOf(prefix) : 0;
+  try {
+    return decodeScanCursor(cursor).partition;
+  } catch (error) {
+    if (error instanceof WireError) throw new KvError('INVALID_CURSOR', error.message, { cause: error });
+    throw error;
+  }
+}
+
+/** Returns the entry without its value, and its parsed version. */
+export function describedEntry({ key, meta }: ScannedEntry): readonly [DescribedEntry, Version] {
+  const decoded = decodeRecordMeta(meta);
+  if (decoded.kind !== 'value') throw new TypeError('a node told a tombstone as an entry');
+  const { version, contentType, rawLength, deadline } = decoded;
+  const entry = {
+    key: decodeKey(key),
+    value: undefined,
+    version: formatVersion(version),
+    contentType,
+    length: rawLength,
+    expiresAt: deadline,
+  };
+  return [entry, version];
+}

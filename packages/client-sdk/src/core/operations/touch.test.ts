@@ -1,0 +1,89 @@
+import { compareVersions } from '@kv/quorum';
+import { features, type Message, packQuorum } from '@kv/wire';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { aVersion, found, writeReply } from '../../testing/fake-answers.ts';
+import { FakeCluster } from '../../testing/fake-cluster.ts';
+import type { Keyspace } from '../api/keyspace.ts';
+
+let cluster: FakeCluster;
+let values: Keyspace;
+
+beforeEach(async () => {
+  cluster = new FakeCluster();
+  const kv = await cluster.connect();
+  values = kv.keyspace();
+});
+
+const stored = new TextEncoder().encode('{"n": 1.10}');
+const absent = (): Message => ({ type: 'get-reply', found: 'absent', receipt: cluster.receipt(2, 2) });
+const puts = () => cluster.nodes.flatMap((node) => node.got('put'));
+
+describe('touch', () => {
+  it('writes the same bytes with another time to live, and loses to what a replica lacked for some minutes', async () => {
+    const read = found(cluster, 'application/json', stored);
+    cluster.everywhere((message, node) =>
+      (message.type === 'get' ? read : writeReply(cluster, 'applied'))(message, node),
+    );
+    const now = cluster.time.clock.wallMs();
+    expect(await cluster.settle(values.touch('a', { ttlMs: 9000 }))).toBe(true);
+    const [put] = puts();
+    expect(put).toMatchObject({ contentType: 'application/json', ttlMs: 9000, value: stored });
+    expect(put?.version?.ms).toBeLessThanOrEqual(now - 14 * 60_000);
+    expect(compareVersions(put!.version!, aVersion)).toBeGreaterThan(0);
+  });
+
+  it.each([
+    ['one', 2],
+    ['all', 3],
+  ] as const)(
+    'asks a majority at least where reads ask %s, unless it is given a time to live',
+    async (readLevel, r) => {
+      const [keyspace] = cluster.topology().keyspaces;
+      cluster.further.push({ ...keyspace!, id: 2, name: 'other', readLevel });
+      cluster.everywhere(absent);
+      const kv = await cluster.connect();
+      await cluster.settle(kv.keyspace('other').touch('a'));
+      await cluster.settle(kv.keyspace('other').touch('a', { r: 1 }));
+      expect(cluster.nodes.flatMap((node) => node.got('get').map((get) => get.r))).toEqual([r, 1]);
+    },
+  );
+
+  it('asks in the data centre of the node where reads do', async () => {
+    const [keyspace] = cluster.topology().keyspaces;
+    cluster.further.push({ ...keyspace!, id: 2, name: 'other', readLevel: 'local-one' });
+    for (const node of cluster.nodes) node.features |= features.centres;
+    cluster.everywhere(absent);
+    const kv = await cluster.connect();
+    await cluster.settle(kv.keyspace('other').touch('a'));
+    const asked = cluster.nodes.flatMap((node) => node.got('get').map((get) => get.r));
+    expect(asked).toEqual([packQuorum(2, 'local-quorum')]);
+  });
+
+  it('comes after what it read, however new that is', async () => {
+    const version = { ...aVersion, ms: cluster.time.clock.wallMs() };
+    const read = found(cluster, 'text/plain', stored, version);
+    cluster.everywhere((message, node) =>
+      (message.type === 'get' ? read : writeReply(cluster, 'applied'))(message, node),
+    );
+    await cluster.settle(values.touch('a'));
+    expect(compareVersions(puts()[0]!.version!, version)).toBeGreaterThan(0);
+  });
+
+  it('reads again where another write won, and finds the key deleted', async () => {
+    let reads = 0;
+    const read = found(cluster, 'text/plain', stored);
+    const winner = { ...aVersion, ms: 5 };
+    cluster.everywhere((message, node) => {
+      if (message.type !== 'get') return writeReply(cluster, 'superseded', { winner })(message, node);
+      return (reads += 1) === 1 ? read(message, node) : absent();
+    });
+    expect(await cluster.settle(values.touch('a', { ttlMs: 1 }))).toBe(false);
+    expect(puts()).toHaveLength(1);
+  });
+
+  it('of a key without a value writes nothing', async () => {
+    cluster.everywhere(absent);
+    expect(await cluster.settle(values.touch('a'))).toBe(false);
+    expect(puts()).toEqual([]);
+  });
+});

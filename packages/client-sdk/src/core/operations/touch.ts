@@ -1,0 +1,50 @@
+/** Changes the time to live of a value, and keeps its content. */
+import { answersNeeded, type ConsistencyLevel, majority } from '@kv/quorum';
+import { isCentreLevel } from '@kv/wire';
+import { refuseCondition } from '../values/conditions.ts';
+import { KvError } from '../values/errors.ts';
+import type { Conditions, ReadOptions, WriteOptions } from '../values/options.ts';
+import type { EncodedValue } from '../values/value.ts';
+import type { KeyspaceCall } from './keyspace-call.ts';
+import type { CurrentValue } from './update.ts';
+
+export interface TouchOptions extends Omit<ReadOptions & WriteOptions, 'context'>, Conditions {
+  /** How long the value lives, in milliseconds from now; 0: for ever. Default: the keyspace's. */
+  readonly ttlMs?: number | undefined;
+}
+
+/**
+ * Returns true if the key has a value. @throws KvError CONFLICT; NOT_SUPPORTED with siblings, or for a condition in an
+ * eventual keyspace
+ */
+export async function touch(call: KeyspaceCall, key: Uint8Array, options: TouchOptions): Promise<boolean> {
+  if (call.conflict === 'siblings') {
+    throw new KvError('NOT_SUPPORTED', 'touch is not for keyspaces with siblings: use update with a ttlMs');
+  }
+  const { mode, ttlMs = 0, replicas, readLevel: level } = call.rules;
+  if (mode === 'strong') {
+    const same = async (current: CurrentValue): Promise<EncodedValue | undefined> =>
+      current && { contentType: current.contentType, bytes: current.bytes };
+    const { outcome } = await call.update({
+      key,
+      next: same,
+      options: { ...options, ttlMs: options.ttlMs ?? ttlMs },
+    });
+    return outcome === 'applied';
+  }
+  refuseCondition(call.keyspace, options);
+  const careful = { ...options, ...carefulRead(level, replicas) };
+  const isExplicit = options.r !== undefined || options.level !== undefined;
+  for (let reading: TouchOptions = isExplicit ? options : careful; ; reading = careful) {
+    const found = await call.read(key, reading);
+    if (!found.found) return false;
+    // If another write won, its time to live started before this call's. So the loop touches that value too.
+    if ((await call.rewrite(key, found, options)).outcome === 'applied') return true;
+  }
+}
+
+/** Reads from at least a majority, because a single stale replica could return an old value. */
+function carefulRead(level: ConsistencyLevel, replicas: number): Pick<ReadOptions, 'r' | 'level'> {
+  if (isCentreLevel(level)) return { r: undefined, level: level === 'local-one' ? 'local-quorum' : level };
+  return { r: Math.max(answersNeeded({ name: 'r', level }, replicas), majority(replicas)), level: undefined };
+}

@@ -1,0 +1,175 @@
+/**
+ * Read-modify-write. A strong keyspace repeats a compare-and-set until no other writer interferes. A keyspace with
+ * siblings replaces the values that were read.
+ */
+import { formatVersion } from '@kv/quorum';
+import { abortError, type CallContext, within } from '../routing/call-context.ts';
+import { onAbort } from '../routing/signals.ts';
+import type { ClientPorts } from '../transport/ports.ts';
+import { absentVersion, conditionOf, conflictError, holds } from '../values/conditions.ts';
+import { KvError } from '../values/errors.ts';
+import { type CallOptions, checkedTtl, type Conditions, type SetOptions } from '../values/options.ts';
+import type { Receipt, WriteResult } from '../values/receipt.ts';
+import { contextText } from '../values/siblings.ts';
+import type { EncodedValue } from '../values/value.ts';
+import { type ChangeAnswer, writtenBy } from './change.ts';
+import type { KeyspaceCall } from './keyspace-call.ts';
+import type { SiblingsAnswer, VersionedValue } from './verdict.ts';
+
+export interface UpdateResult {
+  /** `unchanged`: the key had no value, and the function returned none. */
+  readonly outcome: 'applied' | 'unchanged';
+  /** The version that was written. If `unchanged`: the version that means "still has no value", or undefined with siblings. */
+  readonly version: string | undefined;
+  readonly receipt: Receipt;
+}
+
+/** The value of the key; `undefined`: it has none. */
+export type CurrentValue = VersionedValue | undefined;
+
+type Expiring = Pick<VersionedValue, 'deadline'>;
+
+export interface UpdateJob<Read extends CurrentValue | SiblingsAnswer> {
+  readonly key: Uint8Array;
+  /** Makes the new value from what was read; `undefined` deletes the key. Called again if another write came between. */
+  readonly next: (read: Read) => Promise<EncodedValue | undefined>;
+  readonly options: CallOptions & Conditions & Pick<SetOptions, 'ttlMs' | 'context'>;
+}
+
+export type UpdatePorts = Pick<ClientPorts, 'clock' | 'timers' | 'random'>;
+
+const firstPauseMs = 4;
+const maxPauseMs = 200;
+
+/**
+ * The caller's condition is checked against each value that is read, and the write depends on this value: so both are one step.
+ * @throws KvError `CONFLICT`; `TIMEOUT` when others kept coming between until the deadline: then nothing was changed
+ */
+export async function update(
+  call: KeyspaceCall,
+  ports: UpdatePorts,
+  callContext: CallContext,
+  job: UpdateJob<CurrentValue>,
+): Promise<UpdateResult> {
+  const { key, next, options } = job;
+  const required = conditionOf(options);
+  let { current, receipt } = await read(call, job);
+  for (let conflicts = 0; ; conflicts += 1) {
+    if (!holds(required, current?.version)) throw conflictError({ version: current?.version, receipt });
+    const value = await inTime(ports, callContext, next(current));
+    if (value === undefined && current === undefined) {
+      return { outcome: 'unchanged', version: formatVersion(absentVersion()), receipt };
+    }
+    const condition = current === undefined ? absent : ({ type: 'version', version: current.version } as const);
+    const expiring = value && { ...value, ...expiryOf(current, options) };
+    const answer = await call.change(key, expiring, { condition, wantCurrent: true }, options);
+    if (answer.outcome === 'applied') return applied(writtenBy(answer, value === undefined));
+    if (required.type !== 'none') throw conflictError(answer);
+    await pause(ports, conflicts, callContext);
+    if (callContext.deadline - ports.clock.monotonicMs() < 1) throw outrun(answer);
+    ({ current, receipt } = currentIn(answer) ?? (await read(call, job)));
+  }
+}
+
+/**
+ * Normally writes once, because concurrent writes become siblings. If the key has too many of them, it reads again and
+ * replaces those too.
+ * @throws KvError
+ */
+export async function updateSiblings(
+  call: KeyspaceCall,
+  ports: UpdatePorts,
+  callContext: CallContext,
+  { key, next, options }: UpdateJob<SiblingsAnswer>,
+): Promise<UpdateResult> {
+  for (let refusals = 0; ; refusals += 1) {
+    const read = await call.readSiblings(key, options);
+    const value = await inTime(ports, callContext, next(read));
+    const { deadline, ...expiry } = expiryOf(longestOf(read), options);
+    const writing = { ...options, ...expiry, context: contextText(read.context) };
+    try {
+      if (value !== undefined) return applied(await call.write(key, { ...value, deadline }, writing));
+      if (read.siblings.length > 0) return applied(await call.write(key, undefined, writing));
+      return { outcome: 'unchanged', version: undefined, receipt: read.receipt };
+    } catch (error) {
+      if (!(error instanceof KvError && error.code === 'TOO_MANY_SIBLINGS')) throw error;
+      await pause(ports, refusals, callContext);
+      if (callContext.deadline - ports.clock.monotonicMs() < 1) throw error;
+    }
+  }
+}
+
+/** The caller's function runs within the call's timeout, because other updates of the key may be queued behind it. */
+function inTime<Result>(ports: UpdatePorts, callContext: CallContext, waited: Promise<Result>): Promise<Result> {
+  return within(callContext, ports, { waited, asked: 'function', question: 'what the key is to have' });
+}
+
+/**
+ * Without `ttlMs`, an existing key keeps its deadline or its lack of one, and a new key gets the keyspace's default.
+ */
+function expiryOf(
+  current: Expiring | undefined,
+  { ttlMs }: Pick<SetOptions, 'ttlMs'>,
+): Pick<EncodedValue, 'ttlMs' | 'deadline'> {
+  if (ttlMs !== undefined) return { ttlMs: checkedTtl(ttlMs) };
+  if (current === undefined) return {};
+  return current.deadline === undefined ? { ttlMs: 0 } : { deadline: current.deadline };
+}
+
+/** Returns the sibling that expires last. */
+function longestOf({ siblings }: SiblingsAnswer): Expiring | undefined {
+  const isLonger = (a: Expiring, b: Expiring): boolean => (a.deadline ?? Infinity) >= (b.deadline ?? Infinity);
+  return siblings.reduce<Expiring | undefined>(
+    (longest, next) => (longest && isLonger(longest, next) ? longest : next),
+    undefined,
+  );
+}
+
+function applied({ version, receipt }: WriteResult): UpdateResult {
+  return { outcome: 'applied', version, receipt };
+}
+
+const absent = { type: 'absent' } as const;
+
+type Conflict = Extract<ChangeAnswer, { outcome: 'conflict' }>;
+
+interface Known {
+  readonly current: CurrentValue;
+  readonly receipt: Receipt;
+}
+
+async function read(call: KeyspaceCall, { key, options }: UpdateJob<CurrentValue>): Promise<Known> {
+  const answer = await call.read(key, options);
+  return { current: answer.found ? answer : undefined, receipt: answer.receipt };
+}
+
+/** Returns the state of the key that a conflict reported, or undefined if the reply lacks the value. */
+function currentIn({ version, current, receipt }: Conflict): Known | undefined {
+  if (version === undefined) return { current: undefined, receipt };
+  return current && { current: { version, ...current }, receipt };
+}
+
+function outrun({ version, receipt }: Conflict): KvError {
+  const found = version === undefined ? '' : `; the key had the version ${formatVersion(version)} last`;
+  const message = `other clients changed the key again and again until the deadline${found}`;
+  return new KvError('TIMEOUT', message, { outcome: 'rejected', receipt });
+}
+
+/**
+ * Waits for a random time, longer with each conflict, so that writers of one key get out of step. Ends by the deadline of the call.
+ * @throws KvError ABORTED
+ */
+function pause({ clock, timers, random }: UpdatePorts, conflicts: number, callContext: CallContext): Promise<void> {
+  const longest = Math.min(maxPauseMs, firstPauseMs * 2 ** Math.min(conflicts, 10));
+  const pauseMs = Math.min(random.next() * longest, callContext.deadline - clock.monotonicMs());
+  return new Promise((resolve, reject) => {
+    const timer = timers.set(pauseMs, () => {
+      forget();
+      resolve();
+    });
+    const forget = onAbort(callContext.signal, () => {
+      timer.cancel();
+      reject(abortError(callContext));
+    });
+  });
+}

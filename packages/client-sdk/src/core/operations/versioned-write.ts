@@ -1,0 +1,47 @@
+/** Writes in eventual keyspaces: each has a version, by which replicas order it. */
+import type { Version } from '@kv/quorum';
+import type { Delete, Put, PutSibling } from '@kv/wire';
+import type { Route } from '../routing/topology-view.ts';
+import type { WriteResult } from '../values/receipt.ts';
+import { type EncodedValue, plain } from '../values/value.ts';
+import { judgeWrite } from './verdict.ts';
+import type { Expiry, WriteKind, Written } from './write-request.ts';
+
+export interface VersionedWrite extends Written {
+  readonly value: EncodedValue | undefined;
+  readonly sloppy: boolean | undefined;
+  /** In a keyspace with siblings: names the siblings that the write replaces. */
+  readonly context: Uint8Array | undefined;
+}
+
+/** The write with the highest version wins. */
+export const lastWriteWins: WriteKind<VersionedWrite, WriteResult> = { message: putOrDelete, judge: judgeWrite };
+
+/** A write replaces the siblings that its context names, and becomes a sibling of all others. */
+export const siblingWrites: WriteKind<VersionedWrite, WriteResult> = {
+  message: putSibling,
+  judge: judgeWrite,
+  // A replica of the key makes the write itself. A retry at this replica is the same write; at another one it would be a second write.
+  isPinned: true,
+};
+
+function putOrDelete(write: VersionedWrite, version: Version, expiry: Expiry, { needed: w }: Route): Put | Delete {
+  const { key, value, sloppy } = write;
+  const optional = sloppy === undefined ? expiry : { sloppy, ...expiry };
+  if (value === undefined) return { type: 'delete', key, version, w, ...optional };
+  return { type: 'put', key, version, w, ...plain(value), ...optional };
+}
+
+function putSibling(write: VersionedWrite, version: Version, expiry: Expiry, { needed: w, ttlMs }: Route): PutSibling {
+  const { key, value, context } = write;
+  const optional = context && { context };
+  if (value === undefined) return { type: 'put-sibling', key, version, w, ...optional };
+  const { ttlMs: _, ...content } = plain(value);
+  return { type: 'put-sibling', key, version, w, content, ...optional, ...siblingExpiry(value, expiry, ttlMs) };
+}
+
+/** The expiry of the value. The message has none if the value lives for ever anyway: then older nodes accept it too. */
+function siblingExpiry({ ttlMs = 0 }: EncodedValue, { deadline }: Expiry, usualMs: number): Pick<PutSibling, 'expiry'> {
+  if (deadline !== undefined) return { expiry: { ttlMs, deadline } };
+  return ttlMs > 0 || usualMs > 0 ? { expiry: { ttlMs } } : {};
+}

@@ -1,0 +1,86 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { Attempts } from './attempts.ts';
+
+const attemptsAt = (candidates: readonly string[], random = 1): Attempts =>
+  new Attempts({ candidates: () => candidates }, { next: () => random, bytes: () => new Uint8Array(0) });
+
+describe('attempts', () => {
+  it('fail over at once within the first round, and wait longer each round after it, without end', () => {
+    const attempts = attemptsAt(['a', 'b']);
+    const order: string[] = [];
+    const pauses: number[] = [];
+    for (let count = 0; count < 14; count += 1) {
+      const to = attempts.next() ?? '';
+      order.push(to);
+      pauses.push(attempts.ended(to));
+    }
+    expect(order.join('')).toBe('abababababababab'.slice(0, 14));
+    expect(pauses).toEqual([0, 50, 50, 100, 100, 200, 200, 400, 400, 500, 500, 500, 500, 500]);
+  });
+
+  it('wait before another node is asked where one is busy, longer each time', () => {
+    const attempts = attemptsAt(['a', 'b', 'c']);
+    const pauses = [1, 2, 3, 4, 5].map(() => attempts.ended(attempts.next() ?? '', true));
+    expect(pauses).toEqual([50, 100, 200, 400, 500]);
+  });
+
+  it('draw at least half of each pause', () => {
+    const attempts = attemptsAt(['a'], 0);
+    attempts.next();
+    expect(attempts.ended('a')).toBe(25);
+  });
+
+  it('ask the others while one is silent, and none twice at the same time', () => {
+    const attempts = attemptsAt(['a', 'b']);
+    expect([attempts.next(), attempts.next(), attempts.next()]).toEqual(['a', 'b', undefined]);
+    attempts.ended('a');
+    expect(attempts.next()).toBe('a');
+  });
+
+  it('leave out what is excluded, and report when nothing is left', () => {
+    const attempts = attemptsAt(['a', 'b']);
+    const first = attempts.next() ?? '';
+    expect([first, attempts.exclude(first)]).toEqual(['a', true]);
+    attempts.ended(first);
+    for (let count = 0; count < 2; count += 1) {
+      expect(attempts.next()).toBe('b');
+      attempts.ended('b');
+    }
+    expect(attempts.exclude('b')).toBe(false);
+    expect(attempts.next()).toBeUndefined();
+  });
+
+  it('turn to nodes that were found meanwhile', () => {
+    const candidates = ['a'];
+    const attempts = attemptsAt(candidates);
+    attempts.next();
+    candidates[0] = 'b';
+    expect(attempts.ended('a')).toBe(0);
+    expect(attempts.next()).toBe('b');
+  });
+
+  it('try each node as often as the others, whatever ends when', () => {
+    fc.assert(
+      fc.property(fc.array(fc.nat(9), { maxLength: 60 }), fc.integer({ min: 1, max: 5 }), (turns, candidates) => {
+        const names = Array.from({ length: candidates }, (_, index) => `n${index}`);
+        const attempts = attemptsAt(names);
+        const inFlight: string[] = [];
+        const times = new Map(names.map((name) => [name, 0]));
+        for (const turn of turns) {
+          if (turn % 2 === 0 && inFlight.length > 0)
+            attempts.ended(inFlight.splice(turn % inFlight.length, 1)[0] ?? '');
+          const to = attempts.next();
+          expect(to === undefined).toBe(inFlight.length === candidates);
+          if (to === undefined) continue;
+          const fewest = Math.min(
+            ...names.filter((name) => !inFlight.includes(name)).map((name) => times.get(name) ?? 0),
+          );
+          expect(times.get(to)).toBe(fewest);
+          times.set(to, fewest + 1);
+          inFlight.push(to);
+        }
+      }),
+    );
+  });
+});

@@ -1,0 +1,128 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import { found, putVersions, refuse, writeReply } from '../../testing/fake-answers.ts';
+import { FakeCluster } from '../../testing/fake-cluster.ts';
+import type { Keyspace } from '../api/keyspace.ts';
+import type { KvError } from '../values/errors.ts';
+
+let cluster: FakeCluster;
+let values: Keyspace;
+
+beforeEach(async () => {
+  cluster = new FakeCluster();
+  const kv = await cluster.connect();
+  values = kv.keyspace();
+  cluster.everywhere(writeReply(cluster, 'applied'));
+});
+
+/** Of which a node is sent four at a time. */
+const large = new Uint8Array(2 * 1024 * 1024);
+
+async function outcomes(calls: readonly Promise<unknown>[]): Promise<Record<string, number>> {
+  const counted: Record<string, number> = {};
+  for (const call of await cluster.settle(Promise.allSettled(calls))) {
+    const name = call.status === 'fulfilled' ? 'done' : (call.reason as KvError).code;
+    counted[name] = (counted[name] ?? 0) + 1;
+  }
+  return counted;
+}
+
+describe('many calls at once', () => {
+  it('are all done though that takes longer than the default time of one', async () => {
+    for (const node of cluster.nodes) node.worksForMs = 2000;
+    const startedAt = cluster.time.now;
+    expect(await outcomes(Array.from({ length: 60 }, (_, n) => values.set(`${n}`, large)))).toEqual({ done: 60 });
+    expect(cluster.time.now - startedAt).toBeGreaterThan(8000);
+  });
+
+  it('do not pay for the time that their program took to make them', async () => {
+    for (const node of cluster.nodes) node.worksForMs = 3000;
+    const call = values.set('a', 1);
+    await Promise.resolve();
+    cluster.time.stall(4000);
+    expect((await cluster.settle(call)).outcome).toBe('applied');
+  });
+
+  it('count their time from the call where their caller said how much it is: what did not begin was not done', async () => {
+    for (const node of cluster.nodes) node.worksForMs = 2000;
+    const calls = Array.from({ length: 60 }, (_, n) => values.set(`${n}`, large, { timeoutMs: 5000 }));
+    const { done = 0, BUSY: busy = 0 } = await outcomes(calls);
+    expect(done + busy).toBe(60);
+    expect(busy).toBeGreaterThan(10);
+  });
+
+  it('are not sent if they would most likely be answered too late', async () => {
+    cluster.everywhere(found(cluster, 'application/octet-stream', Uint8Array.of(1)));
+    for (const node of cluster.nodes) node.worksForMs = 400;
+    const calls = Array.from({ length: 400 }, (_, n) => values.get(`${n}`, { timeoutMs: 1000 }));
+    const { done = 0, BUSY: busy = 0 } = await outcomes(calls);
+    expect(done + busy).toBe(400);
+    expect(busy).toBeGreaterThan(100);
+  });
+
+  it('wait a minute at the most before their time counts', async () => {
+    cluster.everywhere(refuse('BUSY'));
+    const startedAt = cluster.time.now;
+    expect(await cluster.failure(values.set('a', 1))).toMatchObject({ code: 'BUSY', outcome: 'rejected' });
+    expect(cluster.time.now - startedAt).toBeGreaterThanOrEqual(60_000);
+    expect(cluster.time.now - startedAt).toBeLessThanOrEqual(65_000);
+  });
+
+  it('do not wait for nodes that are silent', async () => {
+    cluster.everywhere(() => 'silence');
+    const startedAt = cluster.time.now;
+    const { done } = await outcomes(Array.from({ length: 60 }, (_, n) => values.set(`${n}`, large)));
+    expect(done).toBeUndefined();
+    expect(cluster.time.now - startedAt).toBeLessThanOrEqual(10_200);
+  });
+
+  it('ask few other nodes early where all are silent: they may have too much to do', async () => {
+    cluster.everywhere(() => 'silence');
+    for (let round = 0; round < 10; round += 1) {
+      await outcomes(Array.from({ length: 30 }, (_, n) => values.get(`${n}`, { timeoutMs: 300 })));
+    }
+    expect(cluster.nodes.flatMap((node) => node.got('get')).length).toBeLessThanOrEqual(300 + 100 + 0.05 * 300);
+  });
+
+  it('are fewer at a time where most run out of their time, however short that is', async () => {
+    cluster.everywhere(() => 'silence');
+    const asked = (): number => cluster.nodes.flatMap((node) => node.got('get')).length;
+    const rounds: number[] = [];
+    for (let round = 0; round < 5; round += 1) {
+      const before = asked();
+      await outcomes(Array.from({ length: 200 }, (_, n) => values.get(`${n}`, { timeoutMs: 300 })));
+      rounds.push(asked() - before);
+    }
+    expect(rounds[0]).toBeGreaterThanOrEqual(64);
+    expect(rounds[4]).toBeLessThan(32);
+  });
+
+  it('stay many where they go far from node to node, though others are answered at once', async () => {
+    const [empty, written] = [found(cluster, 'text/plain', new Uint8Array(0)), writeReply(cluster, 'applied')];
+    cluster.everywhere((message, node) => {
+      node.worksForMs = message.type === 'put' ? 300 : 0;
+      return (message.type === 'put' ? written : empty)(message, node);
+    });
+    await outcomes(Array.from({ length: 20 }, (_, n) => values.get(`${n}`)));
+    const startedAt = cluster.time.now;
+    expect(await outcomes(Array.from({ length: 400 }, (_, n) => values.set(`${n}`, n)))).toEqual({ done: 400 });
+    expect(cluster.time.now - startedAt).toBeLessThan(2000);
+  });
+
+  it('are stamped when they leave, in the order of the calls for a key', async () => {
+    for (const node of cluster.nodes) node.worksForMs = 2000;
+    const calls = Array.from({ length: 30 }, () => values.set('a', large));
+    const results = await cluster.settle(Promise.all(calls));
+    const versions = results.map(({ version }) => version);
+    expect(versions).toEqual(versions.toSorted());
+    const stamped = putVersions(cluster).map((version) => version?.ms ?? 0);
+    expect(Math.max(...stamped) - Math.min(...stamped)).toBeGreaterThan(4000);
+  });
+
+  it('are refused where more than 256 MiB would wait, and the others are done', async () => {
+    const many = Array.from({ length: 150 }, (_, n) => values.set(`${n}`, large));
+    const { done = 0, QUEUE_FULL: refused = 0 } = await outcomes(many);
+    expect(done + refused).toBe(150);
+    expect(done).toBeGreaterThanOrEqual(127);
+    expect(done).toBeLessThanOrEqual(127 + 3 * 4);
+  });
+});

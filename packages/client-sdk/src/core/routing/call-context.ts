@@ -1,0 +1,130 @@
+/** The deadline, abort signal and trace of one call. All requests of the call share them. */
+import type { ClientPorts } from '../transport/ports.ts';
+import { KvError } from '../values/errors.ts';
+import { type CallOptions, checkTimeout } from '../values/options.ts';
+import { onAbort } from './signals.ts';
+
+/** Higher: larger bursts get through. Lower: a caller learns sooner that the nodes cannot keep up. */
+const maxQueuedMs = 60_000;
+
+export class CallContext {
+  /** The timeout that the caller gave, or the client's default. */
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal | undefined;
+  /** True if the caller gave the timeout. Then time spent in queues counts too. */
+  readonly hasOwnTimeout: boolean;
+  /** Sent to nodes, which continue the trace. Undefined if the call is not traced. */
+  readonly traceparent: string | undefined;
+  #deadline: number;
+  /** The time that the call may still spend in queues without using up its timeout. */
+  #freeMs: number;
+  /** Waiting is accounted for up to this moment. */
+  #knownTo: number;
+
+  constructor(now: number, { timeoutMs, signal }: CallTime, defaultMs: number, traceparent?: string) {
+    this.timeoutMs = timeoutMs ?? defaultMs;
+    this.signal = signal;
+    this.hasOwnTimeout = timeoutMs !== undefined;
+    this.traceparent = traceparent;
+    this.#deadline = now + this.timeoutMs;
+    this.#freeMs = this.hasOwnTimeout ? 0 : maxQueuedMs;
+    this.#knownTo = now;
+  }
+
+  /** In monotonic milliseconds. Waiting in queues may postpone it. */
+  get deadline(): number {
+    return this.#deadline;
+  }
+
+  /**
+   * Records that the call was queued between these moments, and postpones the deadline as far as its allowance goes.
+   */
+  waited(from: number, to: number): void {
+    const free = Math.max(0, Math.min(to - Math.max(from, this.#knownTo), this.#freeMs));
+    this.#knownTo = Math.max(to, this.#knownTo);
+    this.#freeMs -= free;
+    this.#deadline += free;
+  }
+}
+
+type CallTime = Pick<CallOptions, 'timeoutMs' | 'signal'>;
+
+const sinceItBegan = Number.NEGATIVE_INFINITY;
+
+/** Starts the timeout of each call of a client. */
+export class CallClock {
+  readonly #ports: Pick<ClientPorts, 'clock' | 'timers'>;
+  readonly #defaultMs: number;
+  /** The calls that began in this turn of the event loop. */
+  #begun: CallContext[] = [];
+
+  /** @param defaultMs the timeout of calls that give none */
+  constructor(ports: Pick<ClientPorts, 'clock' | 'timers'>, defaultMs: number) {
+    this.#ports = ports;
+    this.#defaultMs = defaultMs;
+  }
+
+  /** @throws KvError INVALID_TIMEOUT, ABORTED */
+  begin(time: CallTime, traceparent?: string): CallContext {
+    const { timeoutMs, signal } = time;
+    checkTimeout(timeoutMs ?? this.#defaultMs);
+    if (signal?.aborted === true) throw abortError({ signal });
+    const call = new CallContext(this.#ports.clock.monotonicMs(), time, this.#defaultMs, traceparent);
+    if (!call.hasOwnTimeout) this.#awaitEventLoop(call);
+    return call;
+  }
+
+  /**
+   * Nothing is sent before the event loop turns. A program that makes thousands of calls at once would otherwise use up
+   * their time itself.
+   */
+  #awaitEventLoop(call: CallContext): void {
+    this.#begun.push(call);
+    if (this.#begun.length > 1) return;
+    this.#ports.timers.set(0, () => {
+      const now = this.#ports.clock.monotonicMs();
+      for (const begun of this.#begun) begun.waited(sinceItBegan, now);
+      this.#begun = [];
+    });
+  }
+}
+
+interface WaitedFor<Result> {
+  readonly waited: Promise<Result>;
+  /** The subject of the wait, for the message of a timeout. */
+  readonly question: string;
+  /** Default: a node. */
+  readonly asked?: 'node' | 'function' | 'schema';
+}
+
+/**
+ * Waits for a promise until the call times out or is aborted. The work behind the promise goes on, because other calls
+ * may share it.
+ * @throws KvError TIMEOUT, ABORTED, and the error of the promise
+ */
+export function within<Result>(
+  call: CallContext,
+  { clock, timers }: Pick<ClientPorts, 'clock' | 'timers'>,
+  { waited, question, asked = 'node' }: WaitedFor<Result>,
+): Promise<Result> {
+  const { deadline, timeoutMs, signal } = call;
+  return new Promise((resolve, reject) => {
+    const end = (settle: () => void): void => {
+      timer.cancel();
+      forget();
+      settle();
+    };
+    const late = (): void =>
+      end(() => reject(new KvError('TIMEOUT', `no ${asked} answered within ${timeoutMs} ms ${question}`)));
+    const timer = timers.set(Math.max(0, deadline - clock.monotonicMs()), late);
+    const forget = onAbort(signal, () => end(() => reject(abortError(call))));
+    waited.then(
+      (result) => end(() => resolve(result)),
+      (error: Error) => end(() => reject(error)),
+    );
+  });
+}
+
+export function abortError({ signal }: Pick<CallContext, 'signal'>): KvError {
+  return new KvError('ABORTED', 'the request was aborted by its signal', { cause: signal?.reason });
+}

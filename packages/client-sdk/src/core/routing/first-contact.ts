@@ -1,0 +1,104 @@
+/** Reaches a cluster at one of the given addresses. */
+import type { ClientPorts, Timer } from '../transport/ports.ts';
+import { defaultGreetingMs } from '../transport/session.ts';
+import type { Target } from '../transport/target.ts';
+import { KvError } from '../values/errors.ts';
+import type { Fetched } from './topology-fetch.ts';
+
+/**
+ * The minimum time for the first attempt. The timeout also applies to calls, and a first connection takes much longer
+ * than a call.
+ */
+const firstTryMs = 1000;
+/** The longest pause before an address that failed is tried again. */
+const maxPauseMs = 250;
+
+type Failed = Extract<Fetched, { failure: string }>;
+type Fetch = (address: string, withinMs?: number) => Promise<Fetched>;
+
+/**
+ * Resolves once a node has sent the topology. Without a timeout it tries each address once, in order.
+ * @throws KvError UNREACHABLE or UNAUTHENTICATED, naming every address that was tried
+ */
+export async function makeContact(ports: ClientPorts, { nodes, timeoutMs }: Target, fetch: Fetch): Promise<void> {
+  const failures = new Map<string, Failed>();
+  if (timeoutMs !== undefined) {
+    if (await keepTrying(ports, { nodes, timeoutMs }, fetch, failures)) return;
+  } else {
+    for (const address of nodes) {
+      const fetched = await fetch(address);
+      if (fetched.failure === undefined) return;
+      failures.set(address, fetched);
+    }
+  }
+  throw noContact(nodes, failures, timeoutMs);
+}
+
+/**
+ * Tries the addresses until the timeout, and records the last failure of each. An address has a head start on the next
+ * one, but a silent one does not use up the time of the others. Once a node has rejected the client's credentials, no
+ * address is tried again.
+ */
+function keepTrying(
+  { clock, timers, random }: ClientPorts,
+  { nodes, timeoutMs }: { readonly nodes: readonly string[]; readonly timeoutMs: number },
+  fetch: Fetch,
+  failures: Map<string, Failed>,
+): Promise<boolean> {
+  const limitMs = Math.max(timeoutMs, firstTryMs);
+  const headStartMs = Math.min(defaultGreetingMs, limitMs / nodes.length);
+  const deadline = clock.monotonicMs() + timeoutMs;
+  return new Promise((resolve) => {
+    const waiting = new Set<Timer>();
+    let [begun, givenUp, isOver] = [0, 0, false];
+    const later = (ms: number, run: () => void): void => {
+      const timer = timers.set(ms, () => {
+        waiting.delete(timer);
+        run();
+      });
+      waiting.add(timer);
+    };
+    const end = (isReached: boolean): void => {
+      isOver = true;
+      for (const timer of waiting) timer.cancel();
+      resolve(isReached);
+    };
+    const begin = (index: number): void => {
+      if (index !== begun || index === nodes.length) return;
+      begun += 1;
+      later(headStartMs, () => begin(index + 1));
+      void attempt(index);
+    };
+    const attempt = async (index: number): Promise<void> => {
+      const address = nodes[index] ?? '';
+      const fetched = await fetch(address, limitMs);
+      if (isOver) return;
+      if (fetched.failure === undefined) return end(true);
+      failures.set(address, fetched);
+      begin(index + 1);
+      const leftMs = deadline - clock.monotonicMs();
+      const isRefused = [...failures.values()].some(({ isUnauthenticated }) => isUnauthenticated);
+      const pauseMs = Math.min(leftMs, maxPauseMs * (0.5 + random.next() / 2));
+      if (leftMs > 0 && !isRefused) later(pauseMs, () => void attempt(index));
+      else if ((givenUp += 1) === nodes.length) end(false);
+    };
+    later(limitMs, () => end(false));
+    begin(0);
+  });
+}
+
+function noContact(nodes: readonly string[], failures: ReadonlyMap<string, Failed>, timeoutMs?: number): KvError {
+  const byReason = new Map<string, string[]>();
+  for (const address of nodes) {
+    const reason = failures.get(address)?.failure ?? 'no answer';
+    byReason.set(reason, [...(byReason.get(reason) ?? []), address]);
+  }
+  const tried = [...byReason].map(([reason, addresses]) => `${addresses.join(', ')} (${reason})`).join(', ');
+  if ([...failures.values()].some(({ isUnauthenticated }) => isUnauthenticated)) {
+    return new KvError('UNAUTHENTICATED', `no node let this client in at ${tried}`);
+  }
+  const within = timeoutMs === undefined ? '' : ` within ${timeoutMs} ms`;
+  // A reason with a colon already gives its own advice.
+  const question = [...byReason.keys()].some((reason) => reason.includes(': ')) ? '' : ': is it running?';
+  return new KvError('UNREACHABLE', `no node answered${within} at ${tried}${question}`);
+}

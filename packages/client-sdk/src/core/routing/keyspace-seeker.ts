@@ -1,0 +1,114 @@
+/**
+ * Looks up a keyspace that the client does not know, or knows under an old id. It may have been created after the
+ * topology was fetched. Any one node may have missed that, but a majority of the voters has not.
+ */
+import { majority } from '@kv/quorum';
+import type { ClientPorts } from '../transport/ports.ts';
+import { closedError, KvError } from '../values/errors.ts';
+import { type CallContext, within } from './call-context.ts';
+import type { Fetched, FetchOptions } from './topology-fetch.ts';
+import type { TopologyView } from './topology-view.ts';
+
+export interface KeyspaceSeekerDependencies {
+  readonly ports: Pick<ClientPorts, 'clock' | 'timers'>;
+  /** Returns the current topology. */
+  readonly topology: () => Pick<TopologyView, 'voters' | 'idOf'>;
+  /** The addresses that the client was given. They may be the only ones that it can reach. */
+  readonly seeds: readonly string[];
+  readonly isClosed: () => boolean;
+  /** Learns the topology from a node. */
+  readonly fetchTopology: (address: string, options?: FetchOptions) => Promise<Fetched>;
+  /** The error for a client whose cluster is gone, if these addresses have all failed and another cluster answers at a seed. */
+  readonly replaced: (tried: () => readonly string[]) => KvError | undefined;
+}
+
+/** If too few voters have answered by then, a seed is asked to ask them. */
+const votersWithinMs = 250;
+
+export class KeyspaceSeeker {
+  readonly #dependencies: KeyspaceSeekerDependencies;
+  /** The lookups in flight, by old id and name. */
+  readonly #inFlight = new Map<string, Promise<void>>();
+
+  constructor(dependencies: KeyspaceSeekerDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /**
+   * Resolves once the keyspace is known, or a majority of the voters has answered.
+   * @param gone the id that the client has, and that nodes no longer know
+   * @throws KvError TOO_FEW_VOTERS, CLOSED, TIMEOUT, ABORTED
+   */
+  seek(keyspace: string, call: CallContext, gone?: number): Promise<void> {
+    const question = `whether there is a keyspace ${JSON.stringify(keyspace)}`;
+    return within(call, this.#dependencies.ports, { waited: this.#askOnce(keyspace, gone), question });
+  }
+
+  #askOnce(keyspace: string, gone: number | undefined): Promise<void> {
+    const sameQuestion = `${gone ?? ''} ${keyspace}`;
+    const inFlight = this.#inFlight.get(sameQuestion);
+    if (inFlight !== undefined) return inFlight;
+    const sought = this.#ask(keyspace, gone).finally(() => this.#inFlight.delete(sameQuestion));
+    this.#inFlight.set(sameQuestion, sought);
+    return sought;
+  }
+
+  #ask(keyspace: string, gone: number | undefined): Promise<void> {
+    const { ports, topology, seeds, fetchTopology } = this.#dependencies;
+    const { voters } = topology();
+    const addresses = [...new Set([...voters, ...seeds])];
+    const failures = new Map<string, string>();
+    const answered: string[] = [];
+    const votersHeard = (): number => answered.filter((address) => voters.includes(address)).length;
+    const isFound = (): boolean => ![undefined, gone].includes(topology().idOf(keyspace));
+    const askSeeds = (): Promise<boolean> => this.#askVotersThrough(seeds.filter((seed) => answered.includes(seed)));
+    return new Promise((resolve, reject) => {
+      const late = ports.timers.set(
+        votersWithinMs,
+        () => void askSeeds().then((isConfirmed) => isConfirmed && resolve()),
+      );
+      const heard = async (address: string, { failure }: Fetched): Promise<void> => {
+        if (failure === undefined) answered.push(address);
+        else failures.set(address, failure);
+        const isKnown = votersHeard() >= majority(voters.length) || isFound();
+        if (!isKnown && answered.length + failures.size < addresses.length) return;
+        late.cancel();
+        if (isKnown || (await askSeeds())) resolve();
+        else reject(this.#unknown({ keyspace, gone, voters: voters.length, votersHeard: votersHeard(), failures }));
+      };
+      for (const address of addresses) void fetchTopology(address).then((fetched) => heard(address, fetched));
+    });
+  }
+
+  /** True if one of these nodes has heard a majority of the voters. A client behind a tunnel cannot ask them itself. */
+  async #askVotersThrough(addresses: readonly string[]): Promise<boolean> {
+    for (const address of addresses) {
+      const { failure } = await this.#dependencies.fetchTopology(address, { ofVoters: true });
+      if (failure === undefined) return true;
+    }
+    return false;
+  }
+
+  #unknown({ keyspace, gone, voters, votersHeard, failures }: FailedSearch): KvError {
+    const { isClosed, replaced } = this.#dependencies;
+    if (isClosed()) return closedError();
+    const where = gone === undefined ? 'here' : 'to the nodes any more as it is here';
+    const text = `keyspace ${JSON.stringify(keyspace)} is not known ${where}`;
+    const counted = `needed ${majority(voters)} of ${voters} voters, got ${votersHeard}`;
+    const silent = [...failures].map(([address, failure]) => `${address} (${failure})`).join(', ');
+    return (
+      replaced(() => [...failures.keys()]) ??
+      new KvError('TOO_FEW_VOTERS', `${text}; ${counted}: no word from ${silent}`)
+    );
+  }
+}
+
+interface FailedSearch {
+  readonly keyspace: string;
+  readonly gone: number | undefined;
+  /** The number of voters, and of those that answered. */
+  readonly voters: number;
+  readonly votersHeard: number;
+  /** The reason for each address that did not answer. */
+  readonly failures: ReadonlyMap<string, string>;
+}

@@ -1,0 +1,67 @@
+/** Enforces the timeout and the abort signal of a call while it waits in one of the client's queues. */
+import type { ClientPorts, Timer } from '../transport/ports.ts';
+import type { KvError } from '../values/errors.ts';
+import { abortError, type CallContext } from './call-context.ts';
+import { onAbort } from './signals.ts';
+
+export interface QueuePorts extends Pick<ClientPorts, 'clock' | 'timers'> {
+  /** The time of the last answer from any node, in monotonic milliseconds. */
+  readonly heardAt: () => number;
+}
+
+export interface QueueWaitTerms {
+  readonly call: CallContext;
+  /** The milliseconds that the call must have left when it leaves the queue. */
+  readonly neededMs: number;
+  /** Creates the error for a call that times out in the queue. */
+  readonly late: () => KvError;
+  /** Called once: without an error if the call may run, with one if it has failed. */
+  readonly over: (error?: KvError) => void;
+}
+
+export class QueueWait {
+  readonly #ports: QueuePorts;
+  readonly #terms: QueueWaitTerms;
+  readonly #since: number;
+  readonly #forgetSignal: () => void;
+  #timer: Timer;
+
+  constructor(ports: QueuePorts, terms: QueueWaitTerms) {
+    this.#ports = ports;
+    this.#terms = terms;
+    this.#since = ports.clock.monotonicMs();
+    this.#forgetSignal = onAbort(terms.call.signal, () => this.fail(abortError(terms.call)));
+    this.#timer = this.#watchTime();
+  }
+
+  /** Ends the wait, and lets the call run. */
+  enter(): void {
+    this.#stop();
+    this.#terms.over();
+  }
+
+  fail(error: KvError): void {
+    this.#stop();
+    this.#terms.over(error);
+  }
+
+  /** Fails when the time of the call is over. Time in which nodes answered may not count: then the wait goes on. */
+  #watchTime(): Timer {
+    return this.#ports.timers.set(Math.max(0, this.#leftMs), () => {
+      this.#terms.call.waited(this.#since, this.#ports.heardAt());
+      if (this.#leftMs > 0) this.#timer = this.#watchTime();
+      else this.fail(this.#terms.late());
+    });
+  }
+
+  get #leftMs(): number {
+    const { call, neededMs } = this.#terms;
+    return call.deadline - neededMs - this.#ports.clock.monotonicMs();
+  }
+
+  #stop(): void {
+    this.#timer.cancel();
+    this.#forgetSignal();
+    this.#terms.call.waited(this.#since, this.#ports.clock.monotonicMs());
+  }
+}

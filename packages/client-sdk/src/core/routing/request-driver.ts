@@ -1,0 +1,392 @@
+/**
+ * Drives one request until it is settled: sends its attempts over sessions, retries, hedges, and passes answers to its
+ * judge. It never claims more than it knows: a write that one node may have applied is `unknown`, even if another
+ * refused it.
+ */
+import type { HedgeBudget } from '@kv/quorum';
+import type { Alarm, Frame, Message, Sleeper } from '@kv/wire';
+import type { ClientPorts, Timer } from '../transport/ports.ts';
+import type { LossCause, PendingRequest, RequestHeader, Session, Waiter } from '../transport/session.ts';
+import type { Sessions } from '../transport/sessions.ts';
+import { closedError, KvError, messageOf } from '../values/errors.ts';
+import { Attempts, type Candidates } from './attempts.ts';
+import { abortError, type CallContext } from './call-context.ts';
+import { goneOr } from './keyspace-gone.ts';
+import { type Request, type RequestHistory, timeoutError, type Verdict, writeError } from './request.ts';
+import { neverSent, type Queued, runTimeShare, type SendQueue } from './send-queue.ts';
+import { onAbort } from './signals.ts';
+import type { TopologyView } from './topology-view.ts';
+import type { WriteClock } from './write-clock.ts';
+
+/** Shared by all requests of a client. */
+export interface RequestDriverDependencies {
+  readonly ports: ClientPorts;
+  readonly alarm: Alarm;
+  readonly queue: SendQueue;
+  /** Limits how many requests may hedge early. */
+  readonly hedges: HedgeBudget;
+  readonly sessions: Pick<Sessions, 'with' | 'bestFirst' | 'foundSilent' | 'isUnreached' | 'areOutOfReach'>;
+  /** The addresses that the client was given. They may be the only ones that it can reach. */
+  readonly seeds: readonly string[];
+  /** The error for a client whose cluster is gone, if these addresses have all failed and another cluster answers at a seed. */
+  readonly replaced: (tried: () => readonly string[]) => KvError | undefined;
+  readonly clock: Pick<WriteClock, 'latest' | 'observed' | 'refusedAsAhead'>;
+  readonly topology: () => Pick<TopologyView, 'ownersNow'>;
+}
+
+/** Higher: a silent node costs more of a call's time. Lower: short pauses, as for garbage collection, cause hedges. */
+const minHedgeDelayMs = 75;
+const maxHedgeDelayMs = 1000;
+const maxHeadStartMs = 100;
+const never = Number.POSITIVE_INFINITY;
+/** A node refuses a stamp that is too far ahead, or so old that an earlier write with it may be forgotten. */
+const stampRefusals: ReadonlySet<string> = new Set(['STAMP_TOO_FAR_AHEAD', 'OPERATION_FORGOTTEN', 'WRITE_TOO_OLD']);
+
+/** Runs the request once the send queue admits it. Rejects with a KvError, or KeyspaceGone. */
+export function runRequest<Result>(
+  dependencies: RequestDriverDependencies,
+  request: Request<Result>,
+  call: CallContext,
+): Promise<Result> {
+  return new Promise((resolve, reject) => {
+    dependencies.queue.enter(new RequestDriver(dependencies, request, call, resolve, reject));
+  });
+}
+
+class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
+  operationId = 0;
+  readonly request: Request<Result>;
+  readonly call: CallContext;
+  readonly refuse: (error: unknown) => void;
+  readonly #resolve: (result: Result) => void;
+  readonly #dependencies: RequestDriverDependencies;
+  readonly #attempts: Attempts;
+  /** The attempts that were sent, in that order. Undefined before the first one. */
+  #sent: PendingRequest[] | undefined;
+  #beganAt = 0;
+  /** The milliseconds that the call had left when the request began. */
+  #timeMs = 0;
+  /** The attempt that waits until its link is open and has room. There is at most one. */
+  #unsent: PendingRequest | undefined;
+  #forgetSignal: (() => void) | undefined;
+  /** Since this moment the request has found only busy nodes. */
+  #busySince = 0;
+  /** The backoff before the next attempt. */
+  #pause: Timer | undefined;
+  /** The moment at which to check the latest node for silence. */
+  #silentAt = never;
+  #hedgeDelayMs = 0;
+  /** A write fails if it is still unsent at this moment. */
+  #sendBy = never;
+  /**
+   * Shared by all attempts. Replaced only while no node can have applied it, so that a write never has two versions.
+   */
+  #message: Message | undefined;
+  #askedAt = 0;
+  /** The number of attempts that found a silent node. */
+  #foundSilent = 0;
+  #lastError: KvError | undefined;
+  /** The number of attempts whose node rejected the client's credentials. */
+  #authFailures = 0;
+  /** The number of attempts that were sent and are not known to be harmless. */
+  #uncertain = 0;
+  #settled = false;
+
+  constructor(
+    dependencies: RequestDriverDependencies,
+    request: Request<Result>,
+    call: CallContext,
+    resolve: (result: Result) => void,
+    reject: (error: unknown) => void,
+  ) {
+    this.#dependencies = dependencies;
+    this.request = request;
+    this.call = call;
+    this.#resolve = resolve;
+    this.refuse = reject;
+    this.#attempts = new Attempts(this, dependencies.ports.random);
+  }
+
+  candidates(): readonly string[] {
+    const { topology, sessions, seeds } = this.#dependencies;
+    const { addresses, replicas } = topology().ownersNow(this.request.to);
+    if (this.request.isPinned !== true) return sessions.bestFirst(addresses);
+    return sessions.bestFirst(sessions.areOutOfReach(replicas) ? [...new Set([...replicas, ...seeds])] : replicas);
+  }
+
+  isLastResort(address: string): boolean {
+    return this.#dependencies.sessions.isUnreached(address);
+  }
+
+  begin(): void {
+    const { signal, timeoutMs } = this.call;
+    this.#beganAt = this.#now();
+    this.#busySince = this.#beganAt;
+    this.#timeMs = this.#remainingMs;
+    this.#dependencies.hedges.earn();
+    this.#dependencies.alarm.add(this);
+    try {
+      this.#message = this.request.message();
+    } catch (error) {
+      this.#finish(() => this.refuse(error));
+      return;
+    }
+    const abort = (): void => this.#fail(abortError(this.call));
+    if (signal?.aborted === true) return abort();
+    if (this.#timeMs < 1) {
+      this.#fail(new KvError('TIMEOUT', `the ${timeoutMs} ms were over before the request was sent`));
+      return;
+    }
+    if (signal !== undefined) this.#forgetSignal = onAbort(signal, abort);
+    this.#tryNext();
+  }
+
+  get wakesAt(): number {
+    return Math.min(this.call.deadline, this.#silentAt, this.#sendBy);
+  }
+
+  wake(now: number): void {
+    if (this.call.deadline <= now) this.#fail(timeoutError(this.call.timeoutMs, this.#history));
+    else if (this.#sendBy > now) this.#judgeSilence(now);
+    else {
+      this.#sendBy = never;
+      if (this.#isWaitingToSend) this.#fail(neverSent());
+    }
+  }
+
+  #tryNext(): void {
+    const to = this.#settled ? undefined : this.#attempts.next();
+    if (to !== undefined) this.#send(to);
+  }
+
+  #backOff(forMs: number): void {
+    if (this.#settled) return;
+    this.#silentAt = never;
+    this.#pause?.cancel();
+    this.#pause = this.#dependencies.ports.timers.set(forMs, () => this.#tryNext());
+  }
+
+  /**
+   * Hedges once the node is silent. A node that answers other requests is busy, not silent, and a hedge would add load.
+   * In an overloaded cluster many nodes are silent for a while, so a budget limits early hedges.
+   */
+  #judgeSilence(now: number): void {
+    const session = (this.#unsent ?? this.#sent?.at(-1))?.session;
+    if (session === undefined) return;
+    const { hedges, sessions } = this.#dependencies;
+    const silentMs = now - Math.max(this.#askedAt, session.heardAt);
+    const isShort = this.#hedgeDelayMs < maxHedgeDelayMs;
+    if (silentMs >= this.#hedgeDelayMs && isShort && !hedges.take()) this.#hedgeDelayMs = maxHedgeDelayMs;
+    if (silentMs < this.#hedgeDelayMs) {
+      this.#silentAt = now + Math.max(1, this.#hedgeDelayMs - silentMs);
+      return;
+    }
+    this.#silentAt = never;
+    this.#foundSilent += 1;
+    sessions.foundSilent(session.address);
+    this.#tryNext();
+  }
+
+  /**
+   * The delay ignores the call's timeout, because a signal may abort at any time. It doubles with each silent node,
+   * because the request itself may be slow.
+   */
+  #hedgeDelayFor({ quickestMs }: Session): number {
+    const distanceMs = Number.isFinite(quickestMs) ? 2 * quickestMs : 0;
+    return Math.min(maxHedgeDelayMs, (minHedgeDelayMs + distanceMs) * 2 ** this.#foundSilent);
+  }
+
+  #send(to: string): void {
+    const session = this.#dependencies.sessions.with(to);
+    if (session === undefined) {
+      this.#fail(closedError());
+      return;
+    }
+    this.#askedAt = this.#now();
+    this.#dropUnsent();
+    const pending = session.ask(this);
+    if (this.#settled) return;
+    if (!hasLeft(pending)) {
+      this.#unsent = pending;
+      if (this.request.kind === 'write' && this.#sendBy === never) this.#sendBy = this.#askedAt + this.#beginWithinMs;
+    }
+    this.#pause?.cancel();
+    this.#hedgeDelayMs = this.#hedgeDelayFor(session);
+    this.#silentAt = this.#askedAt + this.#hedgeDelayMs;
+    this.#dependencies.alarm.heed(this);
+  }
+
+  /**
+   * How long a write may still wait to be sent. A later one would probably be in flight at its deadline, with an
+   * unknown outcome. An unsent write has certainly not been applied.
+   */
+  get #beginWithinMs(): number {
+    return Math.max(0, this.#remainingMs - this.#timeMs * runTimeShare);
+  }
+
+  #dropUnsent(): void {
+    const unsent = this.#unsent;
+    if (unsent === undefined) return;
+    this.#unsent = undefined;
+    unsent.session.forget(unsent);
+    this.#attempts.dropped(unsent.session.address);
+  }
+
+  message(pending: PendingRequest): Message {
+    if (this.#message === undefined) throw new Error('a request was sent before its turn');
+    if (this.#sent === undefined) this.#sent = [pending];
+    else this.#sent.push(pending);
+    this.#unsent = undefined;
+    this.#uncertain += 1;
+    if (this.request.isPinned === true) this.#attempts.pinTo(pending.session.address);
+    if (this.#message.type !== 'put-sibling') return this.#message;
+    if (this.#uncertain > 1) return { ...this.#message, retry: true };
+    // A write that will not be retried needs no stamp, and without one the node may forward it to any replica.
+    const { version: _, ...unstamped } = this.#message;
+    return this.#canRetryAt(pending.session.address) ? this.#message : unstamped;
+  }
+
+  header(operationId: number): RequestHeader {
+    const { keyspaceId, epoch } = this.request.to;
+    const { traceparent } = this.call;
+    const deadlineMs = this.#deadlineForNode();
+    return { operationId, epoch, keyspaceId, deadlineMs, stamp: this.#dependencies.clock.latest, traceparent };
+  }
+
+  unsendable(cause: unknown): void {
+    this.#uncertain -= 1;
+    // A node that was asked before may still answer, and the next node may understand a request that an older one does not.
+    if (this.#uncertain > 0) this.#tryNext();
+    else this.#fail(new KvError('NOT_SUPPORTED', `the request cannot be sent: ${messageOf(cause)}`, { cause }));
+  }
+
+  answered({ message }: Frame, pending: PendingRequest): void {
+    let verdict: Verdict<Result>;
+    try {
+      verdict = this.request.judge(message, this.request.to.nameOf);
+    } catch (cause) {
+      this.#foundUnreadable(cause, pending);
+      return;
+    }
+    if (verdict.type === 'settled') {
+      if (verdict.observed !== undefined) this.#dependencies.clock.observed(verdict.observed);
+      this.#finish(() => this.#resolve(verdict.result));
+    } else if (verdict.type === 'try-again') this.#ended(verdict.error, pending, verdict.harmless);
+    else {
+      this.#uncertain -= 1;
+      this.#fail(verdict.error);
+    }
+  }
+
+  /** Asks other nodes, but not this one again. The link to it stays open, because other requests use it. */
+  #foundUnreadable(cause: unknown, pending: PendingRequest): void {
+    const { address } = pending.session;
+    const text = `${address} gave an answer that this client cannot read: ${messageOf(cause)}`;
+    const error = new KvError('REFUSED', text, { cause });
+    if (this.#attempts.exclude(address)) this.#ended(error, pending, false);
+    else this.#fail(error);
+  }
+
+  lost(reason: string, cause: LossCause | undefined, pending: PendingRequest): void {
+    const { address } = pending.session;
+    const isUnauthenticated = cause === 'unauthenticated';
+    const error = new KvError(
+      isUnauthenticated ? 'UNAUTHENTICATED' : 'UNREACHABLE',
+      `the link to ${address} was lost: ${reason}`,
+    );
+    if (cause === 'replaced') this.#attempts.forgive(address);
+    // A node that refuses a hello does not read the requests behind it.
+    this.#ended(error, pending, isUnauthenticated || cause === 'other-cluster' || !hasLeft(pending), isUnauthenticated);
+    const replaced = this.#dependencies.replaced(() => this.candidates());
+    if (replaced !== undefined) this.#fail(replaced);
+  }
+
+  /** Handles an attempt that did not settle the request. */
+  #ended(error: KvError, pending: PendingRequest, harmless: boolean, isUnauthenticated = false): void {
+    if (hasLeft(pending) && (harmless || this.request.kind === 'read')) this.#uncertain -= 1;
+    const { code } = error;
+    if (this.#unsent === pending) this.#unsent = undefined;
+    if (this.#uncertain === 0) this.#attempts.pinTo(undefined);
+    else if (!this.#canRetryAt(pending.session.address)) return this.#fail(error);
+    if (stampRefusals.has(code) && this.#uncertain === 0) {
+      if (code === 'STAMP_TOO_FAR_AHEAD' && this.request.kind === 'write') this.#dependencies.clock.refusedAsAhead();
+      this.#message = this.request.message();
+    } else if (code === 'WRITE_TOO_OLD') {
+      this.#fail(error);
+      return;
+    }
+    // One node may not have heard of a new token yet.
+    if (isUnauthenticated && (this.#authFailures += 1) > 1) return this.#fail(error);
+    // A node's answer is more informative than a failure to reach another node.
+    if (code !== 'UNREACHABLE' || this.#lastError === undefined) this.#lastError = error;
+    const isBusy = code === 'BUSY';
+    this.#countBusyTime(isBusy);
+    if (isBusy && this.request.kind === 'write' && this.#uncertain === 0 && this.#beginWithinMs === 0)
+      this.#fail(error);
+    else this.#backOff(this.#attempts.ended(pending.session.address, isBusy));
+  }
+
+  /**
+   * A node that is not a replica may forward a retry to another replica. Behind a load balancer it may even be another
+   * node.
+   */
+  #canRetryAt(address: string): boolean {
+    const { to, isPinned } = this.request;
+    const { topology } = this.#dependencies;
+    return isPinned !== true || to.replicas.includes(address) || topology().ownersNow(to).replicas.includes(address);
+  }
+
+  /** Time spent on busy nodes counts as time in a queue. */
+  #countBusyTime(isBusy: boolean): void {
+    const now = this.#now();
+    if (isBusy && this.#uncertain === 0) this.call.waited(this.#busySince, now);
+    this.#busySince = now;
+  }
+
+  #fail(error: KvError): void {
+    const reported = this.request.kind === 'write' ? writeError(error, this.#history) : error;
+    const { keyspaceId } = this.request.to;
+    this.#finish(() => this.refuse(keyspaceId === 0 ? reported : goneOr(reported, keyspaceId)));
+  }
+
+  get #history(): RequestHistory {
+    return { isInDoubt: this.#uncertain !== 0, last: this.#lastError, isWaitingToSend: this.#isWaitingToSend };
+  }
+
+  #finish(settle: () => void): void {
+    if (this.#settled) return;
+    this.#settled = true;
+    this.#pause?.cancel();
+    this.#forgetSignal?.();
+    this.#dropUnsent();
+    for (const pending of this.#sent ?? []) pending.session.forget(pending);
+    settle();
+    this.#dependencies.alarm.delete(this);
+    this.#dependencies.queue.left(this, this.#now() - this.#beganAt);
+  }
+
+  /** True if the node was reached, but its window was full, so that nothing was sent. */
+  get #isWaitingToSend(): boolean {
+    return this.#uncertain === 0 && this.#unsent !== undefined && this.#unsent.session.isOpen === true;
+  }
+
+  /**
+   * A little less than the call has left, so that the node's timeout, with its receipt, arrives before the client's.
+   */
+  #deadlineForNode(): number {
+    const remaining = this.#remainingMs;
+    return Math.max(1, Math.floor(remaining - Math.min(maxHeadStartMs, remaining / 10)));
+  }
+
+  get #remainingMs(): number {
+    return this.call.deadline - this.#now();
+  }
+
+  #now(): number {
+    return this.#dependencies.ports.clock.monotonicMs();
+  }
+}
+
+function hasLeft({ operationId }: PendingRequest): boolean {
+  return operationId > 0;
+}

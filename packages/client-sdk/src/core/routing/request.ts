@@ -1,0 +1,63 @@
+/**
+ * One request of a call: its message, the nodes that can serve it, how to judge their answers, and the error if all
+ * attempts fail.
+ */
+import type { Version } from '@kv/quorum';
+import type { Message } from '@kv/wire';
+import { KvError } from '../values/errors.ts';
+import type { NameOf } from '../values/receipt.ts';
+import type { Destination } from './topology-view.ts';
+
+export interface Request<Result> {
+  readonly kind: 'read' | 'write';
+  readonly to: Destination;
+  /** The size of its key and value. */
+  readonly bytes: number;
+  /**
+   * True if only the first node can recognise a retry of this write. Once it may have arrived there, no other node is
+   * tried. Default: every node recognises a retry.
+   */
+  readonly isPinned?: boolean | undefined;
+  readonly judge: Judge<Result>;
+  /**
+   * Called when the request leaves the send queue; a write gets its stamp then. Called again for a new stamp after a
+   * node refused the first, but only while no node can have applied the write. So a write never exists under two
+   * stamps.
+   */
+  message(): Message;
+}
+
+export type Verdict<Result> =
+  /** `observed`: a version that exists. All later stamps of this client are higher. */
+  | { readonly type: 'settled'; readonly result: Result; readonly observed?: Version | undefined }
+  /** Every other node would refuse too. */
+  | { readonly type: 'refused'; readonly error: KvError }
+  /** `harmless`: this attempt certainly changed nothing. */
+  | { readonly type: 'try-again'; readonly error: KvError; readonly harmless: boolean };
+
+export type Judge<Result> = (message: Message, nameOf: NameOf) => Verdict<Result>;
+
+export interface RequestHistory {
+  /** True if an attempt may have reached a node, and the node has not said that it did nothing. */
+  readonly isInDoubt: boolean;
+  /** The most informative error of the attempts so far. */
+  readonly last: KvError | undefined;
+  /** True if the node was reached, but its window was full, so that nothing was sent. */
+  readonly isWaitingToSend: boolean;
+}
+
+export function writeError(error: KvError, { isInDoubt, last }: RequestHistory): KvError {
+  const { code, message, receipt, cause } = error;
+  if (!isInDoubt) return new KvError(code, message, { outcome: 'rejected', receipt, cause });
+  if (code === 'ABORTED') return new KvError(code, message, { outcome: 'unknown', receipt, cause });
+  const text = `the write may have happened: ${message}`;
+  return new KvError('WRITE_UNKNOWN', text, { outcome: 'unknown', receipt: receipt ?? last?.receipt, cause: error });
+}
+
+export function timeoutError(timeoutMs: number, { isInDoubt, last, isWaitingToSend }: RequestHistory): KvError {
+  const text = `no answer within ${timeoutMs} ms`;
+  if (last === undefined && isWaitingToSend) return new KvError('BUSY', `${text}: it was never sent`);
+  if (last === undefined) return new KvError('TIMEOUT', text);
+  const code = isInDoubt ? 'TIMEOUT' : last.code;
+  return new KvError(code, `${text}; the last attempt: ${last.message}`, { receipt: last.receipt, cause: last });
+}

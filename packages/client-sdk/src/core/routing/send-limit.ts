@@ -1,0 +1,37 @@
+/**
+ * Adapts the number of requests in flight to what the nodes answer promptly. Overloaded nodes would answer every
+ * request too late, and waste their work.
+ */
+
+/** Higher: a burst reaches full speed sooner. Lower: less of it fails if the nodes are already busy. */
+const initialLimit = 64;
+const minLimit = 16;
+/** Higher: faster where nodes are far away. Lower: less is in doubt when a node is lost. */
+const maxLimit = 1024;
+/** A request is late after this share of its timeout. Higher: more requests in flight if nodes are distant or busy. */
+const lateShare = 0.2;
+
+export class SendLimit {
+  #requests = initialLimit;
+  /** Counts since the limit was last adjusted. */
+  #ended = 0;
+  #late = 0;
+
+  get requests(): number {
+    return this.#requests;
+  }
+
+  /**
+   * Records the end of a request. After as many requests as the limit allows, the limit doubles, or halves if most were
+   * late. A few late ones prove nothing, because some requests are slow by nature.
+   */
+  ended(afterMs: number, timeoutMs: number): void {
+    this.#ended += 1;
+    if (afterMs > timeoutMs * lateShare) this.#late += 1;
+    if (this.#ended < this.#requests) return;
+    const isTooMuch = this.#late > this.#ended / 2;
+    this.#requests = isTooMuch ? Math.max(minLimit, this.#requests / 2) : Math.min(maxLimit, this.#requests * 2);
+    this.#ended = 0;
+    this.#late = 0;
+  }
+}

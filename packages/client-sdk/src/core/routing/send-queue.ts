@@ -1,0 +1,111 @@
+/**
+ * Holds requests back until earlier ones are answered. A client keeps only enough in flight to keep the nodes busy, and
+ * a request that waits here has certainly not been applied. Reads and writes alternate, each in call order, so that a
+ * burst of one kind does not starve the other.
+ */
+import { closedError, KvError } from '../values/errors.ts';
+import type { CallContext } from './call-context.ts';
+import { type QueuePorts, QueueWait } from './queue-wait.ts';
+import type { Request } from './request.ts';
+import { SendLimit } from './send-limit.ts';
+
+/** Higher: faster for large values where nodes are far away. Lower: less is in doubt when a node is lost. */
+const maxBytesInFlight = 7 * 1024 * 1024;
+/** A program can make more calls than fit in memory. */
+const maxWaitingBytes = 256 * 1024 * 1024;
+/** The memory charged for a queued request, beside its key and value. */
+const overheadBytes = 2048;
+/** The share of its timeout that a request needs to run. It is refused if it cannot start with this much left. */
+export const runTimeShare = 0.5;
+
+export interface Queued {
+  readonly request: Pick<Request<unknown>, 'kind' | 'bytes'>;
+  readonly call: CallContext;
+  /** Called when the queue admits the request. {@link SendQueue.left} must follow when it ends. */
+  begin(): void;
+  /** Called in place of `begin`: QUEUE_FULL, BUSY, ABORTED or CLOSED. */
+  refuse(error: KvError): void;
+}
+
+export class SendQueue {
+  readonly #ports: QueuePorts;
+  readonly #waiting = { read: new Set<QueueWait>(), write: new Set<QueueWait>() };
+  #lastLetIn: Request<unknown>['kind'] = 'write';
+  #waitingBytes = 0;
+  readonly #limit = new SendLimit();
+  #inFlight = 0;
+  #bytesInFlight = 0;
+  /** Guards against recursion: an admitted request may end synchronously. */
+  #isLettingIn = false;
+
+  constructor(ports: QueuePorts) {
+    this.#ports = ports;
+  }
+
+  enter(queued: Queued): void {
+    if (this.#hasRoom) this.#begin(queued);
+    else this.#wait(queued);
+  }
+
+  /** Records the end of an admitted request. */
+  left({ request, call }: Queued, afterMs: number): void {
+    this.#limit.ended(afterMs, call.timeoutMs);
+    this.#inFlight -= 1;
+    this.#bytesInFlight -= request.bytes;
+    if (!this.#isLettingIn) this.#letIn();
+  }
+
+  /** Fails all queued requests. */
+  close(): void {
+    for (const waiting of [...this.#waiting.read, ...this.#waiting.write]) waiting.fail(closedError());
+  }
+
+  get #hasRoom(): boolean {
+    return this.#inFlight < this.#limit.requests && this.#bytesInFlight < maxBytesInFlight;
+  }
+
+  #begin(queued: Queued): void {
+    this.#inFlight += 1;
+    this.#bytesInFlight += queued.request.bytes;
+    queued.begin();
+  }
+
+  #letIn(): void {
+    this.#isLettingIn = true;
+    while (this.#hasRoom) {
+      const { read, write } = this.#waiting;
+      const isReadNext = write.size === 0 || (read.size > 0 && this.#lastLetIn === 'write');
+      const [next] = isReadNext ? read : write;
+      if (next === undefined) break;
+      this.#lastLetIn = isReadNext ? 'read' : 'write';
+      next.enter();
+    }
+    this.#isLettingIn = false;
+  }
+
+  #wait(queued: Queued): void {
+    const { call } = queued;
+    const { kind, bytes } = queued.request;
+    const held = bytes + overheadBytes;
+    if (this.#waitingBytes + held > maxWaitingBytes) return queued.refuse(queueFull());
+    this.#waitingBytes += held;
+    const over = (error?: KvError): void => {
+      this.#waiting[kind].delete(waiting);
+      this.#waitingBytes -= held;
+      if (error === undefined) this.#begin(queued);
+      else queued.refuse(error);
+    };
+    const neededMs = call.hasOwnTimeout ? call.timeoutMs * runTimeShare : 0;
+    const waiting = new QueueWait(this.#ports, { call, neededMs, late: neverSent, over });
+    this.#waiting[kind].add(waiting);
+  }
+}
+
+export function neverSent(): KvError {
+  return new KvError('BUSY', 'the nodes were overloaded, so the request was not sent: try again later');
+}
+
+function queueFull(): KvError {
+  const limit = `${maxWaitingBytes / 1024 / 1024} MiB`;
+  return new KvError('QUEUE_FULL', `${limit} of requests wait to be sent already: await some calls before making more`);
+}

@@ -1,0 +1,96 @@
+/** Asks one node for the topology. */
+import type { Stamp } from '@kv/quorum';
+import type { Message, TopologyState } from '@kv/wire';
+import type { Timers } from '../transport/ports.ts';
+import { defaultGreetingMs } from '../transport/session.ts';
+import type { Sessions } from '../transport/sessions.ts';
+import { messageOf } from '../values/errors.ts';
+
+export interface TopologyFetchDependencies {
+  readonly timers: Timers;
+  readonly sessions: Pick<Sessions, 'with' | 'checkLink'>;
+  readonly stamp: () => Stamp;
+  /** Throws if the client cannot use the topology. */
+  readonly learn: (state: TopologyState) => void;
+}
+
+export interface FetchOptions {
+  /** The time for the answer and for a new link, if it is more than usual. */
+  readonly withinMs?: number | undefined;
+  /** True makes the node consult a majority of the voters first. */
+  readonly ofVoters?: boolean;
+  /** True also asks for the copies by data centre. */
+  readonly spread?: boolean;
+}
+
+export type Fetched =
+  | { readonly state: TopologyState; readonly failure?: undefined }
+  /** `isUnauthenticated`: the node rejected the client's credentials. */
+  | { readonly failure: string; readonly isUnauthenticated?: boolean };
+
+/** How long a node may take to send its topology, including the time to connect. */
+const defaultAnswerMs = 3000;
+/** After this time without an answer, the link is checked. */
+const suspectAfterMs = 75;
+/** No keyspace has this id. A node asks the voters before it serves a request for a keyspace that it does not know. */
+const noKeyspaceId = 2 ** 32 - 1;
+
+/** The client learns the topology before this resolves. Never rejects. */
+export async function fetchTopology(
+  dependencies: TopologyFetchDependencies,
+  address: string,
+  options: FetchOptions = {},
+): Promise<Fetched> {
+  const answer = await ask(dependencies, address, options);
+  if (!('type' in answer)) return answer;
+  // A node that checks rights has asked the voters too, but then finds no keyspace to check them for.
+  if (options.ofVoters === true && answer.type === 'error' && answer.code === 'UNKNOWN_KEYSPACE') {
+    return fetchTopology(dependencies, address);
+  }
+  if (answer.type !== 'topology') return { failure: `answered with ${answer.type}` };
+  try {
+    dependencies.learn(answer);
+    return { state: answer };
+  } catch (error) {
+    return { failure: `its topology cannot be used: ${messageOf(error)}` };
+  }
+}
+
+function ask(
+  dependencies: TopologyFetchDependencies,
+  address: string,
+  options: FetchOptions,
+): Promise<Message | Fetched> {
+  const { timers, sessions, stamp } = dependencies;
+  const { withinMs = 0, ofVoters = false, spread = false } = options;
+  const session = sessions.with(address, Math.max(withinMs, defaultGreetingMs));
+  if (session === undefined) return Promise.resolve({ failure: 'the client was closed' });
+  const header = { epoch: 0, keyspaceId: ofVoters ? noKeyspaceId : 0, deadlineMs: 0 };
+  const answerMs = Math.max(withinMs, defaultAnswerMs);
+  return new Promise((resolve) => {
+    const end = (result: Parameters<typeof resolve>[0]): void => {
+      suspicion.cancel();
+      deadline.cancel();
+      resolve(result);
+    };
+    const suspicion = timers.set(suspectAfterMs, () => sessions.checkLink(address));
+    const deadline = timers.set(answerMs, () => {
+      session.forget(pending);
+      end({ failure: `no answer in ${answerMs} ms` });
+    });
+    const pending = session.ask({
+      message: () => ({ type: 'topology-request', ...(spread && { spread }) }),
+      header: (operationId) => ({ ...header, stamp: stamp(), operationId }),
+      answered: ({ message }) => end(message),
+      lost: (failure, cause) =>
+        end(
+          cause === 'replaced'
+            ? ask(dependencies, address, options)
+            : { failure, isUnauthenticated: cause === 'unauthenticated' },
+        ),
+      unsendable: (error) => {
+        throw error;
+      },
+    });
+  });
+}

@@ -1,0 +1,154 @@
+import { compareVersions, formatVersion } from '@kv/quorum';
+import { describe, expect, it } from 'vitest';
+import fc from 'fast-check';
+import { WriteClock } from './write-clock.ts';
+
+const actor = 'a'.repeat(32);
+
+/** A machine whose wall clock is off by `skewMs`, and a cluster whose clocks show `1e12` and the time since. */
+function machine(skewMs: number): { clock: WriteClock; pass: (ms: number) => void; cluster: () => number } {
+  let elapsed = 0;
+  const ports = { wallMs: () => 1e12 + skewMs + elapsed, monotonicMs: () => 500 + elapsed };
+  let actors = 0;
+  const newActor = (): string => (actors++ === 0 ? actor : String(actors).padStart(32, '0'));
+  return { clock: new WriteClock(ports, newActor), pass: (ms) => (elapsed += ms), cluster: () => 1e12 + elapsed };
+}
+
+const told = (ms: number, ageMs = 0) => ({ ms, isTime: true, ageMs });
+/** As a node of version 0.1.0 is heard. */
+const stampOnly = (ms: number) => ({ ms, isTime: false, ageMs: 0 });
+
+describe('the clock of writes', () => {
+  it('follows its machine until it heard a node', () => {
+    const { clock, cluster } = machine(1000);
+    expect(clock.stamp()).toEqual({ ms: cluster() + 1000, counter: 0, actor });
+    expect(clock.deadlineAfter(5)).toBeUndefined();
+  });
+
+  it.each([-86_400_000, -1000, 0, 1000, 86_400_000])(
+    'follows the nodes with a machine clock off by %i ms, and counts times to live by them',
+    (skewMs) => {
+      const { clock, pass, cluster } = machine(skewMs);
+      for (let round = 0; round < 20; round += 1) {
+        const sentAt = cluster();
+        pass(3);
+        clock.heard({ ms: sentAt, counter: 0 }, told(sentAt));
+        pass(1000);
+        expect(clock.stamp().ms).toBe(cluster() - 3);
+        expect(clock.deadlineAfter(5000)).toBe(cluster() - 3 + 5000);
+      }
+    },
+  );
+
+  it('counts no time to live by a stamp that is ahead of the clock of its node', () => {
+    const { clock, cluster } = machine(0);
+    clock.heard({ ms: cluster() + 86_400_000, counter: 0 }, told(cluster()));
+    expect(clock.stamp().ms).toBe(cluster() + 86_400_000);
+    expect(clock.deadlineAfter(3000)).toBe(cluster() + 3000);
+    expect(clock.deadlineAfter(2 ** 48 - 1)).toBe(253_402_300_799_999);
+  });
+
+  it('is not set back by an answer that was held up on its way, but by one that was not', () => {
+    const { clock, pass, cluster } = machine(0);
+    clock.heard({ ms: cluster(), counter: 0 }, told(cluster()));
+    pass(10_000);
+    for (const ageMs of [9500, Number.POSITIVE_INFINITY]) {
+      clock.heard({ ms: cluster() - 9000, counter: 0 }, told(cluster() - 9000, ageMs));
+      expect(clock.deadlineAfter(1000)).toBe(cluster() + 1000);
+    }
+    clock.heard({ ms: cluster() - 9000, counter: 0 }, told(cluster() - 9000, 5));
+    expect(clock.deadlineAfter(1000)).toBe(cluster() - 9000 + 5 + 1000);
+  });
+
+  it('leaves it to the nodes how long a value lives after its machine slept, and stamps behind that sleep', () => {
+    const slept = { wallMs: 1e12, monotonicMs: 500 };
+    const clock = new WriteClock({ wallMs: () => slept.wallMs, monotonicMs: () => slept.monotonicMs }, () => actor);
+    clock.heard({ ms: 2e12, counter: 0 }, told(2e12));
+    slept.wallMs += 3_600_000;
+    expect(clock.deadlineAfter(5000)).toBeUndefined();
+    expect(clock.stamp().ms).toBe(2e12 + 3_600_000);
+    clock.heard({ ms: 2e12 + 3_600_000, counter: 0 }, told(2e12 + 3_600_000));
+    expect(clock.deadlineAfter(5000)).toBe(2e12 + 3_605_000);
+  });
+
+  it('is corrected by one refusal, to what the node knows that refused, however many refusals come of it', () => {
+    const { clock, pass, cluster } = machine(0);
+    clock.heard({ ms: cluster() + 3000, counter: 0 }, told(cluster() + 3000));
+    const refused = clock.stamp();
+    clock.heard({ ms: cluster(), counter: 7 }, told(cluster()));
+    clock.refusedAsAhead();
+    const first = clock.stamp();
+    expect(first).toMatchObject({ ms: cluster(), counter: 8 });
+    expect(first.actor).not.toBe(refused.actor);
+    clock.refusedAsAhead();
+    expect(clock.stamp()).toEqual({ ...first, counter: 9 });
+    pass(10);
+    expect(clock.stamp().ms).toBe(cluster());
+  });
+
+  it('does not go by a node that is starting and has no clock yet', () => {
+    const { clock, pass, cluster } = machine(5000);
+    clock.heard({ ms: cluster(), counter: 0 }, told(cluster()));
+    pass(1000);
+    clock.heard({ ms: 0, counter: 0 }, undefined);
+    expect(clock.stamp().ms).toBe(cluster());
+    expect(clock.deadlineAfter(5000)).toBe(cluster() + 5000);
+  });
+
+  it('goes on behind every version that exists, whatever was refused', () => {
+    const { clock, cluster } = machine(0);
+    const observed = { ms: cluster() + 2000, counter: 1 };
+    clock.observed(observed);
+    clock.heard({ ms: cluster() + 9000, counter: 0 }, stampOnly(cluster() + 9000));
+    clock.heard({ ms: cluster(), counter: 0 }, stampOnly(cluster()));
+    clock.refusedAsAhead();
+    expect(clock.stamp()).toMatchObject({ ms: observed.ms, counter: 2 });
+  });
+
+  it.each([-86_400_000, -1000, 0])('stamps after what it heard with a machine clock off by %i ms', (skewMs) => {
+    const { clock, pass, cluster } = machine(skewMs);
+    for (let round = 0; round < 20; round += 1) {
+      const heard = { ms: cluster(), counter: round };
+      clock.heard(heard, stampOnly(heard.ms));
+      pass(7);
+      expect(compareVersions(clock.stamp(), { ...heard, actor })).toBeGreaterThan(0);
+    }
+  });
+
+  it('never gives two writes one version, however often the clock is set back among them', () => {
+    const step = fc.constantFrom('stamp', 'refused', 'pass', 'hear');
+    fc.assert(
+      fc.property(fc.integer({ min: -2000, max: 2000 }), fc.array(step, { maxLength: 60 }), (skewMs, steps) => {
+        const { clock, pass, cluster } = machine(skewMs);
+        const versions = new Set<string>();
+        let stamped = 0;
+        for (const next of steps) {
+          if (next === 'refused') clock.refusedAsAhead();
+          else if (next === 'pass') pass(1);
+          else if (next === 'hear') clock.heard({ ms: cluster(), counter: 0 }, stampOnly(cluster()));
+          else versions.add(formatVersion(clock.stamp()));
+          if (next === 'stamp') stamped += 1;
+        }
+        expect(versions.size).toBe(stamped);
+      }),
+    );
+  });
+
+  it('stamps after everything that it heard or stamped before, unless that was refused', () => {
+    const heard = fc.record({ ms: fc.integer({ min: 0, max: 2e12 }), counter: fc.integer({ min: 0, max: 65_535 }) });
+    fc.assert(
+      fc.property(fc.array(fc.tuple(heard, fc.nat(5000), fc.boolean()), { minLength: 1 }), (steps) => {
+        const { clock, pass } = machine(0);
+        for (const [stamp, ms, refused] of steps) {
+          if (refused) clock.refusedAsAhead();
+          const before = { ...clock.latest, actor };
+          clock.heard(stamp, told(1e12));
+          pass(ms);
+          const version = clock.stamp();
+          expect(compareVersions(version, { ...stamp, actor })).toBeGreaterThan(0);
+          expect(compareVersions(version, before)).toBeGreaterThan(0);
+        }
+      }),
+    );
+  });
+});

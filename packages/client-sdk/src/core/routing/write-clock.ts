@@ -1,0 +1,127 @@
+/**
+ * Stamps each write once, so that a retry through another coordinator is the same write, and computes the deadlines of
+ * values. Both follow the clock that a node reported last. Stamps are higher than everything that the client has heard
+ * from the cluster. This machine's wall clock counts only until a node has answered.
+ *
+ * If a node refuses a stamp, the clock is set back and takes a new actor. Writes in flight may carry the stamps that it
+ * now issues again, and no two writes may share a version.
+ */
+import { compareStamps, HybridLogicalClock, type Stamp, type Version, zeroStamp } from '@kv/quorum';
+import type { Clock } from '../transport/ports.ts';
+import type { NodeClock } from '../transport/session.ts';
+
+/** The latest possible deadline: the end of the year 9999. */
+const maxDeadlineMs = 253_402_300_799_999;
+/** This machine's wall clock and monotonic clock are trusted while they drift apart by no more than this. */
+const maxDriftMs = 1000;
+
+/** A clock of a node, and what this machine's clocks showed when it was heard. */
+interface HeardClock {
+  readonly nodeMs: number;
+  readonly wallMs: number;
+  readonly monotonicMs: number;
+}
+
+export class WriteClock {
+  readonly #clock: Clock;
+  readonly #newActor: () => string;
+  #actor: string;
+  #hlc = new HybridLogicalClock();
+  /** The highest stamp of a version that exists. */
+  #observed: Stamp = zeroStamp;
+  /** The stamp of the latest answer. */
+  #heard: Stamp = zeroStamp;
+  /** The latest clock that a node reported. */
+  #node: HeardClock | undefined;
+  /** The `isTime` of that report. */
+  #tellsTime = false;
+
+  /** @param newActor returns 32 random hexadecimal digits */
+  constructor(clock: Clock, newActor: () => string) {
+    this.#clock = clock;
+    this.#newActor = newActor;
+    this.#actor = newActor();
+  }
+
+  /** The highest stamp issued or heard of. */
+  get latest(): Stamp {
+    return this.#hlc.latest;
+  }
+
+  /**
+   * Takes the stamp and the clock from the header of an answer.
+   * @param clock undefined if the node has no trusted time yet
+   */
+  heard(stamp: Stamp, clock: NodeClock | undefined): void {
+    this.#hlc.merge(stamp);
+    this.#heard = stamp;
+    if (clock === undefined) return;
+    const { ms, isTime, ageMs } = clock;
+    // The answer may have been delayed. The earlier estimate corrects it, by at most the round trip.
+    const known = isTime === this.#tellsTime ? this.#knownMs() : undefined;
+    const nodeMs = Math.min(Math.max(ms, known ?? ms), ms + ageMs);
+    this.#node = { nodeMs, ...this.#ownClocks() };
+    this.#tellsTime = isTime;
+  }
+
+  /** Records a version that exists. All later stamps are higher, whichever clock issued it. */
+  observed(stamp: Stamp): void {
+    this.#hlc.merge(stamp);
+    this.#observed = later(this.#observed, stamp);
+  }
+
+  stamp(): Version {
+    const { ms, counter } = this.#hlc.issue(this.#nowMs());
+    return { ms, counter, actor: this.#actor };
+  }
+
+  /**
+   * Returns the deadline of a value that is written now, in milliseconds since 1970. Returns `undefined` if the
+   * coordinator must set it: no node has reported its clock, or this machine has since slept or had its clock set.
+   */
+  deadlineAfter(ttlMs: number): number | undefined {
+    const nowMs = this.#tellsTime ? this.#knownMs() : undefined;
+    return nowMs === undefined ? undefined : Math.min(Math.trunc(nowMs) + ttlMs, maxDeadlineMs);
+  }
+
+  /**
+   * Sets the clock back after a node refused a stamp as too far ahead; its answer must have been passed to `heard`.
+   * Refused stamps exist nowhere, so later ones need not be higher. Only the first of several refusals has an effect.
+   */
+  refusedAsAhead(): void {
+    const lowest = later(this.#observed, this.#heard);
+    if (this.latest.ms <= Math.max(lowest.ms + 1, this.#nowMs())) return;
+    this.#hlc = new HybridLogicalClock(lowest);
+    this.#actor = this.#newActor();
+  }
+
+  /**
+   * Estimates the nodes' time. Undefined if none has reported it, or this machine's two clocks disagree about the time
+   * since.
+   */
+  #knownMs(): number | undefined {
+    if (this.#node === undefined) return undefined;
+    const { byWall, byMonotonic } = this.#since(this.#node);
+    return Math.abs(byWall - byMonotonic) > maxDriftMs ? undefined : this.#node.nodeMs + byMonotonic;
+  }
+
+  /** Takes the faster clock: the monotonic one may stop in sleep, and nodes detect a stamp that is ahead, but not one behind. */
+  #nowMs(): number {
+    if (this.#node === undefined) return this.#clock.wallMs();
+    const { byWall, byMonotonic } = this.#since(this.#node);
+    return this.#node.nodeMs + Math.max(byWall, byMonotonic);
+  }
+
+  #since(heard: HeardClock): { readonly byWall: number; readonly byMonotonic: number } {
+    const { wallMs, monotonicMs } = this.#ownClocks();
+    return { byWall: wallMs - heard.wallMs, byMonotonic: monotonicMs - heard.monotonicMs };
+  }
+
+  #ownClocks(): Omit<HeardClock, 'nodeMs'> {
+    return { wallMs: this.#clock.wallMs(), monotonicMs: this.#clock.monotonicMs() };
+  }
+}
+
+function later(a: Stamp, b: Stamp): Stamp {
+  return compareStamps(a, b) >= 0 ? a : b;
+}

@@ -1,0 +1,22 @@
+/** The hello that a client sends on every connection. */
+import { anyClusterId, features, type Hello, highestProtocol, lowestProtocol } from '@kv/wire';
+
+/** @param nodeId a UUID that is unique to this client */
+export function helloOf(nodeId: string): Hello {
+  return {
+    type: 'hello',
+    lowestProtocol,
+    highestProtocol,
+    features: features.deadlines | features.mortalSiblings,
+    codecs: [],
+    clusterId: anyClusterId,
+    nodeId,
+    role: 'client',
+    generation: 0,
+    authentication: new Uint8Array(0),
+  };
+}
+
+export function hex(bytes: Uint8Array): string {
+  return [...bytes].map((byte) => byte.toString(16).padStart(2, '0')).join('');
+}

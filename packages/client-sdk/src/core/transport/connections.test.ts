@@ -1,0 +1,196 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import { FakeCluster } from '../../testing/fake-cluster.ts';
+import { connectWith, type KvClient } from '../api/client.ts';
+
+let cluster: FakeCluster;
+
+function start(nodes: number): void {
+  cluster = new FakeCluster(nodes);
+  const [first] = cluster.topology().keyspaces;
+  cluster.further.push({ ...first!, id: 2, name: 'carts', conflict: 'siblings', sloppy: false });
+}
+
+beforeEach(() => start(3));
+
+/** The virtual milliseconds that a call takes. */
+async function timeOf(call: () => Promise<unknown>): Promise<number> {
+  const from = cluster.time.now;
+  await cluster.settle(call());
+  return cluster.time.now - from;
+}
+
+async function useAllNodes(kv: KvClient): Promise<void> {
+  for (let key = 0; key < 40; key += 1) await cluster.settle(kv.keyspace().get(`${key}`));
+}
+
+const calls: [string, (kv: KvClient) => Promise<unknown>][] = [
+  ['get', (kv) => kv.keyspace().get('a')],
+  ['set', (kv) => kv.keyspace().set('a', 1)],
+  ['set beside siblings', (kv) => kv.keyspace('carts').set('a', 1)],
+  ['list', (kv) => kv.keyspaces.list()],
+];
+
+describe('links that died without a word', () => {
+  describe.each([1, 8])('to %i nodes', (nodes) => {
+    it.each(calls)('are replaced within the first %s', async (_, call) => {
+      start(nodes);
+      const kv = await cluster.connect();
+      await useAllNodes(kv);
+      cluster.forgetLinks();
+      expect(await timeOf(() => call(kv))).toBeLessThan(400);
+    });
+  });
+
+  it('are told from a request that takes long', async () => {
+    start(1);
+    const kv = await cluster.connect();
+    cluster.node(0).worksForMs = 3000;
+    cluster.time.set(10, () => (cluster.node(0).worksForMs = 0));
+    await cluster.settle(kv.keyspace().set('a', 1));
+    expect([cluster.dials.length, cluster.node(0).got('put').length]).toEqual([1, 1]);
+  });
+
+  it('leave no timer behind if the client is closed while it checks them', async () => {
+    const kv = await cluster.connect();
+    await useAllNodes(kv);
+    cluster.forgetLinks();
+    const failed = kv
+      .keyspace()
+      .get('a')
+      .catch(() => undefined);
+    await cluster.time.pass(100);
+    await kv.close();
+    await cluster.settle(failed);
+    const dials = cluster.dials.length;
+    await cluster.time.pass(10_000);
+    expect(cluster.dials).toHaveLength(dials);
+  });
+});
+
+describe.each(['dropped', undefined] as const)('a tunnel, beside which dials are %s', (others) => {
+  const tunnel = '127.0.0.1:9000';
+  let kv: KvClient;
+
+  beforeEach(async () => {
+    start(8);
+    cluster.route = (address) => (address === tunnel ? cluster.node(0) : others);
+    kv = await cluster.settle(connectWith(cluster.ports, { nodes: [tunnel] }));
+  });
+
+  it.each(calls)('carries %s, and only the first one waits a moment', async (_, call) => {
+    expect(await timeOf(() => call(kv))).toBeLessThan(100);
+    for (let second = 0; second < 20; second += 1) {
+      expect(await timeOf(() => call(kv))).toBeLessThan(5);
+      expect(await timeOf(() => kv.keyspace('carts').set(`${second}`, 1))).toBeLessThan(100);
+      await cluster.time.pass(1000);
+    }
+  });
+
+  it('reports that a keyspace does not exist', async () => {
+    const from = cluster.time.now;
+    expect((await cluster.failure(kv.keyspace('none').get('a'))).code).toBe('UNKNOWN_KEYSPACE');
+    expect(cluster.time.now - from).toBeLessThan(300);
+  });
+
+  it('reports that a keyspace does not exist through a node that checks rights', async () => {
+    cluster.node(0).checksRights = true;
+    expect((await cluster.failure(kv.keyspace('none').get('a'))).code).toBe('UNKNOWN_KEYSPACE');
+  });
+
+  it('is used again at once after it was cut', async () => {
+    await useAllNodes(kv);
+    cluster.stop(cluster.node(0));
+    cluster.node(0).isUp = true;
+    expect(await timeOf(() => kv.keyspace().get('a'))).toBeLessThan(100);
+  });
+
+  it('never carries a write beside siblings twice', async () => {
+    cluster.node(0).behaviour = () => 'break';
+    expect((await cluster.failure(kv.keyspace('carts').set('a', 1))).code).toBe('WRITE_UNKNOWN');
+    expect(
+      cluster
+        .node(0)
+        .got('put-sibling')
+        .map(({ version }) => version),
+    ).toEqual([undefined]);
+  });
+
+  it('is left once the members can be reached', async () => {
+    await useAllNodes(kv);
+    cluster.route = (address) => cluster.nodes.find((node) => node.address === address);
+    await cluster.time.pass(5000);
+    await useAllNodes(kv);
+    expect(cluster.nodes.filter((node) => node.got('get').length > 0).length).toBeGreaterThan(4);
+  });
+});
+
+describe('connect with a timeout', () => {
+  const connect = (timeoutMs: number, nodes = ['127.0.0.1:7400']) => connectWith(cluster.ports, { nodes, timeoutMs });
+
+  it('waits for a cluster that starts', async () => {
+    cluster.stop(cluster.node(0));
+    cluster.time.set(8000, () => (cluster.node(0).isUp = true));
+    expect(await timeOf(() => connect(10_000))).toBeLessThan(8300);
+  });
+
+  it('waits for a hello that takes long', async () => {
+    cluster.node(0).isDumb = true;
+    cluster.time.set(6000, () => cluster.greet(cluster.node(0)));
+    await cluster.settle(connect(10_000));
+    expect(cluster.dials).toHaveLength(1);
+  });
+
+  it.each(['dropped', undefined] as const)('gives up when it is over, if dials are %s', async (way) => {
+    cluster.route = () => way;
+    const error = await cluster.failure(connect(1500));
+    expect(error).toMatchObject({ code: 'UNREACHABLE', message: expect.stringContaining('within 1500 ms') as string });
+    expect(cluster.time.now).toBe(1500);
+  });
+
+  it('does not spend it all on a silent address', async () => {
+    cluster.node(0).isDumb = true;
+    expect(await timeOf(() => connect(100, ['127.0.0.1:7400', '127.0.0.1:7401']))).toBeLessThan(600);
+  });
+
+  it('does not wait if the nodes do not know the client', async () => {
+    cluster.tokens = new Set(['kv_abcdefgh_1']);
+    expect((await cluster.failure(connect(60_000))).code).toBe('UNAUTHENTICATED');
+    expect(cluster.time.now).toBeLessThan(10);
+  });
+});
+
+describe.each(['id', 'founding'])('a cluster that was made anew, with another %s', (mark) => {
+  let kv: KvClient;
+  const makeAnew = (index: number): void => {
+    const node = cluster.node(index);
+    cluster.stop(node);
+    node.isUp = true;
+    if (mark === 'id') node.clusterId = '22222222-2222-4222-8222-222222222222';
+    else node.founding = new Uint8Array(16).fill(2);
+  };
+
+  beforeEach(async () => {
+    for (const node of cluster.nodes) node.founding = new Uint8Array(16).fill(1);
+    kv = await cluster.connect();
+    await useAllNodes(kv);
+  });
+
+  it.each([...calls, ['get in a new keyspace', (its: KvClient) => its.keyspace('new').get('a')] as const])(
+    'fails %s at once, and for good',
+    async (_, call) => {
+      for (const node of cluster.nodes) cluster.stop(node);
+      makeAnew(0);
+      await cluster.time.pass(10);
+      const from = cluster.time.now;
+      expect(await cluster.failure(call(kv))).toMatchObject({ code: 'CLUSTER_REPLACED', retryable: false });
+      expect(cluster.time.now - from).toBeLessThan(100);
+    },
+  );
+
+  it('does no harm while a node of the own cluster answers', async () => {
+    makeAnew(0);
+    cluster.node(0).received.length = 0;
+    await useAllNodes(kv);
+    expect(cluster.node(0).received).toEqual([]);
+  });
+});

@@ -1,0 +1,63 @@
+/** Messages for older nodes. A node refuses a message that has a field it does not know, so that field is left out. */
+import { features, type Message, type PutSibling, splitTrace, unpackQuorum } from '@kv/wire';
+
+/**
+ * Adapts a message to a node with these features.
+ * @throws Error if the adapted message would mean something else
+ */
+export function understoodWith(known: number, message: Message): Message {
+  if (message.type === 'change' && message.to.type === 'add') {
+    const needed = message.to.ttlMs === undefined ? features.increments : features.sums;
+    if ((known & needed) === 0)
+      throw new AdditionNotSupported('the node runs an earlier version, which cannot make this addition');
+  }
+  if (message.type === 'topology-request' && (known & features.spreads) === 0) return { type: message.type };
+  const sent = message.type === 'put-sibling' && message.retry === true ? asRetry(known, message) : message;
+  const asked = (known & features.centres) === 0 ? withoutCentres(sent) : sent;
+  const understood = (known & features.mortalSiblings) === 0 ? withoutMortalSiblings(asked) : asked;
+  if ((known & features.deadlines) !== 0 || !('deadline' in understood)) return understood;
+  // This node counts the time to live from the arrival of the request.
+  const { deadline: _, ...rest } = understood;
+  return rest;
+}
+
+/** Returns the part of a trace that a node with these features accepts, or undefined if it accepts none. */
+export function traceWith(known: number, trace: string): string | undefined {
+  if ((known & features.traceStates) !== 0) return trace;
+  return (known & features.traces) === 0 ? undefined : splitTrace(trace).traceparent;
+}
+
+/** The node cannot make this addition. The client must read the number and write the sum. */
+export class AdditionNotSupported extends Error {}
+
+function asRetry(known: number, { retry: _, ...write }: PutSibling): PutSibling {
+  return (known & features.siblingRetries) === 0 ? write : { expiry: {}, ...write, retry: true };
+}
+
+/** For a node that counts all replicas together, whatever their data centre. */
+function withoutCentres(message: Message): Message {
+  if (message.type === 'change-keyspace' && 'spread' in message.change && message.change.spread !== undefined) {
+    throw new Error('the node runs an earlier version, which does not count replicas by data centre');
+  }
+  if ('r' in message && message.r !== undefined) return { ...message, r: unpackQuorum(message.r).number };
+  if ('w' in message && message.w !== undefined) return { ...message, w: unpackQuorum(message.w).number };
+  return message;
+}
+
+function withoutMortalSiblings(message: Message): Message {
+  switch (message.type) {
+    case 'get-siblings': {
+      const { deadlines: _, ...rest } = message;
+      return rest;
+    }
+    case 'scan': {
+      const { siblings: _, ...rest } = message;
+      return rest;
+    }
+    case 'put-sibling':
+      if (message.expiry === undefined) return message;
+      throw new Error('the node runs version 0.1.0, in which siblings have no time to live');
+    default:
+      return message;
+  }
+}

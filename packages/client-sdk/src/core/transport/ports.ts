@@ -1,0 +1,70 @@
+/** The platform of a client. `@kv/client-sdk` implements it for Node; tests and the simulator bring their own. */
+import type { FramePool } from '@kv/wire';
+import type { TlsOptions } from './tls-options.ts';
+
+export interface Clock {
+  /** Milliseconds since 1970 by the wall clock. */
+  wallMs(): number;
+  /** Milliseconds since some fixed moment: never goes backwards. */
+  monotonicMs(): number;
+}
+
+export interface Timer {
+  /** After this, the callback is not called any more. */
+  cancel(): void;
+}
+
+export interface Timers {
+  /**
+   * Calls `run` once, after at least `delayMs` milliseconds, and after the input that has arrived by then was
+   * delivered. Otherwise a busy client would mistake unread answers for a silent node.
+   */
+  set(delayMs: number, run: () => void): Timer;
+}
+
+export interface Random {
+  /** A number in [0, 1). */
+  next(): number;
+  /** These bytes must be unique to this client, because they identify its writes. */
+  bytes(count: number): Uint8Array;
+}
+
+export interface LinkHandlers {
+  /** The link is ready for `send`. Called at most once. */
+  opened(): void;
+  received(chunk: Uint8Array): void;
+  /** Called once, also when the link could not be made, but not after `close`. */
+  closed(reason: string): void;
+}
+
+/** A connection of frames to one node (`Upgrade: kv/1`). */
+export interface Link {
+  /**
+   * Supplies the memory of outgoing frames, which the link releases once they are written. Without it, each frame is
+   * allocated.
+   */
+  readonly framePool?: FramePool;
+  /**
+   * Only after `opened`. @param atOnce true writes the frame now, instead of with the others of this turn of the event
+   * loop
+   */
+  send(frame: Uint8Array, atOnce?: boolean): void;
+  close(): void;
+}
+
+export interface Transport {
+  /**
+   * Handlers are never called synchronously.
+   * @param tls undefined for plain text; otherwise the link must be encrypted, or fail
+   */
+  open(address: string, handlers: LinkHandlers, tls?: () => TlsOptions): Link;
+}
+
+export interface ClientPorts {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly random: Random;
+  readonly transport: Transport;
+  /** Warns of a call that works, but probably not as intended. It may be called often. Default: no warnings. */
+  readonly warn?: ((code: string, message: string) => void) | undefined;
+}

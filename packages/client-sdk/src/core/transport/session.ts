@@ -1,0 +1,328 @@
+/**
+ * The conversation with one node over one link: a hello each way, then requests and their answers in any order. Once a
+ * window of bytes is unanswered, further requests wait here; the last frame may exceed the window. A request that waits
+ * here has certainly not been applied, unlike one that waits in a socket.
+ */
+import {
+  clockIn,
+  encodeFrame,
+  encodeTraced,
+  features,
+  type Frame,
+  FrameDecoder,
+  type FrameHeader,
+  type Hello,
+  type Message,
+  OpenRequests,
+} from '@kv/wire';
+import { messageOf } from '../values/errors.ts';
+import { traceWith, understoodWith } from './older-nodes.ts';
+import { graceMs, OwedAnswers } from './owed-answers.ts';
+import type { ClientPorts, Clock, Link, Timer } from './ports.ts';
+
+/**
+ * The reasons for the end of a session that change what its requests do next.
+ * - `unauthenticated`: the node rejected the client's credentials, and did nothing.
+ * - `other-cluster`: the node is not a member, and did nothing.
+ * - `replaced`: the link was dead, and a new one to the same node is open.
+ */
+export type LossCause = 'unauthenticated' | 'other-cluster' | 'replaced';
+
+/** The node that said hello belongs to another cluster. */
+export class OtherCluster extends Error {}
+
+/** A node's clock, as an answer reports it. */
+export interface NodeClock {
+  /** Milliseconds since 1970. */
+  readonly ms: number;
+  /** True if nodes count times to live by it. Otherwise it is only a stamp, which may be far ahead of real time. */
+  readonly isTime: boolean;
+  /** The round trip in milliseconds, which bounds the age of the reading. */
+  readonly ageMs: number;
+}
+
+export interface SessionHandlers {
+  hello(): Hello;
+  /** Throws when the node is not one that this client wants to talk to. */
+  checkHello(theirs: Hello): void;
+  /**
+   * Called for every frame that arrives, before the answer is delivered.
+   * @param clock undefined if the node has no trusted time yet
+   */
+  heard(header: FrameHeader, clock: NodeClock | undefined): void;
+  /** The session's token is no longer valid. It must get no new requests, and closes once all are answered. */
+  outdated(): void;
+  /** Called once, before the pending requests are notified. */
+  closed(reason: string, cause: LossCause | undefined): void;
+}
+
+export interface RequestHeader extends FrameHeader {
+  /** The span that caused the request, if the call is traced. */
+  readonly traceparent?: string | undefined;
+}
+
+/**
+ * Sends requests and waits for their answers. For each request, the session calls exactly one of `answered`, `lost` and `unsendable`, or
+ * none of them once the request is forgotten.
+ */
+export interface Waiter {
+  /**
+   * Called just before the request is sent. So the message is fresh, and a request without this call was never sent.
+   */
+  message(pending: PendingRequest): Message;
+  /** Called right after `message`. */
+  header(operationId: number): RequestHeader;
+  answered(frame: Frame, pending: PendingRequest): void;
+  lost(reason: string, cause: LossCause | undefined, pending: PendingRequest): void;
+  /** The request cannot be written as a frame: nothing was sent. */
+  unsendable(error: unknown): void;
+}
+
+/**
+ * The limit on unanswered bytes. Higher: faster for many large values. Lower: less is in doubt when a node is slow. By
+ * default a node admits 32 MiB per connection, and charges a write to three replicas four times its size plus 2 KiB. A
+ * quarter of that, minus one last frame, is never refused.
+ */
+const windowBytes = 7 * 1024 * 1024;
+/** The bytes that a request is charged in the window, beside its frame. */
+const overheadBytes = 512;
+
+/** How long a node may take to accept a link and to say hello, unless `connect` has more time. */
+export const defaultGreetingMs = 2000;
+
+export class Session {
+  readonly address: string;
+  readonly #handlers: SessionHandlers;
+  readonly #link: Link;
+  readonly #decoder = new FrameDecoder();
+  readonly #greeting: Timer;
+  /** Requests that were sent and not answered. */
+  readonly #sent = new OpenRequests<PendingRequest>();
+  /** The bytes that they take of the window. */
+  #sentBytes = 0;
+  /** The unsent requests, in order. Invariant of an open session: empty unless the window is full. */
+  readonly #unsent = new Set<PendingRequest>();
+  /** The answers to requests that were sent and then abandoned. */
+  readonly #owed = new OwedAnswers();
+  #quickestMs = Number.POSITIVE_INFINITY;
+  readonly #clock: Clock;
+  #state: 'greeting' | 'open' | 'closed' = 'greeting';
+  #features = 0;
+  #isOutdated = false;
+  #heardAt: number;
+  /** The operation id of the last {@link ping}. */
+  #pingId: number | undefined;
+
+  constructor(
+    ports: ClientPorts,
+    address: string,
+    handlers: SessionHandlers,
+    greetWithinMs: number = defaultGreetingMs,
+  ) {
+    this.address = address;
+    this.#handlers = handlers;
+    this.#clock = ports.clock;
+    this.#heardAt = ports.clock.monotonicMs();
+    const late = (): void => this.#lose(`no hello in ${greetWithinMs} ms`);
+    this.#greeting = ports.timers.set(greetWithinMs, late);
+    this.#link = ports.transport.open(address, {
+      opened: () => this.#sayHello(),
+      received: (chunk) => this.#receive(chunk),
+      closed: (reason) => this.#lose(reason),
+    });
+  }
+
+  get isOpen(): boolean {
+    return this.#state === 'open';
+  }
+
+  /** The time of the node's last bytes, or else of the session's start, in monotonic milliseconds. */
+  get heardAt(): number {
+    return this.#heardAt;
+  }
+
+  /** The bytes of requests that were sent and not answered: they may still be on their way. */
+  get sentBytes(): number {
+    return this.#sentBytes;
+  }
+
+  /** The shortest round trip so far, infinite before the first. It estimates the network's share of the latency. */
+  get quickestMs(): number {
+    return this.#quickestMs;
+  }
+
+  /**
+   * True if the session is useless: an abandoned request is overdue, and the window is full or the node has been silent
+   * for {@link graceMs}. The operating system may need a quarter of an hour to notice that a node is gone.
+   */
+  get isStuck(): boolean {
+    // Every request checks this, and nearly always nothing is owed. Then the clock need not be read.
+    if (!this.#owed.areAny) return false;
+    const now = this.#clock.monotonicMs();
+    return (this.#isFull || now - this.#heardAt > graceMs) && this.#owed.isOverdue(now);
+  }
+
+  /** Sends a request as soon as the node has said hello and the window has room. The session must not be closed. */
+  ask(waiter: Waiter): PendingRequest {
+    const pending: PendingRequest = { session: this, waiter, operationId: 0, bytes: 0, deadline: undefined, sentAt: 0 };
+    if (this.#state === 'open' && !this.#isFull) this.#send(pending, waiter);
+    else this.#unsent.add(pending);
+    return pending;
+  }
+
+  /**
+   * Abandons a request. If it was sent, it stays in the window until it is answered, because the node still works on
+   * it.
+   */
+  forget(pending: PendingRequest): void {
+    this.#unsent.delete(pending);
+    if (this.#sent.get(pending.operationId) !== pending) return;
+    pending.waiter = undefined;
+    this.#owed.add(pending.operationId, pending.deadline ?? this.#clock.monotonicMs());
+  }
+
+  /** Asks for something that a node answers at once. The answer only moves {@link heardAt}: it does not show that the node serves. */
+  ping(): void {
+    this.#pingId = this.#sent.nextId();
+    this.#link.send(encodeFrame({ ...greeting, operationId: this.#pingId }, { type: 'topology-request' }));
+  }
+
+  /** @param reason passed to the pending requests */
+  close(reason = 'the client was closed', cause?: LossCause): void {
+    this.#lose(reason, cause);
+  }
+
+  #sayHello(): void {
+    try {
+      this.#link.send(encodeFrame(greeting, this.#handlers.hello()));
+    } catch (error) {
+      // The token may be missing or unreadable.
+      this.#lose(messageOf(error));
+    }
+  }
+
+  get #isFull(): boolean {
+    return this.#sentBytes >= windowBytes;
+  }
+
+  #send(pending: PendingRequest, waiter: Waiter): void {
+    pending.operationId = this.#sent.nextId();
+    pending.sentAt = this.#clock.monotonicMs();
+    let frame: Uint8Array;
+    let isScan: boolean;
+    try {
+      const message = understoodWith(this.#features, waiter.message(pending));
+      isScan = message.type === 'scan';
+      const header = waiter.header(pending.operationId);
+      const trace = header.traceparent && traceWith(this.#features, header.traceparent);
+      frame = encodeTraced(header, message, trace, this.#link.framePool);
+      if (header.deadlineMs > 0) pending.deadline = pending.sentAt + header.deadlineMs;
+    } catch (error) {
+      waiter.unsendable(error);
+      return;
+    }
+    pending.bytes = frame.length + overheadBytes;
+    this.#sent.add(pending);
+    this.#sentBytes += pending.bytes;
+    // Decoding a page of a scan blocks the event loop, so the request for the next page must leave first.
+    this.#link.send(frame, isScan);
+  }
+
+  #clockIn(header: FrameHeader, ageMs: number): NodeClock | undefined {
+    if ((this.#features & features.deadlines) === 0) return { ms: header.stamp.ms, isTime: false, ageMs };
+    const ms = clockIn(header);
+    return ms === undefined ? undefined : { ms, isTime: true, ageMs };
+  }
+
+  #sendUnsent(): void {
+    for (const pending of this.#unsent) {
+      if (this.#isFull) return;
+      this.#unsent.delete(pending);
+      if (pending.waiter !== undefined) this.#send(pending, pending.waiter);
+    }
+  }
+
+  #receive(chunk: Uint8Array): void {
+    this.#heardAt = this.#clock.monotonicMs();
+    try {
+      for (const frame of this.#decoder.push(chunk)) this.#take(frame);
+    } catch (error) {
+      this.#lose(messageOf(error), error instanceof OtherCluster ? 'other-cluster' : undefined);
+    }
+  }
+
+  #take(frame: Frame): void {
+    if (this.#state === 'closed') return;
+    // With operation id 0, an error says why the node will close the connection. It may come before the node's hello.
+    const isUnauthenticated = frame.message.type === 'error' && frame.message.code === 'UNAUTHENTICATED';
+    if (frame.message.type === 'error' && frame.header.operationId === 0) {
+      return this.#lose(`the node refused: ${frame.message.message}`, refusals.get(frame.message.code));
+    }
+    if (this.#state === 'greeting') {
+      this.#greet(frame.message);
+      return;
+    }
+    if (frame.header.operationId === this.#pingId) return;
+    const pending = this.#sent.get(frame.header.operationId);
+    const ageMs = pending === undefined ? Number.POSITIVE_INFINITY : this.#heardAt - pending.sentAt;
+    this.#handlers.heard(frame.header, this.#clockIn(frame.header, ageMs));
+    if (pending === undefined) return;
+    this.#sent.delete(pending);
+    this.#sentBytes -= pending.bytes;
+    this.#quickestMs = Math.min(this.#quickestMs, this.#heardAt - pending.sentAt);
+    if (pending.waiter === undefined) this.#owed.answered(pending.operationId);
+    if (this.#unsent.size > 0) this.#sendUnsent();
+    if (isUnauthenticated && !this.#isOutdated) {
+      this.#isOutdated = true;
+      this.#handlers.outdated();
+    }
+    pending.waiter?.answered(frame, pending);
+    if (this.#isOutdated && this.#sent.size + this.#unsent.size === 0) this.#lose('its token is not valid any more');
+  }
+
+  #greet(message: Message): void {
+    if (message.type !== 'hello') throw new Error(`needed a hello first, got ${message.type}`);
+    this.#handlers.checkHello(message);
+    // The handler has closed a spare link that is not needed any more.
+    if (this.#state === 'closed') return;
+    this.#features = message.features;
+    this.#greeting.cancel();
+    this.#state = 'open';
+    this.#sendUnsent();
+  }
+
+  #lose(reason: string, cause?: LossCause): void {
+    if (this.#state === 'closed') return;
+    this.#state = 'closed';
+    this.#greeting.cancel();
+    this.#link.close();
+    const sent = this.#sent.all().sort((a, b) => a.operationId - b.operationId);
+    const lost = [...sent, ...this.#unsent];
+    this.#sent.clear();
+    this.#unsent.clear();
+    this.#owed.clear();
+    this.#handlers.closed(reason, cause);
+    for (const pending of lost) pending.waiter?.lost(reason, cause, pending);
+  }
+}
+
+/** A request at one node, from `ask` until its answer. */
+export interface PendingRequest {
+  readonly session: Session;
+  /** Undefined once the request is abandoned. */
+  waiter: Waiter | undefined;
+  /** 0 until the request is sent. The fields below are set then too. */
+  operationId: number;
+  /** The bytes that it takes of the window. */
+  bytes: number;
+  /** The deadline that the node got, in monotonic milliseconds. */
+  deadline: number | undefined;
+  sentAt: number;
+}
+
+const refusals: ReadonlyMap<string, LossCause> = new Map([
+  ['UNAUTHENTICATED', 'unauthenticated'],
+  ['IDENTITY_MISMATCH', 'other-cluster'],
+]);
+
+const greeting: FrameHeader = { operationId: 0, epoch: 0, keyspaceId: 0, deadlineMs: 0, stamp: { ms: 0, counter: 0 } };

@@ -1,0 +1,134 @@
+/**
+ * Parses the argument of `connect`: `kv://host:port,host:port?timeout=500ms`, `kvs://` for TLS, or an object of
+ * options.
+ */
+import type { Tracer } from '../telemetry/tracing.ts';
+import { KvError } from '../values/errors.ts';
+import { checkOptions, optionNames } from '../values/option-names.ts';
+import { isTimeout } from '../values/options.ts';
+import { hasToken, redacted } from '../values/redact.ts';
+import { readTls, type TlsOptions } from './tls-options.ts';
+
+export interface ConnectOptions {
+  /** `host:port` of some nodes; the others are learnt from them. A missing port is 7400. */
+  readonly nodes: readonly string[];
+  /**
+   * The time for each call that does not name its own, in milliseconds, 1 to 2^31-1. Default 5000. If it is given, `connect` also waits
+   * this long for the cluster; if not, it tries each address once.
+   */
+  readonly timeoutMs?: number | undefined;
+  /**
+   * Encrypts every connection. `true` trusts the CAs of this system. A function is called for every new connection, so
+   * that certificates can be replaced while the client runs.
+   */
+  readonly tls?: boolean | TlsOptions | (() => TlsOptions) | undefined;
+  /** The client's token, as `kv token create` printed it. A function is called for every new connection. */
+  readonly token?: string | (() => string) | undefined;
+  /** Creates a span for each call, and nodes continue its trace. Default: no tracing. */
+  readonly tracer?: Tracer | undefined;
+}
+
+export interface Target {
+  readonly nodes: readonly string[];
+  /** Undefined: the caller gave none. */
+  readonly timeoutMs: number | undefined;
+  /** Undefined: nothing is encrypted. */
+  readonly tls?: (() => TlsOptions) | undefined;
+  /** Undefined if a certificate identifies the client, or the cluster needs no credentials. */
+  readonly token?: (() => string) | undefined;
+  readonly tracer?: Tracer | undefined;
+}
+
+const defaultPort = 7400;
+const form = /^(kvs?):\/\/([^/?#]+)\/?(?:\?timeout=(\d+)(ms|s|m|h|d)?)?$/;
+const unitMs: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+
+/**
+ * The second parameter adds credentials to a target that is text. Its `tls` applies only to `kvs://`.
+ * @throws KvError INVALID_TARGET, INVALID_OPTION
+ */
+export function parseTarget(
+  target: string | ConnectOptions,
+  { tls = true, token }: Pick<ConnectOptions, 'tls' | 'token'> = {},
+): Target {
+  if (typeof target === 'object' && target !== null && 'nodes' in target) {
+    checkOptions(target, optionNames.connect);
+    return checkedTarget(target);
+  }
+  const match = typeof target === 'string' ? form.exec(target) : null;
+  if (typeof target === 'string') refuseCredentials(target);
+  if (match === null) {
+    const got =
+      typeof target === 'string'
+        ? quote(target)
+        : `${redacted(String(target))}: is it read from a variable that is not set?`;
+    throw invalid(`a cluster is named like kv://127.0.0.1:7400,127.0.0.1:7401?timeout=500ms, got ${got}`);
+  }
+  const [, scheme, nodes = '', timeout, unit = 'ms'] = match;
+  const timeoutMs = timeout === undefined ? undefined : Number(timeout) * (unitMs[unit] ?? 1);
+  return checkedTarget({ nodes: nodes.split(','), timeoutMs, tls: scheme === 'kvs' && tls, token });
+}
+
+/** @throws KvError INVALID_TARGET */
+export function splitAddress(address: string): { readonly host: string; readonly port: number } {
+  const match = /^(?:\[([^\]\s]+)\]|([^:\s[\]@/?#=]+))(?::(\d{1,5}))?$/.exec(address);
+  const host = match?.[1] ?? match?.[2];
+  const port = Number(match?.[3] ?? defaultPort);
+  if (host === undefined || port < 1 || port > 65_535) {
+    throw invalid(`a node's address has the form host:port or [host]:port, got ${quote(address)}`);
+  }
+  return { host, port };
+}
+
+function checkedTarget({ nodes, timeoutMs, tls = false, token, tracer }: ConnectOptions): Target {
+  if (!Array.isArray(nodes)) throw invalid(`nodes is a list such as ['127.0.0.1:7400'], got ${quote(String(nodes))}`);
+  if (nodes.length === 0) throw invalid('needed the address of at least one node, got none');
+  if (timeoutMs !== undefined && !isTimeout(timeoutMs)) throw invalid(`a timeout is 1 to 2^31-1 ms, got ${timeoutMs}`);
+  const addresses = nodes.map((node: unknown) => {
+    if (typeof node !== 'string') throw invalid(`a node's address is text, got ${quote(String(node))}`);
+    refuseCredentials(node);
+    const { host, port } = splitAddress(node.trim());
+    return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+  });
+  if (token !== undefined && tls === false && !addresses.every(isOnThisMachine)) {
+    throw invalid('a token needs an encrypted connection, or others could read it: write kvs://, or pass tls');
+  }
+  if (tracer !== undefined && typeof tracer.startSpan !== 'function') {
+    throw new KvError('INVALID_OPTION', "tracer is what trace.getTracer('name') of @opentelemetry/api returns");
+  }
+  return { nodes: [...new Set(addresses)], timeoutMs, tls: readTls(tls), token: readToken(token), tracer };
+}
+
+/** Otherwise a token would be looked up as the name of a host. @throws KvError INVALID_TARGET */
+function refuseCredentials(text: string): void {
+  if (!text.includes('@') && !hasToken(text)) return;
+  throw invalid(`an address holds no credentials: pass the option token, or set KV_TOKEN; got ${quote(text)}`);
+}
+
+/** @param address with its port */
+export function isOnThisMachine(address: string): boolean {
+  return /^(localhost|127\.[\d.]+|\[::1\]):\d+$/.test(address);
+}
+
+/** @throws KvError INVALID_TARGET, now or from the returned function */
+function readToken(token: ConnectOptions['token']): Target['token'] {
+  if (token === undefined) return undefined;
+  const read = (): string => checkedToken(typeof token === 'function' ? token() : token);
+  const first = read();
+  return typeof token === 'function' ? read : () => first;
+}
+
+function checkedToken(token: unknown): string {
+  // A token that comes from a file or a secret often has a line end.
+  const text = typeof token === 'string' ? token.trim() : '';
+  if (/^kv_\w{8}_[\w-]+$/.test(text)) return text;
+  throw invalid('a token begins with kv_, and is whole: copy what kv token create printed');
+}
+
+function invalid(message: string): KvError {
+  return new KvError('INVALID_TARGET', message);
+}
+
+function quote(text: string): string {
+  return JSON.stringify(redacted(text).slice(0, 200));
+}

@@ -1,0 +1,67 @@
+/** The conditions of writes, `ifMatch` and `ifAbsent`: each write honours them or refuses them. */
+import { formatVersion, parseVersion, QuorumError, sameVersion, type Version } from '@kv/quorum';
+import type { ChangeCondition } from '@kv/wire';
+import { KvError } from './errors.ts';
+import type { Conditions } from './options.ts';
+import type { Receipt } from './receipt.ts';
+
+/** The end of the actor in the version of a key without a value. Actors are random, so no write has it. */
+const absentMark = 'fffffffffffffff0';
+
+const neverWritten: Version = { ms: 0, counter: 0, actor: '0'.repeat(32) };
+
+/**
+ * The version that callers get for a key without a value in a strong keyspace. As a condition it means "still has no value". The version of
+ * the tombstone cannot serve for this: tombstones are purged, and that of an expired lock has the version that the old holder knows. The
+ * marked version keeps the form of a version, and its place in their order.
+ * @param last the version of the deletion or of the expired value; undefined if the key has none
+ */
+export function absentVersion(last: Version = neverWritten): Version {
+  return { ms: last.ms, counter: last.counter, actor: last.actor.slice(0, -absentMark.length) + absentMark };
+}
+
+/** @throws KvError INVALID_CONDITION */
+export function conditionOf({ ifMatch, ifAbsent = false }: Conditions): ChangeCondition {
+  if (ifMatch === undefined) return { type: ifAbsent ? 'absent' : 'none' };
+  const version = parseCondition(ifMatch);
+  if (version.actor.endsWith(absentMark)) return { type: 'absent' };
+  if (ifAbsent) throw new KvError('INVALID_CONDITION', 'a change has ifMatch or ifAbsent, got both');
+  return { type: 'version', version };
+}
+
+function parseCondition(ifMatch: string): Version {
+  try {
+    return parseVersion(ifMatch);
+  } catch (error) {
+    if (!(error instanceof QuorumError)) throw error;
+    // The text is not quoted: callers mistake ifMatch for the value that they expect.
+    throw new KvError('INVALID_CONDITION', 'ifMatch must be the version of an entry, of the form <16 hex>-<32 hex>');
+  }
+}
+
+/** @param version the version of the key's value; undefined if it has none */
+export function holds(condition: ChangeCondition, version: Version | undefined): boolean {
+  return (
+    condition.type === 'none' || sameVersion(version, condition.type === 'version' ? condition.version : undefined)
+  );
+}
+
+/** The name of the condition in these options, if there is one. */
+export function conditionIn({ ifMatch, ifAbsent }: Conditions): keyof Conditions | undefined {
+  if (ifMatch !== undefined) return 'ifMatch';
+  return ifAbsent ? 'ifAbsent' : undefined;
+}
+
+/** @throws KvError NOT_SUPPORTED if the options have a condition, which an eventual keyspace cannot check */
+export function refuseCondition(keyspace: string, options: Conditions): void {
+  const option = conditionIn(options);
+  if (option === undefined) return;
+  throw new KvError('NOT_SUPPORTED', `${option} needs a strong keyspace, and ${keyspace} is eventual`);
+}
+
+/** @param version the version of the key's value; undefined if it has none */
+export function conflictError({ version, receipt }: { version: Version | undefined; receipt: Receipt }): KvError {
+  const current = formatVersion(version ?? absentVersion());
+  const found = version === undefined ? 'the key has no value' : `the key has the version ${current}`;
+  return new KvError('CONFLICT', `${found}; nothing was changed`, { outcome: 'rejected', receipt, version: current });
+}

@@ -1,0 +1,228 @@
+/**
+ * The only error class of this package. It says what failed, whether a retry may help, and whether a write was made.
+ */
+import type { Key } from './key.ts';
+import type { Receipt } from './receipt.ts';
+import type { Sibling } from './siblings.ts';
+
+/**
+ * Frozen: programs compare these codes. Add, never rename.
+ *
+ * - `INVALID_TARGET`: the text or options given to `connect` do not name a cluster.
+ * - `INVALID_OPTION`: there is no option of this name.
+ * - `INVALID_TIMEOUT`: the timeout is out of range.
+ * - `UNREACHABLE`: no node answered.
+ * - `CLUSTER_REPLACED`: another cluster answers at the given address, and no node of this client's cluster does: connect again.
+ * - `UNAUTHENTICATED`: the client's token or certificate is missing, or no longer valid.
+ * - `FORBIDDEN`: its token may not do this.
+ * - `CLOSED`: the client was closed.
+ * - `ABORTED`: the caller's signal aborted the call.
+ * - `KEY_EMPTY`, `KEY_TOO_LONG`, `KEY_INVALID`: keys are 1 to 4096 bytes, and well-formed text if given as text.
+ * - `VALUE_TOO_LARGE`, `INVALID_VALUE`, `INVALID_CONTENT_TYPE`, `INVALID_TTL`: the value cannot be stored.
+ * - `UNDECODABLE_VALUE`: the stored bytes are not what their content type says, or hold an integer that would be rounded; `key`
+ *   names the value, and `raw` holds the bytes.
+ * - `SCHEMA`: the keyspace's schema refuses the value; `cause` holds its issues, and a stored value also sets `key` and `raw`.
+ * - `KEYSPACE_EXISTS`, `KEYSPACE_FIXED`, `INVALID_KEYSPACE`, `TOO_MANY_KEYSPACES`: keyspaces cannot be changed like this.
+ * - `KEYSPACE_RESIZING`, `MEMBER_DOWN`, `MEMBERS_TOO_OLD`: a keyspace cannot get another number of replicas now.
+ * - `CONFIRMATION_NEEDED`: this erases a keyspace: pass its name once more as `confirm`.
+ * - `INVALID_LIMIT`, `INVALID_CURSOR`: an option of a scan is wrong. A cursor is valid for one keyspace, prefix and range only.
+ * - `SIBLINGS`: the key has several values and nothing to resolve them; `siblings` holds them, and `context` lets a write replace them.
+ * - `TOO_MANY_SIBLINGS`: the key has reached its limit of siblings: read them, and write one with the context of the read.
+ * - `RESOLVE`: the keyspace's `resolve` threw the error in `cause`; `siblings` and `context` are as in `SIBLINGS`.
+ * - `INVALID_CONTEXT`: the context was not read from this key.
+ * - `WRITE_TOO_OLD`: the write is so old that it may have been made before, and replaced or deleted since.
+ * - `UNKNOWN_KEYSPACE`, `INVALID_QUORUM`, `NOT_SUPPORTED`: the cluster cannot do what was asked.
+ * - `TOO_FEW_REPLICAS`, `TOO_FEW_VOTERS`, `REPAIR_INCOMPLETE`, `NOT_READY`, `STAMP_TOO_FAR_AHEAD`: the cluster cannot do it now.
+ * - `DISK_FULL`: no owner of the key that is up has room left; nothing was written.
+ * - `TIMEOUT`: a read was not answered by its deadline, an update lost to other writers until then, or a call
+ *   of any kind was not begun by then.
+ * - `INVALID_CONDITION`: the condition of a change is not a version, or there are two of them.
+ * - `CONFLICT`: the condition of a change did not hold; nothing was changed. `version` is the key's current version.
+ * - `BUSY`: the nodes were overloaded; the call was not begun.
+ * - `QUEUE_FULL`: the client's send queue is full; the call was not begun.
+ * - `OPERATION_FORGOTTEN`: so many changes of the key, or of keyspaces, came after this one that no node remembers it;
+ *   it was not made.
+ * - `WRITE_UNKNOWN`: a write may have happened, now or later; the receipt, if any, names the replicas that hold it.
+ * - `SUM_UNKNOWN`: an increment was applied, but the key does not remember its sum. Repeating the call would add again.
+ * - `SOME_FAILED`: some of many keys could not be read or written; `outcomes` says which, `cause` is the first failure.
+ * - `DEFECT`: one of many operations failed with an unexpected error, which is the `cause`.
+ * - `REFUSED`: nodes refused for a reason that this version does not know, or gave an answer that it cannot read.
+ */
+export type KvErrorCode =
+  | 'INVALID_TARGET'
+  | 'INVALID_OPTION'
+  | 'INVALID_TIMEOUT'
+  | 'UNREACHABLE'
+  | 'CLUSTER_REPLACED'
+  | 'UNAUTHENTICATED'
+  | 'FORBIDDEN'
+  | 'CLOSED'
+  | 'ABORTED'
+  | 'KEY_EMPTY'
+  | 'KEY_TOO_LONG'
+  | 'KEY_INVALID'
+  | 'VALUE_TOO_LARGE'
+  | 'INVALID_VALUE'
+  | 'INVALID_CONTENT_TYPE'
+  | 'INVALID_TTL'
+  | 'UNDECODABLE_VALUE'
+  | 'SCHEMA'
+  | 'KEYSPACE_EXISTS'
+  | 'KEYSPACE_FIXED'
+  | 'KEYSPACE_RESIZING'
+  | 'MEMBER_DOWN'
+  | 'MEMBERS_TOO_OLD'
+  | 'INVALID_KEYSPACE'
+  | 'TOO_MANY_KEYSPACES'
+  | 'CONFIRMATION_NEEDED'
+  | 'INVALID_LIMIT'
+  | 'INVALID_CURSOR'
+  | 'SIBLINGS'
+  | 'TOO_MANY_SIBLINGS'
+  | 'RESOLVE'
+  | 'INVALID_CONTEXT'
+  | 'WRITE_TOO_OLD'
+  | 'UNKNOWN_KEYSPACE'
+  | 'INVALID_QUORUM'
+  | 'NOT_SUPPORTED'
+  | 'TOO_FEW_REPLICAS'
+  | 'TOO_FEW_VOTERS'
+  | 'REPAIR_INCOMPLETE'
+  | 'NOT_READY'
+  | 'STAMP_TOO_FAR_AHEAD'
+  | 'DISK_FULL'
+  | 'INVALID_CONDITION'
+  | 'CONFLICT'
+  | 'BUSY'
+  | 'QUEUE_FULL'
+  | 'OPERATION_FORGOTTEN'
+  | 'TIMEOUT'
+  | 'WRITE_UNKNOWN'
+  | 'SUM_UNKNOWN'
+  | 'SOME_FAILED'
+  | 'DEFECT'
+  | 'REFUSED';
+
+export type Outcome<Result> =
+  | { readonly ok: true; readonly result: Result }
+  | { readonly ok: false; readonly error: KvError };
+
+export interface KvErrorDetails {
+  readonly outcome?: 'rejected' | 'unknown' | 'applied' | undefined;
+  readonly receipt?: Receipt | undefined;
+  readonly key?: Key | undefined;
+  readonly raw?: Uint8Array | undefined;
+  readonly version?: string | undefined;
+  readonly siblings?: readonly Sibling<unknown>[] | undefined;
+  readonly context?: string | undefined;
+  readonly outcomes?: readonly Outcome<unknown>[] | undefined;
+  readonly cause?: unknown;
+}
+
+/**
+ * Errors go into logs. So the message and the enumerable fields hold no token and no stored value: `raw`, `siblings` and `outcomes` are
+ * not enumerable.
+ */
+export class KvError extends Error {
+  override readonly name = 'KvError';
+  readonly code: KvErrorCode;
+  /** True if the same call may succeed later. */
+  readonly retryable: boolean;
+  /** Only writes have it: `rejected` if nothing was stored, `unknown` if it may have been, `applied` with `SUM_UNKNOWN`. */
+  readonly outcome: 'rejected' | 'unknown' | 'applied' | undefined;
+  /** The answer of each replica, if a coordinator contacted them. */
+  readonly receipt: Receipt | undefined;
+  /** The key whose value could not be read. */
+  readonly key: Key | undefined;
+  /** The stored bytes that could not be read as a value. */
+  declare readonly raw: Uint8Array | undefined;
+  /** After a failed condition: the key's current version. For a key without a value, it means "still has no value". */
+  readonly version: string | undefined;
+  /** The unresolved values, in the order of their versions. */
+  declare readonly siblings: readonly Sibling<unknown>[] | undefined;
+  /** Pass it to the `set` that replaces the siblings. */
+  readonly context: string | undefined;
+  /** After `setMany` and similar calls: the outcome of each key, in the order of the keys. */
+  declare readonly outcomes: readonly Outcome<unknown>[] | undefined;
+
+  /** A program may load this package twice, as an ES module and as CommonJS. `instanceof` accepts the errors of both. */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    return this === KvError ? brand in Object(value) : super[Symbol.hasInstance](value);
+  }
+
+  constructor(code: KvErrorCode, message: string, details: KvErrorDetails = {}) {
+    super(message);
+    this.code = code;
+    this.retryable = details.outcomes?.every((each) => each.ok || each.error.retryable) ?? retryableCodes.has(code);
+    this.outcome = details.outcome;
+    this.receipt = details.receipt;
+    this.key = details.key;
+    this.version = details.version;
+    this.context = details.context;
+    const { raw, siblings, outcomes, cause } = details;
+    Object.defineProperties(this, { raw: hidden(raw), siblings: hidden(siblings), outcomes: hidden(outcomes) });
+    if (cause === undefined) return;
+    // `console.log` prints every cause except a getter, and the issues of a schema may hold the value.
+    Object.defineProperty(
+      this,
+      'cause',
+      Array.isArray(cause) ? { get: (): unknown => cause, configurable: true } : hidden(cause),
+    );
+  }
+}
+
+const brand = Symbol.for('@kv/client-sdk.KvError');
+Object.defineProperty(KvError.prototype, brand, { value: true });
+
+function hidden(value: unknown): PropertyDescriptor {
+  return { value, writable: true, configurable: true };
+}
+
+/**
+ * Copies an error, so that its stack leads to the caller. Most errors are created in the callback of a timer or a
+ * socket, whose stack says nothing about the call. In a `catch` after an `await`, V8 adds the frames of all awaiting
+ * functions, and a successful call pays nothing. For this, each function between here and the caller must `await`, not
+ * just return the promise.
+ * @param outcome used if the error has none: such a write was refused before it was sent
+ */
+export function atCaller<Thrown>(error: Thrown, outcome?: 'rejected'): Thrown | KvError {
+  if (!(error instanceof KvError)) return error;
+  const { code, message, raw, siblings, outcomes, cause } = error;
+  const { receipt, key, version, context } = error;
+  const details = { outcome: error.outcome ?? outcome, receipt, key, raw, version, siblings, context, outcomes, cause };
+  return new KvError(code, message, details);
+}
+
+export function closedError(): KvError {
+  return new KvError('CLOSED', 'the client was closed');
+}
+
+/**
+ * Wraps an unexpected error of one operation in a batch.
+ * @param outcome for a write
+ */
+export function asKvError(error: unknown, outcome?: 'unknown'): KvError {
+  if (error instanceof KvError) return error;
+  return new KvError('DEFECT', `this is a defect of the client: ${messageOf(error)}`, { outcome, cause: error });
+}
+
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
+const retryableCodes: ReadonlySet<KvErrorCode> = new Set([
+  'UNREACHABLE',
+  'TOO_FEW_REPLICAS',
+  'TOO_FEW_VOTERS',
+  'REPAIR_INCOMPLETE',
+  'NOT_READY',
+  'STAMP_TOO_FAR_AHEAD',
+  'DISK_FULL',
+  'BUSY',
+  'QUEUE_FULL',
+  'OPERATION_FORGOTTEN',
+  'WRITE_TOO_OLD',
+  'TIMEOUT',
+  'WRITE_UNKNOWN',
+  'REFUSED',
+]);

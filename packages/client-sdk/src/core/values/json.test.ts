@@ -1,0 +1,140 @@
+import { runInNewContext } from 'node:vm';
+import { describe, expect, it } from 'vitest';
+import fc from 'fast-check';
+import { KvError } from './errors.ts';
+import { parseJson, toJson } from './json.ts';
+
+const refusalOf = (value: unknown): string => {
+  try {
+    toJson(value, {});
+  } catch (error) {
+    if (error instanceof KvError && error.code === 'INVALID_VALUE') return error.message;
+    throw error;
+  }
+  return 'none';
+};
+
+class Hidden {
+  readonly #secret = 1;
+  get secret(): number {
+    return this.#secret;
+  }
+}
+
+class Point {
+  x = 1;
+  y = 2;
+  get length(): number {
+    return Math.hypot(this.x, this.y);
+  }
+}
+
+const cycle: { list: unknown[] } = { list: [] };
+cycle.list.push({ back: cycle });
+
+describe('what JSON cannot hold', () => {
+  it.each([
+    ['undefined', undefined],
+    ['NaN', NaN],
+    ['Infinity at prices[1]', { prices: [1, Infinity] }],
+    ['undefined at [1]', [1, undefined]],
+    ['undefined at [0]', [, 1]],
+    ['function at a.b', { a: { b: () => 1 } }],
+    ['symbol at ["a b"].c', { 'a b': { c: Symbol('c') } }],
+    ['BigInt at id: open the keyspace with { bigint: true }', { id: 12n }],
+    ['Map at tags: store Object.fromEntries(map) or [...map]', { tags: new Map([['a', 1]]) }],
+    ['Set: store [...set]', new Set([1])],
+    ['Set', runInNewContext('new Set([1])')],
+    ['Buffer at icon: bytes are a value of their own, or base64 text in JSON', { icon: Buffer.from('a') }],
+    ['Float32Array at [0]', [Float32Array.of(1)]],
+    ['ArrayBuffer at a', { a: new ArrayBuffer(1) }],
+    ['Blob: store await blob.arrayBuffer()', new Blob(['abc'])],
+    ['Promise: await it first', Promise.resolve(1)],
+    ['Error at cause', { cause: Object.assign(new Error('a'), { code: 'A' }) }],
+    ['RegExp', /a/],
+    ['URLSearchParams', new URLSearchParams('a=1')],
+    ['Hidden at a', { a: new Hidden() }],
+    ['invalid Date at at', { at: new Date(NaN) }],
+    ['NaN at a.b', { a: { toJSON: () => ({ b: NaN }) } }],
+    ['Map at a', { a: { toJSON: () => new Map() } }],
+    ['NaN at a', { a: Object(NaN) as unknown }],
+    ['a cycle at list[0].back', cycle],
+  ])('is refused by name and place: %s', (expected, value) => {
+    expect(refusalOf(value)).toContain(`got ${expected}`);
+  });
+
+  it('is refused where it is nested too deeply, or cannot say what it is', () => {
+    let nested: unknown[] = [];
+    for (let depth = 0; depth < 100_000; depth += 1) nested = [nested];
+    expect(refusalOf(nested)).toContain('cannot be written as JSON');
+    const failing = { a: { toJSON: () => JSON.parse('}') as unknown } };
+    expect(refusalOf(failing)).toMatch(/got what throws SyntaxError.* at a$/);
+  });
+});
+
+describe('what JSON holds', () => {
+  it.each([
+    [{ at: new Date(0), url: new URL('http://a/b') }, '{"at":"1970-01-01T00:00:00.000Z","url":"http://a/b"}'],
+    [{ a: undefined, b: null, c: [] }, '{"b":null,"c":[]}'],
+    [[new Point()], '[{"x":1,"y":2}]'],
+    [Object.assign(Object.create(null) as object, { a: 1 }), '{"a":1}'],
+    [runInNewContext('({ a: [{}] })'), '{"a":[{}]}'],
+    [[Object(1), Object('a'), Object(true)], '[1,"a",true]'],
+    [{ half: '\ud800' }, '{"half":"\\ud800"}'],
+    [{ a: [-0, 0], b: -0.5 }, '{"a":[-0,0],"b":-0.5}'],
+  ])('is written as always: %j', (value, text) => {
+    expect(toJson(value, {})).toBe(text);
+    expect(toJson(value, { bigint: true })).toBe(text);
+  });
+
+  it('is found however deeply it is nested, as far as it can be written', () => {
+    let nested: unknown[] = [NaN];
+    for (let depth = 1; depth < 3000; depth += 1) nested = [nested];
+    expect(refusalOf(nested)).toContain(`got NaN at ${'[0]'.repeat(3000)}`);
+  });
+
+  it('may come twice in a value that has no cycle', () => {
+    const twice = { a: 1 };
+    expect(toJson([twice, twice], {})).toBe('[{"a":1},{"a":1}]');
+    expect(refusalOf([twice, -0, twice, 1n])).toContain('got BigInt at [3]');
+  });
+});
+
+describe('numbers that other languages wrote', () => {
+  it('are refused where they would be rounded, and exact BigInts where those are wanted', () => {
+    const text = '{"id": 1318796827993409899, "n": [-9007199254740993], "small": 7}';
+    expect(() => parseJson(text, {})).toThrow('an integer in it would be rounded');
+    const exact = { id: 1318796827993409899n, n: [-9007199254740993n], small: 7 };
+    expect(parseJson(text, { bigint: true })).toEqual(exact);
+    expect(toJson(exact, { bigint: true })).toBe(text.replaceAll(' ', ''));
+  });
+
+  it.each(['1e400', '{"a":-1E0400}', '9'.repeat(400)])('are refused where there is no such number: %s', (text) => {
+    expect(() => parseJson(text, {})).toThrow(/too large/);
+  });
+
+  it('are as ever in text, and where nothing is lost', () => {
+    const text =
+      '{"a":"12345678901234567890","b":0.12345678901234567,"c":9007199254740991,"d":1e100,"a":1,"__proto__":2}';
+    expect(parseJson(text, {})).toEqual(JSON.parse(text));
+  });
+});
+
+it('every number and every value of JSON comes back as it was, with BigInts and without', () => {
+  fc.assert(
+    fc.property(
+      fc.oneof(fc.jsonValue(), fc.double({ noNaN: true, noDefaultInfinity: true }), fc.maxSafeInteger()),
+      (value) => {
+        const text = toJson(value, {});
+        expect(toJson(value, { bigint: true })).toBe(text);
+        expect(parseJson(text, {})).toEqual(value);
+        expect(JSON.parse(text)).toEqual(value);
+      },
+    ),
+  );
+  fc.assert(
+    fc.property(fc.bigInt(), (value) => {
+      expect(BigInt(parseJson(toJson([value], { bigint: true }), { bigint: true }) as number)).toBe(value);
+    }),
+  );
+});

@@ -1,0 +1,60 @@
+/** Callers give keys as text or bytes. The cluster knows only bytes. */
+import { maxKeyBytes } from '@kv/wire';
+import { toBase64url } from './base64url.ts';
+import { KvError } from './errors.ts';
+
+export type Key = string | Uint8Array;
+
+/** Returns bytes that the caller cannot change any more. @throws KvError KEY_EMPTY, KEY_TOO_LONG, KEY_INVALID */
+export function encodeKey(key: Key): Uint8Array {
+  const bytes = bytesOf(key);
+  if (bytes.length === 0) throw new KvError('KEY_EMPTY', `a key has 1 to ${maxKeyBytes} bytes, got none`);
+  if (bytes.length <= maxKeyBytes) return typeof key === 'string' ? bytes : new Uint8Array(bytes);
+  throw new KvError('KEY_TOO_LONG', `a key has 1 to ${maxKeyBytes} bytes, got ${bytes.length}`);
+}
+
+/** Unlike a key, a prefix may be empty. @throws KvError KEY_TOO_LONG, KEY_INVALID */
+export function encodePrefix(prefix: Key): Uint8Array {
+  const bytes = bytesOf(prefix);
+  return bytes.length === 0 ? bytes : encodeKey(bytes);
+}
+
+/** Copies a binary key, so that the caller may reuse its memory. */
+export function ownKey(key: Key): Key {
+  return isBytes(key) ? new Uint8Array(key) : key;
+}
+
+/** A caller without TypeScript may pass anything. */
+function bytesOf(key: Key): Uint8Array {
+  if (typeof key === 'string') return encodeText(key);
+  if (isBytes(key)) return key;
+  throw new KvError('KEY_INVALID', `a key is text or a Uint8Array, got ${key === null ? 'null' : typeof key}`);
+}
+
+/** Avoids `instanceof`, because a test runner or an iframe has its own `Uint8Array`. */
+function isBytes(key: Key): key is Uint8Array {
+  return Object.prototype.toString.call(key) === '[object Uint8Array]';
+}
+
+/** Returns text if the key is valid UTF-8, else a copy of the bytes. Either form names the same key in a later call. */
+export function decodeKey(key: Uint8Array): Key {
+  try {
+    return decoder.decode(key);
+  } catch {
+    return new Uint8Array(key);
+  }
+}
+
+/** Formats a key for an error message. */
+export function keyText(key: Key): string {
+  return typeof key === 'string' ? JSON.stringify(key) : `of the bytes ${toBase64url(key)} (base64url)`;
+}
+
+/** UTF-8 encoding replaces lone surrogates, so two different keys would silently become one. */
+function encodeText(key: string): Uint8Array {
+  if (key.isWellFormed()) return encoder.encode(key);
+  throw new KvError('KEY_INVALID', 'a key given as text must be well-formed UTF-16, got half a surrogate pair');
+}
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });

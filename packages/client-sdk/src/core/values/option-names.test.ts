@@ -1,0 +1,98 @@
+import { describe, expect, it } from 'vitest';
+import kvDriver from '../../node/unstorage/index.ts';
+import { FakeCluster } from '../../testing/fake-cluster.ts';
+import { connectWith, type KvClient } from '../api/client.ts';
+
+const cluster = new FakeCluster();
+const kv = await cluster.connect();
+const values = kv.keyspace();
+
+/** As JavaScript programs write them, where no compiler looks. */
+const any = (options: unknown): object => options as object;
+
+describe('an option that there is not', () => {
+  it.each([
+    ['ttl', 'ttlMs', () => values.set('a', 1, any({ ttl: 1000 }))],
+    ['EX', 'ttlMs', () => values.set('a', 1, any({ EX: 10 }))],
+    ['timeout', 'timeoutMs', () => values.get('a', any({ timeout: 10 }))],
+    ['TimeoutMS', 'timeoutMs', () => values.has('a', any({ TimeoutMS: 10 }))],
+    ['consistency', 'level', () => values.getEntry('a', any({ consistency: 'all' }))],
+    ['nx', 'ifAbsent', () => values.delete('a', any({ nx: true }))],
+    ['ifVersion', 'ifMatch', () => values.setMany([['a', 1]], any({ ifVersion: 'a' }))],
+    ['abortSignal', 'signal', () => values.update('a', () => 1, any({ abortSignal: 1 }))],
+    ['ttl', 'ttlMs', () => values.increment('a', 1, any({ ttl: 1000 }))],
+    ['start', 'range', () => values.scanPage(any({ start: 'a' }))],
+    ['gt', undefined, () => values.scanPage({ range: any({ gt: 'a' }) })],
+    ['ttlMS', 'ttlMs', () => kv.keyspaces.create('a', {}, any({ ttlMS: 1 }))],
+    ['validator', undefined, async () => kv.keyspace('a', any({ validator: 1 }))],
+    ['hosts', 'nodes', () => connectWith(cluster.ports, { nodes: ['a'], ...any({ hosts: ['a'] }) })],
+    ['force', undefined, () => kv.close(any({ force: true }))],
+    ['timeout', 'timeoutMs', () => kv.keyspaces.list(any({ timeout: 10 }))],
+    ['timeout', 'timeoutMs', () => kv.keyspaces.ensure('default', {}, any({ timeout: 10 }))],
+    ['onCall', 'call', async () => kv.observe(any({ onCall: () => 1 }))],
+    ['base', 'prefix', async () => kvDriver({ keyspace: values, ...any({ base: 'a' }) })],
+  ])('%s is refused by name, with a hint at %s', async (name, meant, call: () => Promise<unknown>) => {
+    const many = await cluster.failure(call());
+    const error = (many.cause ?? many) as typeof many;
+    expect(error.code).toBe('INVALID_OPTION');
+    expect(error.message).toContain(`there is no option ${name}`);
+    if (meant !== undefined) expect(error.message).toContain(`did you mean ${meant}?`);
+  });
+
+  it('is refused in an operation of a batch, and takes nothing from the others', async () => {
+    const operations = [
+      { type: 'set', key: 'a', value: 1, ...any({ ttl: 1 }) } as const,
+      { type: 'get', key: 'b' } as const,
+    ];
+    const outcomes = await cluster.settle(values.batch(operations));
+    expect(outcomes).toMatchObject([{ error: { code: 'INVALID_OPTION', outcome: 'rejected' } }, { ok: true }]);
+  });
+
+  it('may be a field of an observer that has a class', () => {
+    class Observer {
+      calls = 0;
+      call(): void {
+        this.calls += 1;
+      }
+    }
+    expect(() => kv.observe(new Observer())).not.toThrow();
+    expect(() => kv.observe(any(() => 1))).toThrow(/options are an object/);
+  });
+
+  it.each([1000, 'all', null])('nor are %j options', async (options) => {
+    const call = values.set('a', 1, any(options));
+    expect(await cluster.failure(call)).toMatchObject({ code: 'INVALID_OPTION', outcome: 'rejected' });
+    expect((await cluster.failure(values.batch([], any(options)))).code).toBe('INVALID_OPTION');
+  });
+
+  it.each([
+    [new AbortController(), /pass its signal, { signal: controller.signal }/],
+    [null, /signal is an AbortSignal, got null/],
+  ])('nor is %o a signal', async (signal, message) => {
+    const error = await cluster.failure(values.get('a', any({ signal })));
+    expect(error).toMatchObject({ code: 'INVALID_OPTION', message: expect.stringMatching(message) as string });
+  });
+
+  it('says nothing where it is undefined, and options of other calls may be there too', async () => {
+    const shared = { r: 2, w: 2, ttlMs: 1000, ...any({ ttl: undefined }) };
+    await cluster.settle(values.set('a', 1, shared));
+    await cluster.settle(values.get('a', shared));
+    await cluster.settle(values.delete('a', shared));
+  });
+});
+
+describe('connect', () => {
+  const connect = (target: unknown): Promise<KvClient> => connectWith(cluster.ports, target as string);
+  it.each([
+    [undefined, 'got undefined: is it read from a variable that is not set?'],
+    [null, 'got null'],
+    [{}, 'a cluster is named like'],
+    [{ nodes: 'a:1' }, 'nodes is a list such as'],
+    [{ nodes: [undefined] }, 'got "undefined"'],
+    [{ nodes: ['a'], timeoutMs: '500' }, 'a timeout is'],
+  ])('of %j says what it needs', async (target, message) => {
+    const error = await cluster.failure(connect(target));
+    expect(error.code).toBe('INVALID_TARGET');
+    expect(error.message).toContain(message);
+  });
+});

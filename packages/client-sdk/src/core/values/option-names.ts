@@ -1,0 +1,72 @@
+/** Checks the names of options. A misspelt option would otherwise be ignored silently. */
+import { KvError } from './errors.ts';
+
+const ofCalls = 'timeoutMs signal level r w sloppy ttlMs ifAbsent ifMatch context contentType';
+
+export const optionNames: Readonly<
+  Record<
+    'call' | 'increment' | 'scan' | 'range' | 'keyspace' | 'connect' | 'tls' | 'close' | 'observer' | 'driver',
+    readonly string[]
+  >
+> = {
+  /** All calls on keys accept the same names, because programs pass one object of options to several calls. */
+  call: ofCalls.split(' '),
+  increment: ['timeoutMs', 'signal', 'ttlMs'],
+  scan: `${ofCalls} prefix range values limit pageSize cursor onUnreadable`.split(' '),
+  range: ['gte', 'lt'],
+  keyspace: ['schema', 'resolve', 'bigint'],
+  connect: ['nodes', 'timeoutMs', 'tls', 'token', 'tracer'],
+  tls: ['ca', 'certificate', 'key'],
+  close: ['timeoutMs'],
+  observer: ['call', 'nodeLost', 'nodeFound'],
+  driver: ['keyspace', 'prefix', 'ttl'],
+};
+
+/** Names that users know from other stores, and the option that they probably mean. */
+const meant: readonly (readonly [RegExp, string])[] = [
+  [/^(ttl|expir|maxage|ex$|px$)/, 'ttlMs'],
+  [/^(timeout|deadline)/, 'timeoutMs'],
+  [/^(consistency|quorum)/, 'level'],
+  [/^(nx|ifnot|ifnone|onlyif)/, 'ifAbsent'],
+  [/^(version|etag|cas|if)/, 'ifMatch'],
+  [/^(abort|cancel)/, 'signal'],
+  [/^(start|end|from|to|gte?|lte?|after|before)$/, 'range'],
+  [/^(match|pattern|startswith|base|namespace)/, 'prefix'],
+  [/^(count|max|take|first)/, 'limit'],
+  [/^(type|mime)/, 'contentType'],
+  [/^(hosts?|urls?|servers?|addresses|address|node)$/, 'nodes'],
+  [/^(ssl|secure|https)/, 'tls'],
+  [/^cert/, 'certificate'],
+  [/^(auth|password|secret|apikey|bearer)/, 'token'],
+  [/^(root|trust|ca)/, 'ca'],
+  [/^(on)?calls?/, 'call'],
+];
+
+/** @throws KvError INVALID_OPTION */
+export function checkOptions(options: unknown, names: readonly string[] = optionNames.call): void {
+  if (typeof options !== 'object' || options === null) {
+    throw new KvError('INVALID_OPTION', `options are an object such as { timeoutMs: 1000 }, got ${kindOf(options)}`);
+  }
+  for (const [name, value] of Object.entries(options)) {
+    if (value !== undefined && name === 'signal') checkSignal(value);
+    if (value === undefined || names.includes(name)) continue;
+    const plain = name.toLowerCase().replace(/[^a-z]/g, '');
+    const guess =
+      names.find((known) => known.toLowerCase() === plain) ?? meant.find(([pattern]) => pattern.test(plain))?.[1];
+    const hint = guess !== undefined && names.includes(guess) ? `did you mean ${guess}? ` : '';
+    throw new KvError('INVALID_OPTION', `there is no option ${name}: ${hint}there is ${names.join(', ')}`);
+  }
+}
+
+/** Messages give only the type, because a misplaced argument may be a value or a secret. */
+function kindOf(given: unknown): string {
+  return given === null ? 'null' : typeof given;
+}
+
+function checkSignal(given: unknown): void {
+  const { aborted, signal } = Object(given) as { readonly aborted?: unknown; readonly signal?: unknown };
+  if (typeof aborted === 'boolean') return;
+  const found =
+    signal === undefined ? kindOf(given) : 'an AbortController: pass its signal, { signal: controller.signal }';
+  throw new KvError('INVALID_OPTION', `signal is an AbortSignal, got ${found}`);
+}

@@ -1,0 +1,71 @@
+/** The options of calls. Strong keyspaces refuse `r`, `w` and `level`: there a majority always answers. */
+
+import type { ConsistencyLevel } from '@kv/quorum';
+import { KvError } from './errors.ts';
+
+export interface CallOptions {
+  /** Milliseconds until the call fails if it is not answered, 1 to 2^31-1. Default: the client's. */
+  readonly timeoutMs?: number | undefined;
+  /** Aborts the call. A write that was already sent may still be applied. */
+  readonly signal?: AbortSignal | undefined;
+  /**
+   * True lets fallbacks count in place of owners that are down; the receipt shows if they did. Default: the keyspace's
+   * setting. Strong keyspaces and those with siblings count only owners, and refuse `true`.
+   */
+  readonly sloppy?: boolean | undefined;
+  /** How many replicas must answer, by name, such as `one` or `all`, in place of `r` or `w`. */
+  readonly level?: ConsistencyLevel | undefined;
+}
+
+export interface ReadOptions extends CallOptions {
+  /** Replicas that must answer, 1 to N. Default: a majority. */
+  readonly r?: number | undefined;
+}
+
+export interface WriteOptions extends CallOptions {
+  /** Replicas that must be durable, 1 to N. Default: a majority. */
+  readonly w?: number | undefined;
+  /**
+   * In a keyspace with siblings: the context that a read of this key returned. The write replaces the values of that read, and keeps
+   * all others. Default: it replaces nothing.
+   */
+  readonly context?: string | undefined;
+}
+
+/** Conditions, for strong keyspaces only. If the condition does not hold, the call fails with `CONFLICT` and changes nothing. */
+export interface Conditions {
+  /**
+   * Write only if the key has this version: the `version` of an entry, of a write or of a conflict. The version of an entry without a
+   * value, or of a `delete`, means that the key still has no value. `undefined` is no condition.
+   */
+  readonly ifMatch?: string | undefined;
+  /** Write only if the key has no value. Default false. */
+  readonly ifAbsent?: boolean | undefined;
+}
+
+export interface DeleteOptions extends WriteOptions, Pick<Conditions, 'ifMatch'> {}
+
+export interface SetOptions extends WriteOptions, Conditions {
+  /** Stored with the value. Default: the type for bytes, text or JSON. */
+  readonly contentType?: string | undefined;
+  /** How long the value lives, in milliseconds from now; 0: for ever. Default: the keyspace's. */
+  readonly ttlMs?: number | undefined;
+}
+
+/** The limit of `setTimeout`. */
+const maxTimeoutMs = 2 ** 31 - 1;
+
+export function isTimeout(timeoutMs: number): boolean {
+  return typeof timeoutMs === 'number' && timeoutMs >= 1 && timeoutMs <= maxTimeoutMs;
+}
+
+/** @throws KvError INVALID_TIMEOUT */
+export function checkTimeout(timeoutMs: number): void {
+  if (!isTimeout(timeoutMs)) throw new KvError('INVALID_TIMEOUT', `a timeout is 1 to 2^31-1 ms, got ${timeoutMs}`);
+}
+
+/** @throws KvError INVALID_TTL */
+export function checkedTtl(ttlMs: number): number {
+  if (Number.isInteger(ttlMs) && ttlMs >= 0 && ttlMs < 2 ** 48) return ttlMs;
+  throw new KvError('INVALID_TTL', `a time to live is 1 to 2^48-1 ms, or 0 for ever, got ${ttlMs}`);
+}

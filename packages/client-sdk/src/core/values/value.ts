@@ -1,0 +1,105 @@
+/**
+ * Encodes a value as bytes, text or JSON, and stores the content type that says which. So a value that any client puts
+ * as `application/json` is read as an object here, and the reverse.
+ */
+import { maxContentTypeBytes, maxFrameBytes, maxKeyBytes, type Put, valueCodecs } from '@kv/wire';
+import { type Bytes, copyOf, isBytes } from './bytes.ts';
+import { KvError } from './errors.ts';
+import { type JsonOptions, parseJson, toJson } from './json.ts';
+import { decodeText } from './text-encoding.ts';
+
+export interface EncodedValue {
+  readonly contentType: string;
+  readonly bytes: Uint8Array;
+  /** In milliseconds; 0: for ever. Default: the keyspace's. */
+  readonly ttlMs?: number | undefined;
+  /** The time at which the value expires, in milliseconds since 1970. It overrides `ttlMs`. */
+  readonly deadline?: number | undefined;
+}
+
+/** The most that one frame can hold beside its header and key. A cluster's own limit is lower, 1 MiB by default. */
+const maxValueBytes = maxFrameBytes - maxKeyBytes - 1024;
+
+export interface EncodingOptions extends JsonOptions {
+  /** Overrides the content type for bytes, text or JSON. */
+  readonly contentType?: string | undefined;
+}
+
+/**
+ * The result shares no memory with the value, so the caller may change that afterwards.
+ * @throws KvError INVALID_VALUE, VALUE_TOO_LARGE, INVALID_CONTENT_TYPE
+ */
+export function encodeValue(value: unknown, options: EncodingOptions = {}): EncodedValue {
+  const encoded = encodeByKind(value, options);
+  const { length } = encoded.bytes;
+  if (length > maxValueBytes) {
+    throw new KvError('VALUE_TOO_LARGE', `a value has at most ${maxValueBytes} bytes, got ${length}`);
+  }
+  const { contentType } = options;
+  return contentType === undefined ? encoded : { ...encoded, contentType: checkedContentType(contentType) };
+}
+
+/**
+ * @param bytes may share memory with other messages; the result never does
+ * @throws KvError UNDECODABLE_VALUE, with a copy of the bytes
+ */
+export function decodeValue(contentType: string, bytes: Uint8Array, options: JsonOptions = {}): unknown {
+  const { type, charset } = parseContentType(contentType);
+  const isText = type.startsWith('text/') && (charset === undefined || /^(utf-?8|us-ascii)$/.test(charset));
+  const isJson = type === 'application/json' || type.endsWith('+json');
+  if (!isText && !isJson) return new Uint8Array(bytes);
+  try {
+    const text = decodeText(bytes, { isJson, charset });
+    return isJson ? parseJson(text, options) : text;
+  } catch (cause) {
+    const message = `the stored bytes cannot be read as ${type}, their content type: ${(cause as Error).message}`;
+    throw new KvError('UNDECODABLE_VALUE', message, { cause, raw: new Uint8Array(bytes) });
+  }
+}
+
+/** Returns the fields of an uncompressed value in a `put` or `change` message. */
+export function plain({
+  contentType,
+  bytes,
+  ttlMs,
+}: EncodedValue): Pick<Put, 'contentType' | 'codec' | 'rawLength' | 'value' | 'ttlMs'> {
+  const expiry = ttlMs === undefined ? {} : { ttlMs };
+  return { contentType, codec: valueCodecs.plain, rawLength: bytes.length, value: bytes, ...expiry };
+}
+
+function encodeByKind(value: unknown, options: JsonOptions): EncodedValue {
+  if (isBytes(value)) return { contentType: 'application/octet-stream', bytes: copied(value) };
+  if (typeof value !== 'string') {
+    return { contentType: 'application/json', bytes: encoder.encode(toJson(value, options)) };
+  }
+  // UTF-8 encoding would replace a lone surrogate. JSON escapes it, so there it survives.
+  if (!value.isWellFormed()) throw new KvError('INVALID_VALUE', 'text must be well formed, got half a surrogate pair');
+  return { contentType: 'text/plain; charset=utf-8', bytes: encoder.encode(value) };
+}
+
+function copied(bytes: Bytes): Uint8Array {
+  try {
+    return copyOf(bytes);
+  } catch (cause) {
+    throw new KvError('INVALID_VALUE', 'the memory of the value was transferred elsewhere', { cause });
+  }
+}
+
+function checkedContentType(contentType: string): string {
+  if (/^[\x20-\x7e]+$/.test(contentType) && contentType.length <= maxContentTypeBytes) return contentType;
+  const message = `a content type has 1 to ${maxContentTypeBytes} printable ASCII characters`;
+  throw new KvError('INVALID_CONTENT_TYPE', `${message}, got ${JSON.stringify(contentType.slice(0, 200))}`);
+}
+
+/** Caches the last content type, because most values that a program reads have the same one. */
+let parsed = { contentType: '', type: '', charset: undefined as string | undefined };
+
+function parseContentType(contentType: string): typeof parsed {
+  if (contentType === parsed.contentType) return parsed;
+  const lower = contentType.toLowerCase();
+  const [type = ''] = lower.split(';', 1);
+  const charset = /;\s*charset\s*=\s*"?([^\s;"]+)/.exec(lower)?.[1];
+  return (parsed = { contentType, type: type.trim(), charset });
+}
+
+const encoder = new TextEncoder();
