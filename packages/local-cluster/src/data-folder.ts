@@ -1,20 +1,25 @@
 /**
- * The data folder of a local cluster, and the one place that knows its file names.
+ * The data folder of a local cluster. `@kv/member-host` defines `cluster.json` and the node folders; this class adds the other files.
  *
  *     .data/
- *       cluster.json     what the starter remembers: cluster id, members, who was created
- *       topology.json    what the nodes are given: addresses too, written at each start
+ *       cluster.json     the cluster id and the members
+ *       topology.json    the nodes' configuration, with addresses; written at each start
  *       starter.lock     the process that runs this cluster
  *       node-1.pid       the process that runs this node, and the process that launched it
  *       node-1/          the node's own files, and node.log
  */
-import { closeSync, existsSync, fsyncSync, openSync, readdirSync, renameSync, rmSync, writeSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
-import { FolderError, makeFolder } from '@kv/member-host';
+import { join, resolve } from 'node:path';
+import {
+  FolderError,
+  markCreated,
+  prepareDataFolder,
+  readCluster,
+  type RememberedCluster,
+  writeCluster,
+} from '@kv/member-host';
 import { type Asked, CommandLines } from './command-lines.ts';
-import { LocalClusterError, systemErrorCode } from './errors.ts';
+import { LocalClusterError } from './errors.ts';
 
-/** Knows the paths inside one data folder. Only `prepare` reads or writes. */
 export class DataFolder {
   readonly path: string;
   /** The commands that work on this folder, for hints. */
@@ -33,10 +38,6 @@ export class DataFolder {
       'INVALID_OPTION',
       `the data folder needs a name, got an empty one: ${this.commands.startElsewhere()}`,
     );
-  }
-
-  get clusterFile(): string {
-    return join(this.path, 'cluster.json');
   }
 
   get topologyFile(): string {
@@ -59,74 +60,32 @@ export class DataFolder {
     return join(this.path, `${name}.pid`);
   }
 
-  /**
-   * Creates the folder and checks that it is writable, before any process starts. Refuses a folder with foreign files
-   * before it writes anything.
-   */
+  /** Makes the folder, and refuses one that cannot be written or holds another program's files. */
   prepare(): void {
-    this.#try(() => makeFolder(this.path));
-    this.#refuseStrangers();
-    const probe = join(this.path, `.probe-${process.pid}`);
-    this.#try(() => {
-      closeSync(openSync(probe, 'w'));
-      rmSync(probe);
-    });
+    this.#withHint(() => prepareDataFolder(this.path));
   }
 
-  #try(write: () => void): void {
+  /** Returns undefined if the folder has never held a cluster. */
+  readCluster(): RememberedCluster | undefined {
+    return this.#withHint(() => readCluster(this.path));
+  }
+
+  writeCluster(cluster: RememberedCluster): void {
+    writeCluster(this.path, cluster);
+  }
+
+  /** Records that a member has its identity on disk. */
+  markCreated(id: string): void {
+    this.#withHint(() => markCreated(this.path, id));
+  }
+
+  /** Ends the message of a refusal with the command that starts a cluster in another folder. */
+  #withHint<Result>(run: () => Result): Result {
     try {
-      write();
-    } catch (error) {
-      const code = systemErrorCode(error);
-      const what = error instanceof FolderError ? error.message : `cannot write in it (${code})`;
-      throw new LocalClusterError(
-        'DATA_UNWRITABLE',
-        `cannot use the data folder ${this.path}: ${what}: choose a folder that you can write in: ` +
-          this.commands.startElsewhere(),
-        { cause: error },
-      );
+      return run();
+    } catch (cause) {
+      if (!(cause instanceof FolderError) || cause.code === 'FOLDER_UNAVAILABLE') throw cause;
+      throw new LocalClusterError(cause.code, `${cause.message}: ${this.commands.startElsewhere()}`, { cause });
     }
-  }
-
-  #refuseStrangers(): void {
-    if (existsSync(this.clusterFile)) return;
-    const strangers = readdirSync(this.path).filter((name) => !ownNames.test(name) && !emptyFolderNames.has(name));
-    const [first] = strangers.sort();
-    if (first === undefined) return;
-    const others = strangers.length === 1 ? '' : ` and ${strangers.length - 1} more`;
-    throw new LocalClusterError(
-      'DATA_FOREIGN',
-      `${this.path} is not the data folder of a cluster, but holds ${first}${others}: choose a new or empty folder: ` +
-        this.commands.startElsewhere(),
-    );
-  }
-}
-
-/**
- * The files that an interrupted start leaves behind. Node folders without `cluster.json` get a better message in
- * `readCluster`.
- */
-const ownNames =
-  /^(starter\.lock|topology\.json|node-\d+(\.pid)?|\.probe-\d+|.+\.json\.\d+\.tmp|node-\d+\.pid\.\d+\.tmp)$/;
-
-/** Operating systems create these entries in folders that users regard as empty. */
-const emptyFolderNames = new Set(['lost+found', '.DS_Store']);
-
-/** Replaces a file so that a crash leaves either the old text or the new, never a part. */
-export function writeFileAtomically(path: string, text: string): void {
-  const temporary = `${path}.${process.pid}.tmp`;
-  const file = openSync(temporary, 'w');
-  try {
-    writeSync(file, text);
-    fsyncSync(file);
-  } finally {
-    closeSync(file);
-  }
-  renameSync(temporary, path);
-  const folder = openSync(dirname(path), 'r');
-  try {
-    fsyncSync(folder);
-  } finally {
-    closeSync(folder);
   }
 }

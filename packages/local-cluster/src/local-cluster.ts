@@ -1,7 +1,7 @@
 /** A cluster of real nodes on this machine: one process each, on the loopback address, over one data folder. */
 import { existsSync } from 'node:fs';
 import { askToLeave, type Credentials, fetchStatus, type MemberStatus } from '@kv/admin-client';
-import { inventCluster, numberOf, readCluster, writeCluster } from './cluster-file.ts';
+import { inventCluster, numberOf, topologyOf } from '@kv/member-host';
 import type { CommandLines, Launcher } from './command-lines.ts';
 import { DataFolder } from './data-folder.ts';
 import { asLocalClusterError, LocalClusterError } from './errors.ts';
@@ -11,7 +11,7 @@ import { describeExit, type NodeLaunch } from './node-process.ts';
 import { findNodeProgram, nextNumber, openNewNode, unknownNode } from './open-node.ts';
 import { findFreePorts, requireFreePorts, row } from './ports.ts';
 import { claim, release } from './process-file.ts';
-import { layOutTopology, readTopology, writeTopology } from './topology-file.ts';
+import { readTopology, writeTopology } from './topology-file.ts';
 import { whyNotReady } from './why-not-ready.ts';
 
 export interface LocalClusterOptions {
@@ -108,7 +108,7 @@ export class LocalCluster implements AsyncDisposable {
   }
 
   static async #startClaimed(folder: DataFolder, program: string, options: LocalClusterOptions): Promise<LocalCluster> {
-    const remembered = readCluster(folder);
+    const remembered = folder.readCluster();
     const settled = remembered ?? inventCluster(options.nodes ?? defaultNodes);
     await Promise.all(settled.members.map(({ name }) => requireStopped(folder, name)));
     const numbers = settled.members.map(({ name }) => numberOf(name));
@@ -118,8 +118,8 @@ export class LocalCluster implements AsyncDisposable {
     const ports = numbers.map((number) => places[number - 1] ?? 0);
     if (port !== 'free') await requireFreePorts(ports, folder.commands);
     // A first start that is refused leaves no `cluster.json`.
-    if (remembered === undefined) writeCluster(folder, settled);
-    const topology = layOutTopology(settled, ports, options.host);
+    if (remembered === undefined) folder.writeCluster(settled);
+    const topology = topologyOf(settled, (index) => `${options.host ?? '127.0.0.1'}:${ports[index]}`);
     writeTopology(folder, topology);
     const nodes = await Promise.all(
       topology.members.map(async (member) => {

@@ -1,16 +1,15 @@
 /** A node of a local cluster: the same member across the processes that run it one after another. */
 import { fetchStatus } from '@kv/admin-client';
-import { markCreated, numberOf, readCluster } from './cluster-file.ts';
+import { type LocalMember, numberOf } from '@kv/member-host';
 import type { DataFolder } from './data-folder.ts';
 import { LocalClusterError } from './errors.ts';
 import { addMember, forgetMember } from './members.ts';
 import { describeExit, type NodeExit, type NodeLaunch, NodeProcess } from './node-process.ts';
 import { awaitVacancy, readHolder, recordChild, release } from './process-file.ts';
-import type { TopologyMember } from './topology-file.ts';
 
 export interface LocalNodeOptions {
   /** A node that has yet to join has no id. */
-  readonly member: TopologyMember;
+  readonly member: LocalMember;
   readonly folder: DataFolder;
   /** The node's main script. */
   readonly program: string;
@@ -103,7 +102,7 @@ export class LocalNode {
     this.#isWanted = true;
     await requireStopped(folder, name);
     if (!this.#isWanted) throw new LocalClusterError('NODE_FAILED', `${name} was stopped before it started`);
-    const members = readCluster(folder)?.members ?? [];
+    const members = folder.readCluster()?.members ?? [];
     const known = members.find((member) => member.name === name);
     const created = known?.created ?? false;
     const joining = known === undefined && joinAt !== undefined ? ['--join', joinAt, '--listen', address] : undefined;
@@ -130,7 +129,7 @@ export class LocalNode {
       .catch(() => undefined);
     if (!(await running.listening)) throw await this.#failure(running);
     if (joining !== undefined) await this.#noteJoined();
-    else if (!created) markCreated(folder, this.id);
+    else if (!created) folder.markCreated(this.id);
   }
 
   /** Records the id that the node chose when it joined. */

@@ -3,28 +3,28 @@
  * the latest start in `topology.json`.
  */
 import { rmSync } from 'node:fs';
-import { numberOf, readCluster, writeCluster } from './cluster-file.ts';
+import { type LocalMember, numberOf } from '@kv/member-host';
 import type { DataFolder } from './data-folder.ts';
-import { readTopology, type TopologyMember, writeTopology } from './topology-file.ts';
+import { readTopology, writeTopology } from './topology-file.ts';
 
 /** Records a member that has joined and has an identity on disk. */
-export function addMember(folder: DataFolder, member: TopologyMember): void {
+export function addMember(folder: DataFolder, member: LocalMember): void {
   const { id, name } = member;
   const topology = readTopology(folder);
   writeTopology(folder, { ...topology, members: inOrder([...without(topology.members, name), member]) });
-  const cluster = readCluster(folder);
+  const cluster = folder.readCluster();
   if (cluster === undefined) return;
   const members = inOrder([...without(cluster.members, name), { id, name, created: true }]);
-  writeCluster(folder, { ...cluster, members });
+  folder.writeCluster({ ...cluster, members });
 }
 
 /**
  * Removes a member that has left, and its folder: the others have all its data, and it can never return under its id.
  */
 export function forgetMember(folder: DataFolder, name: string): void {
-  const cluster = readCluster(folder);
+  const cluster = folder.readCluster();
   if (cluster === undefined) return;
-  writeCluster(folder, { ...cluster, members: without(cluster.members, name) });
+  folder.writeCluster({ ...cluster, members: without(cluster.members, name) });
   const topology = readTopology(folder);
   writeTopology(folder, { ...topology, members: without(topology.members, name) });
   rmSync(folder.nodeFolder(name), { recursive: true, force: true });

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { fetchStatus, type MemberStatus } from '@kv/admin-client';
-import { numberOf, readCluster } from './cluster-file.ts';
+import { type LocalMember, numberOf } from '@kv/member-host';
 import { DataFolder } from './data-folder.ts';
 import { LocalClusterError } from './errors.ts';
 import { clusterLimits } from './limits.ts';
@@ -10,7 +10,7 @@ import { LocalNode } from './local-node.ts';
 import type { NodeCommandOptions } from './node-command.ts';
 import type { NodeLaunch } from './node-process.ts';
 import { isFree } from './ports.ts';
-import { readTopology, type TopologyMember } from './topology-file.ts';
+import { readTopology } from './topology-file.ts';
 
 /** Opens an existing node at the address that it had in the cluster's latest start. Throws `UNKNOWN_NODE`. */
 export function openLocalNode(options: NodeCommandOptions): LocalNode {
@@ -59,7 +59,7 @@ export async function openNewNode(
 /** Returns a member that answers, with the members that it knows. */
 async function findRunning(
   { path, commands }: DataFolder,
-  known: readonly TopologyMember[],
+  known: readonly LocalMember[],
   name: string,
 ): Promise<{ readonly joinAt: string; readonly members: readonly MemberStatus[] }> {
   for (const { address } of known) {
@@ -75,7 +75,7 @@ async function findRunning(
 /** Prefers the port that continues the row of the other nodes. */
 async function freeAddress(
   number: number,
-  known: readonly TopologyMember[],
+  known: readonly LocalMember[],
   members: readonly MemberStatus[],
 ): Promise<string> {
   const taken = new Set(members.map(({ address }) => address));
@@ -97,7 +97,7 @@ function nameOf(number: number): string {
 
 function folderOf({ data, launcher }: NodeCommandOptions): DataFolder {
   const folder = new DataFolder(data, { launcher });
-  if (readCluster(folder) !== undefined) return folder;
+  if (folder.readCluster() !== undefined) return folder;
   throw new LocalClusterError(
     'UNKNOWN_NODE',
     `${folder.path} holds no cluster yet: start one with ${folder.commands.start()}`,

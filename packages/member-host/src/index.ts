@@ -15,7 +15,7 @@ export {
   topologyOf,
   writeCluster,
 } from './cluster-file.ts';
-export { clusterFileName, prepareDataFolder, writeFileAtomically } from './data-folder.ts';
+export { prepareDataFolder, writeFileAtomically } from './data-folder.ts';
 export { FolderError, type FolderErrorCode } from './folder-error.ts';
 export { makeFolder, usualMode } from './make-folder.ts';
 export { whenReady } from './readiness.ts';
