@@ -1,4 +1,4 @@
-/** Puts a node together: the one place that says `new`. What it hands to the member is all that the member can reach. */
+/** Wires a node together: the member, its connections to peers, and its fronts. */
 import {
   ClusterNode,
   type ClusterNodeOptions,
@@ -21,22 +21,22 @@ import { scalingPorts } from './config/autoscaling.ts';
 import type { Config } from './config/config.ts';
 import { isLoopback, type ListenAddress } from './config/listen-address.ts';
 import { checkMemoryBudget } from './config/memory-budget.ts';
-import { tellWeight } from './config/weight.ts';
+import { updateWeight } from './config/weight.ts';
 import { FrameServer } from './fronts/frames/frame-server.ts';
 import { createHttpApp } from './fronts/http/app.ts';
 import { HttpServer } from './fronts/http/http-server.ts';
-import { ConnectionRoom } from './network/connection-limiter.ts';
+import { ConnectionLimiter } from './network/connection-limiter.ts';
 import { framePool, helloFrame } from './network/connection.ts';
 import { PeerLinks } from './peers/peer-links.ts';
 import type { Credentials } from './security/credentials.ts';
 import { Gate } from './security/gate.ts';
 import { checkSafety } from './security/safe-start.ts';
 import { createLog, type ProcessLog } from './system/log.ts';
-import { mostConnections, openFileLimit } from './system/open-files.ts';
+import { maxConnections, openFileLimit } from './system/open-files.ts';
 import { openTracer } from './system/tracer.ts';
 
 const mebibyte = 1024 * 1024;
-/** How late the end of a fault may be told. */
+/** The end of a fault is logged at most this late. */
 const faultTickMs = 5000;
 
 export interface NodeEvents {
@@ -44,9 +44,9 @@ export interface NodeEvents {
   logging?(log: ProcessLog): void;
   /** The port is bound and the member has its identity on disk. */
   listening(): void;
-  /** It serves, and has heard from the members that it can. */
+  /** The node serves, and has heard from the members that it can reach. */
   ready(): void;
-  /** It must not go on. Called at most once. */
+  /** The node must stop. Called at most once. */
   fatal(error: Error): void;
 }
 
@@ -55,7 +55,7 @@ export interface RunningNode {
   readonly member: ClusterNode;
   /** Makes `/readyz` say no. The node serves everything as before. */
   drain(): void;
-  /** Stops accepting, lets what runs finish for a bounded time, closes the storage. Idempotent. */
+  /** Stops accepting requests, lets running ones finish for a bounded time, and closes the storage. Idempotent. */
   close(): Promise<void>;
 }
 
@@ -140,10 +140,14 @@ class Node implements RunningNode {
       nameOf,
       log,
     });
-    const most = mostConnections(openFileLimit(), origin.members.length);
-    const mostOf = (client: string): number =>
-      connectionsPerAddress ?? (isLoopback(client) ? most : Math.ceil(most / 2));
-    const room = new ConnectionRoom({ most, mostOf, closing: (limit) => faults.report('too-many-connections', limit) });
+    const max = maxConnections(openFileLimit(), origin.members.length);
+    const maxPerAddress = (client: string): number =>
+      connectionsPerAddress ?? (isLoopback(client) ? max : Math.ceil(max / 2));
+    const limiter = new ConnectionLimiter({
+      max,
+      maxPerAddress,
+      closing: (limit) => faults.report('too-many-connections', limit),
+    });
     this.#frames = new FrameServer({
       member: () => this.#member,
       heard: (member) => this.#links.heard(member),
@@ -152,7 +156,7 @@ class Node implements RunningNode {
       admit: gate && ((socket, hello) => gate.greet(socket, hello)),
       nameOf,
       faults,
-      room,
+      limiter,
     });
     const copy = (this.#copy = new StorageCopy(data, () => this.#serving().copies));
     const keptLog = (this.#keptLog = new KeptLog(data, () => this.#serving()));
@@ -173,7 +177,7 @@ class Node implements RunningNode {
       waiting: () => founder.waiting,
       founding: () => ({ clusterId, ...founder.record }),
       connections: () => this.#frames.connections,
-      closings: room.closings,
+      closings: limiter.closings,
       gate,
       access: gate && { callerOf: (incoming) => gate.callerOf(incoming), control: () => this.#serving().access },
       ...{ nameOf, copy, keptLog },
@@ -186,7 +190,7 @@ class Node implements RunningNode {
       app,
       log,
       upgrade: (socket, head) => this.#frames.upgrade(socket, head),
-      room,
+      limiter,
       tls: gate,
     });
   }
@@ -254,7 +258,7 @@ class Node implements RunningNode {
       () => {
         this.log.info('ready');
         events.ready();
-        tellWeight(member, config, this.log);
+        updateWeight(member, config, this.log);
       },
     );
   }

@@ -1,6 +1,6 @@
 /**
- * From the start of the process to its end: configuration, start, signals, and what whoever started it is told. A node
- * that was started with an IPC channel stops when that channel closes, so that it never outlives its starter.
+ * Runs the process: configuration, start, signals, and messages to the parent. A node with an IPC channel stops when
+ * that channel closes, so that it never outlives its parent.
  */
 import { advisedThreads, threadPool } from '@kv/member-host';
 import { type RunningNode, startNode } from './compose.ts';
@@ -9,7 +9,7 @@ import type { ProcessLog } from './system/log.ts';
 import { withoutEcho } from './system/signals.ts';
 import { spaceOutCollections } from './system/space-out-collections.ts';
 
-/** What a starter hears over IPC. */
+/** The messages to the parent process, over IPC. */
 export type ProcessMessage =
   | { readonly type: 'listening' }
   | { readonly type: 'ready' }
@@ -18,8 +18,8 @@ export type ProcessMessage =
 
 /** A clean stop that takes longer is cut short. */
 const stopWithinMs = 4500;
-/** How long a failing process may take to tell its starter why. */
-const tellWithinMs = 500;
+/** How long a failing process may take to send the reason to its parent. */
+const reportWithinMs = 500;
 
 type Host = Pick<NodeJS.Process, 'argv' | 'env' | 'on' | 'send' | 'exit' | 'stdout' | 'stderr'>;
 
@@ -70,23 +70,23 @@ class Lifecycle {
     await this.#run(config);
   }
 
-  /** Says in one line why, to people and to the starter, and exits. */
+  /** Reports the error in one line, on standard error and to the parent, and exits. */
   fail(error: unknown): void {
     const reason = error instanceof Error ? error.message : String(error);
     const message = `${this.#who}: ${reason.replaceAll(/\s*\n\s*/g, ' ')}`;
     this.#node?.log.error('failed', { error });
     this.#host.stderr.write(`${message}\n`);
-    this.#tell({ type: 'failed', message }, () => this.#host.exit(1));
-    setTimeout(() => this.#host.exit(1), tellWithinMs);
+    this.#report({ type: 'failed', message }, () => this.#host.exit(1));
+    setTimeout(() => this.#host.exit(1), reportWithinMs);
   }
 
   async #run(config: Config): Promise<void> {
     this.#node = await startNode(config, {
       logging: (log) => (this.#log = log),
-      listening: () => this.#tell({ type: 'listening' }),
-      ready: () => this.#tell({ type: 'ready' }),
+      listening: () => this.#report({ type: 'listening' }),
+      ready: () => this.#report({ type: 'ready' }),
       fatal: (error) => {
-        if ('code' in error && error.code === 'LEFT') this.#tell({ type: 'left' }, () => this.#stop('left'));
+        if ('code' in error && error.code === 'LEFT') this.#report({ type: 'left' }, () => this.#stop('left'));
         else this.fail(error);
       },
     });
@@ -117,7 +117,7 @@ class Lifecycle {
     );
   }
 
-  #tell(message: ProcessMessage, done: () => void = () => undefined): void {
+  #report(message: ProcessMessage, done: () => void = () => undefined): void {
     if (this.#host.send === undefined) done();
     else this.#host.send(message, undefined, undefined, () => done());
   }

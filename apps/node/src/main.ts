@@ -8,8 +8,8 @@ import { explainLoadFailure } from './system/load-failure.ts';
 
 await keepTicksFast();
 
-// `import` opens hundreds of modules at once: more files than a process may have on some systems. `require` reads one after
-// the other, and what it has loaded `import` finds.
+// `import` opens hundreds of modules at once, which exceeds the open file limit on some systems. `require` reads them
+// one by one, and `import` then finds them in the cache.
 const built = fileURLToPath(new URL('./lifecycle.js', import.meta.url));
 try {
   if (existsSync(built)) createRequire(built)(built);

@@ -55,7 +55,7 @@ describe('a node', () => {
     const chunks = output.output.filter((part) => part.type === 'chunk');
     const files = chunks.flatMap(({ modules }) => Object.keys(modules));
     const imports = chunks.flatMap((chunk) => [...chunk.imports, ...chunk.dynamicImports]);
-    expect(files.some((file) => file.endsWith('cluster-node/src/cluster-node.ts'))).toBe(true);
+    expect(files.some((file) => file.endsWith('cluster-node/src/node/cluster-node.ts'))).toBe(true);
     expect(files.filter((file) => /packages\/simulation|planted|\/contract\//.test(file))).toEqual([]);
     expect(imports.filter((name) => name.startsWith('@kv/'))).toEqual([]);
   });

@@ -1,5 +1,5 @@
 /**
- * The log of this node's storage, kept for a backup that goes on: `kv backup --follow` fetches what was written since. It is kept for one
+ * Keeps the storage's commit log for a continuous backup: `kv backup --follow` fetches the new segments. It serves one
  * backup at a time.
  */
 import { readdir, stat } from 'node:fs/promises';
@@ -25,16 +25,16 @@ export class KeptLog {
   readonly #folder: string;
   readonly #member: () => Pick<ClusterNode, 'copies' | 'access'>;
 
-  /** @param data folder of the storage @param member throws a RequestError while there is none */
+  /** @param data the folder of the storage @param member throws a RequestError while there is no member */
   constructor(data: string, member: () => Pick<ClusterNode, 'copies' | 'access'>) {
     this.#folder = join(data, 'kept');
     this.#member = member;
   }
 
-  /** Keeps what is written from now on. @param beside the only other backup that it is still kept for */
-  async begin(id: string, beside?: string): Promise<void> {
+  /** Keeps the log from now on. @param previous the only other backup for which the log is still kept */
+  async begin(id: string, previous?: string): Promise<void> {
     const { log } = this.#member().copies;
-    for (const other of await this.#othersThan(id)) if (other !== beside) await log.end(other);
+    for (const other of await this.#othersThan(id)) if (other !== previous) await log.end(other);
     await log.begin(id);
   }
 
@@ -42,7 +42,7 @@ export class KeptLog {
     for (const id of await this.#othersThan('')) await this.end(id);
   }
 
-  /** All that was written until now, but for what was let go. @throws Problem UNKNOWN_BACKUP, BACKUP_REPLACED */
+  /** Lists all segments until now, except dropped ones. @throws Problem UNKNOWN_BACKUP, BACKUP_REPLACED */
   async segments(id: string): Promise<KeptSegments> {
     const { access, copies } = this.#member();
     const nowMs = Math.max(access.nowMs, copies.stampedMs);
@@ -57,8 +57,8 @@ export class KeptLog {
     return readWithDigest(path, found.size);
   }
 
-  /** It was copied. @throws Problem UNKNOWN_BACKUP, BACKUP_REPLACED */
-  letGo(id: string, name: string): Promise<void> {
+  /** Drops a segment that the backup has copied. @throws Problem UNKNOWN_BACKUP, BACKUP_REPLACED */
+  drop(id: string, name: string): Promise<void> {
     return this.#known(id, this.#member().copies.log.drop(id, [name]));
   }
 

@@ -1,6 +1,7 @@
 /**
- * The copy of this node's storage that a backup is made of. There is one at a time: it shares its files with the storage, and keeps
- * their space taken. It goes when the node starts, or when nobody has asked for it for some minutes.
+ * The checkpoint of this node's storage from which a backup is made. There is one at a time, because it shares its
+ * files with the storage and so keeps their space in use. It is removed when the node starts, and after three minutes
+ * without a request.
  */
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
@@ -40,11 +41,11 @@ interface Copy {
 
 /** Writes wait at most this long. If copying all members takes longer, the backup begins again. */
 const heldForMs = 2000;
-/** `kv backup` asks every few seconds, but for while the copy is made, which may take two minutes. */
+/** `kv backup` sends a request every few seconds, except while the copy is made, which may take two minutes. */
 const keptForMs = 180_000;
 /** A verification can take hours, so a request waits only this long for it. */
 const answerWithinMs = 5000;
-/** Before the id, in the name of its folder: the others there are copies that somebody else made. */
+/** The prefix of the copy's folder. Folders without it are checkpoints that others made. */
 const prefix = 'kv-backup-';
 
 export class StorageCopy {
@@ -59,7 +60,7 @@ export class StorageCopy {
   }
 
   /**
-   * Has the writes of clients wait until `release`, so that all members can be copied in the same moment.
+   * Delays the writes of clients until `release`, so that all members can be copied at the same moment.
    * @throws Problem BACKUP_UNDER_WAY
    */
   async hold(id: string): Promise<void> {
@@ -107,7 +108,7 @@ export class StorageCopy {
     return Promise.race([copy.verified, pause(answerWithinMs, undefined, { ref: false })]);
   }
 
-  /** Whether writes have waited until now. @throws Problem UNKNOWN_BACKUP */
+  /** Lets writes continue. Returns true if they were held until now. @throws Problem UNKNOWN_BACKUP */
   release(id: string): boolean {
     this.#copyOf(id);
     return this.#copies().release();
@@ -159,7 +160,7 @@ export class StorageCopy {
 
 const digestBytes = 32;
 
-/** The file, and its SHA-256 behind it. */
+/** Streams the file, followed by its SHA-256. */
 export function readWithDigest(path: string, bytes: number): FileRead {
   return { bytes: bytes + digestBytes, pieces: withDigest(path) };
 }

@@ -1,10 +1,10 @@
-/** How long something takes or lives, as requests name it: a whole number and a unit, `ms` if there is none. */
+/** Durations in requests and options: a whole number and a unit, which is `ms` by default. */
 
 const unitMs: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
 const form = /^(\d{1,15})(ms|s|m|h|d)?$/;
 
-/** In milliseconds; NaN for what is none. */
+/** Returns milliseconds, or NaN if the text is not a duration. */
 export function parseDuration(text: string): number {
   const [, number, unit = 'ms'] = form.exec(text) ?? [];
   return Number(number) * (unitMs[unit] ?? Number.NaN);

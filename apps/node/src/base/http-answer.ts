@@ -11,7 +11,7 @@ export function toResponse({ status, headers, body }: Answer): Response {
   return new Response(body === undefined ? null : bodyOf(body), { status, headers });
 }
 
-/** The value may be a view of a larger buffer, and that of any kind; a response takes it as it is. */
+/** A `Response` takes a view of an `ArrayBuffer` without a copy. A view of a shared buffer must be copied. */
 function bodyOf(value: Uint8Array): Uint8Array<ArrayBuffer> {
   return value.buffer instanceof ArrayBuffer ? (value as Uint8Array<ArrayBuffer>) : new Uint8Array(value);
 }

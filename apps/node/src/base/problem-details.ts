@@ -1,4 +1,4 @@
-/** Everything that can be wrong with a request, as the problem details of RFC 9457: one stable code, one status each. */
+/** The errors of the HTTP API, as RFC 9457 problem details. Each has a stable code and one status. */
 import { type Answer, toResponse } from './http-answer.ts';
 
 /** Frozen: programs compare these codes. Add, never rename. */
@@ -83,11 +83,11 @@ export const problemTypes = {
 
 export type ProblemCode = keyof typeof problemTypes;
 
-/** Thrown where a request cannot go on; the application turns it into the answer. */
+/** Ends a request. The HTTP application turns it into the answer. */
 export class Problem extends Error {
   override readonly name = 'Problem';
   readonly code: ProblemCode;
-  /** Further members of the answer's object, for programs. */
+  /** Extra members of the JSON body. */
   readonly members: Readonly<Record<string, unknown>>;
   readonly headers: Readonly<Record<string, string>>;
 
@@ -102,7 +102,7 @@ export class Problem extends Error {
     return problemTypes[this.code].status;
   }
 
-  /** The text of the answer: nothing of how this program is made gets into it. */
+  /** Returns the JSON body. It never includes a stack or a cause. */
   toBody(): string {
     const { status, title } = problemTypes[this.code];
     const type = `urn:kv:problem:${this.code}`;
@@ -128,7 +128,7 @@ export interface ProblemOptions {
   readonly cause?: unknown;
 }
 
-/** Of a request whose outcome its status would leave open. */
+/** Adds the outcome to a problem whose status does not imply it. */
 export function withOutcome(outcome: 'rejected' | 'unknown'): ProblemOptions {
   return { members: { outcome }, headers: { 'kv-outcome': outcome } };
 }
@@ -139,7 +139,7 @@ export function isProblemCode(code: string): code is ProblemCode {
   return Object.hasOwn(problemTypes, code);
 }
 
-/** Headers by status: when to try again, and how to say who asks (RFC 9110 §11.6.1). */
+/** Headers by status: when to retry, and how to authenticate (RFC 9110 §11.6.1). */
 const hints: Readonly<Record<number, Readonly<Record<string, string>>>> = {
   401: { 'www-authenticate': 'Bearer' },
   429: { 'retry-after': '60' },

@@ -1,6 +1,7 @@
 /**
- * The text of a file as people save it. A byte order mark says how it is encoded; without one, zero bytes tell UTF-16 from UTF-8, since
- * what is read here begins with ASCII (RFC 4627 §3). Anything else is refused: a legacy code page cannot be told from another.
+ * Decodes text files that people saved. A byte order mark names the encoding. Without one, zero bytes distinguish
+ * UTF-16 from UTF-8, because these files begin with ASCII (RFC 4627 §3). Other encodings are refused: legacy code pages
+ * cannot be distinguished.
  */
 import { readFileSync } from 'node:fs';
 
@@ -10,8 +11,8 @@ export class TextEncodingError extends Error {
 }
 
 /**
- * Without its byte order mark.
- * @throws TextEncodingError naming the encoding as far as it is known, and the first byte that does not fit
+ * Returns the text without its byte order mark.
+ * @throws TextEncodingError naming the encoding as far as it is known, and the first invalid byte
  */
 export function decodeSavedText(bytes: Uint8Array): string {
   const encoding = encodingOf(bytes);
@@ -28,7 +29,7 @@ export function decodeSavedText(bytes: Uint8Array): string {
   }
 }
 
-/** The same of a file in which only ASCII counts, such as PEM: its comments may be in any code page. */
+/** Decodes a file in which only ASCII matters, such as PEM. Its comments may be in any code page. */
 export function decodeSavedAscii(bytes: Uint8Array): string {
   try {
     return decodeSavedText(bytes);
@@ -60,7 +61,7 @@ function legacyDetail(bytes: Uint8Array): string {
   );
 }
 
-/** What can be read before the first byte that is not UTF-8, found by halving. */
+/** Returns the text before the first byte that is not UTF-8, found by binary search. */
 function readablePart(bytes: Uint8Array): string {
   let [text, good, bad] = ['', 0, bytes.length + 1];
   while (bad - good > 1) {

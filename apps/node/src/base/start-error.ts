@@ -1,4 +1,4 @@
-/** Why a node that was told what it needs could not start nevertheless. The message is for whoever started it. */
+/** The reasons why a node with a valid configuration cannot start. The messages are for the operator. */
 
 /**
  * - `ADDRESS_REFUSED`: it may not listen there.

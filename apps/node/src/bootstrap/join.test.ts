@@ -102,7 +102,7 @@ describe('a node that joins', () => {
     for (let key = 0; key < 30; key += 1) expect(await (await fetch(urlOf(port, `${key}`))).text()).toBe(`${key}`);
   }, 120_000);
 
-  it('is told why the cluster does not take it in', async () => {
+  it('learns why the cluster refuses it', async () => {
     cluster = await TestCluster.start({ nodes: 1 });
     await expect(startNode(configOf('named', { node: 'node-1' }), {} as never)).rejects.toMatchObject({
       code: 'CANNOT_JOIN',

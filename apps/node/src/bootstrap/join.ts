@@ -1,6 +1,6 @@
 /**
- * Joins a cluster that there is. Who the node is, and what was agreed on with it, is kept beside its data from the first try on: so it
- * asks under the same id until it is told, and every later start is the same command.
+ * Joins an existing cluster. The node stores its id and the cluster's answer in its data folder from the first attempt.
+ * So it retries under the same id, and every later start uses the same command.
  */
 import { randomUUID, X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
@@ -24,15 +24,15 @@ import { writeFounding } from './founding-file.ts';
 
 const joinFile = 'join.json';
 
-const keptSchema = z.object({
+const joinRecordSchema = z.object({
   id: z.string(),
   address: z.string(),
-  /** In Base64, as it was told last; absent until the cluster has taken the node in. */
+  /** The last topology that the cluster sent, in Base64. Absent until the cluster has accepted the node. */
   topology: z.string().optional(),
-  /** Whether the node has started on its folder: from then on an empty one is a loss. */
+  /** True once the node has started on its folder. From then on an empty folder means data loss. */
   hasStarted: z.boolean().default(false),
 });
-type Kept = z.output<typeof keptSchema>;
+type JoinRecord = z.output<typeof joinRecordSchema>;
 
 export interface Joined {
   readonly topology: TopologyState;
@@ -46,30 +46,30 @@ const answerSchema = z.object({ topology: z.string(), founding: z.guid().optiona
 type Answer = z.output<typeof answerSchema>;
 const problemSchema = z.object({ detail: z.string() });
 /** How long a cluster may take to agree, or to have a majority again. */
-const patienceMs = 30_000;
+const timeoutMs = 30_000;
 const pauseMs = 500;
-/** Ports behind that of the member which are tried. */
-const mostPorts = 100;
+/** The number of ports after the member's port that are tried. */
+const maxPorts = 100;
 
 /**
  * @param at addresses of members, with commas between them
  * @throws StartError CANNOT_JOIN, FOLDER_UNAVAILABLE, ADDRESS_UNAVAILABLE, TLS_INCOMPLETE
  */
 export async function joinCluster(at: string, config: Config): Promise<Joined> {
-  const { data, node, rack, dataCentre, replace, acceptDataLoss, listen, address: told = listen } = config;
+  const { data, node, rack, dataCentre, replace, acceptDataLoss, listen, address: given = listen } = config;
   const members = at.split(',');
   const files = filesOf(config);
   makeFolder(data);
-  const keep = (kept: Kept): Promise<void> =>
+  const keep = (kept: JoinRecord): Promise<void> =>
     replaceFile(new NodeFileSystem(data), joinFile, new TextEncoder().encode(`${JSON.stringify(kept, null, 2)}\n`));
-  const found = readKept(data);
+  const found = readJoinRecord(data);
   let kept = found;
   if (kept === undefined && existsSync(joinPath(data, 'identity.json'))) {
     throw new StartError('CANNOT_JOIN', `${data} is the folder of another node: name a new one with --data`);
   }
   // Until the node has started once, it chooses its port anew: another node may listen there, or this node cannot.
-  if (kept === undefined || (!kept.hasStarted && told !== kept.address)) {
-    const address = told ?? (await freeAddressBehind(members[0] ?? ''));
+  if (kept === undefined || (!kept.hasStarted && given !== kept.address)) {
+    const address = given ?? (await freeAddressAfter(members[0] ?? ''));
     kept = { id: kept?.id ?? idOf(files), address, hasStarted: false };
     await keep(kept);
   }
@@ -84,8 +84,8 @@ export async function joinCluster(at: string, config: Config): Promise<Joined> {
     if (founding !== undefined) await writeFounding(data, { founding });
     kept = { ...kept, topology };
     await keep(kept);
-  } else if (told !== undefined && !isEveryInterface(told)) {
-    kept = { ...kept, address: told };
+  } else if (given !== undefined && !isEveryInterface(given)) {
+    kept = { ...kept, address: given };
   }
   const { id, address, hasStarted } = kept;
   const topology = decodeTopologyRecord(Buffer.from(kept.topology ?? '', 'base64'));
@@ -102,7 +102,7 @@ function isEveryInterface(address: string): boolean {
   return ['0.0.0.0', '::'].includes(splitAddress(address).host);
 }
 
-function readKept(data: string): Kept | undefined {
+function readJoinRecord(data: string): JoinRecord | undefined {
   const path = joinPath(data, joinFile);
   let text: string;
   try {
@@ -111,26 +111,26 @@ function readKept(data: string): Kept | undefined {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
     throw new StartError('FOLDER_UNAVAILABLE', `cannot read ${path}`, { cause: error });
   }
-  return keptSchema.parse(JSON.parse(text));
+  return joinRecordSchema.parse(JSON.parse(text));
 }
 
-/** The one that the certificate names, if it names any. */
+/** Returns the member id in the certificate, or else a random id. */
 function idOf(files: CredentialFiles | undefined): string {
   const holder = files && holderOf(new X509Certificate(readPem(files.certificate)));
   return holder?.type === 'member' ? holder.id : randomUUID();
 }
 
-interface Entrance {
+interface JoinRequest {
   readonly id: string;
-  /** Of a cluster that speaks TLS. */
+  /** Undefined if the cluster does not speak TLS. */
   readonly files: CredentialFiles | undefined;
   /** See `joinCluster` of the HTTP API. */
   readonly asked: object;
 }
 
-/** The same request again and again, to one member after the other: under one id the node becomes a member once. */
-async function askToJoin(members: readonly string[], { id, files, asked }: Entrance): Promise<Answer> {
-  const deadline = performance.now() + patienceMs;
+/** Sends the same request to each member in turn until one accepts it. Under one id the node joins only once. */
+async function askToJoin(members: readonly string[], { id, files, asked }: JoinRequest): Promise<Answer> {
+  const deadline = performance.now() + timeoutMs;
   const silence = `${members.join(', ')} do not answer: is a member of the cluster running there?`;
   let why = silence;
   for (let tries = 0; ; tries += 1) {
@@ -157,10 +157,10 @@ async function askToJoin(members: readonly string[], { id, files, asked }: Entra
   }
 }
 
-/** On the same interface, the first port behind the member's that nobody listens at. */
-async function freeAddressBehind(at: string): Promise<string> {
+/** Returns the first free port after the member's port, on the same interface. */
+async function freeAddressAfter(at: string): Promise<string> {
   const { host, port } = splitAddress(at);
-  for (let next = port + 1; next <= Math.min(port + mostPorts, 65_535); next += 1) {
+  for (let next = port + 1; next <= Math.min(port + maxPorts, 65_535); next += 1) {
     if (await isFree(host, next)) return host.includes(':') ? `[${host}]:${next}` : `${host}:${next}`;
   }
   throw new StartError('ADDRESS_UNAVAILABLE', `no port behind ${at} is free on this machine: name one with --listen`);

@@ -1,4 +1,4 @@
-/** Tells a node which member of which cluster it is: from the file that makes a cluster, or from the cluster that it joins. */
+/** Finds out which member of which cluster a node is: from the topology file, or by joining. */
 import type { MemberConfig, TopologyConfig } from '@kv/cluster-node';
 import { defaultFounding, type TopologyState } from '@kv/wire';
 import { StartError } from '../base/start-error.ts';

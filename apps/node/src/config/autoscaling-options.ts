@@ -3,11 +3,11 @@ import { z } from 'zod';
 import { parseDuration } from '../base/duration.ts';
 
 const boundsForm = /^([1-9]\d{0,3})\.\.([1-9]\d{0,3})$/;
-const mostMembers = 1024;
+const maxMembers = 1024;
 
 const bounds = z.string().transform((text, context) => {
   const [least, most] = (boundsForm.exec(text) ?? []).slice(1).map(Number);
-  if (least !== undefined && most !== undefined && least <= most && most <= mostMembers) return { least, most };
+  if (least !== undefined && most !== undefined && least <= most && most <= maxMembers) return { least, most };
   context.addIssue({
     code: 'custom',
     message: `must be two numbers of members such as 3..6, got ${JSON.stringify(text)}`,

@@ -13,7 +13,7 @@ export function scalingPorts({
   autoscaleOutAfter,
   autoscaleInAfter,
 }: Config): ScalingPorts {
-  // Members leave later than they come, also where only one of the two times is given.
+  // Scaling in must be slower than scaling out, also if only one of the two times is given.
   const outAfterMs = autoscaleOutAfter ?? Math.min(60_000, autoscaleInAfter ?? Number.POSITIVE_INFINITY);
   const inAfterMs = autoscaleInAfter ?? Math.max(300_000, outAfterMs);
   const targets = { ...(operations !== undefined && { operations }), ...(latencyMs !== undefined && { latencyMs }) };

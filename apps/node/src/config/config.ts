@@ -1,6 +1,6 @@
 /**
- * The configuration of a node: one schema that reads flags, environment and file, prints `--help` and writes the table
- * of the README. Flags win over `KV_*` variables, those over the file, and every fault is reported at once.
+ * The configuration of a node. One schema reads flags, environment and file, and generates `--help` and the table of
+ * options. Flags override `KV_*` variables, which override the file. All faults are reported together.
  */
 import { readFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
@@ -39,7 +39,7 @@ function checkTopologyFile(path: string, context: z.core.$RefinementCtx<string>)
   for (const fault of file.faults) context.addIssue({ code: 'custom', message: `is not usable: ${fault}` });
 }
 
-/** The members that there are, where the node is none of them. */
+/** Returns the names of the members if `node` is not one of them, and otherwise an empty list. */
 function otherMembers({ topology, node }: { topology?: unknown; node?: unknown }): readonly string[] {
   if (typeof topology !== 'string' || typeof node !== 'string' || node === '') return [];
   const file = readTopologyFile(topology);
@@ -47,7 +47,7 @@ function otherMembers({ topology, node }: { topology?: unknown; node?: unknown }
   return names.includes(node) ? [] : names;
 }
 
-/** Every option there is, in the order of `--help`. The keys are those of a configuration file. */
+/** All options, in the order of `--help`. The keys are those of a configuration file. */
 const options = z.strictObject({
   topology: text
     .superRefine(checkTopologyFile)
@@ -185,7 +185,7 @@ function given(
   return { path: [key], error, when: ({ value }) => typeof value === 'object' };
 }
 
-/** What one option must be, and what they must be together; the latter is checked also where another one is wrong. */
+/** Adds the rules for combinations of options. They are also checked if a single option is invalid. */
 export const configSchema: typeof options = options
   .refine((given) => otherMembers(given).length === 0, {
     path: ['node'],
@@ -211,7 +211,7 @@ export const configSchema: typeof options = options
 
 export type Config = z.output<typeof configSchema> & { memoryBudget: number };
 
-/** Options of the command line that are no part of the configuration. */
+/** Command-line options that are not part of the configuration. */
 const commandOptions = {
   config: { value: 'FILE', description: 'read options from a JSON or YAML file as well' },
   help: { value: undefined, description: 'print this and exit' },
@@ -234,12 +234,12 @@ export interface OptionRow {
   readonly variable: string;
   /** Name of its value, absent for a switch. */
   readonly value: string | undefined;
-  /** What it is when it is not given; absent for switches, lists and what must be given. */
+  /** The default value. Absent for switches, lists and required options. */
   readonly fallback: string | undefined;
   readonly description: string;
 }
 
-/** What `--help` and the README say about each option. */
+/** Describes each option, for `--help` and the documentation. */
 export function optionRows(): OptionRow[] {
   return Object.entries(configSchema.shape).map(([key, schema]) => {
     const { value, description = '' } = (schema.meta() ?? {}) as { value?: string; description?: string };
@@ -317,7 +317,7 @@ function nextValue(rest: string[]): string | undefined {
   return rest[0]?.startsWith('--') ? undefined : rest.shift();
 }
 
-/** A list may be given by repeating its flag; of anything else the last one counts. */
+/** Repeating a flag extends a list. For other options the last value wins. */
 function merged(before: unknown, value: unknown, key: string): unknown {
   const isList = Array.isArray(configSchema.shape[key as keyof Config].safeParse(undefined).data);
   return isList && typeof before === 'string' ? `${before},${String(value)}` : value;

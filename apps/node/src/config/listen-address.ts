@@ -16,11 +16,10 @@ export interface ListenAddress {
 }
 
 /**
- * @param address `host:port`, the host of an IPv6 address in brackets
- * @param allowed addresses and CIDR ranges beside loopback
- * @param isAnyAllowed whether every address is
- * @throws StartError when the address may not be listened on, saying why
- * @throws ConfigError when it, or what is allowed, is no address
+ * @param address `host:port`, with an IPv6 host in brackets
+ * @param allowed addresses and CIDR ranges that are allowed in addition to loopback
+ * @throws StartError if the node may not listen on the address
+ * @throws ConfigError if `address` or an entry of `allowed` is malformed
  */
 export async function checkedListenAddress(
   address: string,

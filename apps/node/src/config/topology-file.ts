@@ -1,4 +1,4 @@
-/** Reads the file that names a cluster's members and keyspaces: whether it has the form, and whether it makes sense. */
+/** Reads and validates the file that lists a cluster's members and keyspaces. */
 import { readFileSync } from 'node:fs';
 import { checkTopologyConfig, ClusterNodeError, type TopologyConfig } from '@kv/cluster-node';
 import { consistencyLevels } from '@kv/quorum';

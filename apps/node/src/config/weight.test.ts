@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os';
 import { diskSpaceOf } from '@kv/lsm-storage';
 import { expect, it } from 'vitest';
-import { tellWeight, weightIn } from './weight.ts';
+import { updateWeight, weightIn } from './weight.ts';
 
 const data = tmpdir();
 
@@ -25,7 +25,7 @@ it('the others are told another weight, and whoever starts the node if they do n
       asked.push(change);
       done({ outcome } as never);
     };
-    tellWeight({ id: 'one', topology, changeMembers } as never, { weight, data }, log);
+    updateWeight({ id: 'one', topology, changeMembers } as never, { weight, data }, log);
   };
   tell(undefined, 'changed');
   tell(1, 'changed');

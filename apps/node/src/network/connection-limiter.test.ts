@@ -5,14 +5,14 @@ import type { HttpApp } from '../fronts/http/app.ts';
 import { HttpServer } from '../fronts/http/http-server.ts';
 import { RawConnection } from '../testing/raw-http.ts';
 import { eventually, TestCluster } from '../testing/test-cluster.ts';
-import { ConnectionRoom } from './connection-limiter.ts';
+import { ConnectionLimiter } from './connection-limiter.ts';
 
 const log = { info: () => undefined, warn: () => undefined, error: () => undefined };
 const ask = (path: string): string => `GET ${path} HTTP/1.1\r\nHost: x\r\n\r\n`;
 
 /** Takes three connections, answers at once, or for `/late` when it is told to. */
 let http: HttpServer;
-let room: ConnectionRoom;
+let limiter: ConnectionLimiter;
 let answerLate: () => void;
 let closings: number;
 let dialed: RawConnection[];
@@ -20,7 +20,7 @@ let dialed: RawConnection[];
 beforeEach(async () => {
   closings = 0;
   dialed = [];
-  room = new ConnectionRoom({ most: 3, closing: () => (closings += 1) });
+  limiter = new ConnectionLimiter({ max: 3, closing: () => (closings += 1) });
   const late = new Promise<void>((resolve) => (answerLate = resolve));
   const app = {
     fetch: async ({ url }: Request) => {
@@ -28,7 +28,7 @@ beforeEach(async () => {
       return new Response('answered');
     },
   };
-  http = new HttpServer({ app: app as unknown as HttpApp, log, room, upgrade: (socket) => room.begin(socket) });
+  http = new HttpServer({ app: app as unknown as HttpApp, log, limiter, upgrade: (socket) => limiter.begin(socket) });
   http.server.setMaxListeners(0);
   await new Promise<void>((resolve) => http.server.listen(0, '127.0.0.1', resolve));
 });
@@ -92,8 +92,8 @@ describe('a node that has as many connections as it may', () => {
 it('an address that has as many connections as it may loses its own, and nobody else does', () => {
   const limits: unknown[] = [];
   const greedy = '10.0.0.1';
-  const mostOf = (address: string): number => (address === greedy ? 2 : 10);
-  const shared = new ConnectionRoom({ most: 10, mostOf, closing: (limit) => limits.push(limit) });
+  const maxPerAddress = (address: string): number => (address === greedy ? 2 : 10);
+  const shared = new ConnectionLimiter({ max: 10, maxPerAddress, closing: (limit) => limits.push(limit) });
   const asking = (remoteAddress: string): Duplex => {
     const socket = Object.assign(new PassThrough(), { remoteAddress });
     shared.admit(socket);

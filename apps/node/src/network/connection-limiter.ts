@@ -7,19 +7,19 @@
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 
-export interface ConnectionRoomDependencies {
-  /** Connections at once. */
-  readonly most: number;
-  /** Connections at once from this address. Default: no limit but that of all. */
-  readonly mostOf?: (address: string) => number;
+export interface ConnectionLimiterDependencies {
+  /** The limit for all connections. */
+  readonly max: number;
+  /** The limit for the connections from one address. Default: none. */
+  readonly maxPerAddress?: (address: string) => number;
   /** Called when a connection is closed because of a limit, with that limit. */
   readonly closing: (limit: { readonly most: number; readonly address?: string }) => void;
 }
 
 /**
- * By which limit a connection was closed. `total`: too many connections. `address`: too many of one address. `hello`: a connection of
- * frames whose other end said no hello in time, or one that was refused. `slow-request`: a request that took too long to arrive.
- * `unread`: the client did not read its answers.
+ * The reason why a connection was closed. `total`: too many connections. `address`: too many from one address. `hello`:
+ * its hello was late or refused. `slow-request`: a request took too long to arrive. `unread`: the client did not read
+ * its answers.
  */
 export type ClosingReason = 'total' | 'address' | 'hello' | 'slow-request' | 'unread';
 
@@ -29,11 +29,11 @@ interface Admitted {
   underWay: number;
 }
 
-/** For so long a new connection does not count as one that never sent a request. */
+/** A new connection has this long to send a request before it counts as silent. */
 const graceMs = 20;
 
-export class ConnectionRoom {
-  readonly #dependencies: ConnectionRoomDependencies;
+export class ConnectionLimiter {
+  readonly #dependencies: ConnectionLimiterDependencies;
   readonly #open = new Map<Duplex, Admitted>();
   /** Open connections of each address. */
   readonly #ofAddress = new Map<string, number>();
@@ -45,7 +45,7 @@ export class ConnectionRoom {
   /** Connections whose requests are all answered, the longest idle first. */
   readonly #idle = new Set<Duplex>();
 
-  constructor(dependencies: ConnectionRoomDependencies) {
+  constructor(dependencies: ConnectionLimiterDependencies) {
     this.#dependencies = dependencies;
   }
 
@@ -70,13 +70,16 @@ export class ConnectionRoom {
     socket.once('close', () => this.#forget(socket));
   }
 
-  /** The connection goes on by another socket, as one does with TLS once both ends have agreed. */
+  /** Moves a connection to another socket, as happens after the TLS handshake. */
   replace(before: Duplex, socket: Duplex): void {
     this.#forget(before);
     this.admit(socket);
   }
 
-  /** A request begins, or the connection is one to keep: it is not closed before the matching `end`. */
+  /**
+   * Protects the connection from being closed until the matching `end`: for a request, or for a member's whole
+   * connection.
+   */
   begin(socket: Duplex): void {
     const admitted = this.#open.get(socket);
     if (admitted === undefined) return;
@@ -91,18 +94,18 @@ export class ConnectionRoom {
     if (admitted.underWay === 0) this.#idle.add(socket);
   }
 
-  /** Closes a connection if there are too many. False: it was the new one. */
+  /** Closes a connection if there are too many. Returns false if it closed the new one. */
   #makeRoom(socket: Duplex, address: string): boolean {
-    const { most, mostOf, closing } = this.#dependencies;
-    const mostHere = mostOf?.(address) ?? Infinity;
-    const isAddressFull = this.#countOf(address) >= mostHere;
-    if (!isAddressFull && this.#open.size < most) return true;
+    const { max, maxPerAddress, closing } = this.#dependencies;
+    const maxHere = maxPerAddress?.(address) ?? Infinity;
+    const isAddressFull = this.#countOf(address) >= maxHere;
+    if (!isAddressFull && this.#open.size < max) return true;
     const closed = (isAddressFull ? this.#leastNeededOf(address) : this.#leastNeeded()) ?? socket;
     // The descriptor is free at once, though the event `close` comes later.
     this.#forget(closed);
     closed.destroy();
     this.countClosing(isAddressFull ? 'address' : 'total');
-    closing(isAddressFull ? { most: mostHere, address } : { most });
+    closing(isAddressFull ? { most: maxHere, address } : { most: max });
     return closed !== socket;
   }
 
@@ -120,7 +123,7 @@ export class ConnectionRoom {
   /** New connections may fill at most half of the limit: many at once do not close the idle ones. */
   #leastNeeded(): Duplex | undefined {
     const [silent] = this.#silent;
-    if (silent !== undefined || this.#new.size >= this.#dependencies.most / 2) return silent;
+    if (silent !== undefined || this.#new.size >= this.#dependencies.max / 2) return silent;
     const [idle] = this.#idle;
     return idle;
   }
@@ -136,8 +139,8 @@ export class ConnectionRoom {
   }
 }
 
-/** Without a limit. */
-export const endlessRoom: Pick<ConnectionRoom, 'admit' | 'replace' | 'begin' | 'end' | 'countClosing'> = {
+/** Limits nothing. */
+export const noConnectionLimit: Pick<ConnectionLimiter, 'admit' | 'replace' | 'begin' | 'end' | 'countClosing'> = {
   countClosing: () => undefined,
   admit: () => undefined,
   replace: () => undefined,

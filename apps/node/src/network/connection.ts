@@ -1,6 +1,6 @@
 /**
- * One upgraded socket: frames each way, the first of them a hello. What is sent during one turn of the event loop
- * leaves in one write, and nothing waits for a promise.
+ * An upgraded socket that carries frames in both directions, beginning with a hello. All frames of one turn of the
+ * event loop leave in one write, and no step waits for a promise.
  */
 import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -18,23 +18,23 @@ import {
 } from '@kv/wire';
 
 export interface ConnectionHandlers {
-  /** Throws to refuse the other end: it is then told the error's code and message. */
+  /** Throws to refuse the other end, which then receives the error's code and message. */
   check(hello: Hello): void;
-  /** Both ends know each other: frames may be sent. */
+  /** The hello was accepted, and frames may be sent. */
   opened(hello: Hello): void;
   /** A complete frame after the hello. */
   frame(bytes: Uint8Array): void;
-  /** Called once, whoever closed it. */
+  /** Called once, whichever end closed the connection. */
   closed(error: Error | undefined): void;
 }
 
 /** How long the other end may take to say hello, by default. */
 export const defaultHelloTimeoutMs = 5000;
-/** How long a connection may be silent before the operating system asks whether the other end is still there. */
+/** The idle time after which TCP sends keep-alive probes. */
 export const keepAliveMs = 15_000;
-/** A longer frame is no hello. A stranger must not make this node keep megabytes. */
-const longestHello = 8192;
-/** How long a refused end may take to read why. */
+/** The size limit for a hello. An unauthenticated caller must not make this node buffer megabytes. */
+const maxHelloBytes = 8192;
+/** How long a refused end may take to read the reason. */
 const lingerMs = 1000;
 
 /**
@@ -46,15 +46,15 @@ export const framePool: FramePool = new FramePool(64 * 1024 * 1024);
 export class Connection {
   readonly #socket: Duplex;
   readonly #handlers: ConnectionHandlers;
-  readonly #cutter = new FrameCutter(longestHello);
+  readonly #cutter = new FrameCutter(maxHelloBytes);
   readonly #outbox: Outbox;
   readonly #helloTimer: NodeJS.Timeout;
   #state: 'greeting' | 'open' | 'closed' = 'greeting';
   #failure: Error | undefined;
   #sentBytes = 0;
-  /** Of those, what had left when somebody last looked. */
+  /** The part of `#sentBytes` that had left at the last check. */
   #leftBytes = 0;
-  #looksInVain = 0;
+  #stalledChecks = 0;
 
   /** @param hello this end's hello, sent at once */
   constructor(
@@ -83,7 +83,7 @@ export class Connection {
     return this.#outbox.bytes + this.#socket.writableLength;
   }
 
-  /** @param left called once the operating system has taken it over, or it was thrown away with the connection */
+  /** @param left called once the operating system has the frame, or the frame was discarded with the connection */
   send(frame: Uint8Array, left?: () => void): void {
     if (this.#state === 'closed') {
       left?.();
@@ -93,17 +93,17 @@ export class Connection {
     this.#outbox.send(frame, left);
   }
 
-  /** How many times in a row this was called while something waited for the other end, and nothing had left since. */
-  lookForProgress(): number {
+  /** Returns the number of consecutive calls in which bytes were queued and none had left since the call before. */
+  checkProgress(): number {
     const { queuedBytes } = this;
     const leftBytes = this.#sentBytes - queuedBytes;
     const isStuck = queuedBytes > 0 && leftBytes === this.#leftBytes;
     this.#leftBytes = leftBytes;
-    this.#looksInVain = isStuck ? this.#looksInVain + 1 : 0;
-    return this.#looksInVain;
+    this.#stalledChecks = isStuck ? this.#stalledChecks + 1 : 0;
+    return this.#stalledChecks;
   }
 
-  /** Stops reading: the other end feels it once the buffers between are full. */
+  /** Stops reading. The other end is blocked once the TCP buffers are full. */
   pause(): void {
     this.#socket.pause();
   }
@@ -112,7 +112,7 @@ export class Connection {
     this.#socket.resume();
   }
 
-  /** Calls back once when everything has left that the socket was given; what was sent since may still wait. */
+  /** Calls back once when the socket's buffer is empty. Later frames may still wait in the outbox. */
   onceDrained(run: () => void): void {
     this.#socket.once('drain', run);
   }
@@ -157,7 +157,7 @@ export class Connection {
     this.#handlers.opened(message);
   }
 
-  /** Whoever is refused should be able to read why; nothing more is read from it. */
+  /** Sends the reason, ignores further input, and gives the other end time to read. */
   #refuse(error: unknown): void {
     const failure = error instanceof Error ? error : new Error(String(error));
     this.#failure ??= failure;
@@ -176,7 +176,7 @@ export class Connection {
   }
 }
 
-/** Of the `error` by which the other end says why it ends a connection. */
+/** Converts the `error` frame with which the other end refused the connection. */
 export function refusedBecause({ code, message }: { readonly code: string; readonly message: string }): Error {
   return new Error(`the other side refused: ${code}: ${message}`);
 }

@@ -1,6 +1,6 @@
 /**
- * `Upgrade: kv/1`: how an HTTP connection becomes a connection of frames, as the side that asks and as the side that
- * answers. One port serves people, SDKs and peers.
+ * Both sides of `Upgrade: kv/1`, which turns an HTTP connection into one for frames. So one port serves HTTP, SDKs and
+ * peers.
  */
 import { IncomingMessage, request, STATUS_CODES } from 'node:http';
 import { request as requestTls } from 'node:https';
@@ -15,9 +15,9 @@ const switching = `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUp
 const offering = new WeakSet<IncomingMessage>();
 
 /**
- * A request that offers an upgrade, for Node's HTTP server. Node sets `upgrade` when it has read the headers, and reads it to decide
- * whose the connection is from there on: of an upgrade that is not ours it hears nothing, and serves the request as ever
- * (RFC 9110 §7.8). Java's HTTP client and `curl --http2` offer HTTP/2 with each first request.
+ * The request class for Node's HTTP server. Node sets `upgrade` after it has read the headers, and reads it to decide
+ * who gets the connection. This class hides offers of other protocols, so that Node serves such requests normally (RFC
+ * 9110 §7.8). Java's HTTP client and `curl --http2` offer HTTP/2 with each first request.
  */
 export class OfferingMessage extends IncomingMessage {
   get upgrade(): boolean {
@@ -35,13 +35,13 @@ function asksForFrames({ method, headers }: IncomingMessage): boolean {
   return method === 'GET' && offered.some((protocol) => protocol.trim().toLowerCase() === upgradeProtocol);
 }
 
-/** Answers `101`; what follows on the socket are frames. `head`: what the other end sent ahead of the answer. */
+/** Answers `101`, after which the socket carries frames. `head` has the bytes that arrived before the answer. */
 export function acceptUpgrade(socket: Duplex, head: Buffer): void {
   socket.write(switching);
   if (head.length > 0) socket.unshift(head);
 }
 
-/** The whole response to a request that Node's HTTP server does not answer for us. */
+/** Writes a whole HTTP response to a raw socket, and ends the connection. */
 export function writeProblem(socket: Duplex, problem: Problem): void {
   const { status } = problem;
   const body = problem.toBody();
@@ -63,7 +63,7 @@ export interface Dialed {
 export type DialedTls = Pick<ConnectionOptions, 'secureContext' | 'checkServerIdentity' | 'rejectUnauthorized'>;
 
 export interface Dialing {
-  /** Gives up; `done` is not called any more. */
+  /** Cancels the attempt. `done` is not called after this. */
   cancel(): void;
 }
 

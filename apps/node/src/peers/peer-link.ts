@@ -1,8 +1,8 @@
 /**
- * The one outgoing connection to a peer, made when something is to be sent and made anew when it broke. It carries
- * frames to the peer only; what the peer says comes on the connection that the peer made.
+ * The one outgoing connection to a peer. It opens with the first frame, and reopens after it broke. It only carries
+ * frames to the peer: the peer's frames arrive on the connection that the peer opened.
  *
- *   idle ──send──▶ connecting ──hello──▶ open ──lost──▶ resting (backoff) ──send──▶ connecting …
+ * idle ──send──▶ connecting ──hello──▶ open ──lost──▶ backoff ──send──▶ connecting …
  */
 import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -16,29 +16,29 @@ export interface PeerLinkHandlers {
   hello(): Uint8Array;
   /** Undefined: the peer speaks plain HTTP. */
   tls?(): DialedTls | undefined;
-  /** Throws when whoever answers at the address is not the peer. */
+  /** Throws if the node at the address is not the peer. */
   checkHello(theirs: Hello): void;
-  /** The peer does not let this end in. @param epoch by which it says so, or 0 */
+  /** The peer refused this node. @param epoch the peer's epoch, or 0 */
   refused(code: string, epoch: number): void;
   /** Frames can be sent, for the first time or again. */
   made(): void;
-  /** Frames may have been lost; said again for what could not be sent since. Never called synchronously from `send`. */
+  /** Frames may have been lost. Repeated if later frames cannot be sent. Never called synchronously from `send`. */
   lost(reason: string): void;
 }
 
 const connectTimeoutMs = 2000;
-const shortestRestMs = 50;
-/** Longer spares a machine that is gone some attempts; shorter notices sooner that it is back. */
-const longestRestMs = 1000;
+const minBackoffMs = 50;
+/** A higher value saves attempts to reach a dead machine. A lower one notices sooner that it is back. */
+const maxBackoffMs = 1000;
 /**
- * Bytes that may wait for a slow peer. Beyond them it is as good as gone, and memory is needed elsewhere. The last resort: the
- * member stops asking for more at half of it, see `peerQueueBytes` of its options.
+ * The connection to a slow peer is dropped if more bytes wait for it. This is a last resort: the member stops sending
+ * requests at half of this (option `peerQueueBytes`).
  */
 const maxQueuedBytes = 64 * 1024 * 1024;
-/** A peer answers what it is asked; a connection on which so long nothing came back is dead, whatever TCP thinks. */
+/** A connection counts as dead if requests get no answer for this long, even if TCP reports no error. */
 const stallMs = 4000;
-/** After a pause of this process, what came meanwhile is taken in before a peer is called silent. */
-const secondLookMs = 100;
+/** After a pause of this process, the link waits this long for unread frames before it calls the peer silent. */
+const recheckMs = 100;
 
 export class PeerLink {
   readonly address: string;
@@ -50,14 +50,14 @@ export class PeerLink {
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
   #failures = 0;
-  #restingUntil = 0;
-  /** When the first frame was sent that the peer's last words cannot answer. */
+  #backoffUntil = 0;
+  /** When the first request was sent since the last frame from the peer. */
   #unansweredSince: number | undefined;
-  /** When that was found to be too long ago. */
+  /** When the link first noticed that the answer is overdue. */
   #suspectedAt: number | undefined;
-  /** Last time the peer refused this node after its hello, so its next hello does not mean that it accepts. */
+  /** True if the peer last refused this node after its hello. Then its next hello does not prove that it accepts. */
   #isRefused = false;
-  /** Last time nothing came back from the peer, so only an answer means that the link works again. */
+  /** True if the last connection stalled. Then only an answer proves that the link works again. */
   #isSilent = false;
   #openSince = 0;
   #closed = false;
@@ -70,12 +70,12 @@ export class PeerLink {
     this.#now = now;
   }
 
-  /** Bytes that wait for the connection, or on it for the operating system. */
+  /** Bytes that wait for the connection to open, or in its buffers. */
   get queuedBytes(): number {
     return this.#waitingBytes + (this.#connection?.queuedBytes ?? 0);
   }
 
-  /** @param isAsked whether the peer is to answer */
+  /** @param isAsked true if the frame is a request, which the peer must answer */
   send(frame: Uint8Array, isAsked: boolean): void {
     const now = this.#now();
     if (this.#isStalled(now)) {
@@ -85,21 +85,21 @@ export class PeerLink {
     if (this.#closed) return;
     if (this.#connection?.isOpen === true) this.#pass(this.#connection, frame, now, isAsked);
     else if (this.#connection !== undefined || this.#abort !== undefined) this.#wait(frame);
-    else if (now < this.#restingUntil) this.#announce('the peer could not be reached');
+    else if (now < this.#backoffUntil) this.#announce('the peer could not be reached');
     else this.#connect(frame);
   }
 
-  /** Something came from the peer, on whichever connection. */
+  /** Call it when a frame arrives from the peer, on any connection. */
   heard(): void {
-    this.#awaitNothing();
+    this.#clearStall();
     if (!this.#isSilent) return;
     this.#isSilent = false;
     if (this.#connection?.isOpen === true && !this.#isRefused) this.#accepted();
   }
 
-  /** The peer has opened a connection to this end, so it runs. The link must not rest: the peer waits for answers. */
+  /** Ends the backoff: the peer has connected to this node, so it runs and waits for answers. */
   wake(): void {
-    this.#restingUntil = 0;
+    this.#backoffUntil = 0;
   }
 
   close(): void {
@@ -108,7 +108,7 @@ export class PeerLink {
     this.#connection?.end();
   }
 
-  #awaitNothing(): void {
+  #clearStall(): void {
     this.#unansweredSince = undefined;
     this.#suspectedAt = undefined;
   }
@@ -116,11 +116,11 @@ export class PeerLink {
   #isStalled(now: number): boolean {
     if (this.#unansweredSince === undefined || now - this.#unansweredSince <= stallMs) return false;
     this.#suspectedAt ??= now;
-    return now - this.#suspectedAt >= secondLookMs;
+    return now - this.#suspectedAt >= recheckMs;
   }
 
   #pass(connection: Connection, frame: Uint8Array, now: number, isAsked: boolean): void {
-    if (this.#isRefused && now - this.#openSince > longestRestMs) this.#accepted();
+    if (this.#isRefused && now - this.#openSince > maxBackoffMs) this.#accepted();
     connection.send(frame);
     if (isAsked) this.#unansweredSince ??= now;
     if (connection.queuedBytes > maxQueuedBytes) this.#lose(`more than ${maxQueuedBytes} bytes wait for the peer`);
@@ -158,7 +158,7 @@ export class PeerLink {
     this.#connection = connection;
   }
 
-  /** Whatever else the peer says comes on the connection that it made. */
+  /** The peer sends only a refusal on this connection. */
   #hear(connection: Connection, frame: Uint8Array): void {
     const { header, message } = decodeFrame(frame);
     if (message.type !== 'error' || this.#connection !== connection) return;
@@ -177,7 +177,7 @@ export class PeerLink {
     const now = this.#now();
     this.#openSince = now;
     if (!this.#isRefused && !this.#isSilent) this.#accepted();
-    // Whether the peer answers shows with the next question.
+    // The next request shows whether the peer answers.
     for (const frame of this.#takeWaiting()) this.#pass(connection, frame, now, false);
   }
 
@@ -188,7 +188,7 @@ export class PeerLink {
     return frames;
   }
 
-  /** Drops the connection with all that waits for it, and rests a while before the next attempt. */
+  /** Drops the connection and its queued frames, and starts the backoff. */
   #lose(reason: string): void {
     const connection = this.#connection;
     this.#connection = undefined;
@@ -196,10 +196,10 @@ export class PeerLink {
     this.#abort = undefined;
     connection?.destroy();
     this.#takeWaiting();
-    this.#awaitNothing();
-    const rest = Math.min(longestRestMs, shortestRestMs * 2 ** this.#failures);
+    this.#clearStall();
+    const rest = Math.min(maxBackoffMs, minBackoffMs * 2 ** this.#failures);
     this.#failures += 1;
-    this.#restingUntil = this.#now() + rest * (0.5 + Math.random() / 2);
+    this.#backoffUntil = this.#now() + rest * (0.5 + Math.random() / 2);
     this.#announce(reason);
   }
 

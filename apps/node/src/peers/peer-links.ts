@@ -8,7 +8,7 @@ export interface PeerLinksDependencies {
   hello(): Uint8Array;
   /** @throws when the hello is not that of a member of this cluster */
   checkHello(theirs: Hello, address: string): void;
-  /** Undefined, or absent: the member speaks plain HTTP. */
+  /** Absent, or returns undefined, if the members speak plain HTTP. */
   readonly tls?: (member: string, address: string) => DialedTls | undefined;
   /** See {@link PeerLinkHandlers.refused}. */
   readonly refused?: PeerLinkHandlers['refused'];
@@ -21,7 +21,7 @@ export class PeerLinks implements Transport {
   readonly #dependencies: PeerLinksDependencies;
   readonly #now: () => number;
   readonly #links = new Map<string, PeerLink>();
-  /** Members that the log was told about: an outage is one line, however many frames it costs. */
+  /** Members whose outage is logged already. An outage is one line, however many frames it loses. */
   readonly #lostMembers = new Set<string>();
   #closed = false;
 
@@ -39,7 +39,7 @@ export class PeerLinks implements Transport {
     return this.#links.get(to)?.queuedBytes ?? 0;
   }
 
-  /** Something came from `member`: whatever was sent to it before seems to arrive. */
+  /** Call it when a frame arrives from `member`: that shows that the link to it works. */
   heard(member: string): void {
     this.#links.get(member)?.heard();
   }

@@ -3,8 +3,8 @@ import type { Caller } from '@kv/cluster-node';
 import { isLoopback } from '../config/listen-address.ts';
 
 /**
- * Those with the same token or certificate, else those of the same address. Undefined: only this connection, for programs on this
- * machine that show neither have nothing in common but the address.
+ * Returns the owner of a connection: its token or certificate, or else its address. Returns undefined for an
+ * unauthenticated loopback connection, which is then its own owner: local programs have only the address in common.
  */
 export function budgetOwnerOf(caller: Caller | undefined, address = 'unknown'): string | undefined {
   if (caller !== undefined) return 'token' in caller ? `token ${caller.token}` : `certificate ${caller.certificate}`;

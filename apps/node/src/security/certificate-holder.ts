@@ -14,7 +14,7 @@ export function uriOf(holder: Holder): string {
   return `urn:kv:${holder.clusterId}:${holder.type}:${holder.type === 'member' ? holder.id : holder.name}`;
 }
 
-/** Undefined: the certificate names nobody, as one that was not made for a cluster. */
+/** Returns undefined if the certificate names no holder, as when it was not made for a cluster. */
 export function holderOf({ subjectAltName = '' }: Pick<X509Certificate, 'subjectAltName'>): Holder | undefined {
   for (const [, kind, value = ''] of subjectAltName.matchAll(alternativeName)) {
     const [, clusterId = '', type, name = ''] =
@@ -26,9 +26,8 @@ export function holderOf({ subjectAltName = '' }: Pick<X509Certificate, 'subject
 }
 
 /**
- * Whether the certificate is that of a member: it names it or, where it names nobody, the host of its address.
- *
- * @param address undefined where it is not known: only the name counts then
+ * True if the certificate belongs to the member: it names the member, or it has no holder and names the member's host.
+ * @param address undefined if it is unknown. Then only the holder counts
  */
 export function isOfMember(
   certificate: X509Certificate,
@@ -43,11 +42,11 @@ export function isOfMember(
   return named !== undefined;
 }
 
-/** For people: whom the certificate names. Short, because a stranger may have written it. */
+/** Describes the holder for messages. The text is truncated, because it is untrusted. */
 export function describeHolder(certificate: Pick<X509Certificate, 'subjectAltName'>): string {
   const holder = holderOf(certificate);
   return (holder === undefined ? (certificate.subjectAltName ?? 'nobody') : uriOf(holder)).slice(0, 200);
 }
 
-/** Node puts a value in quotes that holds a comma, so that none can look like two. */
+/** Node quotes a value that contains a comma, so one value cannot pass for two. */
 const alternativeName = /([^:,]+):("(?:[^"\\]|\\.)*"|[^,]*)(?:, |$)/gy;

@@ -25,7 +25,7 @@ export class CredentialWatch {
   constructor(current: Credentials, dependencies: CredentialWatchDependencies) {
     this.#current = current;
     this.#dependencies = dependencies;
-    this.#timer = setInterval(() => void this.#look(), dependencies.everyMs ?? defaultEveryMs).unref();
+    this.#timer = setInterval(() => void this.#reload(), dependencies.everyMs ?? defaultEveryMs).unref();
     this.#remind();
   }
 
@@ -33,7 +33,7 @@ export class CredentialWatch {
     clearInterval(this.#timer);
   }
 
-  async #look(): Promise<void> {
+  async #reload(): Promise<void> {
     const { changed, faults, log } = this.#dependencies;
     try {
       const found = await this.#current.again();
@@ -44,7 +44,7 @@ export class CredentialWatch {
         log.info('certificate-renewed', { expires: found.expiresAt.toISOString() });
       }
     } catch (error) {
-      // Once may be the moment between one file and the next.
+      // A single failure may only mean that the files are being replaced.
       if (this.#failed) faults.report('certificate-unusable', {}, { reason: (error as Error).message });
       this.#failed = true;
     }

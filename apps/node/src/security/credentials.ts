@@ -19,11 +19,11 @@ export interface Credentials {
   readonly certificate: X509Certificate;
   /** The first moment at which the certificate or an authority above it expires. */
   readonly expiresAt: Date;
-  /** Which of the two expires then. */
+  /** The one that expires at `expiresAt`. */
   readonly expiring: 'certificate' | 'authority';
-  /** Whole, since a server takes nothing over from its context before. */
+  /** All options, because a server keeps nothing from its previous context. */
   readonly context: SecureContextOptions;
-  /** As the files are now. @throws StartError */
+  /** Reads the files again. @throws StartError */
   again(): Promise<Credentials>;
 }
 
@@ -35,7 +35,7 @@ export interface Owner {
   readonly address: string;
 }
 
-/** The one that costs least comes first; a server's order counts. */
+/** The cheapest cipher comes first. The server's order decides. */
 const ciphers = [
   ...['TLS_AES_128_GCM_SHA256', 'TLS_AES_256_GCM_SHA384', 'TLS_CHACHA20_POLY1305_SHA256'],
   ...DEFAULT_CIPHERS.split(':').filter((name) => !name.startsWith('TLS_')),
@@ -88,7 +88,7 @@ export async function readCredentials(files: CredentialFiles, owner: Owner): Pro
     ca,
     minVersion: 'TLSv1.2',
     ciphers,
-    // A session that is resumed says that its client was authorized, even if it never showed a certificate.
+    // A resumed session reports its client as authorized, even if that never showed a certificate.
     secureOptions: constants.SSL_OP_NO_TICKET,
   };
   return { certificate, expiresAt, expiring, context, again: () => readCredentials(files, owner) };

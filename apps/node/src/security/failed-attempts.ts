@@ -1,11 +1,11 @@
-/** How often each address has failed to prove who it is, in the minute that runs. */
+/** Counts the failed authentications of each address in the current minute. */
 import type { Clock } from '@kv/cluster-node';
 
-/** Somebody who tries wrong tokens or certificates more often in a minute is told to wait. */
-const mostInMinute = 30;
+/** An address with more failures in a minute gets TOO_MANY_ATTEMPTS. */
+const maxPerMinute = 30;
 const minuteMs = 60_000;
-/** Addresses that are remembered. With more, all begin anew: an attacker may have any number. */
-const mostAddresses = 10_000;
+/** With more addresses all counts are reset, to bound the memory. */
+const maxAddresses = 10_000;
 
 export class FailedAttempts {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
@@ -18,7 +18,7 @@ export class FailedAttempts {
 
   add(address: string): void {
     const isOver = this.#clock.monotonicMs() - this.#since >= minuteMs;
-    if (isOver || this.#failures.size >= mostAddresses) {
+    if (isOver || this.#failures.size >= maxAddresses) {
       this.#failures.clear();
       this.#since = this.#clock.monotonicMs();
     }
@@ -26,6 +26,6 @@ export class FailedAttempts {
   }
 
   areTooMany(address: string): boolean {
-    return (this.#failures.get(address) ?? 0) > mostInMinute;
+    return (this.#failures.get(address) ?? 0) > maxPerMinute;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Lets members and clients of this cluster in, and nobody else. A client shows a certificate or a token. For a member the certificate
- * must also be that of the member which the other side says it is.
+ * Authenticates the members and clients of this cluster. A client shows a certificate or a token. A member's
+ * certificate must belong to the member that its hello names.
  */
 import { X509Certificate } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
@@ -18,21 +18,21 @@ import { idOfToken, isTokenOf } from './tokens.ts';
 
 export interface ServerTls {
   readonly context: SecureContextOptions;
-  /** Has each later context told. */
+  /** Registers the listener for renewed certificates. */
   onRenewed(renewed: (context: SecureContextOptions) => void): void;
   handshakeFailed(error: NodeJS.ErrnoException, address: string | undefined): void;
 }
 
 export interface GateDependencies {
   readonly clusterId: string;
-  /** As the topology has them now. */
+  /** The members in the current topology. */
   readonly members: () => readonly { readonly id: string; readonly address: string }[];
   /** Undefined until the member is open. */
   readonly access: () => Pick<AccessControl, 'find' | 'forbidden'> | undefined;
   readonly faults: Pick<RecurringFaults, 'report'>;
   readonly log: Pick<Log, 'info'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  /** How often the files are looked at. */
+  /** How often the certificate files are read. */
   readonly everyMs?: number;
 }
 
@@ -54,7 +54,7 @@ export class Gate implements ServerTls {
   readonly #watch: CredentialWatch;
   readonly #refusals = new Map<Refusal, number>();
   readonly #failed: FailedAttempts;
-  /** By whose certificate requests were admitted, for each connection. */
+  /** Caches the caller of each connection that was authenticated by a certificate. */
   readonly #known = new WeakMap<Duplex, Caller>();
   #credentials: Credentials;
   /** For connections to other members. */
@@ -103,7 +103,7 @@ export class Gate implements ServerTls {
     };
   }
 
-  /** Finds the sender of this request. @throws Problem UNAUTHENTICATED, TOO_MANY_ATTEMPTS */
+  /** Authenticates an HTTP request. @throws Problem UNAUTHENTICATED, TOO_MANY_ATTEMPTS */
   callerOf({ headers, socket }: Pick<IncomingMessage, 'headers' | 'socket'>): Caller {
     const { authorization } = headers;
     try {
@@ -117,7 +117,7 @@ export class Gate implements ServerTls {
     }
   }
 
-  /** Finds the sender of this hello. @throws Problem UNAUTHENTICATED, however often: clients go by this code */
+  /** Authenticates a hello. @throws Problem UNAUTHENTICATED, even after many failures: clients depend on this code */
   greet(socket: Duplex, { role, nodeId, authentication }: Hello): Caller {
     if (role === 'client' && authentication.length > 0) {
       return this.#callerWith(Buffer.from(authentication).toString(), socket);
@@ -141,7 +141,7 @@ export class Gate implements ServerTls {
     throw this.#refuse(socket, 'unknown-token', detail, { token: id });
   }
 
-  /** @param member whose connection it says it is; undefined: any client or member of this cluster may ask */
+  /** @param member the member that the other end claims to be. Undefined accepts any certificate of this cluster */
   #admit(socket: Duplex, member?: string): Caller {
     const known = this.#known.get(socket);
     if (member === undefined && known !== undefined) return known;
@@ -200,7 +200,7 @@ export class Gate implements ServerTls {
     return new Problem('UNAUTHENTICATED', detail);
   }
 
-  /** @param fields only told the first time: the other end chooses what they say */
+  /** @param fields logged only the first time, because the other end controls them */
   #count(reason: Refusal, address: string, fields: Readonly<Record<string, string>>): void {
     this.#refusals.set(reason, (this.#refusals.get(reason) ?? 0) + 1);
     this.#dependencies.faults.report('access-refused', { reason, address }, fields);

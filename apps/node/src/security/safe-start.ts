@@ -1,4 +1,4 @@
-/** Checks the options that decide who can reach the data of a node, so that nobody can by accident. */
+/** Checks the options that decide who can reach a node, so that it never exposes its data by accident. */
 import { StartError } from '../base/start-error.ts';
 import type { Config } from '../config/config.ts';
 import { checkedListenAddress, type ListenAddress } from '../config/listen-address.ts';
@@ -11,7 +11,7 @@ export type SafetyOptions = Pick<
 
 export interface SafeStart {
   readonly address: ListenAddress;
-  /** Undefined: the node speaks plain HTTP with everybody. */
+  /** Undefined if the node speaks plain HTTP. */
   readonly credentials: Credentials | undefined;
 }
 
@@ -24,7 +24,9 @@ export async function checkSafety(options: SafetyOptions, owner: Owner): Promise
   return { address, credentials };
 }
 
-/** Undefined if no certificate is named. @throws StartError where some of the files are */
+/**
+ * Returns undefined if no certificate is configured. @throws StartError if only some files are, or with `--insecure`
+ */
 export function filesOf({ tlsCertificate, tlsKey, tlsCa, insecure }: SafetyOptions): CredentialFiles | undefined {
   const given = { '--tls-certificate': tlsCertificate, '--tls-key': tlsKey, '--tls-ca': tlsCa };
   const missing = Object.entries(given).filter(([, file]) => file === undefined);

@@ -1,4 +1,4 @@
-/** Whatever is asked, and however wrong it is: no log ever has a token, a key or a value. */
+/** No request, however malformed, makes the node log a token, a key or a value. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '@kv/client-sdk';

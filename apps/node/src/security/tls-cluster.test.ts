@@ -91,7 +91,7 @@ describe('the hello of a member', () => {
     return helloFrame({ type: 'hello', ...protocol, clusterId: ofCluster, nodeId, role, authentication });
   }
 
-  /** What a node answers to it, after its own hello: the code of an error, or nothing. */
+  /** Returns the error code that a node sends after its own hello, if any. */
   async function answerTo(tls: ClientTls, hello: Uint8Array): Promise<string | undefined> {
     const connection = new RawConnection(cluster.ports[0] ?? 0, tls);
     const frames = () => new FrameDecoder().push(connection.bytes.subarray(connection.bytes.indexOf('\r\n\r\n') + 4));

@@ -1,4 +1,4 @@
-/** Tokens as text: `kv_`, the id that the cluster knows one by, and what nobody can guess. Only a hash of it is kept. */
+/** The text of a token: `kv_`, its id, and a random secret. The cluster stores only a hash of it. */
 import { createHash, randomBytes, randomInt, timingSafeEqual } from 'node:crypto';
 import type { AccessEntry } from '@kv/wire';
 
@@ -7,7 +7,7 @@ export interface DrawnToken {
   readonly entry: Pick<AccessEntry, 'id' | 'sha256' | 'createdMs'>;
 }
 
-/** @param createdMs by the clock that tokens expire by */
+/** @param createdMs from the member's corrected clock, by which tokens expire */
 export function drawToken(createdMs: number): DrawnToken {
   const id = Array.from({ length: 8 }, () => randomInt(36).toString(36)).join('');
   const text = `kv_${id}_${randomBytes(32).toString('base64url')}`;
@@ -19,12 +19,12 @@ export function idOfToken(text: string): string | undefined {
   return /^kv_([0-9a-z]{8})_[\w-]{43}$/.exec(text)?.[1];
 }
 
-/** Takes the same time wherever the two differ. */
+/** Compares in constant time. */
 export function isTokenOf(text: string, { sha256 }: Pick<AccessEntry, 'sha256'>): boolean {
   return timingSafeEqual(hashOf(text), Buffer.from(sha256, 'hex'));
 }
 
-/** Nobody can guess the hashed secret, so a quick hash is as good as a slow one. */
+/** The secret has 256 random bits, so a fast hash is as safe as a slow one. */
 function hashOf(text: string): Buffer {
   return createHash('sha256').update(text).digest();
 }

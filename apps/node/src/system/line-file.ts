@@ -1,6 +1,6 @@
 /**
- * Where the lines of a log go. Each is written before the call returns: the last one before a crash is the one that is needed.
- * A line that cannot be written, as on a full disk or into a closed pipe, is lost, and never ends the process.
+ * Writes the lines of a log synchronously, because the last line before a crash matters most. A line that cannot be
+ * written, as on a full disk or a closed pipe, is lost, and never ends the process.
  */
 
 /** Writes the bytes from this position on, and returns how many of them it wrote. */
@@ -10,15 +10,15 @@ const lineEnd = '\n'.charCodeAt(0);
 
 export class LineFile {
   readonly #writeBytes: WriteBytes;
-  readonly #tellLost: (lines: number) => void;
+  readonly #reportLost: (lines: number) => void;
   #lost = 0;
   /** The last line was written in part. */
   #isTorn = false;
 
-  /** @param tellLost writes a line that says how many were lost; called once lines can be written again */
-  constructor(writeBytes: WriteBytes, tellLost: (lines: number) => void) {
+  /** @param reportLost writes a line that says how many were lost; called once lines can be written again */
+  constructor(writeBytes: WriteBytes, reportLost: (lines: number) => void) {
     this.#writeBytes = writeBytes;
-    this.#tellLost = tellLost;
+    this.#reportLost = reportLost;
   }
 
   /** @param line ends with a line feed */
@@ -32,8 +32,8 @@ export class LineFile {
     const lost = this.#lost;
     if (lost === 0) return;
     this.#lost = 0;
-    this.#tellLost(lost);
-    // Nobody has been told.
+    this.#reportLost(lost);
+    // The report was lost too.
     if (this.#lost > 0) this.#lost = lost;
   }
 

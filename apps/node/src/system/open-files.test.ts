@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { mostConnections, openFileLimit } from './open-files.ts';
+import { maxConnections, openFileLimit } from './open-files.ts';
 
 describe('the files that a process may have open', () => {
   it('are told by the system', () => {
@@ -14,6 +14,6 @@ describe('the files that a process may have open', () => {
     [20_000, 19_405],
     [Infinity, Infinity],
   ])('of %d leave room for %d connections', (limit, connections) => {
-    expect(mostConnections(limit, 3)).toBe(connections);
+    expect(maxConnections(limit, 3)).toBe(connections);
   });
 });

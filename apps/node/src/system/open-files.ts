@@ -4,14 +4,14 @@
 const ownFiles = 80;
 /** The storage engine keeps this part of the limit open for reading, within these bounds. */
 const readShare = 1 / 8;
-const [leastRead, mostRead] = [32, 512];
+const [minRead, maxRead] = [32, 512];
 /** The fewest connections, however low the limit is: for the other members and an operator. */
-const leastConnections = 16;
+const minConnections = 16;
 
 /** @param members of the cluster: this node has a connection of its own to each */
-export function mostConnections(limit: number, members: number): number {
-  const readFiles = Math.min(mostRead, Math.max(leastRead, limit * readShare));
-  return Math.max(leastConnections, Math.floor(limit - ownFiles - readFiles - members));
+export function maxConnections(limit: number, members: number): number {
+  const readFiles = Math.min(maxRead, Math.max(minRead, limit * readShare));
+  return Math.max(minConnections, Math.floor(limit - ownFiles - readFiles - members));
 }
 
 /** The limit of `ulimit -n`; `Infinity` if there is no limit, or if the system does not report it. */

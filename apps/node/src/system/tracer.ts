@@ -28,7 +28,7 @@ interface OpenSpan {
 const server = 1;
 const failed = 2;
 
-/** Undefined where there is no OpenTelemetry. */
+/** Returns undefined if OpenTelemetry is not installed. */
 export function openTracer(): Tracer | undefined {
   let api: OpenTelemetry;
   try {
@@ -38,8 +38,8 @@ export function openTracer(): Tracer | undefined {
   }
   const { trace, ROOT_CONTEXT, createTraceState } = api;
   return {
-    begin(name, told, attributes = { 'rpc.system': 'kv', 'rpc.method': name }) {
-      const { traceparent, tracestate } = splitTrace(told);
+    begin(name, parentTrace, attributes = { 'rpc.system': 'kv', 'rpc.method': name }) {
+      const { traceparent, tracestate } = splitTrace(parentTrace);
       const parent = decodeTraceparent(traceparent);
       if (parent === undefined) return undefined;
       const traceState = tracestate === undefined ? undefined : createTraceState?.(tracestate);

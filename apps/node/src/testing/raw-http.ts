@@ -38,7 +38,7 @@ export function send({ port, path, method = 'GET', headers = {}, body, tls, agen
   });
 }
 
-/** What the server sends until it closes, or until `enough` says so. */
+/** Reads until the server closes the connection, or until `enough` returns true. */
 export class RawConnection {
   readonly socket: Socket;
   #received = Buffer.alloc(0);

@@ -7,7 +7,7 @@ import type { CredentialFiles } from '../security/credentials.ts';
 
 export const clusterId = '11111111-1111-4111-8111-111111111111';
 
-/** What a client needs to speak TLS. */
+/** The TLS options of a client. */
 export interface ClientTls {
   readonly ca: string;
   readonly cert?: string;
@@ -33,7 +33,7 @@ export class TestCertificates {
     return this.shownBy(await certify(this.authority, holder, [], validity));
   }
 
-  /** Of a client that trusts this authority, whoever signed what it shows. */
+  /** Returns the options of a client that trusts this authority, whichever one signed its own certificate. */
   shownBy({ certificate, key }: Credential): ClientTls {
     return { ca: this.authority.certificate, cert: certificate, key };
   }

@@ -1,20 +1,20 @@
 /**
- * A client's connection: its requests go to the member, the answers come back in any order. A client that asks for more
- * than it reads is not read from any more until it has caught up; what its requests hold counts towards the member's budget
- * until the answers have left.
+ * A client's connection. Its requests go to the member, and the answers return in any order. If the client reads too
+ * slowly, the session stops reading its requests until it has caught up. Requests count towards the member's budget
+ * until their answers have left.
  */
 import type { ClientBudget, ClusterNode, Reply } from '@kv/cluster-node';
 import { answerHeader, decodeTraced, encodeFrame } from '@kv/wire';
 import type { Connection } from '../../network/connection.ts';
 
-/** Requests of one client under way at once. Higher lets one client take more of the node. */
+/** The limit for one client's requests in progress. A higher value lets one client take more of the node. */
 const maxRequests = 1024;
 /** Bytes of answers that may wait for one client. */
 const maxQueuedBytes = 8 * 1024 * 1024;
 /** Bytes of waiting answers that the budget does not count, such as refusals for lack of room. */
 const maxUncountedBytes = 256 * 1024;
 
-/** Hears whether the client waits for anything. */
+/** Is told when the session becomes busy, and when it becomes idle. */
 export interface SessionUse {
   begin(): void;
   end(): void;
@@ -65,17 +65,19 @@ export class ClientSession {
     this.#member.serve(frame, reply, this.#budget);
   }
 
-  /** The client then asks another node, and need not wait until this connection ends. */
+  /** Answers NOT_READY, so that the client tries another node without waiting for this connection to end. */
   #refuse(frame: Uint8Array): void {
     const { header } = decodeTraced(frame);
     // The client gets its own stamp back, and learns no time from it.
-    const told = { ...header, ...answerHeader(header.stamp, undefined) };
-    this.#connection.send(encodeFrame(told, { type: 'error', code: 'NOT_READY', message: 'this node is stopping' }));
+    const answered = { ...header, ...answerHeader(header.stamp, undefined) };
+    this.#connection.send(
+      encodeFrame(answered, { type: 'error', code: 'NOT_READY', message: 'this node is stopping' }),
+    );
   }
 
   #balance(): void {
-    const mostBytes = Math.min(maxQueuedBytes, this.#budget.held + maxUncountedBytes);
-    const isFull = this.#requests >= maxRequests || this.#connection.queuedBytes > mostBytes;
+    const maxBytes = Math.min(maxQueuedBytes, this.#budget.held + maxUncountedBytes);
+    const isFull = this.#requests >= maxRequests || this.#connection.queuedBytes > maxBytes;
     if (isFull) this.#awaitDrain();
     if (isFull === this.#paused) return;
     this.#paused = isFull;

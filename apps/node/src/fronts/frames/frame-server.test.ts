@@ -77,7 +77,7 @@ beforeEach(async () => {
         reasons.push(String(more?.['reason']));
       },
     },
-    room: {
+    limiter: {
       begin: () => uses.push('begin'),
       end: () => uses.push('end'),
       countClosing: (reason) => closings.push(reason),
@@ -100,7 +100,7 @@ function dial(): RawConnection {
   return new RawConnection((server.address() as AddressInfo).port);
 }
 
-/** What came after the `101`, as frames. */
+/** Returns the frames that followed the `101`. */
 function framesOf({ bytes }: RawConnection): Frame[] {
   const end = bytes.indexOf('\r\n\r\n');
   return end < 0 ? [] : new FrameDecoder().push(bytes.subarray(end + 4));

@@ -1,13 +1,13 @@
 /**
- * The answering side of `Upgrade: kv/1`: peers and SDKs connect here, say who they are, and their frames go to the
- * member. What is wrong with a connection ends that connection and nothing else.
+ * The server side of `Upgrade: kv/1`. Peers and SDKs connect and send a hello, and then their frames go to the member.
+ * An error on a connection ends only that connection.
  */
 import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Caller, ClusterNode, RecurringFaults } from '@kv/cluster-node';
 import type { Hello } from '@kv/wire';
 import { Problem } from '../../base/problem-details.ts';
-import { type ConnectionRoom, endlessRoom } from '../../network/connection-limiter.ts';
+import { type ConnectionLimiter, noConnectionLimit } from '../../network/connection-limiter.ts';
 import { Connection, type ConnectionHandlers, helloFrame, keepAliveMs } from '../../network/connection.ts';
 import { acceptUpgrade, writeProblem } from '../../network/upgrade.ts';
 import { budgetOwnerOf } from '../../security/budget-owner.ts';
@@ -16,25 +16,25 @@ import { ClientSession } from './client-session.ts';
 export type ServedMember = Pick<ClusterNode, 'hello' | 'checkHello' | 'receive' | 'serve' | 'admission'>;
 
 export interface FrameServerDependencies {
-  /** Gets the hello of each caller that `admit` has let in, before the member checks it. */
+  /** Gets the hello of each caller that `admit` has accepted, before the member checks it. */
   readonly met?: (hello: Hello) => void;
   /** Undefined until the member is open. */
   member(): ServedMember | undefined;
-  /** Connections that broke are told here. */
+  /** Logs broken connections. */
   readonly faults: Pick<RecurringFaults, 'report'>;
   /** A frame came from this member. */
   heard(member: string): void;
-  /** Told which connections are in use; a connection of a member always is. Default: no limit. */
-  readonly room?: Pick<ConnectionRoom, 'begin' | 'end' | 'countClosing'>;
+  /** Tracks which connections are in use. A member's connection always is. Default: no limit. */
+  readonly limiter?: Pick<ConnectionLimiter, 'begin' | 'end' | 'countClosing'>;
   /** A member has opened a connection. Called before its first frame is received. */
   readonly connected?: (member: string) => void;
-  /** Finds the sender of this hello. Default: no check, and everybody may do everything. @throws Problem UNAUTHENTICATED */
+  /** Authenticates the sender of a hello. Default: every caller may do everything. @throws Problem UNAUTHENTICATED */
   readonly admit?: ((socket: Duplex, hello: Hello) => Caller) | undefined;
   /** The name of a member, for the log. Default: its id. */
   readonly nameOf?: (id: string) => string;
   /** How long a connection may take to say hello. */
   readonly helloTimeoutMs?: number;
-  /** How long none of the answers to a client may leave although some wait. */
+  /** How long answers may wait for a client without any progress. */
   readonly unreadTimeoutMs?: number;
 }
 
@@ -43,15 +43,18 @@ export interface FrameServerDependencies {
  * behind a slow network loses its connection when many large answers leave together.
  */
 const defaultUnreadTimeoutMs = 20_000;
-/** How often the node looks for progress in that time. It counts looks and not the time: a node that was stopped for a while sent nothing. */
-const mostLooksInVain = 20;
 /**
- * Node.js sends all waiting answers in one write, and shows no progress until that ends. So a client gets the same time again for each so
- * many bytes that wait.
+ * The number of progress checks in that time. The server counts checks, not time, because a paused process sends
+ * nothing.
  */
-const bytesReadMeanwhile = 4 * 1024 * 1024;
+const maxStalledChecks = 20;
+/**
+ * Node.js sends all waiting answers in one write, and shows no progress until that ends. So a client gets the timeout
+ * once more for each this many queued bytes.
+ */
+const bytesPerTimeout = 4 * 1024 * 1024;
 /** Connections that may wait for the member to open. */
-const mostEarly = 256;
+const maxEarly = 256;
 
 export class FrameServer {
   readonly #dependencies: FrameServerDependencies;
@@ -60,12 +63,15 @@ export class FrameServer {
   /** Connections that came before the member was open. */
   #early: (readonly [socket: Duplex, head: Buffer])[] = [];
   #refusing = false;
-  readonly #looking: NodeJS.Timeout;
+  readonly #progressTimer: NodeJS.Timeout;
 
   constructor(dependencies: FrameServerDependencies) {
     this.#dependencies = dependencies;
     const { unreadTimeoutMs = defaultUnreadTimeoutMs } = dependencies;
-    this.#looking = setInterval(() => this.#endUnread(unreadTimeoutMs), unreadTimeoutMs / mostLooksInVain).unref();
+    this.#progressTimer = setInterval(
+      () => this.#endUnread(unreadTimeoutMs),
+      unreadTimeoutMs / maxStalledChecks,
+    ).unref();
   }
 
   get connections(): number {
@@ -77,22 +83,24 @@ export class FrameServer {
     return [...this.#clients.values()].reduce((sum, client) => sum + client.requests, 0);
   }
 
-  /** Takes over a connection whose client asked for frames. Who comes before the member is open waits for it. */
+  /**
+   * Takes over a connection that asked for frames. A connection that arrives before the member is open waits for it.
+   */
   upgrade(socket: Duplex, head: Buffer): void {
     socket.on('error', () => undefined);
-    if (this.#dependencies.member() === undefined && !this.#refusing && this.#early.length < mostEarly) {
+    if (this.#dependencies.member() === undefined && !this.#refusing && this.#early.length < maxEarly) {
       this.#early.push([socket, head]);
     } else {
       this.#decide(socket, head);
     }
   }
 
-  /** The member is open. */
+  /** Call it when the member is open: it serves the connections that waited. */
   open(): void {
     for (const [socket, head] of this.#early.splice(0)) this.#decide(socket, head);
   }
 
-  /** Takes no further connection and no further request; what is under way goes on. */
+  /** Refuses further connections and requests. Requests in progress continue. */
   refuse(): void {
     this.#refusing = true;
     this.open();
@@ -102,21 +110,21 @@ export class FrameServer {
   /** Ends every connection once what was sent on it has left. */
   close(): void {
     this.refuse();
-    clearInterval(this.#looking);
+    clearInterval(this.#progressTimer);
     for (const connection of this.#connections) connection.end();
   }
 
   #endUnread(timeoutMs: number): void {
     for (const connection of this.#connections) {
-      const patience = mostLooksInVain * (1 + connection.queuedBytes / bytesReadMeanwhile);
-      if (connection.lookForProgress() < patience) continue;
-      this.#room.countClosing('unread');
+      const allowedChecks = maxStalledChecks * (1 + connection.queuedBytes / bytesPerTimeout);
+      if (connection.checkProgress() < allowedChecks) continue;
+      this.#limiter.countClosing('unread');
       connection.destroy(new Error(`it read no answer for ${timeoutMs} ms`));
     }
   }
 
-  get #room(): NonNullable<FrameServerDependencies['room']> {
-    return this.#dependencies.room ?? endlessRoom;
+  get #limiter(): NonNullable<FrameServerDependencies['limiter']> {
+    return this.#dependencies.limiter ?? noConnectionLimit;
   }
 
   #decide(socket: Duplex, head: Buffer): void {
@@ -156,9 +164,9 @@ export class FrameServer {
     this.#connections.add(connection);
   }
 
-  /** A member is a cause of its own; clients are many, and come and go under ids of their own. */
+  /** Logs each member separately, but all clients together: they are many, and their ids change. */
   #lost(who: Pick<Hello, 'role' | 'nodeId'> | undefined, error: Error): void {
-    if (who === undefined) this.#room.countClosing('hello');
+    if (who === undefined) this.#limiter.countClosing('hello');
     const { faults, nameOf = (id: string) => id } = this.#dependencies;
     const end = who?.role === 'node' ? nameOf(who.nodeId) : (who?.role ?? 'unknown');
     const code = 'code' in error ? String(error.code) : error.message;
@@ -170,9 +178,9 @@ export class FrameServer {
     hello: Hello,
     { connection, socket, caller }: { connection: Connection; socket: Duplex; caller: Caller | undefined },
   ): (frame: Uint8Array) => void {
-    const room = this.#room;
+    const limiter = this.#limiter;
     if (hello.role === 'client') {
-      const use = { begin: () => room.begin(socket), end: () => room.end(socket) };
+      const use = { begin: () => limiter.begin(socket), end: () => limiter.end(socket) };
       const serve: ServedMember['serve'] = (frame, reply, client) => member.serve(frame, reply, client, caller);
       const budget = member.admission.client(budgetOwnerOf(caller, (socket as Socket).remoteAddress));
       const session = new ClientSession(connection, { serve }, budget, use);
@@ -180,7 +188,7 @@ export class FrameServer {
       return (frame) => session.receive(frame);
     }
     const from = hello.nodeId;
-    room.begin(socket);
+    limiter.begin(socket);
     this.#dependencies.connected?.(from);
     return (frame) => {
       this.#dependencies.heard(from);

@@ -15,19 +15,19 @@ import { addMemberRoutes, type MemberRoutesDependencies } from './cluster/member
 import { addPlanRoutes, type PlanRoutesDependencies } from './cluster/plan-routes.ts';
 import { addRemovalRoute } from './cluster/removal-route.ts';
 import { addScalingRoute } from './cluster/scaling-route.ts';
-import { letPagesAsk, refuseForeignPages } from './foreign-pages.ts';
+import { allowCrossOrigin, refuseForeignPages } from './foreign-pages.ts';
 import { addKeyRoutes, keyHandlers, type KeyRoutesDependencies } from './keys/key-routes.ts';
 import { keyShortcut, type Shortcut } from './keys/key-shortcut.ts';
 import { addKeyspaceRoutes } from './keyspaces/keyspace-routes.ts';
 import { addMetricsRoute, type MetricsDependencies } from './metrics/metrics-route.ts';
 import { addOpenApiRoute } from './openapi/openapi-route.ts';
-import { authenticatedCaller, type HttpAccess, onlyAdmitted } from './request/authentication.ts';
+import { authenticatedCaller, type HttpAccess, requireAuthentication } from './request/authentication.ts';
 import { routingPath } from './request/request-target.ts';
 import { followTraces } from './request/traces.ts';
 import { addScanRoutes } from './scans/scan-routes.ts';
 
 export type HttpApp = Hono<{ Bindings: HttpBindings }> & {
-  /** The server offers it each request before it calls `fetch`. */
+  /** The server offers each request to the shortcut before it calls `fetch`. */
   shortcut?: Shortcut;
 };
 
@@ -47,9 +47,9 @@ export interface HttpAppDependencies extends ClusterRoutesDependencies, MetricsD
   readonly keptLog?: KeptLog;
   readonly founding?: () => FoundingView;
   readonly lastBackup?: BackupRoutesDependencies['lastBackup'];
-  /** Default: everybody may do everything. */
+  /** Default: every caller may do everything. */
   readonly access?: HttpAccess | undefined;
-  /** Origins whose pages may ask from a browser, or `*`. Default: none. */
+  /** The origins whose pages may send requests from a browser, or `*`. Default: none. */
   readonly cors?: readonly string[];
   readonly log: Log;
   readonly tracer?: Tracer | undefined;
@@ -65,9 +65,9 @@ export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
     if (error instanceof RequestError) dependencies.refused?.();
     return asProblem(error, log);
   };
-  if (origins.length > 0) app.use(letPagesAsk(origins, access !== undefined));
-  if (access !== undefined) app.use(onlyAdmitted(access, log));
-  // A page of any origin may ask, but not with the certificate of the user who opened it.
+  if (origins.length > 0) app.use(allowCrossOrigin(origins, access !== undefined));
+  if (access !== undefined) app.use(requireAuthentication(access, log));
+  // With `*` any page may send requests, but not with the certificate of the user who opened it.
   app.use(refuseForeignPages(access === undefined ? origins : origins.filter((origin) => origin !== '*')));
   if (dependencies.tracer !== undefined) app.use(followTraces(dependencies.tracer));
   const withEntrance = {
@@ -97,7 +97,10 @@ export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
   return app;
 }
 
-/** Whatever went wrong, as something that may be told: a defect is logged whole and answered without a word of it. */
+/**
+ * Converts any error to a problem that is safe to send. An unexpected error is logged, and the answer reveals nothing
+ * of it.
+ */
 export function asProblem(error: unknown, log: Log): Problem {
   if (error instanceof Problem) return error;
   if (error instanceof Error && 'code' in error && typeof error.code === 'string' && isProblemCode(error.code)) {
@@ -108,7 +111,10 @@ export function asProblem(error: unknown, log: Log): Problem {
   return new Problem('INTERNAL_ERROR', 'the request failed on this node; its log says why', { cause: error });
 }
 
-/** Of what has another outcome than its status lets think: it was not begun, or is a try of what may have been made. */
+/**
+ * The codes whose status does not imply the outcome: the request did not start, or an earlier attempt may have
+ * succeeded.
+ */
 const outcomes: Partial<Record<ProblemCode, 'rejected' | 'unknown'>> = {
   BUSY: 'rejected',
   NOT_READY: 'rejected',
@@ -118,7 +124,7 @@ const outcomes: Partial<Record<ProblemCode, 'rejected' | 'unknown'>> = {
 
 const methods = ['GET', 'PUT', 'POST', 'PATCH', 'DELETE'];
 
-/** Of a path or a method that no route has. `OPTIONS` has none anywhere: what it asks for is what the others have. */
+/** Answers a path or a method that has no route. `OPTIONS` never has one, and gets the list of the path's methods. */
 function withoutRoute(app: HttpApp, method: string, path: string): Response {
   const allowed = methods.filter((other) =>
     app.router.match(other, path)[0].some(([[, route]]) => route.method === other),

@@ -6,19 +6,19 @@ import type { MiddlewareHandler } from 'hono';
 import { cors } from 'hono/cors';
 import { Problem } from '../../base/problem-details.ts';
 
-/** Headers of answers, beside those that every page may read. */
+/** The response headers that pages may read, in addition to the CORS-safelisted ones. */
 const readable = [
   ...['ETag', 'Retry-After', 'Allow', 'KV-Outcome', 'KV-Version', 'KV-Winner', 'KV-Deadline'],
   ...['KV-Siblings', 'KV-Context', 'KV-Receipt', 'KV-Behind'],
 ];
 
 /**
- * Tells browsers which pages may ask and read the answers.
+ * Adds the CORS headers.
  * @param allowed origins, or `*`
- * @param areCertified clients present certificates. A browser does so only for a page whose origin the answer names, and then it takes no
- * `*` for the names of headers
+ * @param areCertified true if clients present certificates. A browser does so only if the answer names the page's
+ *   origin, and then it ignores `*` in the list of headers
  */
-export function letPagesAsk(allowed: readonly string[], areCertified: boolean): MiddlewareHandler {
+export function allowCrossOrigin(allowed: readonly string[], areCertified: boolean): MiddlewareHandler {
   const others = allowed.includes('*') ? '*' : null;
   return cors({
     origin: (origin) => (allowed.includes(origin) ? origin : others),
@@ -29,20 +29,21 @@ export function letPagesAsk(allowed: readonly string[], areCertified: boolean): 
 }
 
 /**
- * Refuses every `POST` of a page that may do nothing. A browser asks the node before it sends a `PUT` or a `DELETE` for a page. But it
- * sends a simple `POST` at once, with the user's certificate, so that any page that the user opens could change data.
+ * Refuses a `POST` from a page whose origin is not allowed. A browser sends a preflight request before a `PUT` or a
+ * `DELETE`. But it sends a simple `POST` at once, with the user's certificate, so any page could otherwise change data.
  * @param allowed origins, or `*`
  */
 export function refuseForeignPages(allowed: readonly string[]): MiddlewareHandler {
   return ({ req }, next) => {
     const site = req.header('sec-fetch-site');
     const origin = req.header('origin') ?? '';
-    // Without TLS browsers tell the site only to their own machine, but the origin of a POST to everybody. It may be `null`.
+    // Without TLS, browsers send `Sec-Fetch-Site` only to localhost, but always the origin of a POST. The origin may be
+    // `null`.
     const isForeign =
       site === undefined
         ? /^null$|:\/\//.test(origin) && !origin.endsWith(`://${req.header('host') ?? ''}`)
         : site === 'cross-site' || site === 'same-site';
-    // A browser asks before it sends this header.
+    // A browser sends this header only after a preflight request.
     const hasToken = /^Bearer /i.test(req.header('authorization') ?? '');
     const mayWrite = hasToken || allowed.includes('*') || allowed.includes(origin);
     if (req.method !== 'POST' || !isForeign || mayWrite) return next();

@@ -7,12 +7,12 @@ import type { Duplex } from 'node:stream';
 import { getRequestListener, type HttpBindings } from '@hono/node-server';
 import type { Log } from '@kv/cluster-node';
 import { Problem } from '../../base/problem-details.ts';
-import { type ConnectionRoom, endlessRoom } from '../../network/connection-limiter.ts';
+import { type ConnectionLimiter, noConnectionLimit } from '../../network/connection-limiter.ts';
 import { OfferingMessage } from '../../network/upgrade.ts';
 import type { ServerTls } from '../../security/gate.ts';
 import { asProblem, type HttpApp } from './app.ts';
 import type { Shortcut } from './keys/key-shortcut.ts';
-import { mostHeaders, refusalOf, refuseTunnel, refuseUnreadable } from './refusals.ts';
+import { maxHeaders, refusalOf, refuseTunnel, refuseUnreadable } from './refusals.ts';
 import { discardRest } from './request/body.ts';
 import { holdBack } from './request/expectations.ts';
 import { onceEnded, whileHandled } from './request/request-end.ts';
@@ -22,11 +22,11 @@ import { createTlsServer } from './tls-server.ts';
 export interface HttpServerDependencies {
   readonly app: HttpApp;
   readonly log: Log;
-  /** Hears of connections that shall be connections of frames. */
+  /** Takes over the connections that upgrade to frames. */
   readonly upgrade: (socket: Duplex, head: Buffer) => void;
   readonly limits?: Partial<HttpLimits>;
   /** Limits the number of connections. Default: no limit. */
-  readonly room?: Pick<ConnectionRoom, 'admit' | 'replace' | 'begin' | 'end' | 'countClosing'>;
+  readonly limiter?: Pick<ConnectionLimiter, 'admit' | 'replace' | 'begin' | 'end' | 'countClosing'>;
   /** The server then speaks TLS only. Default: plain HTTP. */
   readonly tls?: ServerTls | undefined;
 }
@@ -40,16 +40,16 @@ export interface HttpLimits {
   /** How long a whole request may take to arrive. */
   readonly requestTimeout: number;
   /**
-   * How long a connection may stand still in the midst of a request or its answer: longer than any request may take. A client that
-   * does not read its answer must not keep for ever what it holds of the request budget. If it has read some of it, up to half as long
-   * again may pass.
+   * How long a connection may stall during a request or its answer. It exceeds every request timeout. A client that
+   * does not read its answer must not hold its share of the budget for ever. If it has read a part, up to 1.5 times
+   * this long may pass.
    */
   readonly stallTimeout: number;
   /** How often Node.js checks `headersTimeout` and `requestTimeout`. */
   readonly connectionsCheckingInterval: number;
-  /** How long an idle connection is kept: longer than clients keep it, so that it is they who close it. */
+  /** How long an idle connection stays open. Clients use a shorter time, so they close it first. */
   readonly keepAliveTimeout: number;
-  /** Bytes of request line and headers: a key of 4096 escaped bytes fits, and is refused for what is wrong with it. */
+  /** The limit for request line and headers. A key of 4096 escaped bytes fits, so a bad key gets its own error. */
   readonly maxHeaderSize: number;
 }
 
@@ -67,12 +67,12 @@ export class HttpServer {
   readonly server: Server;
   readonly #answer: (incoming: IncomingMessage, outgoing: ServerResponse) => Promise<void>;
   readonly #shortcut: Shortcut | undefined;
-  readonly #room: Pick<ConnectionRoom, 'begin' | 'end'>;
+  readonly #limiter: Pick<ConnectionLimiter, 'begin' | 'end'>;
   readonly #endIfStalled: (socket: Socket) => void;
   #requests = 0;
 
-  constructor({ app, log, upgrade, limits, room = endlessRoom, tls }: HttpServerDependencies) {
-    this.#room = room;
+  constructor({ app, log, upgrade, limits, limiter = noConnectionLimit, tls }: HttpServerDependencies) {
+    this.#limiter = limiter;
     this.#shortcut = app.shortcut;
     const fetch = async (request: Request, env: HttpBindings) =>
       refusalOf(env.incoming)?.toResponse() ?? app.fetch(request, env);
@@ -88,15 +88,15 @@ export class HttpServer {
     const options = { ...others, noDelay: true, requireHostHeader: false, IncomingMessage: OfferingMessage };
     if (tls === undefined) {
       this.server = createServer(options);
-      this.server.on('connection', (socket) => room.admit(socket));
+      this.server.on('connection', (socket) => limiter.admit(socket));
     } else {
-      this.server = createTlsServer(options, tls, room);
+      this.server = createTlsServer(options, tls, limiter);
     }
-    const lookMs = stallTimeout / 2;
-    this.#endIfStalled = stallWatch(lookMs);
-    this.server.setTimeout(lookMs);
-    // One more than there may be: Node drops what is beyond without a word.
-    this.server.maxHeadersCount = mostHeaders + 1;
+    const checkMs = stallTimeout / 2;
+    this.#endIfStalled = stallWatch(checkMs);
+    this.server.setTimeout(checkMs);
+    // One more than the limit, because Node silently drops further headers.
+    this.server.maxHeadersCount = maxHeaders + 1;
     this.server.on('request', (incoming, outgoing) => this.#serve(incoming, outgoing));
     this.server.on('checkContinue', (incoming, outgoing) => {
       holdBack(incoming, outgoing);
@@ -109,7 +109,7 @@ export class HttpServer {
     });
     this.server.on('connect', refuseTunnel);
     this.server.on('clientError', (error: NodeJS.ErrnoException, socket) => {
-      if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT') room.countClosing('slow-request');
+      if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT') limiter.countClosing('slow-request');
       refuseUnreadable(error, socket);
     });
   }
@@ -122,22 +122,22 @@ export class HttpServer {
   #serve(incoming: IncomingMessage, outgoing: ServerResponse): void {
     const { socket } = incoming;
     this.#requests += 1;
-    this.#room.begin(socket);
+    this.#limiter.begin(socket);
     const env = { incoming, outgoing };
     onceEnded(env, () => {
       this.#requests -= 1;
-      this.#room.end(socket);
+      this.#limiter.end(socket);
     });
     outgoing.on('timeout', this.#endIfStalled).on('finish', () => discardRest(incoming));
     const handled = refusalOf(incoming) === undefined ? this.#shortcut?.(env) : undefined;
     if (handled !== undefined) void whileHandled(env, handled);
-    // Of the server as a whole: there is nothing to say of it but that it answers.
+    // `OPTIONS *` only asks whether the server answers.
     else if (incoming.method === 'OPTIONS' && incoming.url === '*') outgoing.writeHead(204).end();
     else void this.#answer(incoming, outgoing);
   }
 }
 
-/** What Hono's adapter refuses before it makes a request of it: a target or a host that cannot be read. */
+/** Converts the error with which Hono's adapter refuses a malformed target or host. */
 function unreadable(error: unknown): unknown {
   if (!(error instanceof Error) || error.name !== 'RequestError') return error;
   return new Problem('INVALID_TARGET', `the request cannot be read: ${error.message}`, { cause: error });

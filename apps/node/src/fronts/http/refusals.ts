@@ -1,18 +1,18 @@
 /**
- * Requests that no route gets to see. Node's HTTP server would refuse them by itself, with a status alone, or drop the headers that
- * are too many, and with them the conditions of a write; here they are answered as any other problem.
+ * Refuses requests before they reach a route. Node's HTTP server would answer them with a bare status, or drop surplus
+ * headers, which may hold the condition of a write. Here they get problem details.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { Problem } from '../../base/problem-details.ts';
 import { writeProblem } from '../../network/upgrade.ts';
 
-export const mostHeaders = 128;
+export const maxHeaders = 128;
 
-/** Of a request that was read: why it is not served, or undefined if it is. */
+/** Returns the reason to refuse a parsed request, or undefined. */
 export function refusalOf({ headers, rawHeaders, httpVersion }: IncomingMessage): Problem | undefined {
-  if (rawHeaders.length > 2 * mostHeaders) {
-    return new Problem('HEADER_TOO_LARGE', `a request has at most ${mostHeaders} headers`);
+  if (rawHeaders.length > 2 * maxHeaders) {
+    return new Problem('HEADER_TOO_LARGE', `a request has at most ${maxHeaders} headers`);
   }
   if (headers.host === undefined && httpVersion === '1.1') {
     return new Problem('INVALID_TARGET', 'a request of HTTP/1.1 has a Host header');
@@ -27,7 +27,7 @@ export function refuseTunnel(_incoming: IncomingMessage, socket: Duplex): void {
   writeProblem(socket, new Problem('METHOD_NOT_ALLOWED', 'a node opens no connections for others'));
 }
 
-/** Listens to `clientError`: what came cannot be read as a request. */
+/** Listens to `clientError`: the bytes are not a valid request. */
 export function refuseUnreadable(error: NodeJS.ErrnoException, socket: Duplex): void {
   if (error.code === 'ECONNRESET' || !socket.writable) socket.destroy();
   else writeProblem(socket, problemOf(error.code));

@@ -1,22 +1,21 @@
-/** Ends requests on whose connection nothing happens, such as those whose clients do not read the answers. */
+/** Ends stalled requests, such as those whose clients do not read the answers. */
 import type { Socket } from 'node:net';
 
 /**
- * Returns a listener for the `timeout` of responses. It closes a connection if nothing has happened on it from one look to the next.
- * A client that reads slowly may take its time.
- *
- * @param lookMs the timeout of the socket: Node.js tells when it sees nothing happen for so long
+ * Returns a listener for the `timeout` event of responses. It closes a connection that made no progress between two
+ * checks, so a client that reads slowly keeps its connection.
+ * @param checkMs the idle timeout of the socket
  */
-export function stallWatch(lookMs: number): (socket: Socket) => void {
-  const looks = new WeakMap<Socket, { readonly waiting: number; readonly at: number }>();
+export function stallWatch(checkMs: number): (socket: Socket) => void {
+  const checks = new WeakMap<Socket, { readonly waiting: number; readonly at: number }>();
   return (socket) => {
-    const last = looks.get(socket);
+    const last = checks.get(socket);
     const now = { waiting: waitingBytes(socket), at: performance.now() };
-    // After a longer time something has happened in between.
-    const isStalled = now.waiting === last?.waiting && now.at - last.at < 1.5 * lookMs;
+    // A longer interval means that the socket was active in between.
+    const isStalled = now.waiting === last?.waiting && now.at - last.at < 1.5 * checkMs;
     if (isStalled) socket.destroy();
-    else socket.setTimeout(lookMs);
-    looks.set(socket, now);
+    else socket.setTimeout(checkMs);
+    checks.set(socket, now);
   };
 }
 
@@ -27,7 +26,10 @@ interface Handle {
   readonly _parent?: Handle;
 }
 
-/** How much the operating system has not taken over yet. Node.js itself looks at this too, but with TLS at the wrong handle. */
+/**
+ * Returns the bytes that the operating system has not taken yet. Node.js checks this too, but with TLS on the wrong
+ * handle.
+ */
 function waitingBytes(socket: Socket): number {
   const { _handle: handle } = socket as { readonly _handle?: Handle | null };
   return (handle?._parent ?? handle)?.writeQueueSize ?? 0;

@@ -1,6 +1,6 @@
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { ConnectionRoom } from '../../network/connection-limiter.ts';
+import { ConnectionLimiter } from '../../network/connection-limiter.ts';
 import { RawConnection } from '../../testing/raw-http.ts';
 import { TestCertificates } from '../../testing/test-certificates.ts';
 import { eventually, memberId } from '../../testing/test-cluster.ts';
@@ -36,9 +36,9 @@ beforeEach(async () => {
     onRenewed: () => undefined,
     handshakeFailed: ({ code }: NodeJS.ErrnoException) => failures.push(code),
   };
-  const room = new ConnectionRoom({ most: 2, closing: () => undefined });
+  const limiter = new ConnectionLimiter({ max: 2, closing: () => undefined });
   const limits = { handshakeTimeout };
-  http = new HttpServer({ app: app as unknown as HttpApp, log, room, tls, limits, upgrade: () => undefined });
+  http = new HttpServer({ app: app as unknown as HttpApp, log, limiter, tls, limits, upgrade: () => undefined });
   await new Promise<void>((resolve) => http.server.listen(0, '127.0.0.1', resolve));
   port = (http.server.address() as AddressInfo).port;
 });

@@ -1,14 +1,15 @@
 /**
- * Who may come in: each request takes a share of the member's budget of bytes before anything is done for it, and holds it
- * until its answer has left. What finds no room is refused as `BUSY`: certainly not done, and worth another try.
+ * Admission control. Each request takes a share of the member's memory budget before any work starts, and holds it
+ * until its answer has left. A request that finds no room is refused as `BUSY`: nothing was done, and the client may
+ * retry.
  *
- * What a request counts:
+ * The size of a share:
  * - a write: its own bytes once, and once more for each copy that is sent;
- * - a read: what reads brought lately, on average, and from its answer on what it brings. The most that it may bring would
- *   be a hundred times what most bring, and let as many fewer in. A read whose value then finds no room is refused late;
- * - a page of a scan: the most that a page may have;
- * - the topology: its own bytes, whether there is room for them or not, because a client needs it to find other members. While
- *   a client leaves many topologies unread, further ones count as reads.
+ * - a read: the average size of recent reads, and then the size of its answer. Reserving the largest possible value
+ *   would admit a hundred times fewer reads. A read whose value finds no room is refused late;
+ * - a page of a scan: the largest size of a page;
+ * - the topology: its own bytes, even if there is no room, because a client needs it to find other members. While a
+ *   client leaves many topologies unread, further ones count as reads.
  */
 import type { Counters } from '../../base/counters.ts';
 import { RequestError } from '../../base/errors.ts';
@@ -17,19 +18,19 @@ import { BudgetShare, ByteBudget, type ClientBudget } from './byte-budget.ts';
 
 type AdmissionOptions = Pick<ClusterNodeOptions, 'requestBytes' | 'requestBytesPerClient' | 'scanPageBytes'>;
 
-/** What a request holds beside its bytes: closures, timers, a receipt. */
+/** The memory that a request holds in addition to its bytes: closures, timers, a receipt. */
 export const overheadBytes = 2048;
-/** Fewer would let so many reads in at once that a sudden turn to large values could not be borne. */
+/** A lower value would admit so many reads that a sudden change to large values could exhaust the memory. */
 const minReadBytes = 16 * 1024;
-/** The average follows the last few dozens of reads. */
+/** The weight of the newest read in the average, which thus follows the last few dozen reads. */
 const newestShare = 1 / 32;
-/** On one connection. A client asks for one topology at a time, or for a few. */
+/** For each connection. A client normally asks for one topology at a time, or for a few. */
 const maxUnreadTopologies = 16;
 
 export class Admission extends ByteBudget {
   readonly #scanPageBytes: number;
   readonly #counters: Counters;
-  /** Of each connection, the shares of the budget that its latest answers with the topology take. */
+  /** The shares that each connection's unread topology answers hold. */
   readonly #topologies = new WeakMap<ClientBudget, readonly BudgetShare[]>();
   #meanReadBytes = minReadBytes;
 
@@ -39,14 +40,14 @@ export class Admission extends ByteBudget {
     this.#scanPageBytes = scanPageBytes;
   }
 
-  /** Bytes that requests under way hold. */
+  /** Bytes that requests in progress hold. */
   get heldBytes(): number {
     return this.held;
   }
 
   /**
-   * @param bytes of the request, key and value and all
-   * @param copies that are sent of them: the replicas of the keyspace
+   * @param bytes the size of the whole request
+   * @param copies the number of replicas of the keyspace
    * @throws RequestError BUSY
    */
   write(client: ClientBudget, bytes: number, copies: number): BudgetShare {
@@ -72,17 +73,17 @@ export class Admission extends ByteBudget {
     return share;
   }
 
-  /** Of a request that is in already, and reads up to as much as a page has. @throws RequestError BUSY */
+  /** Adds the size of a scan page to an admitted request that also reads. @throws RequestError BUSY */
   scanToo(share: BudgetShare): void {
     this.grow(share, this.#scanPageBytes);
   }
 
-  /** More of a request has come than was known when it was let in. @throws RequestError BUSY */
+  /** Enlarges the share of a request that is larger than was known at its admission. @throws RequestError BUSY */
   grow(share: BudgetShare, bytes: number): void {
     if (!share.resize(share.bytes + bytes)) throw this.#busy();
   }
 
-  /** From now on the share of a read is what it brought; BUSY: there is no room for that, and the answer is to be dropped. */
+  /** Resizes the share of a read to the size of its answer. Returns BUSY if there is no room: then drop the answer. */
   brought(share: BudgetShare, bytes: number): RequestError | undefined {
     this.#meanReadBytes += (bytes - this.#meanReadBytes) * newestShare;
     return share.resize(overheadBytes + bytes) ? undefined : this.#busy();

@@ -1,15 +1,15 @@
 /**
- * Limits the bytes that requests in progress hold. Each request takes a share, and gives it back when its answer has left. If there is
- * no room for its share, the request is refused before anything is done for it.
+ * Limits the bytes that requests in progress hold. Each request takes a share, and gives it back when its answer has
+ * left. If there is no room for its share, the request is refused before any work starts.
  *
- * Nobody can take all: an owner holds at most twice as much as it leaves free, and each of its connections at most twice as much as it
- * leaves to the others of this owner. So there is room for others even if an owner never gives anything back. One request alone always
- * fits, however large it is.
+ * No client can take everything: an owner holds at most twice as much as it leaves free, and each of its connections at
+ * most twice as much as it leaves to the owner's other connections. So others find room even if an owner never gives
+ * anything back. One request alone always fits, however large it is.
  */
 export interface ByteBudgetLimits {
-  /** Of all clients together. */
+  /** For all clients together. */
   readonly total: number;
-  /** Of one connection. */
+  /** For one connection. */
   readonly perClient: number;
 }
 
@@ -20,7 +20,7 @@ export class ByteBudget {
   readonly limits: ByteBudgetLimits;
   /** Bytes that all requests hold now. Only {@link add} changes this number. */
   held = 0;
-  /** Only owners that hold any. */
+  /** Has only the owners that hold bytes. */
   readonly #heldBy = new Map<unknown, number>();
 
   constructor(limits: ByteBudgetLimits) {
@@ -28,8 +28,8 @@ export class ByteBudget {
   }
 
   /**
-   * Returns the budget of a new connection. Nothing has to be called when the connection closes, once all its shares are back.
-   * @param owner whose connection it is, such as the id of an access token. Default: an owner with no other connection
+   * Returns the budget of a new connection. It needs no cleanup once all its shares are back.
+   * @param owner groups connections, such as the id of an access token. Default: the connection is its own owner
    */
   client(owner?: string): ClientBudget {
     return new ClientBudget(this, owner);
@@ -39,12 +39,12 @@ export class ByteBudget {
     return this.held === 0 || this.held + bytes <= this.limits.total;
   }
 
-  /** Of all connections of this owner. */
+  /** Returns the bytes that all connections of this owner hold. */
   heldBy(owner: unknown): number {
     return this.#heldBy.get(owner) ?? 0;
   }
 
-  /** Only for {@link ClientBudget}, which counts the same. */
+  /** Only {@link ClientBudget} may call this, so that both counts agree. */
   add(bytes: number, owner?: unknown): void {
     this.held += bytes;
     const held = this.heldBy(owner) + bytes;
@@ -64,7 +64,7 @@ export class ClientBudget {
     this.#owner = owner ?? this;
   }
 
-  /** A share of so many bytes; `undefined`: there is no room. */
+  /** Returns undefined if there is no room. */
   take(bytes: number): BudgetShare | undefined {
     return this.hasRoom(bytes) ? new BudgetShare(this, bytes) : undefined;
   }
@@ -81,19 +81,19 @@ export class ClientBudget {
     return held === 0 || this.held + bytes <= timesLeft * leftToOwner;
   }
 
-  /** Whether nobody, here or elsewhere, holds anything beside these bytes of this client. */
+  /** True if these bytes are all that the whole budget holds. */
   isAllThatIsHeld(bytes: number): boolean {
     return this.#whole.held === bytes;
   }
 
-  /** Only for {@link BudgetShare}. */
+  /** Only {@link BudgetShare} may call this. */
   add(bytes: number): void {
     this.held += bytes;
     this.#whole.add(bytes, this.#owner);
   }
 }
 
-/** What one request holds. */
+/** The part of the budget that one request holds. */
 export class BudgetShare {
   readonly #client: ClientBudget;
   #bytes = 0;
@@ -108,7 +108,7 @@ export class BudgetShare {
     return this.#bytes;
   }
 
-  /** Holds so many from now on; false, and nothing changes, when that is more than before and there is no room for it. */
+  /** Returns false, and changes nothing, if the share would grow and there is no room. */
   resize(bytes: number): boolean {
     const more = bytes - this.#bytes;
     if (more > 0 && !this.#client.isAllThatIsHeld(this.#bytes) && !this.#client.hasRoom(more)) return false;
@@ -116,12 +116,12 @@ export class BudgetShare {
     return true;
   }
 
-  /** As `resize`, whether there is room or not: for an answer that must be given. */
+  /** Resizes even if there is no room, for an answer that must be sent. */
   force(bytes: number): void {
     if (!this.#isBack) this.#set(bytes);
   }
 
-  /** Gives it back. Idempotent. */
+  /** Idempotent. */
   giveBack(): void {
     this.#set(0);
     this.#isBack = true;

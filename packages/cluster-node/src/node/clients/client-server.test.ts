@@ -18,7 +18,7 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.close());
 
-/** What a member answers to the frame of a client. */
+/** Sends a client's frame to a member, and collects the answers. */
 function ask({ node }: TestMember, message: Message, deadlineMs: number): Message[] {
   const answers: Message[] = [];
   const header = { operationId: 1, epoch: 1, keyspaceId: 0, deadlineMs, stamp: { ms: 0, counter: 0 } };

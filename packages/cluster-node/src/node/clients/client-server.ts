@@ -1,4 +1,7 @@
-/** Serves the frames of clients: each request becomes one of the coordinator's, and its result one frame back. */
+/**
+ * Serves the frames of clients. Each request passes the entrance and goes to the coordinator, and its result returns as
+ * one frame.
+ */
 import {
   type ConflictRule,
   encodeFoundSiblings,
@@ -38,7 +41,7 @@ import { overheadBytes } from './admission.ts';
 import type { BudgetShare, ClientBudget } from './byte-budget.ts';
 import type { Entrance, RequestKind } from './entrance.ts';
 
-/** Sends an answer to a client; `left` is to be called once it has left this process, or never will. */
+/** Sends an answer to a client, and calls `left` once the answer has left this process or was discarded. */
 export type Reply = (frame: Uint8Array, left: () => void) => void;
 
 /** A message that is not listed here holds too little memory to count. */
@@ -53,7 +56,7 @@ const kinds: ReadonlyMap<Message['type'], RequestKind> = new Map([
   ['topology-request', 'topology'],
 ]);
 
-/** With the span because of which members are asked. */
+/** A header with the parent span for the requests to other members. */
 type TracedHeader = FrameHeader & Pick<RequestOptions, 'traceparent'>;
 
 interface ClientServerParts
@@ -75,7 +78,7 @@ export class ClientServer {
     this.#entrance = entrance;
   }
 
-  /** @param bytes of the frame */
+  /** @param bytes the size of the frame */
   serve(
     { header, message, traceparent }: TracedFrame,
     bytes: number,
@@ -112,8 +115,9 @@ export class ClientServer {
     const handle = (): void => {
       try {
         entrance.authorize(caller, header.keyspaceId, message);
-        const its = traceparent === undefined ? header : { traceparent: span?.traceparent ?? traceparent, ...header };
-        this.#handle(its, message, answer, refuse, caller);
+        const traced =
+          traceparent === undefined ? header : { traceparent: span?.traceparent ?? traceparent, ...header };
+        this.#handle(traced, message, answer, refuse, caller);
       } catch (error) {
         refuse(error);
       }
@@ -122,12 +126,18 @@ export class ClientServer {
     entrance.refresh(header.keyspaceId, (error) => (error === undefined ? handle() : refuse(error)));
   }
 
-  /** Whether the client may know of another number of replicas than this member does, and mean more than one of them. */
+  /**
+   * True if the client has a newer topology and asks for more than one replica: the keyspace's replica count may have
+   * changed.
+   */
   #isBehind({ epoch }: FrameHeader, message: Message): boolean {
     return epoch > this.#parts.topology().epoch && unpackQuorum(numberIn(message) ?? 1).number > 1;
   }
 
-  /** What a write came to must be told; what was read need not be, where there is no room to tell it. */
+  /**
+   * Resizes the share to the answer. The result of a write must be sent, but that of a read is dropped if there is no
+   * room.
+   */
   #account(share: BudgetShare, kind: RequestKind | undefined, bytes: number): RequestError | undefined {
     if (kind === 'read') return this.#entrance.admission.brought(share, bytes);
     share.force(overheadBytes + bytes);
@@ -147,14 +157,14 @@ export class ClientServer {
       case 'get': {
         const done = (result: StoredReadResult, nowMs: number): void => answer(this.#readReply(message, result, nowMs));
         const { key, r, sloppy } = message;
-        const { keyspace, timeoutMs, number, level, traceparent } = this.#terms(header, r);
-        const asked = { key, r: number, sloppy, level, keyspace, timeoutMs, traceparent };
-        return coordinator.getStored(asked, done, refuse);
+        const { keyspace, timeoutMs, number, level, traceparent } = this.#optionsOf(header, r);
+        const request = { key, r: number, sloppy, level, keyspace, timeoutMs, traceparent };
+        return coordinator.getStored(request, done, refuse);
       }
       case 'put': {
         checkPlain(message);
         const { key, version, contentType, value, ttlMs, deadline, sloppy } = message;
-        const { keyspace, timeoutMs, number: w, level, traceparent } = this.#terms(header, message.w);
+        const { keyspace, timeoutMs, number: w, level, traceparent } = this.#optionsOf(header, message.w);
         return coordinator.put(
           { keyspace, key, version, contentType, value, ttlMs, deadline, w, level, sloppy, timeoutMs, traceparent },
           wrote,
@@ -162,33 +172,33 @@ export class ClientServer {
         );
       }
       case 'delete':
-        return coordinator.delete(this.#asked(header, message), wrote, refuse);
+        return coordinator.delete(this.#requestOf(header, message), wrote, refuse);
       case 'scan': {
-        const { type: _, siblings = false, ...asked } = message;
+        const { type: _, siblings = false, ...request } = message;
         const conflict = siblings
           ? knownKeyspace(this.#parts.topology(), header.keyspaceId).conflict
           : 'last-write-wins';
         return scanner.page(
-          this.#asked(header, asked, conflict),
+          this.#requestOf(header, request, conflict),
           (result) => answer(scanReply(result)),
           this.#parts.framePool,
         );
       }
       case 'change': {
-        const { keyspace, timeoutMs, traceparent } = this.#terms(header, undefined);
+        const { keyspace, timeoutMs, traceparent } = this.#optionsOf(header, undefined);
         const request = changeRequest(message, { keyspace, key: message.key, timeoutMs, traceparent });
         return coordinator.change(request, (result) => answer(changeReply(result, message.wantCurrent)), refuse);
       }
       case 'get-siblings': {
         const done = (result: GetResult): void => answer(siblingsReply(result, message.deadlines === true));
-        return coordinator.get(this.#asked(header, message, 'siblings'), done, refuse);
+        return coordinator.get(this.#requestOf(header, message, 'siblings'), done, refuse);
       }
       case 'put-sibling': {
-        const { content, expiry, ...asked } = this.#asked(header, message, 'siblings');
-        if (content === undefined) return coordinator.delete(asked, wrote, refuse);
+        const { content, expiry, ...request } = this.#requestOf(header, message, 'siblings');
+        if (content === undefined) return coordinator.delete(request, wrote, refuse);
         checkPlain(content);
         const { contentType, value } = content;
-        return coordinator.put({ contentType, value, ...expiry, ...asked }, wrote, refuse);
+        return coordinator.put({ contentType, value, ...expiry, ...request }, wrote, refuse);
       }
       case 'topology-request': {
         const view = message.spread === true ? clientViewWithSpread : clientView;
@@ -196,7 +206,7 @@ export class ClientServer {
       }
       case 'change-keyspace': {
         const { id, change } = message;
-        // No request has more time, and a timer of more than 2^31 - 1 ms would end at once.
+        // No request may take longer, and a timer of more than 2^31 - 1 ms would fire at once.
         const timeoutMs = Math.min(header.deadlineMs || this.#parts.options.requestTimeoutMs, maxTimeoutMs);
         return changeKeyspaces(this.#parts, { id, change, timeoutMs }, (result) => {
           const { outcome } = result;
@@ -209,24 +219,27 @@ export class ClientServer {
     }
   }
 
-  /** A copy of the message, as a request for its keyspace. Short requests do without it. @throws as `#terms` */
-  #asked<Asked extends object>(
+  /**
+   * Copies the message into a request for its keyspace. The frequent requests avoid this copy. @throws like
+   * `#optionsOf`
+   */
+  #requestOf<Fields extends object>(
     header: TracedHeader,
-    message: Asked,
+    message: Fields,
     conflict: ConflictRule = 'last-write-wins',
-  ): Asked & Pick<RequestOptions, 'keyspace' | 'timeoutMs' | 'traceparent'> {
-    const { keyspace, timeoutMs, level, traceparent } = this.#terms(header, numberIn(message), conflict);
+  ): Fields & Pick<RequestOptions, 'keyspace' | 'timeoutMs' | 'traceparent'> {
+    const { keyspace, timeoutMs, level, traceparent } = this.#optionsOf(header, numberIn(message), conflict);
     if (level === undefined) return { keyspace, timeoutMs, traceparent, ...message };
     return { level, keyspace, timeoutMs, traceparent, ...noNumbers, ...message, ...noNumbers };
   }
 
   /**
-   * What a request says beside its message; never both a `level` and a `number`. A keyspace with siblings has messages of its own, so that
-   * only a client that knows of siblings can ask for its keys.
-   * @param number of replicas that are to answer, as `packQuorum` has it
+   * Returns the options of a request, which never have both a `level` and a `number`. Keyspaces with siblings have
+   * their own messages, so that only a client that understands siblings can use them.
+   * @param number the quorum, as `packQuorum` encodes it
    * @throws RequestError UNKNOWN_KEYSPACE, NOT_SUPPORTED
    */
-  #terms(header: TracedHeader, number: number | undefined, conflict: ConflictRule = 'last-write-wins') {
+  #optionsOf(header: TracedHeader, number: number | undefined, conflict: ConflictRule = 'last-write-wins') {
     const keyspace = knownKeyspace(this.#parts.topology(), header.keyspaceId);
     const { name, conflict: rule, mode } = keyspace;
     if (rule !== conflict) {
@@ -235,8 +248,9 @@ export class ClientServer {
       throw new RequestError('NOT_SUPPORTED', text);
     }
     const timeoutMs = header.deadlineMs === 0 ? undefined : header.deadlineMs;
-    const asked = number === undefined || mode === 'strong' ? undefined : unpackQuorum(number);
-    const level = asked && (asked.level ?? levelOf(asked.number, header.epoch, keyspace, this.#parts.topology().state));
+    const quorum = number === undefined || mode === 'strong' ? undefined : unpackQuorum(number);
+    const level =
+      quorum && (quorum.level ?? levelOf(quorum.number, header.epoch, keyspace, this.#parts.topology().state));
     const { traceparent } = header;
     return { keyspace: name, timeoutMs, level, number: level === undefined ? number : undefined, traceparent };
   }
@@ -245,9 +259,9 @@ export class ClientServer {
     const { receipt, outcome } = result;
     if (outcome === 'absent') return { type: 'get-reply', found: 'absent', receipt };
     if (outcome !== 'found') return { type: 'read-failed', outcome, receipt };
-    const told = plainRecord(result.value, this.#parts.codec, nowMs, this.#parts.framePool);
-    if (told === undefined) return { type: 'get-reply', found: 'absent', meta: result.value.meta, receipt };
-    const { meta, value } = told;
+    const record = plainRecord(result.value, this.#parts.codec, nowMs, this.#parts.framePool);
+    if (record === undefined) return { type: 'get-reply', found: 'absent', meta: result.value.meta, receipt };
+    const { meta, value } = record;
     if (want !== 'value') return { type: 'get-reply', found: 'found', meta, receipt };
     return { type: 'get-reply', found: 'found', meta, value, receipt };
   }
@@ -264,7 +278,7 @@ export class ClientServer {
   }
 }
 
-/** How many replicas are to answer, as `packQuorum` has it. */
+/** Returns the quorum of a message, as `packQuorum` encodes it. */
 function numberIn(message: object): number | undefined {
   const { r, w } = message as { readonly r?: number; readonly w?: number };
   return r ?? w;
@@ -316,17 +330,17 @@ function foundSiblings(
   context: Uint8Array | undefined,
   deadlines: boolean,
 ): FoundSiblings {
-  const tells = deadlines && siblings.some(({ deadline }) => deadline !== undefined);
+  const hasDeadlines = deadlines && siblings.some(({ deadline }) => deadline !== undefined);
   return {
     siblings: siblings.map(({ version, contentType, value = noBytes, length: rawLength = value.length }) => {
       return { version, contentType, codec: valueCodecs.plain, rawLength, value };
     }),
     ...(context && { context }),
-    ...(tells && { deadlines: siblings.map(({ deadline = 0 }) => deadline) }),
+    ...(hasDeadlines && { deadlines: siblings.map(({ deadline = 0 }) => deadline) }),
   };
 }
 
 const noBytes = new Uint8Array(0);
 
-/** Before the message too: a field that is new behind a copy gives each object a shape of its own. */
+/** Also spread before the message: a field that is new after a spread gives each object its own hidden class. */
 const noNumbers = { r: undefined, w: undefined };

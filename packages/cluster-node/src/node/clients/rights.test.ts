@@ -137,7 +137,7 @@ const operations: readonly Operation[] = [
   { name: 'message of members', needs: 'admin', message: { type: 'replica-read', partition: 0, key, want: 'version' } },
 ];
 
-/** Whether the member begins with it, by a frame and by a call. */
+/** Returns for the frame and for the call: true if the member allows the operation. */
 function begins({ message, call, keyspace = 1 }: Operation, caller: { readonly token: string }): boolean[] {
   const keyspaceId = message.type === 'topology-request' || message.type === 'change-keyspace' ? 0 : keyspace;
   const header = { operationId: 1, epoch: 1, keyspaceId, deadlineMs: 0, stamp: version };

@@ -16,8 +16,8 @@ const grantSchema = z.strictObject({
     .regex(/^[a-z0-9][a-z0-9._-]{0,63}$/)
     .optional()
     .meta({ description: 'Its name. Default: every keyspace.' }),
-  prefix: z.string().optional().meta({ description: 'What the keys begin with. Default: every key.' }),
-  encoding: z.literal('base64url').optional().meta({ description: 'Of the prefix, where it is not UTF-8.' }),
+  prefix: z.string().optional().meta({ description: 'The prefix of the keys. Default: every key.' }),
+  encoding: z.literal('base64url').optional().meta({ description: 'The encoding of a prefix that is not UTF-8.' }),
 });
 
 const rights = {
@@ -42,7 +42,7 @@ const tokenSchema = z.object({
   created: z.iso.datetime(),
   expires: z.iso.datetime().optional(),
 });
-const newTokenSchema = tokenSchema.extend({ token: z.string().meta({ description: 'Told only now.' }) });
+const newTokenSchema = tokenSchema.extend({ token: z.string().meta({ description: 'Shown only in this answer.' }) });
 
 const idParameter = { name: 'id', in: 'path', required: true, schema: { type: 'string' } } as const;
 
@@ -50,7 +50,7 @@ export const describeList: DescribeRouteOptions = {
   summary: 'The tokens that are valid',
   operationId: 'listTokens',
   tags: ['access'],
-  responses: { 200: jsonAnswer('What each may do.', z.object({ tokens: z.array(tokenSchema) })) },
+  responses: { 200: jsonAnswer('The tokens and their rights.', z.object({ tokens: z.array(tokenSchema) })) },
 };
 
 export const describeCreate: DescribeRouteOptions = {

@@ -1,4 +1,7 @@
-/** `/v1/access`: the tokens of the cluster, and what each may do. Only nodes with a certificate have it: others authenticate nobody. */
+/**
+ * `/v1/access`: the tokens of the cluster and their rights. Only nodes with a certificate have these routes: others do
+ * not authenticate.
+ */
 import type { IncomingMessage } from 'node:http';
 import type { HttpBindings } from '@hono/node-server';
 import type { AccessChange, ClusterNode, TopologyChangeResult } from '@kv/cluster-node';
@@ -8,10 +11,10 @@ import { describeRoute } from 'hono-openapi';
 import { parseDuration } from '../../../base/duration.ts';
 import { Problem } from '../../../base/problem-details.ts';
 import { drawToken, idOfToken } from '../../../security/tokens.ts';
-import { behindHeader, decidedIn } from '../cluster/topology-answers.ts';
+import { behindHeader, requireDecided } from '../cluster/topology-answers.ts';
 import { keyForm, readKeyForm } from '../keys/json-forms.ts';
 import type { HttpAccess } from '../request/authentication.ts';
-import { readSettings } from '../request/body.ts';
+import { readJsonAs } from '../request/body.ts';
 import { readParameters } from '../request/parameters.ts';
 import {
   creationSchema,
@@ -32,11 +35,11 @@ export function addAccessRoutes(
   app: Hono<{ Bindings: HttpBindings }>,
   { member, access }: AccessRoutesDependencies,
 ): void {
-  /** Answers with the headers that name the members which may not have heard of the change yet. */
+  /** Returns the header that names the members which may not have the change yet. */
   const change = async (incoming: IncomingMessage, asked: AccessChange): Promise<ReturnType<typeof behindHeader>> => {
     const { timeoutMs } = readParameters(incoming, ['timeout']);
     const result = await new Promise<TopologyChangeResult>((done) => access.control().change(asked, timeoutMs, done));
-    return behindHeader(decidedIn(result, member().topology, 'look at the tokens to find out'));
+    return behindHeader(requireDecided(result, member().topology, 'look at the tokens to find out'));
   };
 
   /** A member that was cut off may not know the token yet. @throws Problem UNKNOWN_TOKEN */
@@ -57,7 +60,7 @@ export function addAccessRoutes(
 
   app.post('/v1/access', describeRoute(describeCreate), async (context) => {
     const { incoming } = context.env;
-    const { name, allow, admin, metrics, ttl } = await readSettings(incoming, creationSchema);
+    const { name, allow, admin, metrics, ttl } = await readJsonAs(incoming, creationSchema);
     const { text: token, entry: drawn } = drawToken(access.control().nowMs);
     const grants = allow.map(({ verbs, keyspace = '', prefix = '', encoding }) => {
       return { verbs, keyspace, prefix: Buffer.from(readKeyForm(prefix, encoding)).toString('hex') };
@@ -70,7 +73,7 @@ export function addAccessRoutes(
 
   app.post('/v1/access/:id/rotate', describeRoute(describeRotate), async (context) => {
     const { incoming } = context.env;
-    const { overlap } = await readSettings(incoming, rotationSchema);
+    const { overlap } = await readJsonAs(incoming, rotationSchema);
     const { id } = await known(context);
     const { text: token, entry: to } = drawToken(access.control().nowMs);
     const untilMs = to.createdMs + durationOf('overlap', overlap);
@@ -98,13 +101,13 @@ function viewOf({ id, name, createdMs, expiresMs, admin, metrics, grants }: Acce
   };
 }
 
-const mostMs = 100 * 365 * 86_400_000;
+const maxMs = 100 * 365 * 86_400_000;
 
-function durationOf(name: string, text: string, leastMs = 0): number {
+function durationOf(name: string, text: string, minMs = 0): number {
   const ms = parseDuration(text);
-  if (ms >= leastMs && ms <= mostMs) return ms;
+  if (ms >= minMs && ms <= maxMs) return ms;
   throw new Problem(
     'INVALID_TTL',
-    `${name} is a whole number of ms, s, m, h or d${leastMs > 0 ? ' above 0' : ''}, such as 90d, got ${JSON.stringify(text)}`,
+    `${name} is a whole number of ms, s, m, h or d${minMs > 0 ? ' above 0' : ''}, such as 90d, got ${JSON.stringify(text)}`,
   );
 }

@@ -1,4 +1,4 @@
-/** `/v1/backups/{id}`: what `kv backup` asks of each node, in this order. */
+/** `/v1/backups/{id}`: the requests that `kv backup` sends to each node, in this order. */
 import { Readable } from 'node:stream';
 import type { HttpBindings } from '@hono/node-server';
 import { type ClusterNode, viewKeyspace } from '@kv/cluster-node';
@@ -85,7 +85,7 @@ export const fileAnswer: Record<number, Answer> = {
 
 export function answerFile({ bytes, pieces }: FileRead): Response {
   const headers = { 'content-type': 'application/octet-stream', 'content-length': String(bytes) };
-  // The stream must not read ahead: nobody reads the body of an answer to HEAD, and its file would stay open.
+  // The stream must not read ahead: the body of an answer to HEAD is never read, and its file would stay open.
   const strategy = { highWaterMark: 0 };
   const body = Readable.toWeb(Readable.from(pieces, { objectMode: false }), { strategy }) as ReadableStream;
   return new Response(body, { headers });
@@ -105,7 +105,7 @@ export function addBackupRoutes(
   });
 
   const describeMake = describeBackup('copyStorage', 'Begins to copy the storage of this node', {
-    200: jsonAnswer('What is written from now on is not in the copy.', momentSchema),
+    200: jsonAnswer('Later writes are not in the copy.', momentSchema),
   });
   app.post(`${path}/files`, describeRoute(describeMake), async (context) => {
     const nowMs = await copy.make(idOf(context.req.param('id')));
@@ -116,7 +116,7 @@ export function addBackupRoutes(
 
   const describeRelease = describeBackup('releaseWrites', 'Lets writes continue', {
     200: jsonAnswer(
-      'Whether they have waited until now. Only then the copies of all members are of one moment.',
+      '`held` is true if writes waited until now. Only then are the copies of all members from one moment.',
       z.object({ held: z.boolean() }),
     ),
   });
@@ -124,7 +124,7 @@ export function addBackupRoutes(
     context.json({ held: copy.release(idOf(context.req.param('id'))) }),
   );
 
-  const describeList = describeBackup('listCopiedFiles', 'What the copy has, once it is complete', {
+  const describeList = describeBackup('listCopiedFiles', 'Lists the files of the copy, once it is complete', {
     200: jsonAnswer('The node removes the copy if nobody asks for it for three minutes.', copySchema),
   });
   app.get(`${path}/files`, describeRoute(describeList), async (context) =>

@@ -1,4 +1,4 @@
-/** `/v1/backups/{id}/log`: what was written since a backup began, for `kv backup --follow`. */
+/** `/v1/backups/{id}/log`: the commit log since a backup began, for `kv backup --follow`. */
 import type { HttpBindings } from '@hono/node-server';
 import type { Hono } from 'hono';
 import { describeRoute, resolver } from 'hono-openapi';
@@ -7,7 +7,10 @@ import type { KeptLog } from '../../../backups/kept-log.ts';
 import { answerFile, describeBackup, fileAnswer, fileParameter, idOf } from './backup-routes.ts';
 
 const segmentsSchema = z.object({
-  nowMs: z.number().int().meta({ description: 'Whatever was acknowledged before this time is in the segments.' }),
+  nowMs: z
+    .number()
+    .int()
+    .meta({ description: 'The segments have every write that was acknowledged before this time.' }),
   segments: z.array(z.object({ name: z.string(), bytes: z.number().int() })),
 });
 
@@ -15,7 +18,7 @@ export function addLogRoutes(app: Hono<{ Bindings: HttpBindings }>, log: KeptLog
   const path = '/v1/backups/:id/log';
   const done = (description: string) => ({ 204: { description } });
 
-  const describeBegin = describeBackup('keepLog', 'Keeps what is written from now on', done('It is kept.'), [
+  const describeBegin = describeBackup('keepLog', 'Keeps the commit log from now on', done('It is kept.'), [
     {
       name: 'beside',
       in: 'query',
@@ -28,7 +31,7 @@ export function addLogRoutes(app: Hono<{ Bindings: HttpBindings }>, log: KeptLog
     return context.body(null, 204);
   });
 
-  const describeSegments = describeBackup('listLog', 'What was written until now', {
+  const describeSegments = describeBackup('listLog', 'Lists the segments of the log', {
     200: { description: 'The oldest first.', content: { 'application/json': { schema: resolver(segmentsSchema) } } },
   });
   app.get(path, describeRoute(describeSegments), async (context) =>
@@ -40,11 +43,11 @@ export function addLogRoutes(app: Hono<{ Bindings: HttpBindings }>, log: KeptLog
     answerFile(await log.read(idOf(context.req.param('id')), context.req.param('file'))),
   );
 
-  const describeLetGo = describeBackup('letLogSegmentGo', 'Removes a segment that was copied', done('It is gone.'), [
+  const describeDrop = describeBackup('letLogSegmentGo', 'Removes a segment that was copied', done('It is gone.'), [
     fileParameter,
   ]);
-  app.delete(`${path}/:file`, describeRoute(describeLetGo), async (context) => {
-    await log.letGo(idOf(context.req.param('id')), context.req.param('file'));
+  app.delete(`${path}/:file`, describeRoute(describeDrop), async (context) => {
+    await log.drop(idOf(context.req.param('id')), context.req.param('file'));
     return context.body(null, 204);
   });
 

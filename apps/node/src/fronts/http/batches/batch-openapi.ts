@@ -1,17 +1,17 @@
-/** What the API description says of batches. */
+/** The OpenAPI description of batches. */
 import type { DescribeRouteOptions } from 'hono-openapi';
 import { z } from 'zod';
 import { notIdempotent } from '../keys/key-openapi.ts';
 import { problemResponses, timeoutParameter } from '../openapi/openapi-parts.ts';
 import { keyProperties, valueProperties } from '../scans/scan-openapi.ts';
-import { batchSchema, mostOperations } from './batch-schema.ts';
+import { batchSchema, maxOperations } from './batch-schema.ts';
 
 const text = { type: 'string' } as const;
 
 export const describeBatch: DescribeRouteOptions = {
   summary: 'Many operations at once, each for itself',
   description:
-    `Up to ${mostOperations} gets, puts and deletes, in a body of at most 1 MiB. No transaction: each has its own outcome, ` +
+    `Up to ${maxOperations} gets, puts and deletes, in a body of at most 1 MiB. No transaction: each has its own outcome, ` +
     'some may be done and others not, and two on one key may be done in any order. Gets whose values come to more than ' +
     `1 MiB together are refused with \`ANSWER_TOO_LARGE\`. ${notIdempotent}`,
   operationId: 'batch',
@@ -46,10 +46,10 @@ export const describeBatch: DescribeRouteOptions = {
                   properties: {
                     type: { ...text, enum: ['get', 'put', 'delete'] },
                     ...keyProperties,
-                    status: { type: 'integer', description: 'Of the operation, as if it had been asked for alone.' },
+                    status: { type: 'integer', description: 'The status that the operation would have alone.' },
                     outcome: text,
                     version: text,
-                    winner: { ...text, description: 'Of a superseded write: the version that won.' },
+                    winner: { ...text, description: 'The version that won, if the write was superseded.' },
                     siblings: { type: 'integer', description: 'How many the key has after the write.' },
                     context: { ...text, description: 'To be passed back by a write that replaces what was read.' },
                     ...valueProperties,

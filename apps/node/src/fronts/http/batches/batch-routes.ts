@@ -1,6 +1,6 @@
 /**
- * `POST /v1/keyspaces/{keyspace}/batch`: many operations in one request, each for itself. It is no transaction: each has
- * its own outcome, some may be done and others not, and whoever reads meanwhile may see any of them alone.
+ * `POST /v1/keyspaces/{keyspace}/batch`: many independent operations in one request. It is not a transaction: each
+ * operation has its own outcome, and a concurrent reader may see any subset of them.
  */
 import type { HttpBindings } from '@hono/node-server';
 import type { Hono } from 'hono';
@@ -19,7 +19,7 @@ import { type BatchOperation, batchSchema } from './batch-schema.ts';
 import { eachItem, quoteValuesAt } from './json-text.ts';
 
 export interface BatchRoutesDependencies extends KeyRoutesDependencies {
-  /** Whatever went wrong with an operation, as something that may be told. */
+  /** Converts the error of an operation to a problem that is safe to send. */
   readonly problemOf: (error: unknown) => Problem;
 }
 
@@ -40,8 +40,8 @@ export function addBatchRoutes(app: Hono<{ Bindings: HttpBindings }>, dependenci
     const operations = readOperations(bytes);
     if (operations.some(({ type }) => type === 'get')) entrance.admission.scanToo(share);
     const grow = (more: number): void => entrance.admission.grow(share, more);
-    const terms = { keyspace, timeoutMs, traceparent: traceparentOf(incoming), answerBytes: maxValueBytes, grow };
-    const run = new BatchRun({ entrance, caller: callerOf(incoming), nameOf, problemOf }, terms);
+    const options = { keyspace, timeoutMs, traceparent: traceparentOf(incoming), answerBytes: maxValueBytes, grow };
+    const run = new BatchRun({ entrance, caller: callerOf(incoming), nameOf, problemOf }, options);
     const headers = { 'content-type': 'application/json', 'cache-control': 'no-cache' };
     return new Response(`{"results":[${(await run.all(operations)).join(',\n')}]}\n`, { headers });
   });
@@ -56,5 +56,5 @@ function readOperations(bytes: Uint8Array): readonly BatchOperation[] {
   throw new Problem('MALFORMED_BODY', faults.join('; '));
 }
 
-/** Stored as they are written, so they are read as text. */
+/** These values are stored exactly as written, so they are read as text. */
 const jsonValues = ['operations', eachItem, 'value', 'json'] as const;

@@ -1,4 +1,4 @@
-/** Carries out the operations of a batch, some at a time, and writes down the outcome of each as JSON text. */
+/** Runs the operations of a batch, several at a time, and returns each outcome as JSON text. */
 import type { Caller, Entrance, GetRequest, GetResult, KeyWrite, KeyWriteResult } from '@kv/cluster-node';
 import { Problem, withOutcome } from '../../../base/problem-details.ts';
 import { readKeyForm, readValueForm, valueForm } from '../keys/json-forms.ts';
@@ -13,37 +13,37 @@ export interface BatchRunDependencies {
   readonly problemOf: (error: unknown) => Problem;
 }
 
-export interface BatchTerms {
+export interface BatchOptions {
   readonly keyspace: string;
-  /** From the beginning on, for all of it: what is not begun by then never is. */
+  /** For the whole batch. An operation that has not started by then never starts. */
   readonly timeoutMs: number;
   readonly traceparent: string | undefined;
-  /** Once the values that were read have so many bytes, no further get is begun. */
+  /** No further get starts once the values that were read have this many bytes. */
   readonly answerBytes: number;
-  /** Asks for room for values beyond that, of gets that were begun before. @throws RequestError BUSY */
+  /** Reserves memory beyond `answerBytes`, for gets that had already started. @throws RequestError BUSY */
   readonly grow: (bytes: number) => void;
 }
 
-/** Bounds what is held in memory at once; more would not be faster on one node. */
+/** Bounds the memory in use. More would not be faster on one node. */
 const atOnce = 16;
 
 interface Success {
   readonly status: 200 | 204 | 300;
-  /** As a request for the key alone would have them. */
+  /** The headers that a request for this key alone would get. */
   readonly headers: Readonly<Record<string, string>>;
   readonly value?: Uint8Array;
 }
 
 export class BatchRun {
   readonly #dependencies: BatchRunDependencies;
-  readonly #terms: BatchTerms;
+  readonly #options: BatchOptions;
   readonly #deadline: number;
   #readBytes = 0;
 
-  constructor(dependencies: BatchRunDependencies, terms: BatchTerms) {
+  constructor(dependencies: BatchRunDependencies, options: BatchOptions) {
     this.#dependencies = dependencies;
-    this.#terms = terms;
-    this.#deadline = performance.now() + terms.timeoutMs;
+    this.#options = options;
+    this.#deadline = performance.now() + options.timeoutMs;
   }
 
   /** The outcomes in the order of the operations. */
@@ -77,7 +77,7 @@ export class BatchRun {
   }
 
   async #run(operation: BatchOperation): Promise<Success> {
-    const { keyspace, traceparent } = this.#terms;
+    const { keyspace, traceparent } = this.#options;
     const key = readKeyForm(operation.key, operation.encoding);
     const { level, sloppy } = operation;
     const placed = { keyspace, key, level, sloppy, timeoutMs: this.#remainingMs(), traceparent };
@@ -96,19 +96,19 @@ export class BatchRun {
   #remainingMs(): number {
     const remaining = Math.floor(this.#deadline - performance.now());
     if (remaining >= 1) return remaining;
-    const detail = `the ${this.#terms.timeoutMs} ms of the batch were over before this operation was begun`;
+    const detail = `the ${this.#options.timeoutMs} ms of the batch were over before this operation was begun`;
     throw new Problem('DEADLINE_PASSED', detail, withOutcome('rejected'));
   }
 
   async #get(request: GetRequest): Promise<Success> {
     const { entrance, caller, nameOf } = this.#dependencies;
-    if (this.#readBytes >= this.#terms.answerBytes) {
+    if (this.#readBytes >= this.#options.answerBytes) {
       const detail = `the values read before have ${this.#readBytes} bytes together: ask for this one again`;
       throw new Problem('ANSWER_TOO_LARGE', detail);
     }
     const result = await new Promise<GetResult>((resolve, reject) => entrance.get(caller, request, resolve, reject));
     const { status, headers, value } = readAnswer(result, nameOf);
-    const { answerBytes, grow } = this.#terms;
+    const { answerBytes, grow } = this.#options;
     const beyond = this.#readBytes + value.length - Math.max(answerBytes, this.#readBytes);
     if (beyond > 0) grow(beyond);
     this.#readBytes += value.length;
@@ -124,7 +124,7 @@ function contentIn(operation: Exclude<BatchOperation, { type: 'get' }>): KeyWrit
   return { type: 'put', value, contentType: operation.contentType ?? contentType, ttlMs };
 }
 
-/** What the headers of an answer for the key alone say, but for the receipt. */
+/** Converts the headers of a single answer to members of the outcome, except for the receipt. */
 function described(headers: Success['headers']): object {
   return {
     outcome: headers['kv-outcome'],
@@ -136,7 +136,7 @@ function described(headers: Success['headers']): object {
   };
 }
 
-/** @param texts JSON text by name, which gets into the outcome as it is */
+/** @param texts members that are JSON text already, and are embedded unchanged */
 function outcomeText(outcome: object, headers: Success['headers'], texts: Record<string, string | undefined>): string {
   const members = Object.entries({ ...texts, receipt: headers['kv-receipt'] });
   const given = members.flatMap(([name, text]) => (text === undefined ? [] : [`,"${name}":${text}`]));

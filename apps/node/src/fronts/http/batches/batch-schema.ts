@@ -1,33 +1,38 @@
-/** The form of a batch, without which nothing of it is begun. What is wrong with what an operation asks is told with its outcome. */
+/**
+ * The schema of a batch. If the body does not match, no operation starts. Other faults appear in each operation's
+ * outcome.
+ */
 import { consistencyLevels } from '@kv/quorum';
 import { z } from 'zod';
 
-export const mostOperations = 128;
+export const maxOperations = 128;
 
-const place = {
+const target = {
   key: z.string().meta({ description: 'Text, or base64url if `encoding` says so.' }),
-  encoding: z.enum(['base64url']).optional().meta({ description: 'Of the key; absent if it is text.' }),
-  level: z.enum(consistencyLevels).optional().meta({ description: 'By name how many replicas must answer.' }),
+  encoding: z
+    .enum(['base64url'])
+    .optional()
+    .meta({ description: 'The encoding of the key. Absent if the key is text.' }),
+  level: z.enum(consistencyLevels).optional().meta({ description: 'The consistency level.' }),
   sloppy: z
     .boolean()
     .optional()
     .meta({
       description:
-        'Whether other servers may be counted in the place of owners that are down. Default: as the keyspace says. Not `true` in ' +
+        'If true, fallbacks may count in place of owners that are down. Default: as the keyspace says. Not `true` in ' +
         'strong keyspaces and those with siblings.',
     }),
 };
-const context = z
-  .string()
-  .optional()
-  .meta({ description: 'Of a read of the key, in a keyspace with siblings: the write replaces what was read.' });
+const context = z.string().optional().meta({
+  description: 'In a keyspace with siblings: the context of a read. The write replaces the values of that read.',
+});
 const replicas = z.number().int().optional().meta({ description: 'How many replicas must answer, 1 to N.' });
 
 const operation = z.discriminatedUnion('type', [
-  z.strictObject({ type: z.literal('get'), ...place, r: replicas }),
+  z.strictObject({ type: z.literal('get'), ...target, r: replicas }),
   z.strictObject({
     type: z.literal('put'),
-    ...place,
+    ...target,
     w: replicas,
     context,
     value: z.looseObject({}).meta({ description: 'Exactly one of `json`, `text` and `base64`.' }),
@@ -37,9 +42,9 @@ const operation = z.discriminatedUnion('type', [
       .optional()
       .meta({ description: 'How long it lives: a whole number of `ms`, `s`, `m`, `h` or `d`; `0` for ever.' }),
   }),
-  z.strictObject({ type: z.literal('delete'), ...place, w: replicas, context }),
+  z.strictObject({ type: z.literal('delete'), ...target, w: replicas, context }),
 ]);
 
-export const batchSchema = z.strictObject({ operations: z.array(operation).min(1).max(mostOperations) });
+export const batchSchema = z.strictObject({ operations: z.array(operation).min(1).max(maxOperations) });
 
 export type BatchOperation = z.output<typeof operation>;

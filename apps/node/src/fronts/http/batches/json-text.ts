@@ -19,7 +19,7 @@ export function quoteValuesAt(path: JsonPath, text: string): string {
 class Quoting {
   readonly #text: string;
   readonly #pieces: string[] = [];
-  /** Up to where the text is in `#pieces`. */
+  /** The text before this offset is in `#pieces`. */
   #copied = 0;
   #at = 0;
 
@@ -32,7 +32,7 @@ class Quoting {
     return [...this.#pieces, this.#text.slice(this.#copied)].join('');
   }
 
-  /** Goes over one value. Recursion is as deep as the path, whatever the value is. */
+  /** Passes over one value. The recursion is only as deep as the path, however deep the value is. */
   #value(path: JsonPath): void {
     this.#skip(blank);
     const [step, ...rest] = path;
@@ -83,7 +83,7 @@ class Quoting {
     this.#at += 1;
   }
 
-  /** @param characters sticky, and matches anywhere, if only nothing */
+  /** @param characters a sticky pattern that also matches the empty string */
   #skip(characters: RegExp): void {
     characters.lastIndex = this.#at;
     characters.test(this.#text);
@@ -93,9 +93,9 @@ class Quoting {
 
 const blank = /[ \t\n\r]*/y;
 const separator = /[ \t\n\r,:]*/y;
-/** What a number, `true`, `false` or `null` is written with. */
+/** The characters of a number, `true`, `false` or `null`. */
 const scalar = /[-+.\w]*/y;
-/** All that neither begins nor ends a string, a list or an object. */
+/** The characters that neither begin nor end a string, a list or an object. */
 const between = /[^"[\]{}]*/y;
 
 function closes(character: string | undefined): boolean {

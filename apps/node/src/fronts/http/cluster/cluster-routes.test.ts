@@ -163,7 +163,7 @@ describe('the description of the API', () => {
   });
 });
 
-/** What an application is made of when there is no member. */
+/** The dependencies of an application that has no member. */
 const nothing = {
   member: () => {
     throw new RequestError('NOT_READY', 'this node is starting');

@@ -1,4 +1,4 @@
-/** What people and load balancers ask of a node: what it is, whether it lives, whether it serves, who is up. */
+/** The front page, the health checks and the cluster status. */
 import type { HttpBindings } from '@hono/node-server';
 import type { NodeStatus } from '@kv/cluster-node';
 import type { Hono } from 'hono';
@@ -10,9 +10,9 @@ import { type Protection, statusSchema, viewStatus } from './status-schema.ts';
 export interface ClusterRoutesDependencies {
   /** Undefined until the member is open. */
   readonly status: () => NodeStatus | undefined;
-  /** Default: there is nothing to say. */
+  /** Default: neither `--insecure` nor a certificate. */
   readonly protection?: () => Protection;
-  /** It serves, but will stop: nothing more should be sent to it. Default: no. */
+  /** True if the node still serves but is about to stop, so load balancers should avoid it. Default: false. */
   readonly isDraining?: () => boolean;
   /** A sentence that says what the node waits for before it opens its member. */
   readonly waiting?: () => string | undefined;

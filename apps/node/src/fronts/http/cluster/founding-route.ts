@@ -9,7 +9,7 @@ export function addFoundingRoute(app: Hono<{ Bindings: HttpBindings }>, view: ()
   app.get(
     foundingPath,
     describeRoute({
-      summary: 'Whether this node still waits to found the cluster',
+      summary: 'The founding state of this node',
       description: 'A node waits if it has a ticket and no founding id. It answers this before it serves.',
       operationId: 'getFounding',
       tags: ['cluster'],

@@ -1,6 +1,7 @@
 /**
- * `PUT /v1/cluster/members/{id}`: a server becomes a member. It asks by itself, under the id that it drew (see `--join`).
- * `DELETE /v1/cluster/members/{name}`, or `POST …/leave`: a member is to leave. `PATCH`: it gets another part of the data.
+ * `PUT /v1/cluster/members/{id}`: a server joins. It sends this request itself, with the id that it drew (see
+ * `--join`). `DELETE /v1/cluster/members/{name}` or `POST …/leave`: a member leaves. `PATCH`: a member gets another
+ * weight.
  */
 import type { IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
@@ -14,10 +15,10 @@ import { addressForm, isAddress, parseAddress } from '../../../base/address-form
 import { Problem } from '../../../base/problem-details.ts';
 import { weightSchema } from '../../../config/weight.ts';
 import { jsonAnswer, problemResponses, timeoutParameter } from '../openapi/openapi-parts.ts';
-import { readSettings } from '../request/body.ts';
+import { readJsonAs } from '../request/body.ts';
 import { booleanOf, readParameters } from '../request/parameters.ts';
 import { planSchema, viewPlan } from './plan-schema.ts';
-import { decidedIn } from './topology-answers.ts';
+import { requireDecided } from './topology-answers.ts';
 
 export interface MemberRoutesDependencies {
   /** @throws RequestError NOT_READY while there is no member */
@@ -47,7 +48,7 @@ const joinSchema = z.strictObject({
 
 const joinedSchema = z.object({
   name: z.string(),
-  topology: z.string().meta({ description: 'What the member starts with, in Base64.' }),
+  topology: z.string().meta({ description: 'The topology with which the member starts, in Base64.' }),
   founding: z.string().optional().meta({ description: 'The founding id of the cluster, if this node knows it.' }),
 });
 
@@ -90,12 +91,12 @@ const describeLeave: DescribeRouteOptions = {
   operationId: 'leaveCluster',
   tags: ['cluster'],
   parameters: [
-    { name: 'name', in: 'path', required: true, schema: { type: 'string' }, description: 'Of the member.' },
+    { name: 'name', in: 'path', required: true, schema: { type: 'string' }, description: 'The name of the member.' },
     timeoutParameter,
     dryParameter,
   ],
   responses: {
-    200: jsonAnswer('Of a dry run.', planSchema),
+    200: jsonAnswer('The plan of a dry run.', planSchema),
     202: { description: 'It is decided, and takes a while.' },
     ...problemResponses([400, 404, 409, 503, 504]),
   },
@@ -111,7 +112,7 @@ const describeWeigh: DescribeRouteOptions = {
   operationId: 'weighMember',
   tags: ['cluster'],
   parameters: [
-    { name: 'name', in: 'path', required: true, schema: { type: 'string' }, description: 'Of the member.' },
+    { name: 'name', in: 'path', required: true, schema: { type: 'string' }, description: 'The name of the member.' },
     timeoutParameter,
     dryParameter,
   ],
@@ -119,7 +120,7 @@ const describeWeigh: DescribeRouteOptions = {
     content: { 'application/json': { schema: z.toJSONSchema(weighSchema, { io: 'input' }) as object } },
   },
   responses: {
-    200: jsonAnswer('Of a dry run.', planSchema),
+    200: jsonAnswer('The plan of a dry run.', planSchema),
     202: { description: 'It is decided, and takes a while.' },
     ...problemResponses([400, 404, 409, 413, 503, 504]),
   },
@@ -133,14 +134,14 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
     if (!idForm.test(id)) throw new Problem('INVALID_PARAMETER', `an id is a UUID in lowercase, got ${id}`);
     const { timeoutMs, parameters } = readParameters(incoming, ['timeout', 'dry']);
     const isDry = booleanOf(parameters, 'dry');
-    const { instead, acceptDataLoss, ...asked } = await readSettings(incoming, joinSchema);
+    const { instead, acceptDataLoss, ...asked } = await readJsonAs(incoming, joinSchema);
     const here = member();
     checkReachable(asked.address, here.status());
     // A missing name or weight is chosen when the members agree on the change, because other servers may join at the same time.
     const change = { kind: 'join', member: { id, ...asked }, instead, acceptDataLoss } as const;
     if (isDry) return context.json(viewPlan(await here.plans.preview(change)));
     const result = await new Promise<TopologyChangeResult>((done) => here.changeMembers(change, timeoutMs, done));
-    const { topology } = decidedIn(result, here.topology, 'ask again under the same id');
+    const { topology } = requireDecided(result, here.topology, 'ask again under the same id');
     return context.json({
       name: topology.members.find((each) => each.id === id)?.name,
       topology: Buffer.from(encodeTopologyRecord(topology)).toString('base64'),
@@ -159,7 +160,7 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
     const here = member();
     if (isDry) return viewPlan(await here.plans.preview(asked));
     const result = await new Promise<TopologyChangeResult>((done) => here.changeMembers(asked, timeoutMs, done));
-    decidedIn(result, here.topology, 'ask again');
+    requireDecided(result, here.topology, 'ask again');
     return undefined;
   };
 
@@ -175,14 +176,14 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
     const { incoming } = context.env;
     const name = context.req.param('name');
     const plan = await change(incoming, async () => {
-      const { weight } = await readSettings(incoming, weighSchema);
+      const { weight } = await readJsonAs(incoming, weighSchema);
       return { kind: 'weigh', name, weight };
     });
     return plan === undefined ? context.body(null, 202) : context.json(plan);
   });
 }
 
-/** Members that listen only on their own machine reach nobody on another, and nobody there reaches them. */
+/** Refuses to mix loopback addresses with others: such members could not reach each other. */
 function checkReachable(address: string, { members }: Pick<TopologyState, 'members'>): void {
   const other = members.find((member) => isLocal(member.address) !== isLocal(address));
   if (other === undefined) return;

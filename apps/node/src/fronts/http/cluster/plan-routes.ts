@@ -1,5 +1,6 @@
 /**
- * `GET /v1/cluster/plan`, `POST /v1/cluster/plan/{change}`: which copies move. `GET /v1/cluster/ring`: who has which copy.
+ * `GET /v1/cluster/plan` and `POST /v1/cluster/plan/{change}`: the rebalance. `GET /v1/cluster/ring`: the owners of
+ * each partition.
  */
 import type { HttpBindings } from '@hono/node-server';
 import type { ClusterNode, PlanChange, TopologyChangeResult } from '@kv/cluster-node';
@@ -10,7 +11,7 @@ import { Problem } from '../../../base/problem-details.ts';
 import { jsonAnswer, problemResponses, timeoutParameter } from '../openapi/openapi-parts.ts';
 import { readParameters } from '../request/parameters.ts';
 import { planSchema, ringSchema, viewPlan } from './plan-schema.ts';
-import { decidedIn } from './topology-answers.ts';
+import { requireDecided } from './topology-answers.ts';
 
 export interface PlanRoutesDependencies {
   /** @throws RequestError NOT_READY while there is no member */
@@ -58,7 +59,7 @@ export function addPlanRoutes(app: Hono<{ Bindings: HttpBindings }>, { member }:
       if (!isPlanChange(change)) throw new Problem('NOT_FOUND', `a plan can be changed by ${changes.join(', ')}`);
       const here = member();
       const result = await new Promise<TopologyChangeResult>((done) => here.plans.change(change, timeoutMs, done));
-      decidedIn(result, here.topology, 'look at the plan to find out');
+      requireDecided(result, here.topology, 'look at the plan to find out');
       return context.json(viewPlan(here.plans.current()));
     },
   );
@@ -66,7 +67,7 @@ export function addPlanRoutes(app: Hono<{ Bindings: HttpBindings }>, { member }:
   app.get(
     '/v1/cluster/ring',
     describeRoute({
-      summary: 'Who has which copy',
+      summary: 'The owners of each partition',
       operationId: 'getRing',
       tags: ['cluster'],
       parameters: [
@@ -74,7 +75,7 @@ export function addPlanRoutes(app: Hono<{ Bindings: HttpBindings }>, { member }:
           name: 'keyspace',
           in: 'query',
           schema: { type: 'string' },
-          description: 'Whose copies. Default: the oldest keyspace.',
+          description: 'The name of the keyspace. Default: the oldest keyspace.',
         },
       ],
       responses: { 200: jsonAnswer('The owners of each partition.', ringSchema), ...problemResponses([400, 404, 503]) },

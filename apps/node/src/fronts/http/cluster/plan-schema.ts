@@ -1,4 +1,4 @@
-/** The form of a plan and of the ring, and how the member's own get it. */
+/** The schemas of a rebalance plan and of the ring. */
 import type { MovePlan } from '@kv/cluster-node';
 import { z } from 'zod';
 
@@ -13,7 +13,7 @@ export const planSchema = z
       .object({
         left: count.meta({ description: 'Still to move.' }),
         moved: count,
-        ideal: count.meta({ description: 'At least so many have to move for each member to have its share.' }),
+        ideal: count.meta({ description: 'At least this many must move for each member to have its share.' }),
       })
       .meta({ description: 'Copies of partitions, over all keyspaces.' }),
     bytesLeft: count.optional().meta({
@@ -61,7 +61,7 @@ export const ringSchema = z.object({
             to: z.string().optional(),
           })
           .optional()
-          .meta({ description: 'What is being done about it; absent: it waits for its turn.' }),
+          .meta({ description: 'The current step. Absent while the move is queued.' }),
       }),
     )
     .meta({ description: 'In the order of their numbers.' }),

@@ -1,6 +1,6 @@
 /**
- * `POST /v1/cluster/members/{name}/remove`: a member is down for good, and the others take over what it had. `POST /v1/cluster/recover`:
- * so many are that the others cannot agree on anything.
+ * `POST /v1/cluster/members/{name}/remove`: a member has failed permanently, and the others take over its ranges. `POST
+ * /v1/cluster/recover`: so many have failed that the rest have no majority.
  */
 import type { HttpBindings } from '@hono/node-server';
 import type { ClusterNode, TopologyChangeResult } from '@kv/cluster-node';
@@ -11,7 +11,7 @@ import { jsonAnswer, problemResponses, timeoutParameter } from '../openapi/opena
 import { booleanOf, readParameters } from '../request/parameters.ts';
 import { dryParameter, type MemberRoutesDependencies } from './member-routes.ts';
 import { planSchema, viewPlan } from './plan-schema.ts';
-import { decidedIn } from './topology-answers.ts';
+import { requireDecided } from './topology-answers.ts';
 
 const acceptsLoss = 'accept-data-loss';
 
@@ -20,7 +20,7 @@ const acceptsLossParameter = {
   in: 'query',
   schema: { type: 'boolean' },
   description:
-    'Whether to remove it also where the copies that are left may lack something that was acknowledged. Without it the answer is ' +
+    'Removes the member even if the remaining copies may lack acknowledged writes. Without it the answer is ' +
     '`DATA_LOSS` then, and names the partitions.',
 } as const;
 
@@ -32,13 +32,13 @@ const describeRemoval: DescribeRouteOptions = {
   operationId: 'removeMember',
   tags: ['cluster'],
   parameters: [
-    { name: 'name', in: 'path', required: true, schema: { type: 'string' }, description: 'Of the member.' },
+    { name: 'name', in: 'path', required: true, schema: { type: 'string' }, description: 'The name of the member.' },
     acceptsLossParameter,
     timeoutParameter,
     dryParameter,
   ],
   responses: {
-    200: jsonAnswer('Of a dry run.', planSchema),
+    200: jsonAnswer('The plan of a dry run.', planSchema),
     202: { description: 'It is decided. To copy what it had takes a while.' },
     ...problemResponses([400, 404, 409, 503, 504]),
   },
@@ -74,7 +74,7 @@ export function addRemovalRoute(app: Hono<{ Bindings: HttpBindings }>, { member 
     const here = member();
     const result = await new Promise<TopologyChangeResult>((done) => here.changeMembers(change, timeoutMs, done));
     const again = 'repeat it until it succeeds or there is no such member, and start no lost member before that';
-    decidedIn(result, here.topology, change.kind === 'recover' ? again : 'look at the members to find out');
+    requireDecided(result, here.topology, change.kind === 'recover' ? again : 'look at the members to find out');
   };
 
   app.post('/v1/cluster/members/:name/remove', describeRoute(describeRemoval), async (context) => {

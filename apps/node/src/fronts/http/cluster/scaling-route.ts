@@ -1,4 +1,4 @@
-/** `GET /v1/cluster/autoscaler`: how many members there are to be, and why. */
+/** `GET /v1/cluster/autoscaler`: how many members the cluster wants, and why. */
 import type { HttpBindings } from '@hono/node-server';
 import type { NodeStatus } from '@kv/cluster-node';
 import type { Hono } from 'hono';
@@ -24,7 +24,7 @@ export const scalingSchema = z
       .object({
         acts: z
           .boolean()
-          .meta({ description: 'Whether `wanted` follows it. If not, the nodes lack the option `--autoscale`.' }),
+          .meta({ description: 'True if `wanted` follows it. If not, the nodes lack the option `--autoscale`.' }),
         members: count.meta({ description: 'How many there should be.' }),
         rule: z.string(),
         because: z.string(),

@@ -1,4 +1,4 @@
-/** The form of `GET /v1/cluster/status`, and how a member's own status gets it. */
+/** The schema of `GET /v1/cluster/status`, and the conversion of a member's status to it. */
 import type { NodeStatus } from '@kv/cluster-node';
 import { consistencyLevels } from '@kv/quorum';
 import { z } from 'zod';
@@ -20,7 +20,7 @@ const memberSchema = z.object({
   share: z.number().meta({ description: 'Its part of all copies of the oldest keyspace, 0 to 1.' }),
   copies: count.meta({ description: 'Copies of partitions that it holds for this keyspace.' }),
   weight: z.number(),
-  voter: z.boolean().meta({ description: 'Whether it is one of the members that decide about the topology.' }),
+  voter: z.boolean().meta({ description: 'True for a member that votes on the topology.' }),
   rack: z.string().optional(),
   dataCentre: z.string().optional(),
   generation: count.optional().meta({ description: 'Raised at every start; absent when it was not heard yet.' }),
@@ -92,7 +92,7 @@ export const keyspaceSchema = z.object({
     .meta({ description: 'How many of them are in each data centre; absent: wherever the racks say.' }),
   mode: z.enum(['eventual', 'strong']),
   conflict: z.enum(['last-write-wins', 'siblings']),
-  sloppy: z.boolean().meta({ description: 'Whether other servers may stand in for owners that are down.' }),
+  sloppy: z.boolean().meta({ description: 'If true, fallbacks may count in place of owners that are down.' }),
   readLevel: z.enum(consistencyLevels),
   writeLevel: z.enum(consistencyLevels),
   ttlMs: count.optional().meta({ description: 'Time to live of values whose writer names none, in milliseconds.' }),
@@ -112,11 +112,11 @@ export const statusSchema = z.object({
   generation: count,
   epoch: count,
   partitions: count,
-  ready: z.boolean().meta({ description: 'Whether the answering node serves requests.' }),
+  ready: z.boolean().meta({ description: 'True if the answering node serves requests.' }),
   insecure: z
     .literal(true)
     .optional()
-    .meta({ description: 'Whoever reaches the answering node may do everything: it was started with --insecure.' }),
+    .meta({ description: 'Anyone who reaches the answering node may do everything: it was started with --insecure.' }),
   certificateExpires: z.iso.datetime().optional().meta({
     description:
       "When the answering node's certificate or an authority above it expires; absent: it does not speak TLS.",
@@ -130,11 +130,11 @@ export const statusSchema = z.object({
       z.object({
         member: z.string().meta({ description: 'Name of the member.' }),
         offsetMs: z.number().meta({ description: "How far its wall clock is ahead of the answering node's." }),
-        errorMs: z.number().nonnegative().meta({ description: 'The offset is at most so much more or less.' }),
+        errorMs: z.number().nonnegative().meta({ description: 'The offset is accurate to within this time.' }),
         ageMs: z.number().nonnegative().meta({ description: 'Since it was heard.' }),
       }),
     )
-    .meta({ description: 'Of the members whose clock is known.' }),
+    .meta({ description: 'One entry for each member whose clock is known.' }),
   members: z.array(memberSchema),
   canLose: z
     .object({
@@ -174,7 +174,7 @@ export const statusSchema = z.object({
     .optional()
     .meta({ description: 'The range whose last comparison with another owner is the oldest, and this owner.' }),
   caughtUp: z.boolean().meta({
-    description: 'Whether it serves, and has been compared with every other owner that was up since it started.',
+    description: 'True if it serves, and has been compared with every other owner that was up since it started.',
   }),
   purgeDebt: z
     .object({
@@ -190,7 +190,7 @@ export const statusSchema = z.object({
     .optional()
     .meta({
       description:
-        'The range that cannot forget its deletions for the longest time, as far as the answering node knows.',
+        'The range that has been unable to purge its tombstones for the longest time, as far as the answering node knows.',
     }),
   lostRanges: count.meta({
     description: 'Ranges with damaged data on its disk that are not restored from their other owners yet.',
@@ -208,7 +208,7 @@ export const statusSchema = z.object({
         }),
       }),
     )
-    .meta({ description: 'What the answering node keeps for members that are or were away.' }),
+    .meta({ description: 'The hints that the answering node keeps for each member.' }),
   requestBytes: count.meta({ description: 'Bytes that requests coordinated by the answering node hold.' }),
   scaling: scalingSchema,
   counters: z.record(z.string(), count),
@@ -216,7 +216,7 @@ export const statusSchema = z.object({
 
 export type StatusView = z.input<typeof statusSchema>;
 
-/** How the node is protected. Nothing is said of one that only this machine reaches. */
+/** How the node is protected. Empty for a loopback node without a certificate. */
 export type Protection = Pick<StatusView, 'insecure' | 'certificateExpires'>;
 
 export function viewStatus(status: NodeStatus, protection: Protection = {}): StatusView {

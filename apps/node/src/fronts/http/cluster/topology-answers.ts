@@ -7,10 +7,14 @@ import { headerJson } from '../keys/receipt-header.ts';
 export type Decided = Extract<TopologyChangeResult, { readonly outcome: 'changed' }>;
 
 /**
- * @param advice what to do where nobody knows whether the change was made
+ * @param advice what the client should do if the outcome is unknown
  * @throws Problem or RequestError if the change was not made, or may not have been
  */
-export function decidedIn(result: TopologyChangeResult, topology: ClusterNode['topology'], advice: string): Decided {
+export function requireDecided(
+  result: TopologyChangeResult,
+  topology: ClusterNode['topology'],
+  advice: string,
+): Decided {
   switch (result.outcome) {
     case 'changed':
       return result;

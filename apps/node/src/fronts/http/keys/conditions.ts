@@ -1,6 +1,6 @@
 /**
- * Conditional requests (RFC 9110 §13): `If-Match` and `If-None-Match`, of a read, and of a write as compare-and-set. Conditions on dates
- * are ignored, as they are to be where nothing has a date of modification.
+ * Conditional requests (RFC 9110 §13): `If-Match` and `If-None-Match`, for reads, and for writes as compare-and-set.
+ * Conditions on dates are ignored, as the RFC requires for resources without a modification date.
  */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { ChangeRequest } from '@kv/cluster-node';
@@ -10,15 +10,15 @@ import { etag } from './key-answers.ts';
 
 export type ChangeCondition = NonNullable<ChangeRequest['condition']>;
 
-/** Entity tags as they were written, weak ones with their `W/`; `*` is that of any value. */
+/** Entity tags as the client wrote them, weak ones with their `W/`. `*` matches any value. */
 type Tags = '*' | readonly string[];
 
-/** What of a key's value its `ETag` must fulfil, undefined where the key has none. */
+/** Tests the `ETag` of a key's value, which is undefined if the key has no value. */
 type Test = (current: string | undefined) => boolean;
 
 /**
- * Whether the client has what it asks for already, and is told so instead (304).
- * @param current the `ETag` of what is answered; where that is not a value, conditions are ignored
+ * True if the client has this value already, so the answer is 304.
+ * @param current the `ETag` of the answer. Without one, conditions are ignored
  * @throws Problem CONDITION_FAILED, INVALID_CONDITION
  */
 export function isKnownToClient({ headers }: IncomingMessage, current: string | undefined): boolean {
@@ -32,7 +32,7 @@ export function isKnownToClient({ headers }: IncomingMessage, current: string | 
   return known !== undefined && namesWeakly(known, current);
 }
 
-/** @throws Problem INVALID_CONDITION for what is neither `*` nor a list of entity tags */
+/** @throws Problem INVALID_CONDITION if a header is neither `*` nor a list of entity tags */
 export function readCondition({ headers }: IncomingMessage): ChangeCondition {
   const [matches, differs] = [matchTest(headers), noneMatchTest(headers)];
   if (matches === undefined && differs === undefined) return { type: 'none' };
@@ -42,7 +42,7 @@ export function readCondition({ headers }: IncomingMessage): ChangeCondition {
   return { type: 'test', holds: (current) => holds(current && etag(current)) };
 }
 
-/** @throws Problem NOT_SUPPORTED where a condition is asked for that an eventual keyspace cannot hold */
+/** For a write to an eventual keyspace. @throws Problem NOT_SUPPORTED if the request has a condition */
 export function refuseCondition({ headers }: IncomingMessage, keyspace: string): void {
   const name = ['if-match', 'if-none-match'].find((header) => headers[header] !== undefined);
   if (name === undefined) return;
@@ -50,7 +50,7 @@ export function refuseCondition({ headers }: IncomingMessage, keyspace: string):
   throw new Problem('NOT_SUPPORTED', `the header ${name} is not supported here: ${why}`);
 }
 
-/** Of what has no `ETag`, as a keyspace. @throws Problem CONDITION_FAILED where one would have to match */
+/** For a resource without an `ETag`, such as a keyspace. @throws Problem CONDITION_FAILED if `If-Match` names a tag */
 export function refuseTags({ headers }: IncomingMessage): void {
   const text = headers['if-match'];
   if (text === undefined || text.trim() === '*') return;
@@ -77,7 +77,7 @@ function namesWeakly(tags: Tags, current: string): boolean {
   return tags === '*' || tags.some((one) => one.replace(/^W\//, '') === current);
 }
 
-/** Undefined for what is neither `*` nor a list of tags. */
+/** Returns undefined if the text is neither `*` nor a list of tags. */
 function readTags(text: string): Tags | undefined {
   if (text.trim() === '*') return '*';
   const tags = text.match(tag);
@@ -86,7 +86,7 @@ function readTags(text: string): Tags | undefined {
 
 const tag = /(?:W\/)?"[^"]*"/g;
 
-/** The version of the only tag that there is, if it is one: the condition that costs least. */
+/** Returns the version if the header has exactly one tag and that is a version. This is the cheapest condition. */
 function onlyVersion(text: string | undefined): Version | undefined {
   const only = /^\s*"([^",]*)"\s*$/.exec(text ?? '')?.[1];
   try {

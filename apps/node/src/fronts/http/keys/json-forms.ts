@@ -14,7 +14,7 @@ export interface KeyForm {
   readonly encoding?: 'base64url';
 }
 
-/** @param encoding asked for; a key that is not UTF-8 is base64url whatever was asked for */
+/** @param encoding the client's choice. A key that is not UTF-8 is always base64url */
 export function keyForm(key: Uint8Array, encoding: 'base64url' | undefined): KeyForm {
   const text = encoding === undefined ? decodeText(key) : undefined;
   if (text !== undefined) return { key: text };
@@ -34,13 +34,13 @@ export function readKeyForm(key: unknown, encoding: unknown): Uint8Array {
   throw new Problem('INVALID_ENCODING', 'a key given as text is well-formed, got half a surrogate pair');
 }
 
-/** What is written: bytes, and their content type if the writer names none. */
+/** The bytes of a value, and its default content type. */
 export interface FormedValue {
   readonly bytes: Uint8Array;
   readonly contentType: string;
 }
 
-/** The form as JSON text. JSON is embedded as it is stored, for parsing it would lose digits of its numbers. */
+/** Returns JSON text. Stored JSON is embedded unchanged, because parsing it could lose digits of numbers. */
 export function valueForm(contentType: string, bytes: Uint8Array): string {
   const kind = kindOf(contentType);
   const text = kind === 'bytes' ? undefined : decodeText(bytes);
@@ -51,7 +51,7 @@ export function valueForm(contentType: string, bytes: Uint8Array): string {
 }
 
 /**
- * @param form as it was parsed, but for `json`: the JSON text of the value
+ * @param form the parsed object, except that its member `json` holds JSON text
  * @throws Problem INVALID_VALUE
  */
 export function readValueForm(form: unknown): FormedValue {
@@ -82,7 +82,7 @@ function isJson(text: string): boolean {
   }
 }
 
-/** Half of a surrogate pair has no bytes: it would be stored as another text. */
+/** Half a surrogate pair has no UTF-8 form, so a different text would be stored. */
 function textBytes(text: string): Uint8Array {
   if (/\p{Surrogate}/u.test(text)) throw invalid('got text with half a surrogate pair');
   return Buffer.from(text);

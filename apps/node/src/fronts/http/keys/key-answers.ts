@@ -1,4 +1,4 @@
-/** Turns what a coordinator says of a read or a write into the answer over HTTP: status, headers, problem. */
+/** Turns the result of a read, a write or a change into an HTTP answer: status, headers, or a problem. */
 import type { ChangeResult, FoundValue, GetResult, KeyWriteResult, PutResult } from '@kv/cluster-node';
 import { formatVersion, type Receipt, type Version } from '@kv/quorum';
 import { Problem, type ProblemCode } from '../../../base/problem-details.ts';
@@ -38,7 +38,7 @@ export function readAnswer(result: GetResult, nameOf: NameOf): FoundAnswer {
   }
 }
 
-/** A read that could not be answered within its promise. */
+/** Returns the problem for a read that failed. */
 export function readFailure(outcome: keyof typeof readProblems, receipt: Receipt, nameOf: NameOf): Problem {
   return new Problem(readProblems[outcome], readDetail(outcome, receipt), {
     headers: outcomeHeaders(outcome, receipt, nameOf),
@@ -56,9 +56,9 @@ export function writtenHeaders(
 }
 
 /**
- * The headers of a write that is durable. It has an `ETag` where the key has now what was written, and nothing beside it: what another
- * write left there must not be taken for it (RFC 9110 §9.3.4).
- * @throws Problem for a write that is not, or of which nobody knows
+ * Returns the headers of a durable write. It has an `ETag` only if the key now holds exactly what was written, with no
+ * sibling: the client must not mistake another write's value for its own (RFC 9110 §9.3.4).
+ * @throws Problem if the write failed, or its outcome is unknown
  */
 export function writeHeaders(result: PutResult, to: 'put' | 'delete', nameOf: NameOf): Record<string, string> {
   const { outcome, version, winner, receipt, deadline } = result;
@@ -112,7 +112,7 @@ const siblingHeaders = {
   'x-content-type-options': 'nosniff',
 };
 
-/** All of them, for who reconciles them: values in base64, since they may be any bytes. */
+/** Lists all siblings, so that the client can merge them. Values are base64, because they may be any bytes. */
 function siblingsBody(siblings: readonly FoundValue[], context: Uint8Array): Uint8Array {
   const shown = siblings.map(({ version, contentType, deadline, value }) => ({
     version: formatVersion(version),
@@ -174,14 +174,14 @@ const siblingDetails: Partial<Record<NonNullable<PutResult['reason']>, string>> 
 };
 
 function writeDetail({ outcome, reason, receipt: { needed, got } }: PutResult): string {
-  const ofSiblings = reason === undefined ? undefined : siblingDetails[reason];
-  if (ofSiblings !== undefined) return ofSiblings;
+  const siblingDetail = reason === undefined ? undefined : siblingDetails[reason];
+  if (siblingDetail !== undefined) return siblingDetail;
   const counted = `needed ${needed} of the key's replicas to store the write, got ${got}`;
   const timed = reason === 'deadline' ? `${counted} before the deadline` : counted;
   return outcome === 'unknown' ? `${timed}; the write may have happened` : `${timed}; nothing was written`;
 }
 
-/** Milliseconds since 1970 as RFC 3339 has them, in UTC. */
+/** Formats milliseconds since 1970 as RFC 3339, in UTC. */
 export function deadlineText(deadlineMs: number): string {
   return new Date(deadlineMs).toISOString();
 }
@@ -190,9 +190,9 @@ type Failure = Extract<ChangeResult, { readonly outcome: 'unavailable' | 'unknow
 type Conflict = Extract<ChangeResult, { readonly outcome: 'conflict' }>;
 
 /**
- * The headers of a change that was made. The `ETag` of a value names its version, for the next `If-Match`; a key without
- * one has none.
- * @throws Problem CONDITION_FAILED naming the current version, and others for a change of which nobody knows
+ * Returns the headers of a change that was made. The `ETag` is the value's version, for the next `If-Match`. A deletion
+ * has none.
+ * @throws Problem CONDITION_FAILED with the current version; other codes if the change failed or its outcome is unknown
  */
 export function changeHeaders(result: ChangeResult, to: 'put' | 'delete', nameOf: NameOf): Record<string, string> {
   const headers = { 'kv-outcome': result.outcome, 'kv-receipt': receiptHeader(result.receipt, nameOf) };
@@ -229,7 +229,7 @@ function changeFailed({ outcome, reason, receipt }: Failure, nameOf: NameOf, hea
   const detail = `needed ${needed} of the key's owners to agree, got ${got}: ${failureDetails[reason]}; ${meant}`;
   const members = { outcome, ...receiptMembers(receipt, nameOf) };
   const isFull = outcome === 'unavailable' && diskIsFullEverywhere(receipt.replicas);
-  // After BUSY nothing was done.
+  // BUSY promises that nothing was done, so an unknown outcome must not use it.
   const code = outcome === 'unknown' && reason === 'busy' ? 'CHANGE_UNKNOWN' : changeProblems[reason];
   return new Problem(isFull ? 'DISK_FULL' : code, detail, { headers, members });
 }
@@ -255,7 +255,7 @@ interface Row {
   readonly reason?: string | undefined;
 }
 
-/** Every owner that was up refused because its disk is full. */
+/** True if every owner that was up refused because its disk is full. */
 function diskIsFullEverywhere(replicas: readonly Row[]): boolean {
   const isFull = ({ reason }: Row): boolean => reason === 'DISK_FULL';
   return replicas.some(isFull) && replicas.every((row) => row.answer === 'down' || isFull(row));

@@ -1,4 +1,4 @@
-/** What the API description says of the routes for single keys. */
+/** The OpenAPI description of the routes for single keys. */
 import { consistencyLevels } from '@kv/quorum';
 import type { DescribeRouteOptions } from 'hono-openapi';
 import { type Parameters, problemResponses, type Responses, timeoutParameter } from '../openapi/openapi-parts.ts';
@@ -32,7 +32,7 @@ const keyParameters: Parameters = [
     in: 'query',
     schema: { type: 'boolean' },
     description:
-      'Whether other servers may be counted in the place of owners that are down. Default: as the keyspace says. Not `true` in ' +
+      'If true, fallbacks may count in place of owners that are down. Default: as the keyspace says. Not `true` in ' +
       'strong keyspaces and those with siblings.',
   },
   timeoutParameter,
@@ -50,9 +50,9 @@ const ttlParameter: Parameters[number] = {
 const deadlineDescription = 'When the time to live ends (RFC 3339, UTC); absent where the value lives for ever.';
 
 const outcomeHeaders = {
-  'KV-Outcome': { description: 'What happened, in one word.', schema: text },
+  'KV-Outcome': { description: 'The outcome, in one word.', schema: text },
   'KV-Receipt': {
-    description: 'What each server that was asked answered, and when.',
+    description: 'The answer and the latency of each replica.',
     content: { 'application/json': { schema: { $ref: '#/components/schemas/Receipt' } } },
   },
 };
@@ -111,7 +111,7 @@ const writeResponses: Responses = {
         schema: text,
       },
       'KV-Version': { description: 'The version of this write.', schema: text },
-      'KV-Winner': { description: 'Of a superseded write: the newer version that won.', schema: text },
+      'KV-Winner': { description: 'The version that won, if the write was superseded.', schema: text },
       'KV-Deadline': { description: deadlineDescription, schema: text },
       'KV-Siblings': {
         description: 'In a keyspace with siblings: how many the key has now. With more than one there is no `ETag`.',
@@ -122,7 +122,7 @@ const writeResponses: Responses = {
   ...problemResponses([400, 404, 405, 409, 412, 500, 503, 504, 507]),
 };
 
-/** No parameter, for there is no value of it that is taken. */
+/** The header is not listed as a parameter, because every value of it is refused. */
 export const notIdempotent =
   'The header `Idempotency-Key` is refused as `NOT_SUPPORTED`: each request is another write. Only a write with ' +
   '`If-Match` in a strong keyspace, or one of the SDK, can be retried and is still made at most once.';
@@ -225,7 +225,7 @@ export const describeIncrement: DescribeRouteOptions = {
       name: 'by',
       in: 'query',
       schema: { type: 'number', default: 1 },
-      description: 'What is added; it may be negative.',
+      description: 'The number to add. It may be negative.',
     },
     {
       ...ttlParameter,

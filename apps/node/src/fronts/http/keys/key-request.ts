@@ -1,4 +1,4 @@
-/** Reads a request for a single key: which key of which keyspace, how many replicas, by when. */
+/** Parses a request for a single key: its target, parameters and headers. */
 import type { IncomingMessage } from 'node:http';
 import { maxKeyBytes, type RequestOptions } from '@kv/cluster-node';
 import { parseDuration } from '../../../base/duration.ts';
@@ -20,7 +20,7 @@ export interface KeyRequest extends RequestOptions {
   readonly r: number | undefined;
   /** Undefined in a read, and for the keyspace's default. */
   readonly w: number | undefined;
-  /** Of a write: what its writer had read, from the header `KV-Context`. */
+  /** The causal context of a write, from the header `KV-Context`. */
   readonly context: Uint8Array | undefined;
 }
 
@@ -97,7 +97,7 @@ function readTarget(
   return { request, parameters };
 }
 
-/** Whether it is a context of this key is for the member to say. */
+/** The member checks that the context belongs to this key. */
 function contextOf({ headers }: IncomingMessage): Uint8Array | undefined {
   const text = headers['kv-context'];
   return text === undefined ? undefined : readContext(typeof text === 'string' ? text : '');
@@ -110,7 +110,7 @@ export function readContext(text: string): Uint8Array {
   throw new Problem('INVALID_CONTEXT', 'a context is what a read of this key answered with: base64url, given once');
 }
 
-const mostMs = 2 ** 48 - 1;
+const maxMs = 2 ** 48 - 1;
 
 /** The parameter `ttl`. @throws Problem INVALID_TTL */
 export function ttlOf(parameters: ReadonlyMap<string, string>): number | undefined {
@@ -121,12 +121,12 @@ export function ttlOf(parameters: ReadonlyMap<string, string>): number | undefin
 /** @throws Problem INVALID_TTL */
 export function parseTtl(text: string): number {
   const ttlMs = parseDuration(text);
-  if (ttlMs <= mostMs) return ttlMs;
+  if (ttlMs <= maxMs) return ttlMs;
   const needed = 'ttl is a whole number of ms, s, m, h or d, at most 2^48-1 ms together, or 0 for ever';
   throw new Problem('INVALID_TTL', `${needed}, got ${JSON.stringify(text.slice(0, 40))}`);
 }
 
-const ofAnyWrite: Readonly<Record<string, string>> = {
+const refusedInWrites: Readonly<Record<string, string>> = {
   'content-encoding': 'values are stored as they come, without an encoding',
   'content-range': 'a value is written as a whole',
   'idempotency-key':
@@ -135,16 +135,16 @@ const ofAnyWrite: Readonly<Record<string, string>> = {
 };
 
 const unconditional = 'the operations of a batch have no condition: write the key alone, in a strong keyspace';
-const ofBatch = { ...ofAnyWrite, 'if-match': unconditional, 'if-none-match': unconditional };
+const refusedInBatches = { ...refusedInWrites, 'if-match': unconditional, 'if-none-match': unconditional };
 
-/** Of a write of a single key. @throws Problem NOT_SUPPORTED */
+/** Refuses headers that a write would otherwise silently ignore. @throws Problem NOT_SUPPORTED */
 export function checkWriteHeaders(incoming: IncomingMessage): void {
-  refuse(incoming, ofAnyWrite);
+  refuse(incoming, refusedInWrites);
 }
 
 /** @throws Problem NOT_SUPPORTED */
 export function checkBatchHeaders(incoming: IncomingMessage): void {
-  refuse(incoming, ofBatch);
+  refuse(incoming, refusedInBatches);
 }
 
 function refuse({ headers }: IncomingMessage, refused: Readonly<Record<string, string>>): void {

@@ -17,12 +17,12 @@ export interface KeyRoutesDependencies extends EntranceDependencies {
   readonly maxValueBytes: number;
 }
 
-/** The braces let the key be empty or hold slashes here, so that it is refused with a reason and not as unknown. */
+/** The pattern also matches an empty key and one with slashes, so that they get a specific error and not a 404. */
 export const keyPath = '/v1/keyspaces/:keyspace/keys/:key{.*}';
 
 const incrementPath = '/v1/keyspaces/:keyspace/keys/:key{.*}/increment';
 
-/** Rejects with what the application turns into a problem. */
+/** The application turns a rejection into a problem. */
 export type KeyHandler = (env: HttpBindings) => Promise<Answer>;
 
 export type KeyHandlers = Readonly<Record<'GET' | 'PUT' | 'DELETE', KeyHandler>>;
@@ -115,7 +115,7 @@ export function addKeyRoutes(app: Hono<{ Bindings: HttpBindings }>, dependencies
   });
 }
 
-/** What a client that names no type sends are bytes; curl's default for `-d` names a type that nobody chose. */
+/** Returns `application/octet-stream` if the client names no type, or only the default type of `curl -d`. */
 export function storedContentType(given: string | undefined): string {
   const type = given?.trim() ?? '';
   return type === '' || /^application\/x-www-form-urlencoded\s*(?:;|$)/i.test(type) ? 'application/octet-stream' : type;

@@ -13,12 +13,12 @@ export function receiptHeader({ mode, epoch, needed, got, replicas, repairs }: R
   );
 }
 
-/** The members with which a problem tells its receipt. `receipt` has the same content as the header. */
+/** Returns the members that add a receipt to a problem. `receipt` has the same content as the header. */
 export function receiptMembers(receipt: Receipt, nameOf: NameOf): Record<string, unknown> {
   return { needed: receipt.needed, got: receipt.got, receipt: JSON.parse(receiptHeader(receipt, nameOf)) };
 }
 
-/** JSON that fits into a header, whatever is in its strings: header fields are ASCII on one line. */
+/** Returns JSON that is valid in a header: ASCII on one line. */
 export function headerJson(value: object | string): string {
   return JSON.stringify(value).replaceAll(/[^ -~]/g, (character) => {
     return `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;

@@ -1,4 +1,4 @@
-/** What the API description says of keyspaces, and what their bodies must be. */
+/** The OpenAPI description of the keyspace routes, and the schemas of their bodies. */
 import { consistencyLevels } from '@kv/quorum';
 import type { DescribeRouteOptions } from 'hono-openapi';
 import { z } from 'zod';
@@ -11,7 +11,7 @@ const settings = {
     .optional()
     .meta({
       description:
-        'Whether other servers may stand in for owners that are down. Default: true, but false, and never true, in strong keyspaces ' +
+        'If true, fallbacks may count in place of owners that are down. Default: true, but false, and never true, in strong keyspaces ' +
         'and those with siblings.',
     }),
   readLevel: z.enum(consistencyLevels).optional(),
@@ -71,11 +71,11 @@ const keyspacesSchema = z.object({ epoch: z.number().int().nonnegative(), keyspa
 const behindHeader = {
   'KV-Behind': {
     schema: { type: 'string' },
-    description: 'Names of the members that are not known to go by it yet: a list in JSON.',
+    description: 'Names of the members that may not have the change yet: a list in JSON.',
   },
 } as const;
 const notEverywhere =
-  'It is decided, and will not be undone; but some members that are not believed down did not say in time that they go by it. ' +
+  'It is decided, and will not be undone; but some members that are not believed down did not confirm it in time. ' +
   'Until they hear of it they serve what was before; asked again under the same idempotency key, the answer waits for them anew.';
 
 export const describeKeyspaces: DescribeRouteOptions = {

@@ -3,13 +3,13 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { send } from '../../../testing/raw-http.ts';
 import { TestCluster } from '../../../testing/test-cluster.ts';
 
-/** What these tests look at of an answer. */
+/** The parts of an answer that these tests check. */
 interface Answer {
   readonly code?: string;
   readonly since?: number;
   readonly ttlMs?: number;
   readonly outcome?: string;
-  /** Of the description of the API. */
+  /** Only in the OpenAPI description. */
   readonly paths?: Record<string, Record<string, { readonly responses: object }>>;
 }
 

@@ -1,4 +1,6 @@
-/** `GET /v1/keyspaces` and `GET PUT PATCH DELETE /v1/keyspaces/{keyspace}`: what keyspaces there are, and their lives. */
+/**
+ * `GET /v1/keyspaces` and `GET PUT PATCH DELETE /v1/keyspaces/{keyspace}`: lists, creates, changes and drops keyspaces.
+ */
 import type { IncomingMessage } from 'node:http';
 import type { HttpBindings } from '@hono/node-server';
 import { type KeyspaceView, type TopologyChangeResult, viewKeyspace } from '@kv/cluster-node';
@@ -7,10 +9,10 @@ import type { Hono } from 'hono';
 import { describeRoute } from 'hono-openapi';
 import type { z } from 'zod';
 import { Problem } from '../../../base/problem-details.ts';
-import { behindHeader, decidedIn } from '../cluster/topology-answers.ts';
+import { behindHeader, requireDecided } from '../cluster/topology-answers.ts';
 import { refuseTags } from '../keys/conditions.ts';
 import { type EntranceDependencies, learnKeyspace } from '../request/admission.ts';
-import { readSettings } from '../request/body.ts';
+import { readJsonAs } from '../request/body.ts';
 import { idempotencyKey } from '../request/idempotency-key.ts';
 import { readParameters } from '../request/parameters.ts';
 import { keyspaceOf } from '../request/request-target.ts';
@@ -45,7 +47,7 @@ export function addKeyspaceRoutes(app: Hono<{ Bindings: HttpBindings }>, depende
     const { incoming } = context.env;
     const { path, timeoutMs } = readParameters(incoming, ['timeout']);
     const name = keyspaceOf(path);
-    const { replicas, ...settings } = await readSettings(incoming, creationSchema);
+    const { replicas, ...settings } = await readJsonAs(incoming, creationSchema);
     const change = { kind: 'create', name, ...copiesIn(replicas), settings } as const;
     const { topology, behind } = await changed(dependencies, incoming, change, timeoutMs);
     return context.json(keyspaceIn(topology, name), behind === undefined ? 201 : 202, { ...behind });
@@ -55,7 +57,7 @@ export function addKeyspaceRoutes(app: Hono<{ Bindings: HttpBindings }>, depende
     const { incoming } = context.env;
     const { path, timeoutMs } = readParameters(incoming, ['timeout']);
     const name = keyspaceOf(path);
-    const { replicas, ttlMs, ...rest } = await readSettings(incoming, changesSchema);
+    const { replicas, ttlMs, ...rest } = await readJsonAs(incoming, changesSchema);
     const settings = { ...rest, ...(ttlMs !== undefined && { ttlMs: ttlMs ?? 0 }) };
     const change = { kind: 'alter', name, ...copiesIn(replicas), settings } as const;
     const { topology, behind } = await changed(dependencies, incoming, change, timeoutMs);
@@ -76,7 +78,7 @@ export function addKeyspaceRoutes(app: Hono<{ Bindings: HttpBindings }>, depende
 
 interface Changed {
   readonly topology: TopologyState;
-  /** The header that names the members which are not known to go by it yet. */
+  /** The header that names the members which may not have the change yet. */
   readonly behind: { readonly 'kv-behind': string } | undefined;
 }
 
@@ -88,12 +90,12 @@ async function changed(
 ): Promise<Changed> {
   const entrance = dependencies.entrance();
   refuseTags(incoming);
-  // Under the same id a change that was made is not made again; without one it is not tried again.
+  // With an id, a retry does not repeat the change. Without one, the member does not retry.
   const request = { id: idempotencyKey(incoming), change, timeoutMs };
   const result = await new Promise<TopologyChangeResult>((resolve) =>
     entrance.changeKeyspace(dependencies.callerOf(incoming), request, resolve),
   );
-  const decided = decidedIn(result, entrance.topology, 'look at the keyspaces to find out');
+  const decided = requireDecided(result, entrance.topology, 'look at the keyspaces to find out');
   return { topology: decided.topology, behind: behindHeader(decided) };
 }
 

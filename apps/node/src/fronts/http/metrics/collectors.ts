@@ -55,7 +55,7 @@ const durationName = 'kv_request_duration_seconds';
 const durationHelp = 'Time that requests coordinated here took, by operation and outcome.';
 const bounds = [...durationBoundsMs.map((ms) => String(ms / 1000)), '+Inf'];
 
-/** Written here: the histogram of prom-client takes single observations only, and makes objects for each. */
+/** Formats the histogram itself: that of prom-client takes only single observations, and allocates for each. */
 export function describeDurations(durations: Durations): string {
   const lines = [`# HELP ${durationName} ${durationHelp}`, `# TYPE ${durationName} histogram`];
   for (const { operation, outcome, counts, sumMs } of Object.values(durations)) {

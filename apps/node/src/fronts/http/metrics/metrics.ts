@@ -1,4 +1,4 @@
-/** What a node counts, under the names and labels of Prometheus. The numbers are the member's; they are read when asked. */
+/** Exposes the member's status as Prometheus metrics. The values are read at each scrape. */
 import { countedBy, type Durations, type NodeStatus } from '@kv/cluster-node';
 import { collectDefaultMetrics, Counter, Gauge, Registry } from 'prom-client';
 import {
@@ -10,21 +10,21 @@ import {
   type MeasuredGate,
 } from './collectors.ts';
 
-interface Place {
+interface MetricName {
   readonly name: string;
   readonly help: string;
   /** The value of the label `outcome`, where one metric has several fields. */
   readonly outcome?: string;
 }
 
-/** Dropped hints are told for each owner, see {@link NodeStatus.hints}. */
-const counterPlaces = entriesOf(countedBy).flatMap(([field, [name, help, outcome]]) =>
+/** Dropped hints are reported for each owner, see {@link NodeStatus.hints}. */
+const counterMetrics = entriesOf(countedBy).flatMap(([field, [name, help, outcome]]) =>
   field === 'hintsDropped' ? [] : [{ field, name, help, ...(outcome !== undefined && { outcome }) }],
 );
 
 type NumericField<T> = { [Field in keyof T]: T[Field] extends number ? Field : never }[keyof T];
 
-const storagePlaces: Readonly<Record<NumericField<NodeStatus['storage']>, Place & { readonly total?: true }>> = {
+const storageMetrics: Readonly<Record<NumericField<NodeStatus['storage']>, MetricName & { readonly total?: true }>> = {
   pendingEntries: { name: 'kv_storage_pending_entries', help: 'Entries decided but not yet durable.' },
   memtableEntries: { name: 'kv_storage_memtable_entries', help: 'Entries in memtables.' },
   memtableBytes: { name: 'kv_storage_memtable_bytes', help: 'Bytes in memtables.' },
@@ -183,11 +183,11 @@ export class NodeMetrics {
       labelNames: ['rule'],
       registers,
     });
-    for (const place of counterPlaces) this.#add(place, true);
-    for (const place of Object.values(storagePlaces)) this.#add(place, place.total === true);
+    for (const named of counterMetrics) this.#add(named, true);
+    for (const named of Object.values(storageMetrics)) this.#add(named, named.total === true);
   }
 
-  /** @param status and `durations`: undefined while there is no member */
+  /** `status` and `durations` are undefined while there is no member. */
   async render(status: NodeStatus | undefined, connections: number, durations?: Durations): Promise<string> {
     this.#connections.set(connections);
     this.#ready.set(status?.ready === true ? 1 : 0);
@@ -226,8 +226,8 @@ export class NodeMetrics {
     const { decision } = status.scaling;
     if (decision !== undefined) this.#membersWanted.set({ rule: decision.rule }, decision.members);
     for (const metric of this.#metrics.values()) metric.reset();
-    for (const place of counterPlaces) this.#set(place, counters[place.field]);
-    for (const [field, place] of entriesOf(storagePlaces)) this.#set(place, storage[field]);
+    for (const named of counterMetrics) this.#set(named, counters[named.field]);
+    for (const [field, named] of entriesOf(storageMetrics)) this.#set(named, storage[field]);
   }
 
   #recordClocks({ clockCorrectionMs, clockOffsets, members }: NodeStatus): void {
@@ -239,14 +239,14 @@ export class NodeMetrics {
     }
   }
 
-  #add({ name, help }: Place, isCounter: boolean): void {
+  #add({ name, help }: MetricName, isCounter: boolean): void {
     if (this.#metrics.has(name)) return;
     const options = { name, help, labelNames: ['outcome'] as const, registers: [this.#registry] };
     this.#metrics.set(name, isCounter ? new Counter(options) : new Gauge(options));
   }
 
   /** The metric was reset before, so that adding is setting. */
-  #set({ name, outcome }: Place, value: number): void {
+  #set({ name, outcome }: MetricName, value: number): void {
     const metric = this.#metrics.get(name);
     if (outcome === undefined) metric?.inc(value);
     else metric?.inc({ outcome }, value);

@@ -38,7 +38,7 @@ export function problemResponses(statuses: readonly number[]): Responses {
   );
 }
 
-/** `requestBody` takes no resolver: the schema goes in as it is written. */
+/** `requestBody` accepts no resolver, so the schema is converted here. */
 export const bodyOf = (schema: z.ZodType): NonNullable<DescribeRouteOptions['requestBody']> => ({
   content: { 'application/json': { schema: z.toJSONSchema(schema, { io: 'input' }) as object } },
 });

@@ -16,14 +16,14 @@ const replicaSchema = {
     role: {
       type: 'string',
       enum: ['primary', 'fallback'],
-      description: 'An owner of the key, or who stands in for one.',
+      description: '`primary` is an owner of the key. A `fallback` takes a hint for an owner.',
     },
     hintFor: { type: 'string', description: 'Name of the owner for whom a fallback keeps the write.' },
     answer: {
       type: 'string',
       enum: ['applied', 'superseded', 'held', 'absent', 'refused', 'unreachable', 'pending', 'down'],
     },
-    version: { type: 'string', description: 'What it said it holds.' },
+    version: { type: 'string', description: 'The version that the replica holds.' },
     latencyMs: { type: 'number', minimum: 0 },
     reason: { type: 'string', description: 'Stable code of a refusal or of a broken link.' },
   },
@@ -32,7 +32,7 @@ const replicaSchema = {
 /** The receipt in the `KV-Receipt` header and in problems. */
 const receiptSchema = {
   type: 'object',
-  description: 'What each server that was asked answered, and when.',
+  description: 'The answer and the latency of each replica.',
   required: ['mode', 'epoch', 'needed', 'got', 'replicas', 'repairs'],
   properties: {
     mode: {
@@ -70,9 +70,9 @@ const problemSchema = {
     outcome: {
       type: 'string',
       description:
-        'Of a write or a change of a keyspace: `rejected`, `unavailable` or `conflict` (nothing was stored), or `unknown`.',
+        'For a write or a change of a keyspace: `rejected`, `unavailable` or `conflict` (nothing was stored), or `unknown`.',
     },
-    current: { type: 'string', description: 'Of a conflict: the version of the value that the key has, if any.' },
+    current: { type: 'string', description: 'For a conflict: the current version of the key, if it has a value.' },
     needed: { type: 'integer' },
     got: { type: 'integer' },
     version: { type: 'string' },
@@ -100,7 +100,7 @@ export function addOpenApiRoute(app: Hono<{ Bindings: HttpBindings }>): void {
   );
 }
 
-/** The library's types know no readonly lists. */
+/** The library's types do not accept readonly arrays. */
 function mutable(schema: object): object {
   return structuredClone(schema);
 }

@@ -1,6 +1,6 @@
 /**
- * Finds out who sends a request, and whether they may ask for this at all, before anything else. What they may do with keys and
- * keyspaces is checked where it is done.
+ * Authenticates each request first, and checks that its caller may use the route. The entrance checks the rights to
+ * keys and keyspaces.
  */
 import type { IncomingMessage } from 'node:http';
 import type { HttpBindings } from '@hono/node-server';
@@ -16,13 +16,13 @@ export interface HttpAccess {
 
 type Power = 'any' | 'metrics' | 'admin';
 
-/** Load balancers and supervisors ask these, and have neither certificate nor token. */
+/** Load balancers and supervisors use these paths, and have neither certificate nor token. */
 const openPaths: ReadonlySet<string> = new Set(['/livez', '/readyz']);
 
 const callers = new WeakMap<IncomingMessage, Caller>();
 
 /** @param log gets a line for each request that may have changed the cluster */
-export function onlyAdmitted(
+export function requireAuthentication(
   access: HttpAccess,
   log: Pick<Log, 'info'>,
 ): MiddlewareHandler<{ Bindings: HttpBindings }> {
@@ -40,7 +40,10 @@ export function onlyAdmitted(
   };
 }
 
-/** Finds the sender of a request, and remembers it for {@link callerIn}. @throws Problem, RequestError if it may not ask */
+/**
+ * Finds the caller of a request, and remembers it for {@link callerIn}. @throws Problem, RequestError if it lacks the
+ * power
+ */
 export function authenticate(incoming: IncomingMessage, { callerOf, control }: HttpAccess, power: Power): Caller {
   const caller = callerOf(incoming);
   callers.set(incoming, caller);
@@ -48,7 +51,7 @@ export function authenticate(incoming: IncomingMessage, { callerOf, control }: H
   return caller;
 }
 
-/** Undefined: everybody may do everything. */
+/** Returns undefined if the node does not authenticate. */
 export function callerIn(incoming: IncomingMessage): Caller | undefined {
   return callers.get(incoming);
 }
@@ -61,8 +64,9 @@ export function authenticatedCaller(incoming: IncomingMessage): Caller {
 }
 
 /**
- * Whether the request may have changed keyspaces, members or tokens, or begun a backup. The path holds their names, and no key. Deletions
- * of copied log segments and reports of progress do not count: `kv backup --follow` sends them every few seconds.
+ * True if the request may have changed keyspaces, members or tokens, or begun a backup. Its path has their names, and
+ * no key. Deletions of copied log segments and progress reports do not count: `kv backup --follow` sends them every few
+ * seconds.
  */
 function administers(method: string, path: string): boolean {
   if (/^\/v1\/backups\/[^/]+\/(log\/|stored$)/.test(path)) return false;

@@ -1,7 +1,7 @@
 /**
- * Reads a request's body while it fits, whether its length was declared or it comes in chunks. What is too much is not
- * kept; it is thrown away for a bounded time after the answer, so that a client that is still sending gets to read that
- * answer instead of a reset connection (closing a socket with unread bytes resets it).
+ * Reads the body of a request up to a limit, whether its length is declared or it is chunked. After a refusal the rest
+ * is read and discarded for a bounded time. So a client that is still sending can read the answer: closing a socket
+ * with unread bytes would reset it.
  */
 import type { IncomingMessage } from 'node:http';
 import type { z } from 'zod';
@@ -14,15 +14,14 @@ const lingerMs = 5000;
 const lingerBytes = 64 * 1024 * 1024;
 
 /**
- * Settles whenever it is called: of a connection that broke before, nothing is heard any more.
- *
- * @param came hears how long each piece is, before it is kept; what it throws ends the reading
+ * Also settles if the connection broke before this call, when no further event would come.
+ * @param onChunk gets the length of each chunk before it is kept. If it throws, the reading ends
  * @throws Problem VALUE_TOO_LARGE, INVALID_BODY
  */
 export function readBoundedBody(
   incoming: IncomingMessage,
   maxBytes: number,
-  came?: (bytes: number) => void,
+  onChunk?: (bytes: number) => void,
 ): Promise<Uint8Array> {
   if (isDeclaredTooLarge(incoming, maxBytes)) return Promise.reject(tooLarge(maxBytes));
   if (incoming.destroyed) return Promise.reject(lost(incoming.errored));
@@ -36,7 +35,7 @@ export function readBoundedBody(
       length += chunk.length;
       try {
         if (length > maxBytes) throw tooLarge(maxBytes);
-        came?.(chunk.length);
+        onChunk?.(chunk.length);
         chunks.push(chunk);
       } catch (error) {
         stop();
@@ -61,12 +60,14 @@ function lost(cause: Error | null | undefined): Problem {
   return new Problem('INVALID_BODY', 'the connection was lost before the whole body was read', { cause });
 }
 
-/** True when the client itself says that its body is longer than `maxBytes`. */
+/** True if `Content-Length` exceeds `maxBytes`. */
 export function isDeclaredTooLarge(incoming: IncomingMessage, maxBytes: number): boolean {
   return Number(incoming.headers['content-length'] ?? 0) > maxBytes;
 }
 
-/** Throws away what is left of a request that has been answered, within bounds: beyond them its connection is cut. */
+/**
+ * Discards the rest of a request that has been answered. Closes the connection if that takes too long or is too much.
+ */
 export function discardRest(incoming: IncomingMessage): void {
   if (incoming.complete || incoming.destroyed) return;
   const cut = (): void => void incoming.socket.destroy();
@@ -85,7 +86,7 @@ export function tooLarge(maxBytes: number): Problem {
   return new Problem('VALUE_TOO_LARGE', `the body has at most ${maxBytes} bytes`, { members: { maxBytes } });
 }
 
-/** JSON text, and what it means. */
+/** JSON text and its parsed value. */
 export interface JsonBody {
   readonly text: string;
   readonly value: unknown;
@@ -102,11 +103,11 @@ export function readJsonBody(bytes: Uint8Array): JsonBody {
   }
 }
 
-/** A description of a keyspace is a few words long. */
+/** The limit for the bodies of administrative requests. */
 const maxBodyBytes = 64 * 1024;
 
-/** The body of a request, as the schema has it; none is as good as an empty object. @throws Problem MALFORMED_BODY */
-export async function readSettings<Schema extends z.ZodType>(
+/** Parses a JSON body with the schema. An empty body counts as `{}`. @throws Problem MALFORMED_BODY */
+export async function readJsonAs<Schema extends z.ZodType>(
   incoming: IncomingMessage,
   schema: Schema,
 ): Promise<z.output<Schema>> {

@@ -1,25 +1,25 @@
 /**
- * `Expect: 100-continue` (RFC 9110 §10.1.1): a client that waits to be told to go on before it sends its body. It is told
- * so when that body is read, and not before: what is refused for its headers, or for want of room, is answered without
- * it. Nobody could tell then where the next request begins: Node ends the connection after such an answer.
+ * `Expect: 100-continue` (RFC 9110 §10.1.1): the client waits for `100` before it sends its body. The node sends that
+ * only when it reads the body, so a request that is refused for its headers or as `BUSY` never sends one. Node closes
+ * the connection after such an answer, because the start of the next request is then unknown.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 
 const waiting = new WeakMap<IncomingMessage, ServerResponse>();
 
-/** Of a request whose client waits. */
+/** Defers the `100` until {@link askForBody}. */
 export function holdBack(incoming: IncomingMessage, outgoing: ServerResponse): void {
   if (hasBody(incoming)) waiting.set(incoming, outgoing);
   else outgoing.writeContinue();
 }
 
-/** From here on the body is read. */
+/** Sends the deferred `100`, if there is one. */
 export function askForBody(incoming: IncomingMessage): void {
   waiting.get(incoming)?.writeContinue();
   waiting.delete(incoming);
 }
 
-/** Without one there is nothing to wait for, and nothing that an answer could leave unread. */
+/** A request without a body can continue at once. */
 function hasBody({ headers }: IncomingMessage): boolean {
   return headers['transfer-encoding'] !== undefined || Number(headers['content-length'] ?? 0) > 0;
 }

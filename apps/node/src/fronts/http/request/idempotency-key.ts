@@ -1,6 +1,6 @@
 /**
- * The header `Idempotency-Key`: under the same one a change is made once, however often it is tried. Clients that follow the draft
- * of the header write it in quotes, as a string of structured fields (RFC 9651).
+ * The header `Idempotency-Key`: all attempts with the same key make the change once. Clients that follow the header's
+ * draft put it in quotes, as a structured field (RFC 9651).
  */
 import type { IncomingMessage } from 'node:http';
 import type { Version } from '@kv/quorum';
@@ -14,7 +14,7 @@ export function idempotencyKey({ headers }: IncomingMessage): string | undefined
   return text?.replace(/^"(.*)"$/, '$1').toLowerCase();
 }
 
-/** The stamp of a change of a key: a UUID of version 7 has the time, and is nobody else's. @throws Problem INVALID_PARAMETER */
+/** Returns the stamp of a change: a version 7 UUID has a time and is unique. @throws Problem INVALID_PARAMETER */
 export function operationIn(incoming: IncomingMessage): Version | undefined {
   const id = idempotencyKey(incoming);
   if (id === undefined) return undefined;

@@ -6,7 +6,7 @@ import { parseDuration } from '../../../base/duration.ts';
 import { Problem } from '../../../base/problem-details.ts';
 import { parseRequestTarget, type RequestTarget } from './request-target.ts';
 
-/** The parameters of a request that takes only these, and its time: 5 s by default. @throws Problem */
+/** Parses the target, and refuses parameters that are not in `known`. The timeout is 5 s by default. @throws Problem */
 export function readParameters(
   { url }: IncomingMessage,
   known: readonly string[],

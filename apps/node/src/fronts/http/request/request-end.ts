@@ -1,4 +1,4 @@
-/** When a request over HTTP is over: nobody works on it any more, and its response has left or its connection broke. */
+/** Detects the end of an HTTP request: its handler has finished, and its response has left or its connection broke. */
 import type { HttpBindings } from '@hono/node-server';
 
 /** Calls `ended` once, and never within this call. */
@@ -6,7 +6,7 @@ export function onceEnded(env: HttpBindings, ended: () => void): void {
   endOf(env).listen(ended);
 }
 
-/** The request is not over before `work` is. */
+/** Keeps the request open until `work` settles. */
 export function whileHandled<Result>(env: HttpBindings, work: Promise<Result>): Promise<Result> {
   const release = endOf(env).hold();
   work.then(release, release);
@@ -32,7 +32,7 @@ class RequestEnd {
     } else if (outgoing.socket !== null) {
       outgoing.on('close', release);
     } else {
-      // This response waits behind another one, and Node tells only the first that the connection is gone.
+      // This response is queued behind another one, and Node reports a closed connection only to the first.
       const leave = (): void => {
         socket.off('close', leave);
         release();

@@ -1,6 +1,6 @@
 /**
- * What a request asks for, read from the raw request target: the `URL` class would fold `..` away and decode what must
- * stay encoded, and a key may be any bytes. Node hands the target over as Latin-1, one character per byte.
+ * Parses the raw request target. The `URL` class would remove `..` and decode too much, and a key may have any bytes.
+ * Node passes the target as Latin-1, one character per byte.
  */
 import { Problem } from '../../../base/problem-details.ts';
 
@@ -8,7 +8,7 @@ export interface RequestTarget {
   /** Still percent-encoded. */
   readonly path: string;
   readonly parameters: ReadonlyMap<string, string>;
-  /** What the parameters were read from. */
+  /** The raw query string. */
   readonly query: string;
 }
 
@@ -24,7 +24,7 @@ export function parseRequestTarget(target: string): RequestTarget {
   return { path, parameters: query === '' ? noParameters : parseParameters(query), query };
 }
 
-/** The path of a target, for routing; whatever is wrong with it shows when the target is parsed. */
+/** Returns the path for routing. {@link parseRequestTarget} validates it later. */
 export function routingPath(target: string): string {
   return originForm(target).split('?', 1)[0] ?? '/';
 }
@@ -48,7 +48,7 @@ export function keyParameter(query: string, name: string, encoding: string | und
   return encoding === 'base64url' ? decodeBase64url(text) : bytes;
 }
 
-/** The keyspace's name and the key as it stands in the path: all after `/keys/`, still encoded. */
+/** Returns the keyspace's name, and the key: everything after `/keys/`, still encoded. */
 export function keyAddress(path: string): { keyspace: string; key: string } {
   const parts = keyPathForm.exec(path);
   return { keyspace: decodeKeyspace(parts?.[1] ?? ''), key: parts?.[2] ?? '' };
@@ -56,7 +56,7 @@ export function keyAddress(path: string): { keyspace: string; key: string } {
 
 const keyPathForm = /^\/v1\/keyspaces\/([^/]*)(?:\/keys\/(.*))?/s;
 
-/** Text without this stands for itself: it is ASCII, and has no escapes. */
+/** Text that does not match is ASCII without escapes, and needs no decoding. */
 const needsDecoding = /[^ -$&-~]/;
 
 function decodeKeyspace(segment: string): string {
@@ -64,8 +64,8 @@ function decodeKeyspace(segment: string): string {
 }
 
 /**
- * The bytes of a key. Percent-encoded UTF-8 by default; with `encoding=base64url` any bytes, and keys like `..` that
- * clients fold away before they send them.
+ * Decodes a key, which is percent-encoded UTF-8 by default. `encoding=base64url` allows any bytes, and keys like `..`
+ * that clients remove from a path.
  * @throws Problem KEY_EMPTY, INVALID_ENCODING
  */
 export function decodeKey(segment: string, encoding: string | undefined): Uint8Array {
@@ -127,7 +127,7 @@ function decodeUtf8(bytes: Uint8Array, what: string): string {
 
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** `undefined`: it is not UTF-8. */
+/** Returns undefined if the bytes are not UTF-8. */
 export function decodeText(bytes: Uint8Array): string | undefined {
   try {
     return strictUtf8.decode(bytes);

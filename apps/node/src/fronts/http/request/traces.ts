@@ -1,4 +1,4 @@
-/** Requests over HTTP that belong to a trace: their header `traceparent` says so. */
+/** Makes spans for HTTP requests that have the header `traceparent`. */
 import type { IncomingMessage } from 'node:http';
 import type { HttpBindings } from '@hono/node-server';
 import type { Tracer } from '@kv/cluster-node';
@@ -6,7 +6,7 @@ import { decodeTraceparent, encodeTraceparent, isRecorded, withTracestate } from
 import type { MiddlewareHandler } from 'hono';
 import { routePath } from 'hono/route';
 
-/** Of the spans because of which the member is asked. */
+/** The span of each traced request. */
 const traceparents = new WeakMap<IncomingMessage, string>();
 
 export function followTraces(tracer: Tracer): MiddlewareHandler<{ Bindings: HttpBindings }> {

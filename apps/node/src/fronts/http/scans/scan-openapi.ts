@@ -1,4 +1,4 @@
-/** What the API description says of scans, and of keys and values inside JSON. */
+/** The OpenAPI description of scans, and of keys and values inside JSON. */
 import { consistencyLevels } from '@kv/quorum';
 import type { DescribeRouteOptions } from 'hono-openapi';
 import { type Parameters, problemResponses, timeoutParameter } from '../openapi/openapi-parts.ts';
@@ -8,7 +8,7 @@ const count = { type: 'integer', minimum: 0 } as const;
 
 export const keyProperties = {
   key: { ...text, description: 'Text, or base64url if `encoding` says so.' },
-  encoding: { ...text, enum: ['base64url'], description: 'Of the key; absent if it is text.' },
+  encoding: { ...text, enum: ['base64url'], description: 'The encoding of the key. Absent if the key is text.' },
 };
 
 export const valueProperties = {
@@ -25,7 +25,7 @@ export const valueProperties = {
   },
 };
 
-const told = ['version', 'contentType', 'length'];
+const required = ['version', 'contentType', 'length'];
 const scannedProperties = { version: text, ...valueProperties };
 
 const keyBound = (name: string, description: string): Parameters[number] => ({
@@ -56,12 +56,18 @@ export const describeScan: DescribeRouteOptions = {
       description: 'Items at most. A page also ends at about 1 MiB of values, and after a second.',
     },
     { name: 'cursor', in: 'query', schema: text, description: 'From the page before, with the same prefix and range.' },
-    { name: 'values', in: 'query', schema: { type: 'boolean', default: true }, description: 'Whether to read values.' },
+    {
+      name: 'values',
+      in: 'query',
+      schema: { type: 'boolean', default: true },
+      description: 'If false, the page has no values.',
+    },
     {
       name: 'encoding',
       in: 'query',
       schema: { type: 'string', enum: ['base64url'] },
-      description: 'Of all keys, in the request and in the answer. Without it a key that is not UTF-8 is base64url.',
+      description:
+        'The encoding of all keys in the request and in the answer. Without it a key that is not UTF-8 is base64url.',
     },
     {
       name: 'r',
@@ -73,7 +79,7 @@ export const describeScan: DescribeRouteOptions = {
       name: 'level',
       in: 'query',
       schema: { type: 'string', enum: [...consistencyLevels] },
-      description: 'By name how many replicas must answer; instead of `r`.',
+      description: 'The consistency level, instead of `r`.',
     },
     timeoutParameter,
   ],
@@ -90,7 +96,7 @@ export const describeScan: DescribeRouteOptions = {
                 type: 'array',
                 items: {
                   type: 'object',
-                  oneOf: [{ required: ['key', ...told] }, { required: ['key', 'context', 'siblings'] }],
+                  oneOf: [{ required: ['key', ...required] }, { required: ['key', 'context', 'siblings'] }],
                   properties: {
                     ...{ ...keyProperties, ...scannedProperties },
                     context: { ...text, description: 'In a keyspace with siblings: as `KV-Context` of a read.' },
@@ -98,7 +104,7 @@ export const describeScan: DescribeRouteOptions = {
                       type: 'array',
                       minItems: 1,
                       description: 'In a keyspace with siblings: all values that the key has.',
-                      items: { type: 'object', required: told, properties: scannedProperties },
+                      items: { type: 'object', required, properties: scannedProperties },
                     },
                   },
                 },

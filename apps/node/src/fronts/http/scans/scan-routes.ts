@@ -78,7 +78,7 @@ function cursorOf(parameters: ReadonlyMap<string, string>): Uint8Array | undefin
   throw new Problem('INVALID_CURSOR', 'pass the cursor unchanged');
 }
 
-/** @throws Problem when nothing of the page could be read */
+/** Builds the page as text, so that stored JSON is embedded unchanged. @throws Problem if the scan failed */
 function pageAnswer(result: ScanResult, encoding: 'base64url' | undefined, nameOf: NameOf): string {
   if (result.outcome !== 'page') throw readFailure(result.outcome, result.receipt, nameOf);
   const { entries, cursor } = result;
