@@ -204,7 +204,14 @@ export default tseslint.config(
     rules: {
       '@nx/enforce-module-boundaries': [
         'error',
-        { enforceBuildableLibDependency: true, banTransitiveDependencies: true, allow: [], depConstraints },
+        {
+          enforceBuildableLibDependency: true,
+          banTransitiveDependencies: true,
+          allow: [],
+          depConstraints,
+          // The command loads the node's program lazily, and imports the package's small entries statically.
+          checkDynamicDependenciesExceptions: ['^@kv/node'],
+        },
       ],
       '@typescript-eslint/no-explicit-any': 'error',
       '@typescript-eslint/no-non-null-assertion': 'error',
