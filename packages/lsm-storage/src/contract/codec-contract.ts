@@ -1,4 +1,4 @@
-/** What the engine relies on in a codec. */
+/** The tests that every codec must pass. */
 
 import type { Codec } from '../core/index.ts';
 import { withSubject, type SubjectFactory, type TestPrimitives } from './primitives.ts';

@@ -1,9 +1,9 @@
 /**
- * A file system in memory that can lose power. It keeps apart what programs see and what was synced; after a power
- * loss what was synced is there, and of the rest a subset drawn from a seeded generator: pages, parts of pages, sizes
- * and names, each for itself. (The idea is Pebble's `CrashClone`.)
+ * An in-memory file system that can lose power. It tracks the visible state and the synced state separately. A power
+ * loss keeps everything synced and a seeded random subset of the rest: each page, partial page, file size and name
+ * survives independently. The idea is Pebble's `CrashClone`.
  *
- * Every call passes an observer first, which may watch, fail the call, or cut the power in the midst of it.
+ * Every call first passes an observer, which may watch it, fail it, or cut the power in the middle of it.
  */
 
 import { StorageError, type FileLock, type FileSystem, type OpenMode, type StorageFile } from '../core/index.ts';
@@ -40,16 +40,16 @@ export interface DiskCall {
 }
 
 /**
- * - `power-loss`: the call takes effect as far as an unsynced call does, then it and every later one fails.
- * - `failed-write-back`, for a `sync`: it fails with `IO_ERROR`, and the pages that it did not write pass for clean. They can
- *   be read until the power is lost, and a later sync leaves them out unless they are written again. So does Linux.
+ * - `power-loss`: the call takes effect without being synced. Then it fails, and so does every later call.
+ * - `failed-write-back`, for a `sync`: it fails with `IO_ERROR`, and the unwritten pages are marked clean, as on Linux.
+ *   They stay readable until the power is lost, and a later sync skips them unless they are written again.
  */
 export type DiskFate = 'power-loss' | 'failed-write-back';
 
-/** Sees every call before it takes effect. What it throws is what the call fails with, without effect. */
+/** Sees every call before it takes effect. If it throws, the call fails with that error and has no effect. */
 export type DiskObserver = (call: DiskCall) => DiskFate | undefined;
 
-/** What a call fails with once the power is gone. */
+/** Every call fails with this error after a power loss. */
 export class PowerLossError extends Error {
   override readonly name: string = 'PowerLossError';
 
@@ -64,7 +64,7 @@ export class CrashableFileSystem implements FileSystem {
   #observer: DiskObserver | undefined;
   #poweredOff = false;
 
-  /** Without `root`, an empty disk. */
+  /** The disk is empty unless `root` is given. */
   constructor(observer?: DiskObserver, root: DiskDirectory = new DiskDirectory()) {
     this.#observer = observer;
     this.#root = root;
@@ -75,34 +75,34 @@ export class CrashableFileSystem implements FileSystem {
     this.#observer = observer;
   }
 
-  /** A disk as it may be found after power was lost at this moment: powered on, unlocked, unobserved. */
+  /** Returns one possible state of the disk after a power loss now. The copy has power, no locks and no observer. */
   afterPowerLoss(random: Random): CrashableFileSystem {
     return new CrashableFileSystem(undefined, this.#root.afterPowerLoss(random));
   }
 
-  /** How many unsynced parts there are now: pages, shrinkings and names. */
+  /** Counts the unsynced parts: pages, truncations and names. */
   unsyncedParts(): number {
     const counted = new Survival(() => true);
     this.#root.surviving(counted);
     return counted.parts;
   }
 
-  /** As `afterPowerLoss`, where each unsynced part, by its number, is kept or lost. */
+  /** Like `afterPowerLoss`, but `survival` chooses by number which unsynced parts survive. */
   surviving(survival: Survival): CrashableFileSystem {
     return new CrashableFileSystem(undefined, this.#root.surviving(survival));
   }
 
-  /** A disk with the same files, all of them synced: powered on, unlocked, unobserved. */
+  /** Returns a copy with all files synced. The copy has power, no locks and no observer. */
   clone(): CrashableFileSystem {
     return new CrashableFileSystem(undefined, this.#root.clone());
   }
 
-  /** The bytes of a file, past every observer. */
+  /** Returns the bytes of a file, bypassing the observer. */
   contents(path: string): Uint8Array {
     return this.#file(path).contents();
   }
 
-  /** Puts a file there, durably and past every observer: the way to damage one. */
+  /** Stores a file durably, bypassing the observer. Tests use this to corrupt a file. */
   place(path: string, bytes: Uint8Array): void {
     const { directory, name } = this.#parent(path);
     directory.add(name, new DiskFile(bytes));
@@ -193,8 +193,8 @@ export class CrashableFileSystem implements FileSystem {
   }
 
   /**
-   * For the files of this disk: runs a call past the observer. `makeDurable` is what a power loss within the call
-   * leaves undone, `failWriteBack` what happens instead if the disk does not take it.
+   * Runs a call through the observer; only the files of this disk use it. A power loss during the call skips
+   * `makeDurable`. A failed write-back runs `failWriteBack` instead.
    */
   call<T>(call: DiskCall, effect: () => T, makeDurable?: (result: T) => void, failWriteBack?: (result: T) => void): T {
     if (this.#poweredOff) throw new PowerLossError();

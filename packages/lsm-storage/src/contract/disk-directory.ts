@@ -1,7 +1,6 @@
 /**
- * The names in one directory of a disk that can lose power: what programs see, what the last sync made durable, and
- * the changes since. After a power loss each of these changes happened or did not, independently of the others; a
- * rename happens as one.
+ * One directory of a disk that can lose power. It holds the visible names, the names as of the last sync, and the
+ * changes since. Each change survives a power loss independently of the others. A rename is atomic.
  */
 
 import { DiskFile } from './disk-file.ts';
@@ -12,11 +11,11 @@ export type DiskNode = DiskFile | DiskDirectory;
 
 interface Change {
   readonly apply: (names: Map<string, DiskNode>) => void;
-  /** What it gives a name to. */
+  /** The file or directory that this change links, if any. */
   readonly node: DiskNode | undefined;
 }
 
-/** What became of each file: one with two names is still one. */
+/** Maps each file to its copy, so that hard links still share one file. */
 export type FileCopies = Map<DiskFile, DiskFile>;
 
 export class DiskDirectory {
@@ -24,7 +23,7 @@ export class DiskDirectory {
   #durable: Map<string, DiskNode>;
   #changes: Change[] = [];
 
-  /** A directory whose names are durable. */
+  /** Creates a directory whose names are durable. */
   constructor(names: ReadonlyMap<string, DiskNode> = new Map<string, DiskNode>()) {
     this.#names = new Map(names);
     this.#durable = new Map(names);
@@ -59,13 +58,13 @@ export class DiskDirectory {
     this.#changes = [];
   }
 
-  /** A copy with all that programs see made durable. `copies`: of files met before, which have more than one name. */
+  /** Returns a copy in which the visible state is durable. `copies` preserves hard links. */
   clone(copies: FileCopies = new Map()): DiskDirectory {
     const copyFile = (file: DiskFile): DiskFile => new DiskFile(file.contents());
     return copyOf(this.#names, copies, copyFile, (child) => child.clone(copies));
   }
 
-  /** What the disk may hold after power was lost now. `copies`: as for {@link clone}. */
+  /** Returns one possible state after a power loss now. For `copies`, see {@link clone}. */
   afterPowerLoss(random: Random, copies: FileCopies = new Map()): DiskDirectory {
     const names = new Map(this.#durable);
     for (const { apply } of this.#changes) if (random() < 0.5) apply(names);
@@ -73,12 +72,12 @@ export class DiskDirectory {
     return copyOf(sorted(names), copies, copyFile, (child) => child.afterPowerLoss(random, copies));
   }
 
-  /** The same with each unsynced part decided by itself; see {@link Survival}. */
+  /** Like `afterPowerLoss`, but a {@link Survival} decides each unsynced part. */
   surviving(survival: Survival, copies: FileCopies = new Map()): DiskDirectory {
     const names = new Map(this.#durable);
     for (const { apply } of this.#changes) if (survival.keeps()) apply(names);
     const copyFile = (file: DiskFile): DiskFile => file.surviving(survival);
-    // Those whose names are lost are asked too, so that the numbers of the parts do not depend on what survives.
+    // Visit the files whose names were lost too, so that part numbers do not depend on what survives.
     for (const node of this.#everyNode()) if (node instanceof DiskFile) copied(node, copies, copyFile);
     return copyOf(sorted(names), copies, copyFile, (child) => child.surviving(survival, copies));
   }

@@ -1,6 +1,6 @@
 /**
- * The bytes of one file on a disk that can lose power: what programs see, what the last sync made durable, and which
- * pages differ. After a power loss every differing page is there, or not, or in part.
+ * One file of a disk that can lose power. It holds the visible bytes, the bytes as of the last sync, and the dirty
+ * pages. A dirty page survives a power loss fully, partly or not at all.
  */
 
 import { copyBytes } from '../core/base/bytes.ts';
@@ -17,7 +17,7 @@ export class DiskFile {
   #durableSize: number;
   readonly #dirtyPages: Set<number> = new Set();
 
-  /** A file whose bytes are durable. */
+  /** Creates a file whose bytes are durable. */
   constructor(bytes: Uint8Array = new Uint8Array(0)) {
     this.#current = new Uint8Array(bytes);
     this.#size = bytes.length;
@@ -37,7 +37,7 @@ export class DiskFile {
     if (bytes.length === 0) return;
     const end = position + bytes.length;
     this.#current = grown(this.#current, end);
-    // Whatever lay between the old end and this write reads as zeros, and is as unsynced as the write itself.
+    // A hole between the old end and this write reads as zeros, and is dirty too.
     this.#markDirty(Math.min(position, this.#size), end);
     this.#current.set(bytes, position);
     this.#size = Math.max(this.#size, end);
@@ -62,17 +62,17 @@ export class DiskFile {
     this.#dirtyPages.clear();
   }
 
-  /** What differs from the disk stays so, and passes for clean. */
+  /** Marks the dirty pages clean without writing them. */
   failWriteBack(): void {
     this.#dirtyPages.clear();
   }
 
-  /** All bytes as programs see them. */
+  /** Returns a copy of the visible bytes. */
   contents(): Uint8Array {
     return copyBytes(this.#current.subarray(0, this.#size));
   }
 
-  /** What the disk may hold after power was lost now. */
+  /** Returns one possible state after a power loss now. */
   afterPowerLoss(random: Random): DiskFile {
     const size = this.#survivingSize(random);
     const bytes = new Uint8Array(size);
@@ -85,7 +85,7 @@ export class DiskFile {
     return new DiskFile(bytes);
   }
 
-  /** The same with each page, and a shrinking, decided by itself; see {@link Survival}. */
+  /** Like `afterPowerLoss`, but a {@link Survival} decides each page and the truncation. */
   surviving(survival: Survival): DiskFile {
     const pages = [...this.#dirtyPages].sort((left, right) => left - right).filter(() => survival.keeps());
     const shrinks = this.#size < this.#durableSize && survival.keeps();
@@ -102,7 +102,9 @@ export class DiskFile {
     return new DiskFile(bytes);
   }
 
-  /** The old size, the new one, or any size between: a file system may write its length before, after or with pages. */
+  /**
+   * Picks the old size, the new one, or any between: a file system may persist the length before or after the pages.
+   */
   #survivingSize(random: Random): number {
     const least = Math.min(this.#size, this.#durableSize);
     const most = Math.max(this.#size, this.#durableSize);
@@ -118,7 +120,7 @@ export class DiskFile {
   }
 }
 
-/** At least so many bytes, those there are and zeros behind them. */
+/** Pads `bytes` with zeros to at least `length`. */
 function grown(bytes: Uint8Array, length: number): Uint8Array {
   if (length <= bytes.length) return bytes;
   const larger = new Uint8Array(Math.max(length, 2 * bytes.length));
@@ -126,7 +128,7 @@ function grown(bytes: Uint8Array, length: number): Uint8Array {
   return larger;
 }
 
-/** How many leading bytes of an unsynced page reach the disk: all, none, or some sectors. */
+/** Picks how many leading bytes of a dirty page reach the disk: all, none, or some sectors. */
 function survivingBytes(random: Random): number {
   const fate = random();
   if (fate < 0.4) return PAGE_BYTES;

@@ -1,9 +1,9 @@
-/** What the engine relies on in a file system. */
+/** The tests that every file system must pass. */
 
 import type { FileSystem, StorageFile } from '../core/index.ts';
 import { codeOf, withSubject, type SubjectFactory, type TestPrimitives } from './primitives.ts';
 
-/** The factory gives file systems with an empty root. */
+/** The factory must return file systems with an empty root. */
 export function fileSystemContract(primitives: TestPrimitives, factory: SubjectFactory<FileSystem>): void {
   const { describe, it, expect } = primitives;
   const test = (name: string, body: (fileSystem: FileSystem) => Promise<void>): void =>

@@ -1,4 +1,4 @@
-/** What the engine relies on in the runner of its background work. */
+/** The tests that every runner of background jobs must pass. */
 
 import { CorruptionError, StorageError } from '../core/base/errors.ts';
 import type { CompactionJob, FlushJob, Job, JobResult, RunPlan } from '../core/ports/job.ts';
@@ -6,7 +6,7 @@ import type { JobControl, Jobs } from '../core/ports/jobs.ts';
 import type { RunCut } from '../core/ports/run-damage.ts';
 import { codeOf, type SubjectFactory, type TestPrimitives, withSubject } from './primitives.ts';
 
-/** What a rehearsed job does, by the number of the run that it plans. */
+/** The run number in the plan of a test job selects its behaviour. */
 const SUCCEED = 1;
 const FAIL = 2;
 const LAST_UNTIL_CANCELLED = 3;
@@ -15,8 +15,8 @@ const TELL_WHAT_IS_CUT_OUT = 4;
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
 /**
- * Does what jobs of this suite are to do. A runner that has jobs done elsewhere, where a function cannot be sent, is
- * tested with this in the place of `runJob` there.
+ * Runs the test jobs of this suite. To test a runner that uses other threads, call this on those threads in place of
+ * `runJob`.
  */
 export async function rehearse(job: Job, control: JobControl): Promise<JobResult> {
   switch (job.plan.run) {
@@ -83,7 +83,7 @@ export function jobsContract(primitives: TestPrimitives, factory: SubjectFactory
 
 const wanted: JobControl = { cancelled: () => false };
 
-/** A job that ends when it is cancelled, without asking over and over as one on another thread may. */
+/** A job that waits to be cancelled. Unlike a job on another thread, it does not poll. */
 class LastingJob implements JobControl {
   #cancelled = false;
   #release: (() => void) | undefined;
@@ -114,7 +114,7 @@ function givenUp(): StorageError {
   return new StorageError('CLOSED', 'the job was given up');
 }
 
-/** Views of memory that they share, as a writer of pages may leave them. */
+/** The test data are views of one buffer, as the pages of a real run may be. */
 const MEMORY = Uint8Array.from({ length: 64 }, (_, i) => i);
 const page = (at: number) => ({
   firstKey: MEMORY.subarray(at, at + at),

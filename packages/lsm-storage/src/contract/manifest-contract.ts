@@ -1,21 +1,21 @@
-/** What the engine relies on in a manifest. */
+/** The tests that every manifest must pass. */
 
 import { emptyManifestState } from '../core/index.ts';
 import type { AddedRun, Manifest, ManifestEdit, ManifestState } from '../core/index.ts';
 import { codeOf, withSubject, type SubjectFactory, type TestPrimitives } from './primitives.ts';
 
-/** The place where manifests are kept. */
+/** The storage location of a manifest under test. */
 export interface ManifestHome {
-  /** A manifest over what is there; the one before it was closed, or is as if its process had died. */
+  /** Opens the stored manifest. The previous one was closed, or abandoned as in a crash. */
   open(): Promise<Manifest>;
-  /** A manifest over a copy that was made under this path. */
+  /** Opens a copy that was made at this path. */
   openCopy(path: string): Promise<Manifest>;
 }
 
-/** Closes the manifest that the test opened last, opens one over what is there, and loads it. */
+/** Closes the previous manifest of the test, then opens and loads it again. */
 type Open = () => Promise<{ readonly manifest: Manifest; readonly state: ManifestState }>;
 
-/** The factory gives homes in which no manifest was ever kept. */
+/** The factory must return empty locations. */
 export function manifestContract(primitives: TestPrimitives, factory: SubjectFactory<ManifestHome>): void {
   const { describe, it, expect } = primitives;
   const test = (name: string, body: (open: Open, home: ManifestHome) => Promise<void>): void => {

@@ -1,4 +1,4 @@
-/** The test primitives that a contract suite runs on: those of vitest and its relatives, as far as suites use them. */
+/** The subset of vitest's API that the contract suites use. Similar test runners fit too. */
 
 export interface Matchers {
   toBe(expected: unknown): void;
@@ -11,7 +11,7 @@ export interface TestPrimitives {
   readonly expect: (actual: unknown) => Matchers;
 }
 
-/** What a suite is given to test: a fresh subject, and how to clean up after it. */
+/** A fresh implementation to test, with its cleanup. */
 export interface Subject<T> {
   readonly subject: T;
   dispose?(): PromiseLike<void> | void;
@@ -29,7 +29,7 @@ export async function withSubject<T>(factory: SubjectFactory<T>, body: (subject:
   }
 }
 
-/** The `code` of the error that something fails with; `undefined` if it does not fail. */
+/** Returns the `code` of the error that `work` fails with, or `undefined` if it succeeds. */
 export async function codeOf(work: () => unknown): Promise<unknown> {
   try {
     await work();

@@ -1,6 +1,6 @@
 /** A small seeded generator for tests: mulberry32. The same seed gives the same numbers everywhere. */
 
-/** Numbers in [0, 1), uniformly. */
+/** Returns uniform numbers in [0, 1). */
 export type Random = () => number;
 
 export function seededRandom(seed: number): Random {

@@ -1,7 +1,7 @@
 /**
- * What of the unsynced is there after a power loss, part by part: where chance alone would be long in coming upon the
- * one bad outcome, a test goes through them all. The parts of a disk, its unsynced pages and names, have numbers from 0
- * in an order that stays the same for as long as the disk is not written to.
+ * Chooses which unsynced parts of a disk survive a power loss. A test can enumerate all outcomes where random choice
+ * would rarely hit the bad one. The parts (pages and names) are numbered from 0, in an order that is stable until the
+ * next write.
  */
 
 import type { Random } from './random.ts';
@@ -11,23 +11,23 @@ export class Survival {
   readonly #random: Random | undefined;
   #parts = 0;
 
-  /** With `random`, of each file the last page that survives is cut at a byte; else it is there whole. */
+  /** With `random`, the last surviving page of each file is torn at a random byte. */
   constructor(keeps: (part: number) => boolean, random?: Random) {
     this.#keeps = keeps;
     this.#random = random;
   }
 
-  /** Parts asked about so far. */
+  /** The number of parts decided so far. */
   get parts(): number {
     return this.#parts;
   }
 
-  /** Whether the next part survives. */
+  /** True if the next part survives. */
   keeps(): boolean {
     return this.#keeps(this.#parts++);
   }
 
-  /** How many bytes there are of the last page of a file that survives. */
+  /** Returns how many bytes of a file's last surviving page survive. */
   lastPageBytes(pageBytes: number): number {
     return this.#random === undefined ? pageBytes : Math.floor(this.#random() * (pageBytes + 1));
   }

@@ -1,4 +1,4 @@
-/** What the engine tells about itself: a snapshot of its size and state, and what it found when it was opened. */
+/** The statistics of an engine: a snapshot of its size, state and counters. */
 
 import { isDiskFull } from './base/errors.ts';
 import type { BlockCache } from './cache/block-cache.ts';
@@ -16,7 +16,7 @@ export interface StorageStats {
   readonly state: 'open' | 'poisoned' | 'closed';
   /** Entries written but not yet acknowledged. */
   readonly pendingEntries: number;
-  /** Entries and bytes in memtables, all versions and those being flushed included. */
+  /** The memtables with their entries and bytes, including old versions and memtables being flushed. */
   readonly memtables: number;
   readonly memtableEntries: number;
   readonly memtableBytes: number;
@@ -24,10 +24,10 @@ export interface StorageStats {
   /** Entries in runs, tombstones and replaced versions included. */
   readonly runEntries: number;
   readonly runBytes: number;
-  /** How many runs each tier of sizes holds, the smallest first; see the option `scaling`. */
+  /** The number of runs in each tier, smallest tier first. See the option `scaling`. */
   readonly runsPerTier: readonly number[];
   readonly valueFiles: number;
-  /** Bytes of value files, and those of them to which no run points any more. */
+  /** The bytes of value files, and the part of them that no run points to. */
   readonly valueBytes: number;
   readonly garbageBytes: number;
   readonly segments: number;
@@ -35,60 +35,62 @@ export interface StorageStats {
   /** Sequence of the newest acknowledged entry, and of the newest one that is in a run. */
   readonly durableSequence: number;
   readonly flushedSequence: number;
-  /** Bytes held back on the disk, so that a full one still takes deletions. */
+  /** The bytes reserved on disk, so that a full disk still accepts deletions. */
   readonly reserveBytes: number;
-  /** Something found no space. While the reserve is not whole again, writes are refused that do not make room. */
+  /** True if the disk was found full. Until the reserve is refilled, only writes that make room are accepted. */
   readonly diskFull: boolean;
   /**
-   * Bytes of runs and value files over those of the largest run and the values that it points to: how many times as much
-   * space as needed is taken, if everything else only replaced what that run holds. So it is rather too high; it is 1
-   * when all is in one run and nothing in value files is garbage. Without runs, 1.
+   * The size of all runs and value files, divided by the size of the largest run and its values. It assumes that all
+   * other data only overwrites that run, so it tends to be too high. It is 1 without runs, or with one run and no
+   * garbage in value files.
    */
   readonly spaceAmplification: number;
   readonly cacheBytes: number;
-  /** Reads that the disk is working on, and reads that wait for their turn; see the option `readsInFlight`. */
+  /** The reads at the disk, and the reads in the queue. See the option `readsInFlight`. */
   readonly readsInFlight: number;
   readonly readsWaiting: number;
-  /** All that follows: since opening. Blocks, values and pages of the index that were in the cache, and that were not. */
+  /** Cache lookups of blocks, values and index pages. These and all later counters start at 0 when the store opens. */
   readonly cacheHits: number;
   readonly cacheMisses: number;
-  /** Reads of blocks and values that left the calling thread, and the milliseconds from their start to their answer, added up. */
+  /** The reads of blocks and values that left the calling thread, and their total duration in milliseconds. */
   readonly diskReads: number;
   readonly diskReadMs: number;
   /** Reads that failed with `READ_DROPPED`. */
   readonly droppedReads: number;
-  /** Syncs of the log for groups, and the milliseconds that they took, added up. */
+  /** The log syncs for groups, and their total duration in milliseconds. */
   readonly syncs: number;
   readonly syncMs: number;
   readonly groups: number;
   /**
-   * Bytes of keys, metas and values that were acknowledged, and what was written for them: log (and room ahead of it),
-   * flushes, compactions. Values that were compressed are given whole and written small.
+   * The bytes of acknowledged keys, metas and values, before compression. Then the bytes written for them by the log
+   * (including preallocation), by flushes and by compactions.
    */
   readonly givenBytes: number;
   readonly loggedBytes: number;
   readonly flushedBytes: number;
   readonly compactedBytes: number;
-  /** Bytes written over bytes given: log, flushes and compactions, without the manifest. 0 before anything was given. */
+  /**
+   * The bytes written by log, flushes and compactions, divided by `givenBytes`. Excludes the manifest. 0 before any
+   * write.
+   */
   readonly writeAmplification: number;
   readonly flushes: number;
   readonly compactions: number;
-  /** Groups that were logged a little later, and groups that waited, because flushes or compactions were behind. */
+  /** The groups that were delayed, and those that were stopped, because flushes or compactions were behind. */
   readonly slowdowns: number;
   readonly stops: number;
-  /** Milliseconds for which these groups were held back, added up. */
+  /** The total stall time of these groups in milliseconds. */
   readonly stalledMs: number;
-  /** How far the compaction has come that is under way. */
+  /** The progress of the running compaction. */
   readonly compactionUnderWay: CompactionProgress | undefined;
   /**
-   * Why the last compaction failed, until one succeeds; it is tried again after the next flush. A `CorruptionError` where it
-   * met damage or a file that cannot be read. Also what the caller's own code threw, without which flushes and compactions
-   * go on: `purge.rules`, `onCompaction`.
+   * The error of the last compaction, until one succeeds; the engine retries after the next flush. It is a
+   * `CorruptionError` for a damaged or unreadable file. It also reports exceptions from `purge.rules` and
+   * `onCompaction`, which do not stop flushes and compactions.
    */
   readonly compactionFailure: Error | undefined;
 }
 
-/** What the numbers are taken from. */
 export interface StatsSources {
   readonly scaling: number;
   readonly state: StorageStats['state'];

@@ -1,9 +1,9 @@
 /**
- * The engine: an ordered map from byte strings to byte strings that survives crashes.
+ * The engine: an ordered, crash-safe map from byte strings to byte strings, built as a log-structured merge tree.
  *
- * A write is judged and given its place in the one order of writes: it is encoded into the memtable, its group is logged
- * and synced, and then it is acknowledged and readable. Full memtables become sorted runs; runs are
- * merged. A read asks the memtables, then the runs from the newest to the oldest.
+ * A write gets the next sequence and is encoded into the memtable. Once its group is logged and synced, it is
+ * acknowledged and visible. Full memtables are flushed to sorted runs, and compactions merge the runs. A read searches
+ * the memtables, then the runs from newest to oldest.
  */
 
 import { allSteps } from './base/all-steps.ts';
@@ -42,15 +42,15 @@ import { ValuePacker } from './write/value-packer.ts';
 import { type BatchOperation, checkRange, type PutOptions } from './write/write.ts';
 
 export class StorageEngine extends StoreReads {
-  /** What was found and done at opening. */
+  /** The report of the recovery that ran when the store was opened. */
   readonly recovery: RecoveryReport;
-  /** For backups of what is written after a checkpoint. */
+  /** Archives the commit log, for backups of the writes after a checkpoint. */
   readonly keptLog: KeptLog;
   protected override readonly clock: StorageClock;
   protected override readonly underWay: ReadsUnderWay = new ReadsUnderWay();
   protected override readonly readQueue: ReadQueue;
   readonly #ports: StoragePorts;
-  /** A store that is opened for reading takes none. */
+  /** `undefined` if the store is open read-only. */
   readonly #lock: FileLock | undefined;
   readonly #options: ResolvedOptions;
   readonly #cache: BlockCache;
@@ -124,8 +124,8 @@ export class StorageEngine extends StoreReads {
   }
 
   /**
-   * Locks the directory, if not for reading only, reads the manifest, replays the log. Fails with `LOCKED`, a
-   * `CorruptionError`, `UNSUPPORTED_FORMAT`, or what the file system ran into; then nothing stays open.
+   * Locks the directory unless `readOnly` is set, reads the manifest and replays the log. Fails with `LOCKED`,
+   * `CORRUPTION`, `UNSUPPORTED_FORMAT` or a file system error, and then leaves nothing open.
    */
   static async open(ports: StoragePorts, options: StorageOptions = {}): Promise<StorageEngine> {
     let lock: FileLock | undefined;
@@ -154,39 +154,43 @@ export class StorageEngine extends StoreReads {
   }
 
   /**
-   * Writes unless `decide` prefers what is there, or what it makes of both. Resolves when what the engine then holds for
-   * the key is durable. Everything is copied before the call returns.
+   * A conditional write: `decide` keeps the stored version, replaces it, or merges both. Resolves when the resulting
+   * version is durable. Copies its arguments before it returns.
    *
-   * Without `options` it reads what is there within the call. With them it reads as `get` does, and decides when it has read.
-   * Writes keep the order of their calls even so; only a write of one other key may overtake it.
+   * Without `options` it reads the stored version synchronously. With them it reads as `get` does, and decides
+   * afterwards. Writes still apply in call order, except that a single-key write of another key may overtake this one.
    *
-   * Fails with `INVALID_ARGUMENT`, `CLOSED`, `POISONED`, `DISK_FULL`, or with what went wrong in reading what is there.
+   * Fails with `INVALID_ARGUMENT`, `CLOSED`, `POISONED`, `DISK_FULL`, or the error of the read.
    */
   apply(key: Uint8Array, offered: Offered, decide: Decide, options?: ApplyOptions): Promise<Applied> {
     return this.#attempt(() => this.#writer.apply(key, offered, decide, options));
   }
 
-  /** Writes unconditionally: of two calls the later one wins. As {@link StorageEngine.apply} otherwise. */
+  /** Writes unconditionally: the later of two calls wins. Otherwise like {@link StorageEngine.apply}. */
   put(key: Uint8Array, value: Uint8Array, options: PutOptions = {}): Promise<void> {
     return this.#attempt(() => this.#writer.put(key, value, options));
   }
 
-  /** Removes the entry, meta included, if there is one: afterwards the engine knows nothing of the key. */
+  /** Deletes the key, including its meta. Reads see no tombstone afterwards. */
   delete(key: Uint8Array): Promise<void> {
     return this.#attempt(() => this.#writer.delete(key));
   }
 
-  /** Removes all entries with `from <= key < to` (`undefined`: no end), at a cost that does not depend on their number. */
+  /**
+   * Deletes all keys with `from <= key < to`, at a cost independent of their number. `to` is `undefined` for no end.
+   */
   deleteRange(from: Uint8Array, to: Uint8Array | undefined): Promise<void> {
     return this.batch([{ type: 'delete-range', from, to }]);
   }
 
-  /** Writes all or nothing, in order: after a crash too. At most 64 MiB together, as the log has them. */
+  /**
+   * Applies the operations in order and atomically, even across a crash. Their size in the log is limited to 64 MiB.
+   */
   batch(operations: readonly BatchOperation[]): Promise<void> {
     return this.#attempt(() => this.#writer.batch(operations));
   }
 
-  /** What is acknowledged now, for as long as it is not released. */
+  /** Returns a view of the writes acknowledged so far. The caller must release it. */
   snapshot(): Snapshot {
     this.assertOpen();
     return new Snapshot({
@@ -199,7 +203,7 @@ export class StorageEngine extends StoreReads {
     });
   }
 
-  /** Puts everything written before the call into sorted runs, so that an opening has nothing of it to replay. */
+  /** Flushes all earlier writes to sorted runs, so that the next open need not replay them. */
   async flush(): Promise<void> {
     this.#assertWritable();
     const waiting = this.#writer.waiting();
@@ -212,14 +216,14 @@ export class StorageEngine extends StoreReads {
     await this.#orPoison(this.#maintenance.flusher.finish());
   }
 
-  /** Flushes and merges all runs into one; of what was deleted or replaced, little takes space afterwards. */
+  /** Flushes, then merges all runs into one. This frees nearly all space of deleted and overwritten data. */
   async compact(): Promise<void> {
     await this.flush();
     await this.#orPoison(this.#maintenance.compactor.full());
     await this.#store.removals();
   }
 
-  /** As `compact`, for the runs that hold anything of a key range (`to` undefined: no end). */
+  /** Like `compact`, for the runs that overlap a key range. `to` is `undefined` for no end. */
   async compactRange(from: Uint8Array, to: Uint8Array | undefined): Promise<void> {
     checkRange(from, to);
     await this.flush();
@@ -228,8 +232,8 @@ export class StorageEngine extends StoreReads {
   }
 
   /**
-   * About how many bytes on disk the entries of a key range take (`to` undefined: no end), to a block of each run. What
-   * is still in memtables is not counted.
+   * Estimates the bytes on disk of a key range, to within a block of each run. Memtables are not counted. `to` is
+   * `undefined` for no end.
    */
   approximateBytes(from: Uint8Array, to: Uint8Array | undefined): number {
     this.assertOpen();
@@ -238,24 +242,26 @@ export class StorageEngine extends StoreReads {
     return runs.reduce((bytes, run) => bytes + (run.approximateBytes({ from, to }, 'disk') as number), 0);
   }
 
-  /** Resolves when no flush and no compaction is under way or called for. */
+  /** Resolves when no flush or compaction is running or needed. */
   async settled(): Promise<void> {
     await this.#orPoison(this.#maintenance.flusher.finish());
     await this.#orPoison(this.#maintenance.compactor.settled());
     await this.#store.removals();
   }
 
-  /** Reads the whole store and checks all of it; see {@link VerifyReport}. Writes and reads go on meanwhile. */
+  /** Reads and checks the whole store while reads and writes continue. See {@link VerifyReport}. */
   async verify(options: VerifyOptions = {}): Promise<VerifyReport> {
     this.assertOpen();
     return verifyStore(this.#verifying, options);
   }
 
   /**
-   * Says which keys damage to a run or a value file, as a `CorruptionError` names it, has made unreadable; see {@link Loss}.
-   * Reads the file, and of a value file all that points into it. Writes and reads go on meanwhile. Fails with
-   * `INVALID_ARGUMENT` for other files, and with a `CorruptionError` of a run that points into the value file and is
-   * damaged itself: cut that out first.
+   * Finds the keys that damage to a run or value file made unreadable; see {@link Loss}. `file` comes from a
+   * `CorruptionError`. It reads that file and, for a value file, all runs that point to it, while reads and writes
+   * continue.
+   *
+   * Fails with `INVALID_ARGUMENT` for other files. If a run that points to the value file is damaged too, it fails with
+   * that run's `CorruptionError`: cut that out first.
    */
   async lossOf(file: string, options: VerifyOptions = {}): Promise<Loss> {
     this.assertOpen();
@@ -263,13 +269,13 @@ export class StorageEngine extends StoreReads {
   }
 
   /**
-   * Rewrites the runs of a loss without it. Of its keys, everything up to the damage in age is gone then, whatever that may
-   * have hidden included; what is newer stays. Nothing else of the file is lost, and the file goes. Costs what a compaction
-   * of the runs costs, and keeps to its rate.
+   * Rewrites the runs of a loss without the damage, and removes the damaged file. The lost keys lose their versions in
+   * the damaged run and all older ones; newer versions stay. Nothing else is lost. It costs as much as a compaction of
+   * the runs, and has the same rate limit.
    *
-   * Fails with `NOT_FOUND` if a run was compacted away since, with a `CorruptionError` of what is damaged beside
-   * the loss: then ask {@link StorageEngine.lossOf} again. A failure changes nothing of the run that it met, but
-   * others of the loss may be done by then.
+   * Fails with `NOT_FOUND` if a run was compacted meanwhile, or with a `CorruptionError` on other damage. Then call
+   * {@link StorageEngine.lossOf} again. A failure leaves the affected run unchanged, but other runs of the loss may
+   * already be rewritten.
    */
   async cutOut(loss: Loss): Promise<void> {
     this.#assertWritable();
@@ -277,8 +283,8 @@ export class StorageEngine extends StoreReads {
   }
 
   /**
-   * Makes `checkpoints/<name>`, a store of its own that has everything acknowledged before the call, whatever becomes of
-   * this one. It shares the files of this store by second names, so it must lie on the same disk, and is no backup yet.
+   * Creates `checkpoints/<name>`, an independent store with all writes acknowledged before the call. It shares this
+   * store's files through hard links on the same disk, so it is not a backup until it is copied.
    */
   async checkpoint(name: string, options?: CheckpointOptions): Promise<Checkpoint> {
     this.#assertWritable();
@@ -300,9 +306,9 @@ export class StorageEngine extends StoreReads {
   }
 
   /**
-   * Refuses further calls, finishes the reads and writes accepted so far and the flush under way, gives up what takes
-   * longer (compactions, `verify`, checkpoints), seals the log, and unlocks the directory. The memtable stays in the log.
-   * Further calls return the same promise.
+   * Refuses new calls, and finishes the accepted reads and writes and the running flush. Cancels compactions, `verify`
+   * and checkpoints. Then seals the log and unlocks the directory. It does not flush the memtable. Later calls return
+   * the same promise.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();
@@ -321,12 +327,12 @@ export class StorageEngine extends StoreReads {
     return this.#store.current;
   }
 
-  /** Readers see what is acknowledged. */
+  /** Readers see only acknowledged writes. */
   protected override get upTo(): number {
     return this.#commits.acknowledged;
   }
 
-  /** What a call that returns a promise throws becomes a rejection. */
+  /** Turns a synchronous exception of a write into a rejection. */
   #attempt<T>(write: () => Promise<T>): Promise<T> {
     try {
       this.#assertWritable();
@@ -336,7 +342,7 @@ export class StorageEngine extends StoreReads {
     }
   }
 
-  /** Where a new group goes: a memtable that is full is set aside first. */
+  /** Returns the memtable for a new group, and starts a new one if the active one is full. */
   #memtableFor(nextSequence: number): Memtable {
     const { active } = this.#store.current;
     return active.bytes < this.#options.memtableBytes ? active : this.#store.addMemtable(nextSequence);

@@ -1,10 +1,10 @@
-/** Keys, values and bounds as Level hands them over, and as the engine has them. */
+/** Converts keys, values and bounds between Level's formats and the engine's. */
 
 import { compareBytes } from '../core/base/bytes.ts';
 import { keyAfter } from '../core/entries/key-ranges.ts';
 import type { KeyRange, ScanRange } from '../core/index.ts';
 
-/** How Level wants data: a string, a `Buffer`, or a plain `Uint8Array`. */
+/** Level's data formats: a string, a `Buffer`, or a plain `Uint8Array`. */
 export type DataFormat = 'utf8' | 'buffer' | 'view';
 
 export type Data = string | Buffer | Uint8Array;
@@ -13,7 +13,7 @@ export function bytesOf(data: Data): Uint8Array {
   return typeof data === 'string' ? Buffer.from(data, 'utf8') : data;
 }
 
-/** In the memory of the bytes given, which must be the receiver's own. */
+/** Does not copy, so the receiver must own the bytes. */
 export function dataOf(bytes: Uint8Array, format: DataFormat): Data {
   if (format === 'view') return bytes;
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -30,7 +30,7 @@ export interface Bounds {
 
 type ByteBounds = Pick<ScanRange, 'gt' | 'gte' | 'lt' | 'lte'>;
 
-/** Of two bounds on the same side Level takes the inclusive one. */
+/** If both bounds of one side are given, Level uses the inclusive one. */
 export function scanRangeOf({ gt, gte, lt, lte }: Bounds): ByteBounds {
   return {
     ...(gte !== undefined ? { gte: bytesOf(gte) } : gt !== undefined && { gt: bytesOf(gt) }),
@@ -38,7 +38,7 @@ export function scanRangeOf({ gt, gte, lt, lte }: Bounds): ByteBounds {
   };
 }
 
-/** `undefined`: no key lies within the bounds. */
+/** Returns `undefined` if no key lies within the bounds. */
 export function keyRangeOf(bounds: Bounds): KeyRange | undefined {
   const { gt, gte, lt, lte } = scanRangeOf(bounds);
   const from = gt === undefined ? (gte ?? new Uint8Array(0)) : keyAfter(gt);

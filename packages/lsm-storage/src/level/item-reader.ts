@@ -1,10 +1,9 @@
 /**
- * What Level's three kinds of iterators have in common: reading a range of the engine as of one moment, in pieces, and
- * again from elsewhere after a seek, even from behind the end.
+ * The shared part of Level's three kinds of iterators. It reads a range of a snapshot in batches, and supports a seek
+ * even after the end.
  *
- * The engine answers what is in memory within the call. A loop over answers that are there already is a chain of
- * microtasks, which would keep timers and sockets waiting until it ended; so a turn of the event loop is taken every so
- * many bytes.
+ * The engine returns data in memory synchronously. A loop over such results is a chain of microtasks, which would
+ * starve timers and sockets. So the reader yields to the event loop at intervals of bytes.
  */
 
 import { copyBytes } from '../core/base/bytes.ts';
@@ -32,10 +31,10 @@ export interface ReaderOptions extends Bounds {
 
 const HIGH_WATER_MARK_BYTES = 256 * 1024;
 
-/** After so many bytes other work has its turn. */
+/** The reader yields to the event loop after this many bytes. */
 const BYTES_PER_TURN = 256 * 1024;
 
-/** What an entry counts for beside its bytes: so many take as long to copy as an entry to find. */
+/** The cost of an entry in addition to its bytes. Copying this many takes as long as finding an entry. */
 const BYTES_PER_ENTRY = 256;
 
 /** Entries that `all` reads at once. */
@@ -43,19 +42,19 @@ const ENTRIES_PER_PIECE = 1000;
 
 export class ItemReader<T> {
   readonly #snapshot: Snapshot;
-  /** Whether the snapshot is for this reader alone. */
+  /** True if this reader created the snapshot and must release it. */
   readonly #owned: boolean;
   readonly #range: IteratorOptions;
   readonly #signal: AbortSignal | undefined;
   readonly #highWaterMarkBytes: number;
   readonly #itemOf: (entry: KeyedEntry) => T;
-  /** Made when it is needed, since a snapshot may be closed before its iterators are. */
+  /** Created on first use, because a snapshot may be closed before its iterators. */
   #iterator: StorageIterator | undefined;
-  /** Where reading goes on; `undefined`: where it is. */
+  /** The target of a pending seek. */
   #target: Uint8Array | undefined;
   #bytesThisTurn = 0;
 
-  /** Reads the engine as it is now, or the snapshot of the options. `values`: whether `itemOf` needs them. */
+  /** Reads the snapshot of the options, or the engine as it is now. `values` is true if `itemOf` needs the values. */
   constructor(engine: StorageEngine, options: ReaderOptions, values: boolean, itemOf: (entry: KeyedEntry) => T) {
     this.#owned = options.snapshot === undefined;
     this.#snapshot = options.snapshot?.reads ?? engine.snapshot();
@@ -69,12 +68,12 @@ export class ItemReader<T> {
     return this.#mustWait() ? this.#afterWaiting(() => this.#readOne()) : this.#readOne();
   }
 
-  /** Up to so many items, fewer once they come to the high water mark; none: the end. */
+  /** Returns up to `size` items, and stops early at the high water mark. An empty array marks the end. */
   nextv(size: number): MaybePromise<T[]> {
     return this.#mustWait() ? this.#afterWaiting(() => this.#read(size)) : this.#read(size);
   }
 
-  /** Up to so many items, whatever their size. */
+  /** Returns up to `size` items, regardless of their bytes. */
   async all(size: number): Promise<T[]> {
     const items: T[] = [];
     while (items.length < size) {
@@ -85,7 +84,7 @@ export class ItemReader<T> {
     return items;
   }
 
-  /** Continues reading at `target`, also after the end was reached. Outside of the bounds there is nothing to read. */
+  /** Continues at `target`, even after the end was reached. A target outside the bounds yields nothing. */
   seek(target: Data): void {
     this.#target = copyBytes(bytesOf(target));
   }
@@ -114,7 +113,7 @@ export class ItemReader<T> {
     return this.#itemOf(entry);
   }
 
-  /** The engine's iterators close themselves at their end: a seek begins with a new one. */
+  /** The engine's iterators close at their end, so a seek creates a new one. */
   #positioned(): StorageIterator {
     if (this.#target !== undefined) {
       this.#iterator?.close();
@@ -161,7 +160,7 @@ export function readingFrom<T extends { readonly limit: number; readonly count: 
   });
 }
 
-/** The engine's answer and the engine's errors in Level's words. */
+/** Converts the engine's result and errors for Level. */
 function converted<A, B>(read: () => MaybePromise<A>, convert: (answer: A) => B): MaybePromise<B> {
   try {
     const answer = read();

@@ -1,4 +1,4 @@
-/** What goes wrong, in the words of the Level ecosystem: a `LEVEL_…` code, and the engine's own error as the cause. */
+/** Errors for the Level ecosystem: a `LEVEL_…` code, with the engine's error as the cause. */
 
 import { StorageError, type StorageErrorCode } from '../core/index.ts';
 
@@ -15,7 +15,7 @@ export type LevelErrorCode =
   | 'LEVEL_NOT_SUPPORTED'
   | 'LEVEL_READONLY';
 
-/** A full disk and an engine that stopped writing are I/O errors to Level; the cause tells which. */
+/** A full disk and a poisoned engine are I/O errors to Level. The cause distinguishes them. */
 const CODES: Readonly<Record<StorageErrorCode, LevelErrorCode>> = {
   ALREADY_EXISTS: 'LEVEL_ALREADY_EXISTS',
   CLOSED: 'LEVEL_DATABASE_NOT_OPEN',
@@ -38,13 +38,13 @@ export class LevelError extends Error {
 
   constructor(code: LevelErrorCode, message: string, options?: { readonly cause?: unknown }) {
     super(message, options);
-    // What aborting is called on every platform.
+    // `AbortError` is the standard name on every platform.
     this.name = code === 'LEVEL_ABORTED' ? 'AbortError' : 'LevelError';
     this.code = code;
   }
 }
 
-/** The engine's errors in Level's words; anything else as it is. */
+/** Converts an error of the engine to a `LevelError`. Returns other errors as they are. */
 export function levelError(error: unknown): unknown {
   return error instanceof StorageError ? new LevelError(CODES[error.code], error.message, { cause: error }) : error;
 }

@@ -1,4 +1,4 @@
-/** An explicit snapshot of Level: a token that holds one of the engine's. */
+/** Level's explicit snapshot: a token that wraps a snapshot of the engine. */
 
 import { AbstractSnapshot } from 'abstract-level';
 import type { Snapshot } from '../core/index.ts';

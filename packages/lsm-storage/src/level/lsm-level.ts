@@ -1,6 +1,6 @@
 /**
- * An `abstract-level` database over the engine. Level's implicit and explicit snapshots, seeks, batches and bounds are
- * the engine's own; this translates words and formats.
+ * An `abstract-level` database over the engine. Snapshots, seeks, batches and bounds map directly to the engine's own;
+ * this module only converts calls and formats.
  */
 
 import { resolve } from 'node:path';
@@ -14,26 +14,26 @@ import { ItemReader, readingFrom, type ReaderOptions } from './item-reader.ts';
 import { LevelError, levelError, throwLevelError } from './level-error.ts';
 import { LevelSnapshot, type SnapshotOwner } from './level-snapshot.ts';
 
-/** Level's options, and those of the engine beside them. */
+/** Level's options together with the engine's. */
 export interface LsmLevelOptions<K, V>
   extends AbstractDatabaseOptions<K, V>,
     Omit<OpenStorageOptions, 'createIfMissing' | 'errorIfExists' | 'compression'> {
-  /** As the engine has it; as `classic-level` has it, true (zstd here) or false (none). */
+  /** The engine's option, or a boolean as in `classic-level`: true for zstd, false for none. */
   readonly compression?: Compression | boolean;
 }
 
-/** What iterators take beside Level's options; those over keys or values likewise. */
+/** The additional options of iterators, including those over keys or values. */
 export interface LsmIteratorOptions<K, V> extends AbstractIteratorOptions<K, V> {
-  /** Bytes of keys and values that `nextv` returns at once, but for the last entry; default 256 KiB. */
+  /** `nextv` stops once keys and values reach this many bytes; default 256 KiB. */
   readonly highWaterMarkBytes?: number;
 }
 
 export interface RangeSizeOptions<K> {
-  /** What the bounds are encoded with; default: the database's key encoding. */
+  /** The encoding of the bounds. Default: the database's key encoding. */
   readonly keyEncoding?: string | Transcoder.PartialEncoder<K>;
 }
 
-/** What `abstract-level` hands on to its implementations. */
+/** The read options that `abstract-level` passes to its implementations. */
 interface ReadOptions {
   readonly valueEncoding: DataFormat;
   readonly snapshot?: LevelSnapshot | undefined;
@@ -47,7 +47,7 @@ type Operation =
   | { readonly type: 'put'; readonly key: Data; readonly value: Data }
   | { readonly type: 'del'; readonly key: Data };
 
-/** Of all three kinds of iterators. Bounds are encoded, and each encoding is the name of a format. */
+/** The options of all three kinds of iterators. Bounds are encoded, and each encoding is the name of a format. */
 interface IteratorOptions extends ReaderOptions {
   readonly keyEncoding: DataFormat;
   readonly valueEncoding: DataFormat;
@@ -56,7 +56,7 @@ interface IteratorOptions extends ReaderOptions {
 }
 
 interface ClearOptions extends ReaderOptions {
-  /** Negative: none. */
+  /** Negative for no limit. */
   readonly limit: number;
 }
 
@@ -81,11 +81,11 @@ const KEYS_PER_BATCH = 10_000;
 
 export class LsmLevel<KDefault = string, VDefault = string> extends AbstractLevel<Data, KDefault, VDefault> {
   readonly #location: string;
-  /** Where that was when the database was made: the process may be in another directory when it opens it again. */
+  /** The absolute path at construction. The working directory may change before the database is reopened. */
   readonly #directory: string;
   #engine: StorageEngine | undefined;
 
-  /** Opens itself, as Level's databases do. `location`: a directory in which nothing else may be. */
+  /** Opens itself, as Level's databases do. `location` is the directory of the store. */
   constructor(location: string, options?: LsmLevelOptions<KDefault, VDefault>) {
     super(MANIFEST, options);
     this.#location = location;
@@ -96,13 +96,15 @@ export class LsmLevel<KDefault = string, VDefault = string> extends AbstractLeve
     return this.#location;
   }
 
-  /** The engine underneath, for what Level has no words for. `LEVEL_DATABASE_NOT_OPEN` unless the database is open. */
+  /**
+   * The underlying engine, for features that Level lacks. Throws `LEVEL_DATABASE_NOT_OPEN` unless the database is open.
+   */
   get engine(): StorageEngine {
     if (this.#engine === undefined) throw new LevelError('LEVEL_DATABASE_NOT_OPEN', 'Database is not open');
     return this.#engine;
   }
 
-  /** About how many bytes on disk the entries from `start` up to `end` take; what was written lately is not counted. */
+  /** Estimates the bytes on disk of the entries from `start` up to `end`. Unflushed writes are not counted. */
   async approximateSize<K = KDefault>(start: K, end: K, options?: RangeSizeOptions<K>): Promise<number> {
     if (this.status === 'opening') return this.deferAsync(() => this.approximateSize(start, end, options));
     const { engine } = this;
@@ -110,7 +112,7 @@ export class LsmLevel<KDefault = string, VDefault = string> extends AbstractLeve
     return range === undefined ? 0 : attempt(() => engine.approximateBytes(range.from, range.to));
   }
 
-  /** Merges what is stored from `start` to `end`; what was deleted or replaced there takes no space afterwards. */
+  /** Compacts the entries from `start` to `end`, which frees the space of deleted and overwritten ones. */
   async compactRange<K = KDefault>(start: K, end: K, options?: RangeSizeOptions<K>): Promise<void> {
     if (this.status === 'opening') return this.deferAsync(() => this.compactRange(start, end, options));
     const { engine } = this;
@@ -170,7 +172,7 @@ export class LsmLevel<KDefault = string, VDefault = string> extends AbstractLeve
     return this.engine.batch(operations.map(writeOf)).catch(throwLevelError);
   }
 
-  /** Without limit and snapshot one range tombstone, however many entries there are; else in batches. */
+  /** Writes one range tombstone. With a limit or a snapshot, deletes in batches instead. */
   protected async _clear(options: ClearOptions): Promise<void> {
     if (options.limit >= 0 || options.snapshot !== undefined) return this.#clearOneByOne(options);
     const range = keyRangeOf(options);

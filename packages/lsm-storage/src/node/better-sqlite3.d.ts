@@ -1,4 +1,4 @@
-/** What this package uses of better-sqlite3, which comes without types. */
+/** Declares the parts of better-sqlite3 that this package uses. It ships without types. */
 declare module 'better-sqlite3' {
   export default class Database {
     /** A path, `:memory:`, or the bytes of a database to be held in memory. */

@@ -1,4 +1,4 @@
-/** What a store may be compressed with, and the codec that it comes to. */
+/** Maps the option `compression` to a codec. */
 
 import { StorageError, noCodec, type Codec } from '../core/index.ts';
 import { ZstdCodec } from './zstd-codec.ts';
@@ -8,7 +8,7 @@ export type Compression = 'zstd' | 'none' | Codec;
 const LEAST_LEVEL = -7;
 const MOST_LEVEL = 22;
 
-/** `level`: of zstd. Throws `INVALID_ARGUMENT` for what is no compression and no level. */
+/** `level` applies to zstd. Throws `INVALID_ARGUMENT` for an invalid compression or level. */
 export function codecOf(compression: Compression, level?: number): Codec {
   if (level !== undefined && !(Number.isInteger(level) && level >= LEAST_LEVEL && level <= MOST_LEVEL)) {
     const needed = `an integer from ${LEAST_LEVEL} to ${MOST_LEVEL}`;

@@ -1,25 +1,25 @@
-/** What the engine's thread and a worker thread say to each other, and how results change hands without being copied. */
+/** The messages between the engine's thread and a job thread, and the transfer of results without copying. */
 
 import type { Job, JobResult } from '../core/ports/job.ts';
 import type { AddedRun, RunPage } from '../core/ports/manifest.ts';
 import type { ThreadError } from './thread-errors.ts';
 
-/** What jobs of a store have in common. */
+/** The settings that all jobs of a store share. */
 export interface WorkerSettings {
   /** The store's directory. */
   readonly directory: string;
-  /** What runs are written with. */
+  /** The compression of new runs. */
   readonly compression: 'zstd' | 'none';
-  /** As {@link ZstdCodec} has it; default its default. */
+  /** The zstd level; see {@link ZstdCodec} for the default. */
   readonly level?: number | undefined;
 }
 
 export interface JobRequest {
   readonly job: Job;
   readonly settings: WorkerSettings;
-  /** Shared between the threads; the first element becomes {@link CANCELLED} when the job is to be given up. */
+  /** Shared between the threads. The first element becomes {@link CANCELLED} to cancel the job. */
   readonly flag: Int32Array;
-  /** Shared likewise: bytes read and bytes written so far. */
+  /** Shared between the threads: the bytes read and the bytes written so far. */
   readonly progress: BigUint64Array;
 }
 
@@ -27,7 +27,7 @@ export const CANCELLED = 1;
 
 export type JobReply = { readonly result: JobResult } | { readonly error: ThreadError };
 
-/** A result whose bytes own their memory, and that memory, to be handed over with it. */
+/** Returns a result whose byte arrays own their buffers, and those buffers as a transfer list. */
 export function handover({ added }: JobResult): { readonly result: JobResult; readonly memory: ArrayBuffer[] } {
   if (added === undefined) return { result: { added }, memory: [] };
   const memory = new Set<ArrayBuffer>();
@@ -39,7 +39,7 @@ export function handover({ added }: JobResult): { readonly result: JobResult; re
   return { result: { added: mapBytes(added, own) }, memory: [...memory] };
 }
 
-/** A view of a part would hand over, or copy, all that is around it. */
+/** Copies a partial view, because sending it would transfer or copy its whole buffer. */
 function owning(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
   const { buffer } = bytes;
   if (buffer instanceof ArrayBuffer && bytes.length === buffer.byteLength) return new Uint8Array(buffer);

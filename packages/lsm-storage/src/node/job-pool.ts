@@ -1,6 +1,6 @@
 /**
- * The worker threads that all stores share. One is started when there is a job and none is free, serves whatever store
- * comes next, and is let go when there was nothing to do for a while.
+ * The pool of worker threads that all stores share. A thread starts when a job finds none free, serves any store, and
+ * ends after an idle timeout.
  */
 
 import { availableParallelism } from 'node:os';
@@ -14,20 +14,20 @@ import { requireOf } from './package-files.ts';
 import { clearTimeout, setTimeout } from './system/timers.ts';
 
 /**
- * Threads that flush, and as many that compact, so that no flush waits for a compaction. More than there are processors,
- * since a compaction that is held to a rate does little but wait.
+ * The limit of threads for flushes, and separately for compactions, so that no flush waits for a compaction. It may
+ * exceed the number of processors, because a rate-limited compaction mostly waits.
  */
 export const MOST_OF_A_KIND: number = Math.max(4, availableParallelism());
 
 /**
- * A new thread reads and compiles its code first: a flush takes three times as long on it. Under a steady load the next one comes
- * within this time.
+ * A flush takes three times as long on a new thread, which must load and compile its code. Under steady load the next
+ * flush comes within this time.
  */
 const IDLE_MS = 60_000;
 
 /**
- * Jobs make little that lives long: with V8's own limit, 48 MiB, a thread's young objects took 20 MiB more and were
- * collected no faster.
+ * Jobs create few long-lived objects. V8's default of 48 MiB for the young generation took 20 MiB more for each thread,
+ * and collection was no faster.
  */
 const HEAP_LIMITS: ResourceLimits = { maxYoungGenerationSizeMb: 12 };
 
@@ -41,7 +41,7 @@ interface IdleThread {
 export class JobPool {
   readonly #entry: URL;
   readonly #options: WorkerOptions;
-  /** The one that was busy last is the last, and the next to be busy: the others get to their end. */
+  /** A stack: the most recently used thread is reused first, so the others can time out. */
   readonly #idle: IdleThread[] = [];
   readonly #busy: Record<Job['kind'], number> = { flush: 0, compaction: 0 };
   /** Jobs that wait for others to end, oldest first. */
@@ -49,7 +49,7 @@ export class JobPool {
 
   readonly #idleMs: number;
 
-  /** `entry`: the file that a thread begins with; `idleMs`: after which it is let go when there is nothing to do. */
+  /** `entry` is the file that threads start with. A thread ends after `idleMs` without work. */
   constructor(entry: URL, idleMs: number = IDLE_MS) {
     this.#entry = entry;
     this.#idleMs = idleMs;
@@ -57,8 +57,8 @@ export class JobPool {
   }
 
   /**
-   * Ends with `CLOSED` if `signal` aborts before the job begins. If no thread can be started, as in a container that
-   * may have no more of them, `here` does the job.
+   * Fails with `CLOSED` if `signal` aborts before the job begins. If no thread can be started, as in a container at its
+   * thread limit, `here` runs the job.
    */
   async run(request: JobRequest, signal: AbortSignal, here: () => Promise<JobResult> = nowhere): Promise<JobResult> {
     const { kind } = request.job;
@@ -93,11 +93,11 @@ export class JobPool {
   }
 
   /**
-   * Prefers a thread whose last job was of this kind, because it has compiled the code for it. `undefined`: no thread is idle, and
-   * none can be started.
+   * Prefers a thread whose last job was of this kind, because it has compiled that code. Returns `undefined` if no
+   * thread is idle and none can be started.
    */
   #take(kind: Job['kind']): JobThread | undefined {
-    // The index -1 is that of the last thread.
+    // Without a match the index is -1, which selects the last thread.
     const at = this.#idle.findLastIndex((each) => each.kind === kind);
     const [idle] = this.#idle.splice(at, 1);
     if (idle === undefined) return this.#start();
@@ -131,8 +131,7 @@ function nowhere(): Promise<never> {
 const SOURCE = '.ts';
 
 /**
- * A thread that begins with TypeScript has to be told how to read it, whatever its starter was told; a build needs
- * nothing.
+ * A thread that starts from TypeScript source needs its own loader, whatever its parent uses. Built code needs none.
  */
 export function loaderOptions(entry: URL): WorkerOptions {
   if (!entry.pathname.endsWith(SOURCE)) return {};

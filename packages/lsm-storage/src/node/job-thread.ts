@@ -1,4 +1,4 @@
-/** One worker thread, which carries out one job at a time and keeps the process alive only while it does. */
+/** A worker thread that runs one job at a time, and keeps the process alive only while it has one. */
 
 import { Worker, type WorkerOptions } from 'node:worker_threads';
 import { StorageError } from '../core/base/errors.ts';
@@ -16,7 +16,7 @@ export class JobThread {
   #underWay: JobUnderWay | undefined;
   #lost = false;
 
-  /** `entry`: the file that the thread begins with; it calls `serveJobs`. */
+  /** `entry` is the file that the thread starts with. It must call `serveJobs`. */
   constructor(entry: URL, options: WorkerOptions) {
     this.#worker = new Worker(entry, options);
     this.#worker.unref();
@@ -29,7 +29,7 @@ export class JobThread {
     this.#worker.on('exit', (code) => this.#lose(`ended with exit code ${code}`));
   }
 
-  /** It has ended, whatever was the reason, and carries out nothing any more. */
+  /** True once the thread has ended, for any reason. */
   get lost(): boolean {
     return this.#lost;
   }

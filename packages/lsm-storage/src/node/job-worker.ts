@@ -1,4 +1,4 @@
-/** What a worker thread of {@link WorkerJobs} runs. */
+/** The entry point of the worker threads of {@link WorkerJobs}. */
 
 import { runJob } from '../core/jobs/run-job.ts';
 import { serveJobs } from './serve-jobs.ts';

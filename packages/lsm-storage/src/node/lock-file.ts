@@ -1,6 +1,6 @@
 /**
- * The file whose lock says that a store is open. The lock is the operating system's and ends with its holder, however that
- * ends; the text in the file names the holder for people, and nothing is decided by it.
+ * The lock file of an open store. The operating system holds the lock, and releases it however its holder ends. The
+ * text in the file only names the holder for people.
  */
 
 import { ftruncateSync, readFileSync, writeSync } from 'node:fs';
@@ -13,24 +13,24 @@ import { MANIFEST_FILE } from '../core/io/file-names.ts';
 import { systemLock, type SystemLock } from './system-lock.ts';
 import { errnoOf, fileError } from './system/file-errors.ts';
 
-/** Node closes a handle that nobody refers to, and those of a worker thread when that ends. */
+/** Keeps the handles alive. Node closes an unreferenced handle, and those of a worker thread when that ends. */
 const held: Set<FileHandle> = new Set();
 
 /**
- * What earlier releases do not write. They go by the text, and lock the manifest alone: this lock is given to another one
- * beside them, which then finds the manifest locked and has to leave their text as it was.
+ * Earlier releases do not write this field. They rely on the text and lock only the manifest. So this lock can be
+ * acquired while one of them runs; the opener then finds the manifest locked, and must restore their text.
  */
 const HOST = '"host"';
 
-/** Error codes if another descriptor has the lock: of Linux, of Windows, and of SMB mounts. */
+/** The error codes of Linux, Windows and SMB mounts for a lock that another descriptor holds. */
 const HELD: ReadonlySet<string> = new Set(['EAGAIN', 'EBUSY', 'EACCES']);
 
 export interface HeldLock extends FileLock {
-  /** Whether the directory still holds the store that was locked. Always so once the lock is released. */
+  /** True if the directory still holds the store that was locked. Always true once the lock is released. */
   isInPlace(): Promise<boolean>;
 }
 
-/** `LOCKED` names the holder, and changes nothing. The file stays when the lock is released. */
+/** Fails with `LOCKED`, which names the holder, without changing anything. The file stays when the lock is released. */
 export async function acquireLockFile(path: string, system: SystemLock = systemLock): Promise<HeldLock> {
   const file = await openFile(path);
   try {
@@ -48,8 +48,8 @@ export async function acquireLockFile(path: string, system: SystemLock = systemL
     isInPlace: async () => {
       const found = await inodeOf(stat(join(dirname(path), MANIFEST_FILE)));
       const [locked, present] = await Promise.all([inodeOf(file.stat()), inodeOf(stat(path))]);
-      // Release 0.1.0 removes the lock file if it does not see the holder's process, as from another container. Then
-      // the manifest tells whether the store is the same.
+      // Release 0.1.0 removes the lock file if it cannot see the holder's process, as from another container. Then the
+      // manifest's inode shows whether the store is the same.
       if (locked === present || !held.has(file)) manifest = found;
       return found === manifest;
     },
@@ -74,7 +74,7 @@ async function openFile(path: string): Promise<FileHandle> {
   }
 }
 
-/** `undefined`: there is no such file, or the system does not tell. */
+/** Returns `undefined` if `stat` fails. */
 function inodeOf(stats: Promise<{ readonly ino: number }>): Promise<number | undefined> {
   return stats.then(
     ({ ino }) => ino,
@@ -113,12 +113,12 @@ function readText(path: string): string {
   }
 }
 
-/** What cannot be written, on a full disk for one, leaves the lock as good as it is. */
+/** Ignores failures such as a full disk, because the lock does not depend on the text. */
 function writeText(file: FileHandle, text: string): void {
   try {
     ftruncateSync(file.fd);
     writeSync(file.fd, text, 0);
   } catch {
-    // Then nobody is named.
+    // The file then names no holder.
   }
 }

@@ -7,7 +7,7 @@ import type { ThreadError } from './thread-errors.ts';
 /** The first message for a manifest. Its calls and their replies then use the ports. */
 export interface OpenManifest {
   readonly directory: string;
-  /** The path of a copy in the directory, which is opened instead. */
+  /** The path of a copy in the directory, to open instead of the manifest. */
   readonly copy: string | undefined;
   readonly port: MessagePort;
   /** For calls whose caller blocks. It waits on `replied`, which the thread sets to 1 after each reply. */

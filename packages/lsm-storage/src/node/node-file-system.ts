@@ -1,4 +1,4 @@
-/** The real disk: a directory of Node's file system as the engine's root. */
+/** The `FileSystem` port for a real directory. */
 
 import { resolve, sep } from 'node:path';
 import { crc32 } from 'node:zlib';
@@ -14,16 +14,16 @@ import { KeptDescriptor, OpenFiles } from './system/open-files.ts';
 
 const FLAGS = { create: 'wx+', modify: 'r+' } as const;
 
-/** Of all stores of this thread. */
+/** Shared by all stores of this thread. */
 const filesOfThread = new OpenFiles(512);
 
 export interface NodeFileSystemOptions {
   /**
-   * Whether calls are carried out on the calling thread, which waits for them; default false: in Node's thread pool,
-   * small writes excepted. For threads of their own, which would only take the pool's threads from others.
+   * If true, calls block the calling thread. This suits worker threads, which should leave Node's thread pool to
+   * others. By default all calls except small writes run in that pool.
    */
   readonly blocking?: boolean;
-  /** Among which files are open for reading; default: those of all stores of this thread. */
+  /** The cache of descriptors for reading. Default: the one that all stores of this thread share. */
   readonly openFiles?: OpenFiles;
 }
 
@@ -33,7 +33,7 @@ export class NodeFileSystem implements FileSystem {
   readonly #openFiles: OpenFiles;
   #lock: HeldLock | undefined;
 
-  /** `root`: an existing directory. */
+  /** `root` must be an existing directory. */
   constructor(root: string, { blocking = false, openFiles = filesOfThread }: NodeFileSystemOptions = {}) {
     // Every store on a real disk uses this class, even if an application composes the storage ports itself.
     accelerateCrc32(crc32);
@@ -117,7 +117,7 @@ export class NodeFileSystem implements FileSystem {
     throw new StorageError('IO_ERROR', `${what}: the engine changes nothing there any more`);
   }
 
-  /** Paths stay below the root: what comes out of a manifest or a caller cannot reach other files. */
+  /** Confines paths to the root, so that a manifest or a caller cannot reach other files. */
   #resolve(path: string): string {
     const resolved = resolve(this.#root, path);
     if (resolved === this.#root || resolved.startsWith(this.#root + sep)) return resolved;

@@ -1,7 +1,7 @@
 /**
- * Opening a store that another process may be writing. What the manifest names may be gone before it is opened; then the
- * manifest has changed too, and the next attempt sees what took its place. Once open, files stay readable, also those
- * that the writer removes.
+ * Opens a store that another process may be writing. A file that the manifest lists may be removed before it is opened.
+ * Then the manifest has changed too, and the next attempt finds the replacement. Open files stay readable even if the
+ * writer removes them.
  */
 
 import { StorageEngine, StorageError, type StorageOptions, type StoragePorts } from '../core/index.ts';
@@ -11,7 +11,7 @@ import { OpenFiles } from './system/open-files.ts';
 
 const MOST_ATTEMPTS = 10;
 
-/** As many as the process may have: one that its writer removes can be read only as long as it is open. */
+/** Keeps as many files open as possible, because a file that the writer removes cannot be opened again. */
 const openFiles = new OpenFiles(Infinity);
 
 export async function openForReading(
@@ -26,7 +26,7 @@ export async function openForReading(
     try {
       return await StorageEngine.open({ ...ports, fileSystem, manifest }, { ...options, readOnly: true });
     } catch (error) {
-      // What is missing or wrong twice in the same place did not just change.
+      // The same error twice is real damage, not a race with the writer.
       if (!isOfFiles(error) || error.message === before) throw error;
       if (attempt === MOST_ATTEMPTS) {
         const message = `${directory} is being written, and changed while it was opened; open it again`;

@@ -1,4 +1,4 @@
-/** The engine on a real directory: Node's files, SQLite, zstd. */
+/** Opens the engine on a real directory, with Node's file system, SQLite and zstd. */
 
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -23,20 +23,20 @@ import { allocateValue } from './value-memory.ts';
 import { WorkerJobs } from './worker-jobs.ts';
 
 export interface OpenStorageOptions extends StorageOptions {
-  /** Default true; false: a directory that holds no store is `NOT_FOUND`, and nothing is made. */
+  /** If false, opening a directory without a store fails with `NOT_FOUND` and creates nothing. Default true. */
   readonly createIfMissing?: boolean;
-  /** Default false; true: a directory that holds a store is `ALREADY_EXISTS`. */
+  /** If true, opening an existing store fails with `ALREADY_EXISTS`. Default false. */
   readonly errorIfExists?: boolean;
   /**
-   * What runs are compressed with: zstd (default), nothing, or a codec of your own, whose jobs then run on the calling
-   * thread. A store needs its codec ever after; blocks that compression does not make smaller are stored plain.
+   * The compression of runs and values: zstd (default), none, or your own codec, whose jobs run on the calling thread.
+   * A store needs the same codec from then on. Blocks that do not shrink are stored uncompressed.
    */
   readonly compression?: Compression;
-  /** Of zstd: an integer from -7 (fastest) to 22 (smallest), default -1. May be another at each opening. */
+  /** The zstd level, an integer from -7 (fastest) to 22 (smallest); default -1. It may change between opens. */
   readonly compressionLevel?: number;
-  /** Where flushes and compactions run; default: on worker threads that all stores share. */
+  /** The runner of flushes and compactions. Default: worker threads that all stores share. */
   readonly jobs?: Jobs;
-  /** What deadlines are held against; default: the system's. */
+  /** The clock that deadlines are compared with. Default: the system clock. */
   readonly clock?: StorageClock;
 }
 
@@ -47,11 +47,11 @@ export const systemClock: StorageClock = {
 };
 
 /**
- * Opens the store in a directory, which is made if it is missing. See {@link StorageEngine.open} for failures.
+ * Opens the store in a directory, and creates the directory if necessary. See {@link StorageEngine.open} for failures.
  *
- * With `readOnly` the store must exist, and may be open in another process: what is read is its state at the opening, with
- * all that was acknowledged before. If the writer changes files faster than they are opened, that is an `IO_ERROR` which
- * says so.
+ * With `readOnly` the store must exist, and may be open in another process. Reads then see all writes acknowledged
+ * before this call, and the view does not change. If the writer replaces files faster than they can be opened, this
+ * fails with an `IO_ERROR` that says so.
  */
 export async function openStorage(path: string, options: OpenStorageOptions = {}): Promise<StorageEngine> {
   const directory = resolve(path);
@@ -72,7 +72,7 @@ function compressionOf(
   { compression = 'zstd', compressionLevel: level, jobs, readOnly = false }: OpenStorageOptions,
 ): Pick<StoragePorts, 'codec' | 'jobs'> {
   const codec = codecOf(compression, level);
-  // Who only reads has no jobs, and no need of the files that their threads begin with.
+  // A read-only store runs no jobs, so it does not need the worker files.
   if (readOnly || typeof compression === 'object') return { codec, jobs: jobs ?? inlineJobs };
   return { codec, jobs: jobs ?? new WorkerJobs({ directory, compression, level }) };
 }

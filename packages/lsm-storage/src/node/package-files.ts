@@ -1,6 +1,8 @@
 /**
- * The files of this package that no bundle can hold: the code of its worker threads, and the native lock. They are found
- * beside this module; where that was put into a bundle, in the package that is installed for the bundle.
+ * Locates the files of this package that a bundle cannot contain: the worker entry points and the native lock. They lie
+ * beside this module or, if it is bundled, in the package installed for the bundle.
+ *
+ * This module and the worker entry points must stay directly in `node/`, because bundles rely on these paths.
  */
 
 import { existsSync } from 'node:fs';
@@ -13,17 +15,17 @@ const PACKAGE = '@kv/lsm-storage';
 /** The version in package.json, which a bundle does not contain. */
 export const VERSION = '0.3.0';
 
-/** What runs while this module is loaded. */
+/** The files on the stack while this module loads. */
 const LOADING = runningFiles();
 
 /**
- * The path of the code that a worker thread begins with: TypeScript if this module is. Code of another version may not
- * know the jobs of this one, or may write other files.
+ * Returns the path of a worker entry point, which is TypeScript if this module is. It must have the same version: other
+ * code may not know these jobs, or may write other files.
  */
 export function workerEntry(name: 'job-worker' | 'manifest-worker' = 'job-worker'): string {
   const [here = ''] = modulePaths();
   for (const extension of ['.js', '.ts']) {
-    // A bundle has a name of its own, and a file beside it that is called as ours would be another's.
+    // A bundle has another name, and a file beside it with the worker's name would not be ours.
     const isInPlace = here.endsWith(join('node', `package-files${extension}`));
     const beside = join(dirname(here), `${name}${extension}`);
     if (isInPlace && existsSync(beside)) return beside;
@@ -40,15 +42,15 @@ export function dependencyDirectory(name: string): string {
   return dirname(resolved(`${name}/package.json`));
 }
 
-/** What `require` is in a file. Bundlers would take the function by its name for a task of theirs. */
+/** Creates `require` for a file. It has another name because bundlers rewrite calls of `require`. */
 export function requireOf(path: string | URL): NodeJS.Require {
   return nodeModule.createRequire(path);
 }
 
-/** As this module finds it, or the program; then as the package does that is installed for them. */
+/** Resolves a name from this module or the program, directly or through the installed copy of this package. */
 function resolved(name: string): string {
   for (const start of [...modulePaths(), process.argv[1] ?? '']) {
-    // Code that is given as text has a name in brackets.
+    // Evaluated code has a name in brackets instead of a path.
     if (!isAbsolute(start)) continue;
     const require = requireOf(start);
     const found = resolvedFrom(require, name) ?? resolvedThrough(require, name);
@@ -72,8 +74,8 @@ function resolvedFrom(require: NodeJS.Require, name: string): string | undefined
 }
 
 /**
- * Of this module, or of the bundle that it is part of, and of what loaded that. Some bundlers leave no URL, and some the one that
- * this module had when the bundle was made; which files run is known from the stack.
+ * Returns the paths of this module or its bundle, and of the files that loaded it. Some bundlers drop
+ * `import.meta.url`, and others freeze it at build time, so the stack is consulted too.
  */
 function modulePaths(): readonly string[] {
   const urls = [import.meta.url as string | undefined, ...LOADING];

@@ -6,9 +6,9 @@ import { codecOf, type Compression } from './compression.ts';
 import { NodeFileSystem } from './node-file-system.ts';
 
 export interface ReadLogOptions {
-  /** Leaves out what is not behind this sequence, as that of a checkpoint; default 0. */
+  /** Skips the writes up to this sequence, such as a checkpoint's. Default 0. */
   readonly after?: number;
-  /** What the store was written with; default `zstd`. */
+  /** The compression of the store; default `zstd`. */
   readonly compression?: Compression;
 }
 

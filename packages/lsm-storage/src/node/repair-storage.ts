@@ -7,11 +7,11 @@ import { NodeFileSystem } from './node-file-system.ts';
 import { openReplacement } from './sqlite/manifest-file.ts';
 
 export interface RepairStorageOptions {
-  /** What the store was written with; default `zstd`. */
+  /** The compression of the store; default `zstd`. */
   readonly compression?: Compression;
 }
 
-/** See {@link repair}. The directory must exist, and nobody may have the store open. */
+/** See {@link repair}. The directory must exist, and the store must not be open. */
 export async function repairStorage(
   path: string,
   { compression = 'zstd' }: RepairStorageOptions = {},

@@ -1,7 +1,7 @@
 /**
- * The worker thread's side of background work: takes one job after the other, of any store, carries it out on a file
- * system and a codec of its own, and answers. It blocks wherever it likes, since nothing else runs here: in reads, writes
- * and syncs, and in the pauses that keep a job to its rate, out of which a cancellation wakes it.
+ * The worker side of background work. It runs the jobs of any store one at a time, with its own file system and codec.
+ * Nothing else runs on this thread, so it blocks freely: in reads, writes and syncs, and in rate-limit pauses, which a
+ * cancellation interrupts.
  */
 
 import { parentPort } from 'node:worker_threads';
@@ -17,7 +17,10 @@ import { NodeFileSystem } from './node-file-system.ts';
 import { packError } from './thread-errors.ts';
 import { ZstdCodec } from './zstd-codec.ts';
 
-/** By level: the memory of one is not the garbage collector's, and thousands of jobs may come before that runs. */
+/**
+ * Codecs are reused by level. The garbage collector does not see their native memory, and may not run for thousands of
+ * jobs.
+ */
 const zstdCodecs: Map<number | undefined, Codec> = new Map();
 
 function codecOf({ compression, level }: WorkerSettings): Codec {
@@ -27,11 +30,11 @@ function codecOf({ compression, level }: WorkerSettings): Codec {
   return codec;
 }
 
-/** Called once, by the file that a worker thread begins with. */
+/** A worker's entry point calls this once. */
 export function serveJobs(carryOut: (job: Job, ports: JobPorts) => Promise<JobResult>): void {
   const port = parentPort;
   if (port === null) throw new Error('jobs are served by worker threads, this is the main thread');
-  // A flush gives back what it took, so the pool grows to what the largest one needs: a memtable.
+  // A flush returns its slabs, so the pool grows only to the size of the largest memtable.
   const pool = new SlabPool(CHUNK_BYTES, Infinity);
 
   const answer = async ({ job, settings, flag, progress }: JobRequest): Promise<void> => {

@@ -1,7 +1,7 @@
 /**
- * Locks of the operating system that belong to an open file, not to a process: a second descriptor is refused wherever it
- * was opened, also in the same process, and the lock ends with its descriptor. Through the native part of
- * `fs-native-extensions`, whose JavaScript does not find it on systems with musl, such as Alpine.
+ * Operating system locks that belong to an open file, not to a process. A second descriptor is refused even in the same
+ * process, and the lock ends with its descriptor. This loads the native part of `fs-native-extensions` directly,
+ * because that package's loader does not find it on musl systems such as Alpine.
  */
 
 import { existsSync } from 'node:fs';
@@ -9,14 +9,14 @@ import { join } from 'node:path';
 import { dependencyDirectory, requireOf } from './package-files.ts';
 
 interface LockBinding {
-  /** Throws where another descriptor holds a lock on the range; length 0: to the end. */
+  /** Throws if another descriptor holds a lock on the range. A length of 0 means to the end. */
   tryLock(descriptor: number, offset: number, length: number, exclusive: boolean): void;
   unlock(descriptor: number, offset: number, length: number): void;
 }
 
 /**
- * SMB mounts and Windows let no other process read locked bytes. So the lock is on a byte behind the text, which people
- * and copying programs read. macOS locks whole files only.
+ * SMB mounts and Windows stop other processes from reading locked bytes. So the lock covers one byte far past the text,
+ * which people and copy tools read. macOS locks only whole files.
  */
 const RANGE: readonly [offset: number, length: number] = process.platform === 'darwin' ? [0, 0] : [2 ** 30, 1];
 
@@ -25,14 +25,11 @@ let binding: LockBinding | undefined;
 export interface SystemLock {
   /** Throws the system's error if another descriptor has the lock, or if the file system has no locks. */
   tryLock(descriptor: number): void;
-  /** Also for the copies of the descriptor that a process just being started may hold for a moment. */
+  /** Also unlocks the copies of the descriptor that a child process may hold briefly while it starts. */
   unlock(descriptor: number): void;
 }
 
-/**
- * On systems for which there is no binary it locks nothing and refuses nobody: there the lock that SQLite takes on the
- * manifest is all there is.
- */
+/** On platforms without a binary this does nothing, and only SQLite's lock on the manifest protects the store. */
 export const systemLock: SystemLock = {
   tryLock: (descriptor) => load()?.tryLock(descriptor, ...RANGE, true),
   unlock: (descriptor) => load()?.unlock(descriptor, ...RANGE),

@@ -1,6 +1,6 @@
 /**
- * Errors on their way to another thread. What threads copy of an error is its message and its stack; these keep what
- * callers decide by: the class, the code, the place of damage, and the errors underneath.
+ * Serialises errors for another thread. Structured cloning keeps only message and stack. This also keeps what callers
+ * test: the class, the code, the location of damage, and the causes.
  */
 
 import { CorruptionError, StorageError, type StorageErrorCode } from '../core/base/errors.ts';
@@ -15,7 +15,7 @@ export type ThreadError = (
   readonly cause: ThreadError | undefined;
 };
 
-/** Causes of causes that are taken along; one further down is as good as none. */
+/** The maximum depth of causes that is sent. */
 const MOST_CAUSES = 8;
 
 export function packError(thrown: unknown, causes: number = MOST_CAUSES): ThreadError {

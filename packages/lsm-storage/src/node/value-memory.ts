@@ -1,7 +1,7 @@
 /**
- * Memory for the values that readers are given. Those of up to 16 KiB share slabs, as those of up to 4 KiB share the
- * pool of Node's `Buffer`: to have an `ArrayBuffer` made takes as long as to fill 5 kB of it. A value that is kept
- * keeps its slab. A slab cannot be transferred to another thread, only copied; larger values can.
+ * Allocates the values that readers receive. Values of up to 16 KiB share slabs, as small `Buffer`s share Node's pool,
+ * because creating an `ArrayBuffer` takes as long as filling 5 kB. A retained value retains its slab. Slabs can be
+ * copied to another thread but not transferred; larger values can be transferred.
  */
 
 import { markAsUntransferable } from 'node:worker_threads';
@@ -11,14 +11,14 @@ const MOST_SHARED_BYTES = 16 * 1024;
 
 type MakeView = new (memory: ArrayBufferLike, start: number, length: number) => Uint8Array;
 
-/** Makes views that are `Buffer`s, as `subarray` does, but without asking a `Buffer` for its memory and bounds. */
+/** Creates `Buffer` views as `subarray` does, but without reading the memory and bounds of a parent `Buffer`. */
 const BufferView = Reflect.get(Buffer, Symbol.species) as MakeView;
 
 let size = SLAB_BYTES;
 let slab = newSlab();
 let used = 0;
 
-/** Not zeroed. */
+/** The memory is not zeroed. */
 export function allocateValue(length: number): Uint8Array {
   if (length > MOST_SHARED_BYTES) return Buffer.allocUnsafeSlow(length);
   // The next value begins at a multiple of eight bytes, so a typed array of any kind can use it.
@@ -38,7 +38,7 @@ export function allocateValue(length: number): Uint8Array {
 
 function newSlab(): ArrayBufferLike {
   const { buffer } = Buffer.allocUnsafeSlow(size);
-  // One reader that hands its value to another thread must not take the others' away.
+  // A reader that transfers its value to another thread must not detach the values of others.
   markAsUntransferable(buffer);
   return buffer;
 }

@@ -1,6 +1,6 @@
 /**
- * Flushes and compactions of a store on the threads that all stores share, so that neither waits for the other and the
- * engine's thread for none of them. A job goes over as plain data, its bytes come back without being copied.
+ * Runs the flushes and compactions of a store on the shared worker threads, so that they block neither each other nor
+ * the engine's thread. A job is sent as plain data, and its result is transferred without copying.
  */
 
 import { resolve } from 'node:path';
@@ -14,24 +14,27 @@ import { workerEntry } from './package-files.ts';
 import { clearInterval, setInterval } from './system/timers.ts';
 
 export interface WorkerJobsOptions extends WorkerSettings {
-  /** The file that a thread begins with, for tests; default: the one that carries jobs out. */
+  /** Overrides the entry point of the threads, for tests. */
   readonly entry?: URL;
 }
 
-/** How often the starter of a job is asked whether it is still wanted, and told how far it has come. */
+/** The interval for polling cancellation and reporting progress. */
 const POLL_MS = 10;
 
-/** Of this process, or of this thread if it is a worker itself; by the file that their threads begin with. */
+/** The pools of this thread, by entry point. */
 const pools: Map<string, JobPool> = new Map();
 
 export class WorkerJobs implements Jobs {
   readonly #settings: WorkerSettings;
   readonly #pool: JobPool;
-  /** Settles, never failing, when the last job of the kind that was asked for has ended. */
+  /** Resolves when the last submitted job of each kind has ended. Never rejects. */
   readonly #last: Record<Job['kind'], Promise<unknown>> = { flush: Promise.resolve(), compaction: Promise.resolve() };
   #stopped = false;
 
-  /** Starts nothing yet. `IO_ERROR`: the code of the threads is not there, as in a bundle without this package beside it. */
+  /**
+   * Starts no thread yet. Throws `IO_ERROR` if the worker code is missing, as in a bundle without this package beside
+   * it.
+   */
   constructor({ directory, compression, level, entry = pathToFileURL(workerEntry()) }: WorkerJobsOptions) {
     this.#settings = { directory: resolve(directory), compression, level };
     this.#pool = pools.get(entry.href) ?? new JobPool(entry);
@@ -48,7 +51,7 @@ export class WorkerJobs implements Jobs {
     return outcome;
   }
 
-  /** Waits for the jobs under way, which their starter may cancel. */
+  /** Waits for the running jobs. It does not cancel them. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await Promise.all(Object.values(this.#last));
@@ -75,7 +78,7 @@ export class WorkerJobs implements Jobs {
   }
 }
 
-/** Tells the starter of a job how far it has come, if that is further than when it was told last. */
+/** Returns a function that reports the progress of a job if it has advanced. */
 function teller(progress: BigUint64Array, control: JobControl): () => void {
   let told = 0;
   return () => {

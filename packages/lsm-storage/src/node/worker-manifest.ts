@@ -14,12 +14,12 @@ import { workerEntry } from './package-files.ts';
 import { openManifestFile } from './sqlite/manifest-file.ts';
 import { unpackError } from './thread-errors.ts';
 
-/** A blocked caller cannot hear that the thread has crashed, so it gives up after so long. */
+/** A blocked caller cannot learn that the thread has crashed, so it times out. */
 const BLOCKS_AT_MOST_MS = 120_000;
 
 let shared: Worker | undefined;
 
-/** As {@link openManifestFile}, on a worker thread; on the calling thread if no other can be started. */
+/** Like {@link openManifestFile}, but on a worker thread. Falls back to the calling thread if none can be started. */
 export function openManifestOnWorker(directory: string): Manifest {
   const entry = pathToFileURL(workerEntry('manifest-worker'));
   try {
@@ -48,7 +48,7 @@ class WorkerManifest implements Manifest {
   /** The calls that wait for their reply, by id. The port keeps the process alive while there are any. */
   readonly #calls: Map<number, { resolve(result: unknown): void; reject(error: Error): void }> = new Map();
   #nextId = 0;
-  /** Why no call can be made any more. */
+  /** Set once no more calls can be made, to the reason. */
   #ended: StorageError | undefined;
   readonly #crashed = (cause: unknown): void =>
     void this.#end(new StorageError('IO_ERROR', 'the thread of the manifest crashed', { cause }));
@@ -124,7 +124,7 @@ class WorkerManifest implements Manifest {
   #callBlocking<Result>(method: ManifestMethod, ...given: readonly unknown[]): Result {
     Atomics.store(this.#replied, 0, 0);
     this.#send(this.#blockingPort, method, given);
-    // The notice of the reply before may come late, and wake this wait too.
+    // The notification of the previous reply may come late, and wake this wait too.
     while (Atomics.wait(this.#replied, 0, 0, BLOCKS_AT_MOST_MS) === 'ok');
     const reply = receiveMessageOnPort(this.#blockingPort)?.message as ManifestReply | undefined;
     if (reply === undefined)

@@ -1,12 +1,12 @@
-/** Zstandard (RFC 8878) through zstd-napi, into buffers that the engine's own checked lengths size. */
+/** The Zstandard codec (RFC 8878), through zstd-napi. Output buffers are sized by the engine's own checked lengths. */
 
 import zstd from 'zstd-napi/binding.js';
 import type { CCtx, DCtx } from 'zstd-napi/binding.js';
 import type { Codec } from '../core/index.ts';
 
 /**
- * One of zstd's fast levels: a third of the time of level 1 (10 kB, half of it random, half text: 12 µs against 33 µs on
- * a 2.5 GHz Xeon), for about the same size where what repeats is obvious, and up to a fifth more where it is not.
+ * A fast level that takes a third of the time of level 1: 12 µs against 33 µs for 10 kB, half random and half text, on
+ * a 2.5 GHz Xeon. The output has about the same size for obvious repetition, and is up to a fifth larger otherwise.
  */
 const DEFAULT_LEVEL = -1;
 
@@ -15,10 +15,10 @@ export class ZstdCodec implements Codec {
   readonly #compressor: CCtx = new zstd.CCtx();
   readonly #decompressor: DCtx = new zstd.DCtx();
   readonly #level: number;
-  /** Room for the longest possible outcome of a compression. */
+  /** A buffer for the worst-case output of a compression. */
   #scratch: Uint8Array = new Uint8Array(0);
 
-  /** `level`: from -7 (fastest) to 22 (smallest), default -1. Whatever it is, any of them reads what any wrote. */
+  /** `level` ranges from -7 (fastest) to 22 (smallest), default -1. Any level reads the output of any other. */
   constructor(level: number = DEFAULT_LEVEL) {
     this.#level = level;
   }

@@ -1,4 +1,4 @@
-/** Takes all steps one after the other, even if some fail. Then throws the first failure. */
+/** Runs all steps in order, even if some fail. Then throws the first failure. */
 
 export async function allSteps(steps: readonly (() => Promise<void> | undefined)[]): Promise<void> {
   const failures: unknown[] = [];

@@ -1,11 +1,11 @@
 /**
- * Reads what {@link ByteWriter} wrote, trusting nothing: whatever runs past the end or out of range is reported as
- * damage of the place that the bytes came from.
+ * Decodes the output of {@link ByteWriter} with bounds checks. A read past the end or a number out of range is reported
+ * as corruption at the location that the bytes came from.
  */
 
 import { CorruptionError } from './errors.ts';
 
-/** Where bytes come from: named by every error about them. */
+/** The origin of some bytes, for error messages. */
 export interface Place {
   readonly file: string;
   readonly offset: number;

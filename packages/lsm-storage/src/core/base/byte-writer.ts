@@ -1,4 +1,4 @@
-/** Writes numbers and byte strings into memory that grows. Integers are little-endian; varints are LEB128. */
+/** Encodes numbers and byte strings into a growing buffer. Integers are little-endian; varints are LEB128. */
 
 import { copyBytes } from './bytes.ts';
 
@@ -58,7 +58,7 @@ export class ByteWriter {
     this.#length += bytes.length;
   }
 
-  /** As `bytes`, of what begins at `start`: a view of a few bytes costs more than copying them one by one. */
+  /** Appends the bytes from `start` on. For a few bytes, a loop is faster than creating a view. */
   bytesFrom(bytes: Uint8Array, start: number): void {
     this.#reserve(bytes.length - start);
     for (let i = start; i < bytes.length; i++) this.#bytes[this.#length++] = bytes[i] as number;
@@ -71,7 +71,7 @@ export class ByteWriter {
     this.u8(Math.floor(value / 2 ** 40));
   }
 
-  /** Starts again from nothing, in the same memory. */
+  /** Empties the writer and keeps its buffer. */
   clear(): void {
     this.#length = 0;
   }
@@ -81,7 +81,7 @@ export class ByteWriter {
     return this.#bytes.subarray(0, this.#length);
   }
 
-  /** The bytes written so far, copied; the writer starts again from nothing. */
+  /** Returns a copy of the bytes written so far, and empties the writer. */
   take(): Uint8Array {
     const taken = copyBytes(this.view());
     this.#length = 0;

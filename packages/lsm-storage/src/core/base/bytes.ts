@@ -1,6 +1,6 @@
-/** Byte strings: their order, copies that belong to the receiver, and names under which a hash map can hold them. */
+/** Compares, copies and allocates byte strings, and converts them to keys for a `Map`. */
 
-/** Byte order; a prefix comes before what it begins. */
+/** Compares in lexicographic byte order. A prefix sorts before its extensions. */
 export function compareBytes(left: Uint8Array, right: Uint8Array): number {
   return compareRange(left, 0, left.length, right);
 }
@@ -20,7 +20,7 @@ export function equalBytes(left: Uint8Array, right: Uint8Array): boolean {
   return left.length === right.length && compareBytes(left, right) === 0;
 }
 
-/** How many leading bytes two byte strings have in common. */
+/** Counts the leading bytes that two byte strings have in common. */
 export function sharedPrefixLength(left: Uint8Array, right: Uint8Array): number {
   const most = Math.min(left.length, right.length);
   let shared = 0;
@@ -28,35 +28,35 @@ export function sharedPrefixLength(left: Uint8Array, right: Uint8Array): number 
   return shared;
 }
 
-/** As `bytes.subarray(start, end)`, in half the time, and a plain `Uint8Array` in any case. */
+/** Like `bytes.subarray(start, end)`, but twice as fast, and always a plain `Uint8Array`. */
 export function viewOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
 }
 
-/** A plain `Uint8Array` of its own memory, whatever subclass (`Buffer`: its `slice` does not copy) came in. */
+/** Copies into a new plain `Uint8Array`. This is safe for a `Buffer` too, whose `slice` does not copy. */
 export function copyBytes(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes);
 }
 
-/** Makes memory that is written whole before anybody reads it. */
+/** Allocates memory that may be uninitialised: the caller overwrites all of it. */
 type Allocate = (length: number) => Uint8Array;
 
 let allocate: Allocate = (length) => new Uint8Array(length);
 
-/** Has memory for what readers are given made in another way from now on, such as by the pool of Node's `Buffer`. */
+/** Replaces the allocator of the values returned to readers, for example by the pool of Node's `Buffer`. */
 export function accelerateAllocation(implementation: Allocate): void {
   allocate = implementation;
 }
 
-/** Memory for a reader to keep, to be written whole: as `accelerateAllocation` was told, else a plain `Uint8Array`. */
+/** Allocates memory for a reader to keep, with the allocator of `accelerateAllocation`. The caller must fill it. */
 export function ownedBytes(length: number): Uint8Array {
   return allocate(length);
 }
 
-/** So many bytes are copied one by one in less time than it takes to make a view of them. */
+/** Up to this length, a copy loop is faster than creating a view. */
 const FEW_BYTES = 128;
 
-/** A copy of the bytes from `start` to `end` for a reader to keep. */
+/** Copies the bytes from `start` to `end` for a reader to keep. */
 export function ownedCopy(bytes: Uint8Array, start = 0, end: number = bytes.length): Uint8Array {
   const length = end - start;
   const copy = allocate(length);
@@ -66,7 +66,7 @@ export function ownedCopy(bytes: Uint8Array, start = 0, end: number = bytes.leng
   return copy;
 }
 
-/** As `copyBytes`, of the bytes from `start` to `end`. */
+/** Like `copyBytes`, for the bytes from `start` to `end`. */
 export function copyRange(bytes: Uint8Array, start: number, end: number): Uint8Array {
   const length = end - start;
   if (length > FEW_BYTES) return copyBytes(viewOf(bytes, start, end));
@@ -87,10 +87,10 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   return whole;
 }
 
-/** Arguments that one call of `String.fromCharCode` takes safely on every engine. */
+/** The number of arguments that `String.fromCharCode` takes safely in every JavaScript engine. */
 const CHARACTERS_PER_CALL = 4096;
 
-/** One character (0..255) per byte: equal for equal bytes, and ordered by `<` as the bytes are. */
+/** Converts each byte to one character (0..255). The strings compare as the bytes do. */
 export function nameOf(bytes: Uint8Array): string {
   if (bytes.length <= CHARACTERS_PER_CALL) return String.fromCharCode.apply(null, bytes as unknown as number[]);
   let name = '';

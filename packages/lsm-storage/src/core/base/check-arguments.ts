@@ -1,14 +1,14 @@
-/** Checks keys, values and names that callers give, before anything is done with them. */
+/** Validates the keys, values and names that callers pass. */
 
 import { StorageError } from './errors.ts';
 
-/** Takes `Uint8Array`s and what is made of them (`Buffer`); `INVALID_ARGUMENT` names what was got instead. */
+/** Accepts a `Uint8Array` or a subclass such as `Buffer`. Otherwise throws `INVALID_ARGUMENT` with the actual type. */
 export function checkBytes(what: string, given: unknown): void {
   if (given instanceof Uint8Array || isBytesOfAnotherRealm(given)) return;
   throw new StorageError('INVALID_ARGUMENT', `a ${what} must be a Uint8Array, got ${nameOf(given)}`);
 }
 
-/** Test runners that give each file a realm of its own have two `Uint8Array`s. */
+/** Some test runners give each file its own realm, which has another `Uint8Array` class. */
 function isBytesOfAnotherRealm(given: unknown): boolean {
   return Object.prototype.toString.call(given) === '[object Uint8Array]' && ArrayBuffer.isView(given);
 }
@@ -20,7 +20,7 @@ function nameOf(given: unknown): string {
 
 const NAME_PATTERN = /^[A-Za-z0-9_][A-Za-z0-9._-]{0,99}$/;
 
-/** Whether a directory may get this name: it is no path, and all systems allow it. */
+/** True if the name is a portable directory name, not a path. */
 export function isName(name: string): boolean {
   return NAME_PATTERN.test(name);
 }

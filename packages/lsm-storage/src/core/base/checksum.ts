@@ -1,7 +1,7 @@
 /**
- * CRC-32 (the polynomial of zlib and Ethernet, 0xEDB88320 reflected), eight bytes at a step ("slicing-by-8": Kounavis
- * and Berry, 2005), and its use here: every checksum covers the place of its bytes as well, so that good bytes at a
- * wrong place, in the file or in another one, count as damage.
+ * CRC-32 with the polynomial of zlib and Ethernet (0xEDB88320, reflected), computed by slicing-by-8 (Kounavis and
+ * Berry, 2005). Every checksum also covers the file number and position of its bytes, so misplaced bytes count as
+ * corruption.
  */
 
 import { readU32 } from './byte-reader.ts';
@@ -32,15 +32,15 @@ type Crc32 = (bytes: Uint8Array, seed: number) => number;
 
 let fastest: Crc32 = portableCrc32;
 
-/** Has a faster implementation of the same function used from now on, such as the one of `node:zlib`. */
+/** Installs a faster CRC-32, such as the one of `node:zlib`. */
 export function accelerateCrc32(implementation: Crc32): void {
   fastest = implementation;
 }
 
-/** Bytes below which a call to native code costs more than it saves. */
+/** Below this length, a call to native code costs more than it saves. */
 const NATIVE_BYTES = 96;
 
-/** As `zlib.crc32(bytes, seed)`: the result for a whole is the result for its second part seeded with its first's. */
+/** Like `zlib.crc32(bytes, seed)`. To checksum several parts, seed each with the result for the previous one. */
 export function crc32(bytes: Uint8Array, seed = 0): number {
   return bytes.length < NATIVE_BYTES ? portableCrc32(bytes, seed) : fastest(bytes, seed);
 }
@@ -71,8 +71,8 @@ function portableCrc32(bytes: Uint8Array, seed: number): number {
 }
 
 /**
- * The checksum of bytes at a place: the CRC-32 of file number (u64), position (u64), then the bytes.
- * In the manifest, where pages have no position, the page number stands in for it.
+ * Returns the CRC-32 of the file number (u64), the position (u64) and the bytes. Pages in the manifest have no position
+ * and use their page number.
  */
 export function checksumAt(fileNumber: number, position: number, bytes: Uint8Array): number {
   setPlace(fileNumber, position);
@@ -80,8 +80,8 @@ export function checksumAt(fileNumber: number, position: number, bytes: Uint8Arr
 }
 
 /**
- * As {@link checksumAt} of all bytes but the first four, without a view of them. A CRC-32 begins with the exclusive or of its seed
- * and the first four bytes. So the seed replaces these four bytes by the last four of the place.
+ * Like {@link checksumAt} for all bytes but the first four, without creating a view. A CRC-32 begins by XORing its seed
+ * with the first four bytes, so the right seed replaces them by the last four bytes of the position.
  */
 export function checksumBehind(fileNumber: number, position: number, bytes: Uint8Array): number {
   setPlace(fileNumber, position);
@@ -97,7 +97,7 @@ function setPlace(fileNumber: number, position: number): void {
   placeView.setUint32(12, Math.floor(position / U32), true);
 }
 
-/** The same of bytes that lie in several parts. */
+/** Like {@link checksumAt}, for bytes in several parts. */
 export function checksumOfParts(fileNumber: number, position: number, parts: readonly Uint8Array[]): number {
   const [first, ...rest] = parts;
   let crc = checksumAt(fileNumber, position, first ?? new Uint8Array(0));

@@ -1,20 +1,20 @@
 /**
- * What the engine says when it cannot do what it was asked. Every error carries a stable `code`; the message tells
- * what happened, what was needed and what was got; `cause` keeps the error underneath.
+ * The errors of the engine. Each has a stable `code`. The message says what happened, with the expected and the actual
+ * value. `cause` holds the underlying error.
  */
 
 /**
  * - `INVALID_ARGUMENT`: the call breaks a limit that the message names; nothing was done.
  * - `LOCKED`: another engine has the directory open; the message names its holder.
  * - `CLOSED`: the engine was closed.
- * - `READ_ONLY`: the engine was opened for reading; nothing was done.
- * - `POISONED`: an earlier write or sync failed, so nothing more is written until the engine is opened again. Whether
- *   the entries then in flight are durable is unknown until that opening; reads go on.
- * - `CORRUPTION`: bytes on disk are not what was written (always a {@link CorruptionError}).
- * - `UNSUPPORTED_FORMAT`: a file has another format version, or was written with a codec that this engine was not given.
- * - `READ_DROPPED`: a read with a deadline was not made, because the disk is too busy; nothing was done.
- * - `TOO_MANY_FILES`: the process has as many files and connections open as it may; nothing was done.
- * - `NOT_FOUND`, `ALREADY_EXISTS`, `DISK_FULL`, `IO_ERROR`: what a file system call ran into.
+ * - `READ_ONLY`: the engine was opened read-only; nothing was done.
+ * - `POISONED`: an earlier write or sync failed, so the engine refuses writes until it is reopened. Only then is it
+ *   known whether the writes in flight are durable. Reads still work.
+ * - `CORRUPTION`: bytes on disk differ from those written (always a {@link CorruptionError}).
+ * - `UNSUPPORTED_FORMAT`: a file has another format version, or needs a codec that this engine does not have.
+ * - `READ_DROPPED`: a read with a deadline was dropped because the disk is too busy; nothing was done.
+ * - `TOO_MANY_FILES`: the process has run out of file descriptors; nothing was done.
+ * - `NOT_FOUND`, `ALREADY_EXISTS`, `DISK_FULL`, `IO_ERROR`: a file system call failed for this reason.
  */
 export type StorageErrorCode =
   | 'INVALID_ARGUMENT'
@@ -41,17 +41,17 @@ export class StorageError extends Error {
   }
 }
 
-/** Bytes on disk that are not what the engine wrote there: never returned as data, always reported with their place. */
+/** Bytes on disk differ from those that the engine wrote. It never returns such bytes as data. */
 export class CorruptionError extends StorageError {
   override readonly name: string = 'CorruptionError';
   /** Path of the damaged file, relative to the engine's directory. */
   readonly file: string;
-  /** Position in bytes of the frame, block or footer that is damaged; 0 where the file as a whole is. */
+  /** The byte offset of the damaged frame, block or footer; 0 if the whole file is affected. */
   readonly offset: number;
-  /** What is wrong there, in words. */
+  /** A description of the damage. */
   readonly what: string;
 
-  /** `message`: for files that are not damaged by themselves. */
+  /** `message` replaces the default text when the file itself is not damaged. */
   constructor(
     file: string,
     offset: number,
@@ -65,33 +65,32 @@ export class CorruptionError extends StorageError {
   }
 }
 
-/** Whether the file system failed for a reason of its own. */
+/** True if a file system call failed with `IO_ERROR`. */
 export function isIoError(error: unknown): error is StorageError {
   return error instanceof StorageError && error.code === 'IO_ERROR';
 }
 
-/** Whether bytes on disk are wrong, or cannot be had. */
+/** True if bytes on disk are corrupt or unreadable. */
 export function isDamage(error: unknown): error is StorageError {
   return error instanceof CorruptionError || isIoError(error);
 }
 
-/** What reading a file ended in: one that cannot be read is as damaged as one that can be read and is wrong. */
+/** Converts an I/O error to a `CorruptionError`: an unreadable file counts as damaged. Returns other errors as is. */
 export function unreadable(error: unknown, file: string): unknown {
   return isIoError(error) ? new CorruptionError(file, 0, 'it cannot be read', { cause: error }) : error;
 }
 
-/** Whether something failed for want of space on the disk or of file descriptors: it changed nothing, and may be tried again. */
+/** True if a call ran out of disk space or file descriptors. It changed nothing and may be retried. */
 export function isShortage(error: unknown): error is StorageError {
   return error instanceof StorageError && (error.code === 'DISK_FULL' || error.code === 'TOO_MANY_FILES');
 }
 
-/** Whether what is missing is space on the disk. */
 export function isDiskFull(error: unknown): error is StorageError {
   return error instanceof StorageError && error.code === 'DISK_FULL';
 }
 
 /**
- * Whether one of two attempts to read something finds no damage: a disk may misread once, and then nothing is lost. Throws
+ * True if one of two read attempts finds no damage. A disk may misread once without having lost anything. Rethrows
  * errors that do not mean damage.
  */
 export async function readsWell(read: () => Promise<unknown>): Promise<boolean> {

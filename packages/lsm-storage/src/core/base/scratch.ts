@@ -1,15 +1,15 @@
-/** Memory for bytes that are needed only for a moment. Each use overwrites those of the previous one. */
+/** A reusable buffer for short-lived bytes. Each use overwrites the previous one. */
 
 const LEAST_BYTES = 16 * 1024;
-/** Views up to this length are kept. */
+/** Views up to this length are cached. */
 const MOST_KEPT_BYTES = LEAST_BYTES;
 
 export class Scratch {
   #memory: Uint8Array = new Uint8Array(0);
-  /** The kept views, by start and length. To create a view takes as long as to fill some hundred bytes. */
+  /** The cached views, by start and length. Creating a view takes as long as filling a few hundred bytes. */
   #views: (Uint8Array | undefined)[][] = [];
 
-  /** `length` bytes of the memory, from the byte `start` on. They still contain what the previous use wrote. */
+  /** Returns `length` bytes of the buffer from `start` on, without clearing them. */
   of(length: number, start = 0): Uint8Array {
     return this.#views[start]?.[length] ?? this.#view(length, start);
   }
@@ -30,7 +30,7 @@ export class Scratch {
 export const MOST_BLOCK_BYTES: number = 64 * 1024;
 const block = new Scratch();
 
-/** Memory for a block that is copied or decompressed before this thread reads another one. `undefined`: the block is too long. */
+/** Returns a buffer that is valid until this thread reads another block, or `undefined` if the block is too long. */
 export function blockScratch(bytes: number): Uint8Array | undefined {
   return bytes > MOST_BLOCK_BYTES ? undefined : block.of(bytes);
 }

@@ -1,6 +1,6 @@
 /**
- * Writes a block file from its beginning to its end. What is appended gathers in memory until it is worth a write; the
- * file is created by the first write, so that a file to which nothing was appended never exists.
+ * Writes a block file sequentially, through a buffer. The first write creates the file, so a writer that is never used
+ * leaves no file.
  */
 
 import { ByteWriter } from '../base/byte-writer.ts';
@@ -12,7 +12,7 @@ import type { BlockFileName, RecordedFile } from './block-file.ts';
 import { blockHeader, type BlockKind, storedBytes } from './block.ts';
 import { encodeFooter, footerChecksum } from './file-footer.ts';
 
-/** Bytes gathered for one write: enough to be worth a call, and not so many that encoding them holds up other work. */
+/** The size of one write. It amortises the system call, and encoding this much does not stall other work. */
 const WRITE_BYTES = 256 * 1024;
 
 export class BlockFileWriter {
@@ -21,7 +21,7 @@ export class BlockFileWriter {
   readonly #codec: Codec;
   readonly #buffer: ByteWriter = new ByteWriter();
   #file: StorageFile | undefined;
-  /** Bytes in the file so far; those in the buffer follow them. */
+  /** Bytes written to the file so far. The buffered bytes follow them. */
   #written = 0;
 
   constructor(fileSystem: FileSystem, name: BlockFileName, codec: Codec) {
@@ -31,12 +31,12 @@ export class BlockFileWriter {
     this.#buffer.bytes(encodeFileHeader(name.kind, name.number));
   }
 
-  /** Where the next block will lie: the bytes appended so far, the file header among them. */
+  /** The offset of the next block in the file. */
   get position(): number {
     return this.#written + this.#buffer.length;
   }
 
-  /** Whether `drain` has something to do. */
+  /** True if the caller should call `drain`. */
   get full(): boolean {
     return this.#buffer.length >= WRITE_BYTES;
   }
@@ -46,7 +46,7 @@ export class BlockFileWriter {
     return this.appendStored(kind, storedBytes(raw, this.#codec), raw.length);
   }
 
-  /** Appends a block of bytes that were compressed before. */
+  /** Appends a block that is already in its stored form. */
   appendStored(kind: BlockKind, stored: StoredBytes, rawLength: number): BlockPointer {
     const position = this.position;
     this.#buffer.bytes(blockHeader(kind, stored, rawLength, this.#name.number, position));
@@ -54,12 +54,12 @@ export class BlockFileWriter {
     return { position, storedLength: stored.bytes.length };
   }
 
-  /** Writes out what has gathered once it is worth a write. Nothing may be appended before it resolves. */
+  /** Writes the buffer out if it is full. Do not append until this resolves. */
   async drain(): Promise<void> {
     if (this.full) await this.#writeOut();
   }
 
-  /** Writes the rest and the footer, and makes the file durable; its name is not, before its directory is synced. */
+  /** Writes the rest and the footer, and syncs the file. The caller must still sync the directory. */
   async finish(numbers: readonly number[]): Promise<RecordedFile> {
     const footer = encodeFooter(this.#name.kind, this.#name.number, this.position, numbers);
     this.#buffer.bytes(footer);
@@ -69,11 +69,11 @@ export class BlockFileWriter {
     return { bytes: this.#written, footerChecksum: footerChecksum(footer) };
   }
 
-  /** Removes the file, if it was created. Failures are not reported: what made the writing fail is. */
+  /** Removes the file if it was created. Ignores failures, so that the caller reports the original error. */
   async abandon(): Promise<void> {
     if (this.#file === undefined) return;
     await this.#file.close().catch(ignored);
-    // A file that cannot be removed now is removed at the next opening, since no manifest names it.
+    // If this fails, the next open removes the file, because the manifest does not list it.
     await this.#fileSystem.remove(this.#name.path).catch(ignored);
   }
 
@@ -87,5 +87,5 @@ export class BlockFileWriter {
 }
 
 function ignored(): void {
-  // The failure before it is the one to report.
+  // The caller reports the original error.
 }

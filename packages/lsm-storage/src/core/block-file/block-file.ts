@@ -1,4 +1,4 @@
-/** The reading side of a block file: file header, blocks one behind the other, footer. Sorted runs and value files. */
+/** Reads a block file: a header, consecutive blocks and a footer. Sorted runs and value files have this layout. */
 
 import { CorruptionError } from '../base/errors.ts';
 import type { BlockPointer } from '../entries/versioned-entry.ts';
@@ -9,22 +9,22 @@ import type { BlockWindow } from './block-window.ts';
 import { BLOCK_HEADER_BYTES, type BlockKind, checkBlock, kindOf } from './block.ts';
 import { footerBytes, footerChecksum, readFooter } from './file-footer.ts';
 
-/** Which file is meant, and what it must look like. */
+/** Identifies a block file and its expected layout. */
 export interface BlockFileName {
   readonly path: string;
   readonly kind: FileKind;
   readonly number: number;
-  /** How many numbers its footer carries. */
+  /** The count of numbers in its footer. */
   readonly footerNumbers: number;
 }
 
-/** What the manifest remembers of a file. */
+/** The facts that the manifest records about a file. */
 export interface RecordedFile {
   readonly bytes: number;
   readonly footerChecksum: number;
 }
 
-/** All that header and footer of a file have to say. */
+/** The recorded facts and the footer of a file: enough to open it without reading its ends. */
 export interface KnownFile extends RecordedFile {
   /** The numbers in its footer. */
   readonly footer: readonly number[];
@@ -51,8 +51,8 @@ export class BlockFile {
   }
 
   /**
-   * Opens the file and makes sure that it is whole and the one that the manifest recorded; blocks are checked as they
-   * are read. Without `recorded`, any whole file of that kind and number will do.
+   * Opens the file and checks its header, size and footer against the manifest's record. Blocks are checked as they are
+   * read. Without `recorded`, it accepts any complete file of that kind and number.
    */
   static async open(fileSystem: FileSystem, name: BlockFileName, recorded?: RecordedFile): Promise<BlockFile> {
     const file = await openNamed(fileSystem, name);
@@ -91,7 +91,7 @@ export class BlockFile {
     return found;
   }
 
-  /** Makes sure once more that header, footer and size are what they were. */
+  /** Checks the header, size and footer again. */
   async checkEnds(name: BlockFileName): Promise<void> {
     await BlockFile.#checked(this.file, name, this);
   }
@@ -101,7 +101,7 @@ export class BlockFile {
     return this.file.isQuick?.() ?? false;
   }
 
-  /** A whole block, checked; it may lie in `memory`, which has room for it. */
+  /** Reads and checks a whole block. The result may lie in `memory`, which must be large enough. */
   async read(
     kind: BlockKind,
     pointer: BlockPointer,
@@ -112,17 +112,17 @@ export class BlockFile {
     return this.check(kind, pointer, await reader.read(this.file, pointer.position, bytes, memory));
   }
 
-  /** As `read`, without leaving the call. */
+  /** Like `read`, but synchronous. */
   readSync(kind: BlockKind, pointer: BlockPointer, memory?: Uint8Array): Uint8Array {
     return this.check(kind, pointer, this.file.readSync(pointer.position, this.bytesOf(pointer), memory));
   }
 
-  /** As `readSync`, through a window on this file. The bytes are valid until this thread reads another block. */
+  /** Like `readSync`, through a read-ahead window. The bytes are valid until this thread reads another block. */
   readThrough(window: BlockWindow, kind: BlockKind, pointer: BlockPointer): Uint8Array {
     return this.check(kind, pointer, window.read(this.file, pointer.position, this.bytesOf(pointer), this.end));
   }
 
-  /** Returns the block if it is the one that the pointer means, and throws a `CorruptionError` otherwise. */
+  /** Returns the block if it matches the pointer and kind. Otherwise throws a `CorruptionError`. */
   check(kind: BlockKind, pointer: BlockPointer, block: Uint8Array): Uint8Array {
     checkBlock(block, pointer, this.number, this.path);
     if (kindOf(block) === kind) return block;
@@ -133,7 +133,10 @@ export class BlockFile {
     await this.file.close();
   }
 
-  /** Bytes of the whole block. Throws for a pointer that leads out of the file, so that no memory is allocated for it. */
+  /**
+   * Returns the size of the whole block. Throws if the pointer leads outside the file, before memory is allocated for
+   * it.
+   */
   bytesOf({ position, storedLength }: BlockPointer): number {
     const bytes = BLOCK_HEADER_BYTES + storedLength;
     if (position >= FILE_HEADER_BYTES && position + bytes <= this.end) return bytes;

@@ -1,4 +1,4 @@
-/** Goes through the blocks of a file from the first to the last, without an index, and checks each of them. */
+/** Reads and checks the blocks of a file in order, without an index. */
 
 import { CorruptionError } from '../base/errors.ts';
 import type { BlockPointer } from '../entries/versioned-entry.ts';
@@ -18,13 +18,13 @@ export interface WalkedBlock {
 }
 
 export interface WalkOptions {
-  /** Where a block must begin; default: behind the file's header. */
+  /** The offset of the first block. Default: after the file header. */
   readonly start?: number;
-  /** Where a block must end; default: before the footer. */
+  /** The offset at which the last block must end. Default: before the footer. */
   readonly end?: number;
-  /** What its reads keep to. */
+  /** Limits the read rate. */
   readonly pace?: Pace | undefined;
-  /** What is jumped over and not read at all: ascending, within the bounds. */
+  /** Byte ranges to skip unread, in ascending order and within the bounds. */
   readonly gaps?: readonly Gap[];
 }
 
@@ -47,12 +47,12 @@ export class BlockWalk {
     this.#reader = this.#readerFrom(start);
   }
 
-  /** Where the next block begins. */
+  /** The offset of the next block. */
   get position(): number {
     return this.#position;
   }
 
-  /** `undefined`: there are no more. */
+  /** Returns `undefined` after the last block. */
   async next(): Promise<WalkedBlock | undefined> {
     this.#jump();
     const position = this.#position;
@@ -69,7 +69,7 @@ export class BlockWalk {
     return { kind, pointer, block };
   }
 
-  /** Where blocks end for now. */
+  /** The start of the next gap, or the end of the walk. */
   get #limit(): number {
     return this.#gaps[this.#gapsPassed]?.from ?? this.#end;
   }

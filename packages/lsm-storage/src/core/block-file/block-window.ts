@@ -1,6 +1,6 @@
 /**
- * What a scan has read of a file whose blocks are in the order of their keys, such as a value file: the block that it needs next
- * is mostly close to the last one. As long as it is, more and more of them are read at once, which spares most of the calls.
+ * A read-ahead window for scans of a file whose blocks are in key order, such as a value file. The next block is
+ * usually near the last one. While that holds, the window doubles in size, which saves most system calls.
  */
 
 import { blockScratch } from '../base/scratch.ts';
@@ -11,14 +11,17 @@ const MOST_BYTES = 64 * 1024;
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
 export class BlockWindow {
-  /** What was read last, from `#start` to `#end` of the file. */
+  /** The file range of the last read. */
   #start = 0;
   #end = 0;
-  /** Its bytes, unless it was read alone. */
+  /** The bytes of that range. Empty if it was a single block read without the window. */
   #held: Uint8Array = NO_BYTES;
   #memory: Uint8Array = NO_BYTES;
 
-  /** Bytes of the file, valid until this thread reads another block. `fileEnd`: where the blocks end. */
+  /**
+   * Returns bytes that are valid until this thread reads another block. `fileEnd` is the offset at which the blocks
+   * end.
+   */
   read(file: StorageFile, position: number, length: number, fileEnd: number): Uint8Array {
     const from = position - this.#start;
     if (from >= 0 && from + length <= this.#held.length) return this.#held.subarray(from, from + length);
@@ -45,10 +48,10 @@ export class BlockWindow {
   }
 }
 
-/** A scan may come through thousands of files. */
+/** Bounds the memory of a scan, which may touch thousands of files. */
 const MOST_WINDOWS = 128;
 
-/** Those of one scan, by the number of the file. */
+/** The windows of one scan, by file number. */
 export class BlockWindows {
   readonly #windows: Map<number, BlockWindow> = new Map();
 

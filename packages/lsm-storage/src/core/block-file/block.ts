@@ -1,8 +1,9 @@
 /**
- * The unit of reading and checking in a block file. Self-describing, so that a file can be walked without an index.
+ * A block is the unit of reading and checksumming in a block file. It describes itself, so a file can be read without
+ * an index.
  *
- * The checksum covers the bytes as stored: damage is found before anything is decompressed, and a block can be copied
- * to another file, with a new checksum, without being decompressed at all. Drawn in docs/formats/sorted-run.md.
+ * The checksum covers the stored bytes. So corruption is found before decompression, and a block can be copied to
+ * another file, with a new checksum, without decompressing it. See docs/formats/sorted-run.md.
  */
 
 import { type Place, readU32 } from '../base/byte-reader.ts';
@@ -15,22 +16,22 @@ import type { Codec } from '../ports/codec.ts';
 
 export const BLOCK_HEADER_BYTES = 16;
 
-/** Where the fields of the header are. */
+/** The offsets of the header fields. */
 const AT = { checksum: 0, kind: 4, codec: 5, storedLength: 8, rawLength: 12 } as const;
 
-/** No raw block is longer: the largest value, or a block of entries to which the largest entry was added last. */
+/** The maximum raw size of a block: the largest value, or a block of entries that ends with the largest entry. */
 export const MAX_RAW_BYTES: number = MAX_VALUE_BYTES + 4 * MAX_KEY_BYTES;
 
 export type BlockKind = 'entries' | 'value' | 'ranges';
 
 const KINDS: readonly (BlockKind | undefined)[] = [undefined, 'entries', 'value', 'ranges'];
 
-/** Bytes of a block, its header included. */
+/** The size of a block, including its header. */
 export function wholeBytes(pointer: BlockPointer): number {
   return BLOCK_HEADER_BYTES + pointer.storedLength;
 }
 
-/** Whether compressed bytes save at least an eighth: less is not worth decompressing for at every read. */
+/** True if compression saves at least an eighth. Less does not pay for decompressing on every read. */
 export function worthStoring(compressedLength: number, rawLength: number): boolean {
   return compressedLength <= rawLength - rawLength / 8;
 }
@@ -38,12 +39,12 @@ export function worthStoring(compressedLength: number, rawLength: number): boole
 /** The first four bytes of a Zstandard frame (RFC 8878, section 3.1.1). */
 const ZSTD_MAGIC = 0xfd2fb528;
 
-/** Whether the caller has compressed the value already, as the nodes of a cluster do. Another attempt would only take time. */
+/** True if the caller has already compressed the value, as cluster nodes do. Compressing it again would waste time. */
 export function isCompressed(value: Uint8Array): boolean {
   return value.length >= 4 && readU32(value, 0) === ZSTD_MAGIC;
 }
 
-/** Compressed only if that is worthwhile. Valid until the codec compresses again. */
+/** Compresses the bytes if that is worthwhile. The result is valid until the codec compresses again. */
 export function storedBytes(raw: Uint8Array, codec: Codec): StoredBytes {
   if (codec.id === 0 || isCompressed(raw)) return { bytes: raw, codec: 0 };
   const compressed = codec.compress(raw);
@@ -56,7 +57,7 @@ const header: Uint8Array = new Uint8Array(BLOCK_HEADER_BYTES);
 const headerView: DataView = new DataView(header.buffer);
 const checkedHeader: Uint8Array = header.subarray(AT.kind);
 
-/** The header of a block at its place, valid until the next call; its stored bytes follow it. */
+/** Encodes the header of a block for this file and position. The result is valid until the next call. */
 export function blockHeader(
   kind: BlockKind,
   stored: StoredBytes,
@@ -72,7 +73,7 @@ export function blockHeader(
   return header;
 }
 
-/** Throws a `CorruptionError` unless these are the bytes of the block of that length and place. */
+/** Throws a `CorruptionError` unless the block has the right length and checksum for its file and position. */
 export function checkBlock(block: Uint8Array, pointer: BlockPointer, number: number, file: string): void {
   const { position, storedLength } = pointer;
   if (block.length !== BLOCK_HEADER_BYTES + storedLength) {
@@ -86,7 +87,7 @@ export function checkBlock(block: Uint8Array, pointer: BlockPointer, number: num
   }
 }
 
-/** The kind of a checked block; `undefined`: none that this version knows. */
+/** The kind of a checked block, or `undefined` if this version does not know it. */
 export function kindOf(block: Uint8Array): BlockKind | undefined {
   return KINDS[block[AT.kind] as number];
 }
@@ -96,7 +97,7 @@ export function storedLengthOf(block: Uint8Array): number {
   return readU32(block, AT.storedLength);
 }
 
-/** Whether a checked block holds its raw bytes as they are. */
+/** True if a checked block is not compressed. */
 export function isPlain(block: Uint8Array): boolean {
   return block[AT.codec] === 0;
 }
@@ -106,7 +107,7 @@ export function rawLengthOf(block: Uint8Array): number {
   return readU32(block, AT.rawLength);
 }
 
-/** Begins a block of a value that is not compressed and never leaves memory: without a checksum. */
+/** Writes the header of an uncompressed value block that stays in memory and so needs no checksum. */
 export function beginPlainValue(block: Uint8Array, rawLength: number): void {
   headerView.setUint32(AT.checksum, 0);
   header[AT.kind] = KINDS.indexOf('value');
@@ -116,7 +117,7 @@ export function beginPlainValue(block: Uint8Array, rawLength: number): void {
   block.set(header);
 }
 
-/** What a checked block stores: `bytes`, by default a view of all that follows its header. */
+/** The stored form of a checked block. `bytes` defaults to a view of everything after the header. */
 export function storedBytesOf(
   block: Uint8Array,
   bytes: Uint8Array = viewOf(block, BLOCK_HEADER_BYTES, block.length),
@@ -124,7 +125,7 @@ export function storedBytesOf(
   return { bytes, codec: block[AT.codec] as number };
 }
 
-/** The raw bytes of a checked block: of their own memory, or a view of the block if that was not compressed. */
+/** Returns the raw bytes of a checked block: a new buffer if it is compressed, otherwise a view of it. */
 export function openBlock(block: Uint8Array, codec: Codec, place: Place): Uint8Array {
   const stored = storedBytesOf(block);
   const rawLength = rawLengthOf(block);

@@ -1,9 +1,9 @@
 /**
- * The end of a block file. With the file header and the headers of the blocks it describes the file without the
- * manifest; by its checksum the manifest knows the file again.
+ * The footer of a block file. Together with the file header and the block headers, it describes the file without the
+ * manifest. The manifest identifies the file by the footer's checksum.
  *
- * Drawn in docs/formats/sorted-run.md and docs/formats/value-file.md, which differ in the numbers between position and
- * magic.
+ * See docs/formats/sorted-run.md and docs/formats/value-file.md. The two footers differ in the numbers between position
+ * and magic.
  */
 
 import { ByteReader, readU32 } from '../base/byte-reader.ts';
@@ -16,7 +16,7 @@ const U64_BYTES = 8;
 const CHECKSUM_BYTES = 4;
 const MAGIC_AND_VERSION_BYTES = 8;
 
-/** The size of a footer that carries so many numbers beside the file's own and its position. */
+/** The size of a footer with this many numbers in addition to the file number and position. */
 export function footerBytes(numbers: number): number {
   return (2 + numbers) * U64_BYTES + MAGIC_AND_VERSION_BYTES + CHECKSUM_BYTES;
 }
@@ -39,7 +39,7 @@ export function footerChecksum(footer: Uint8Array): number {
   return readU32(footer, footer.length - CHECKSUM_BYTES);
 }
 
-/** The numbers that the footer carries. Throws a `CorruptionError` unless it is that of this file, at this position. */
+/** Decodes the numbers of a footer. Throws a `CorruptionError` unless it belongs to this file and position. */
 export function readFooter(footer: Uint8Array, file: number, position: number, path: string): number[] {
   const checked = footer.subarray(0, footer.length - CHECKSUM_BYTES);
   if (position < 0 || footerChecksum(footer) !== checksumAt(file, position, checked)) {

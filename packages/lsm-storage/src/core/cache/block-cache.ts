@@ -1,22 +1,19 @@
 /**
- * This cache keeps blocks, values and pages that were read from disk and checked, within one budget of bytes. Each file
- * has a space of its own, so a lookup is one look into a map of numbers, and the items of a removed file go with it.
- * {@link S3Fifo} decides which items stay.
- *
- * Under skewed lookups it hits more often than a cache that evicts the least recently used item, and scans cost it
- * fewer hits.
+ * Caches checked blocks, values and index pages within one byte budget. Each file has its own space, so a lookup is one
+ * probe of a map keyed by numbers, and removing a file drops its items. {@link S3Fifo} decides which items stay. It
+ * hits more often than LRU under skewed lookups, and resists scans better.
  */
 
 import { BlockMemory } from './block-memory.ts';
 import { S3Fifo } from './s3-fifo.ts';
 import type { Slot, SlotHome } from './slot-queue.ts';
 
-/** Bytes that the cache itself takes for an item: its slot and the entry in the map. */
+/** The cache's overhead for an item: its slot and its map entry. */
 export const SLOT_BYTES = 128;
 
 /**
- * A reader's note of an item: its slot in the cache, or, if it was missing, how many lookups had missed by then.
- * `undefined`: nothing yet.
+ * A reader's shortcut to an item: its slot if it is cached, or the cache's miss count when it was last missed.
+ * `undefined` if the reader has not looked yet.
  */
 export type Note = Slot | number | undefined;
 
@@ -24,19 +21,19 @@ const MOST_HITS = 3;
 const MOST_SPARE_BYTES = 4 * 1024 * 1024;
 
 export class BlockCache {
-  /** For blocks that stay with the cache until they go. */
+  /** The allocator for cached blocks, which return their memory on eviction. */
   readonly memory: BlockMemory;
   readonly #policy: S3Fifo;
   readonly #counts: LookupCounts = { hits: 0, misses: 0 };
   #spaces = 0;
 
-  /** `capacityBytes`: never exceeded, an item's {@link SLOT_BYTES} included. With 0 nothing is kept. */
+  /** The cache never exceeds `capacityBytes`, counting {@link SLOT_BYTES} for each item. 0 disables it. */
   constructor(capacityBytes: number) {
     this.memory = new BlockMemory(Math.min(capacityBytes / 16, MOST_SPARE_BYTES));
     this.#policy = new S3Fifo(capacityBytes);
   }
 
-  /** A space whose items compete with those of all others for room. `dropped`: called with each that goes. */
+  /** Creates a space. All spaces share the capacity. `dropped` is called for each item that leaves. */
   space<T>(dropped?: (item: T) => void): CacheSpace<T> {
     return new CacheSpace<T>(this.#spaces++, this.#policy, this.#counts, dropped);
   }
@@ -45,12 +42,12 @@ export class BlockCache {
     return this.#policy.bytes;
   }
 
-  /** Whether with so many bytes more it would still be half empty: room that nobody else is waiting for. */
+  /** True if the cache would still be half empty with this many more bytes. */
   hasRoomToSpare(bytes: number): boolean {
     return this.#policy.bytes + bytes <= this.#policy.capacity / 2;
   }
 
-  /** Whether an item of so many bytes would push nothing out. */
+  /** True if an item of this size would evict nothing. */
   hasRoom(bytes: number): boolean {
     return this.#policy.hasRoom(bytes + SLOT_BYTES);
   }
@@ -73,14 +70,14 @@ interface LookupCounts {
   misses: number;
 }
 
-/** The items of one file, by their position in it, or the pages of one run, by their number. */
+/** The items of one file by position, or the pages of one run by number. */
 export class CacheSpace<T> {
   readonly #policy: S3Fifo;
   readonly #counts: LookupCounts;
   readonly #home: SlotHome<T>;
   readonly #slots: Map<number, Slot<T>> = new Map();
 
-  /** For {@link BlockCache.space}. */
+  /** Use {@link BlockCache.space}. */
   constructor(number: number, policy: S3Fifo, counts: LookupCounts, dropped: ((item: T) => void) | undefined) {
     this.#home = {
       number,
@@ -94,8 +91,8 @@ export class CacheSpace<T> {
   }
 
   /**
-   * Counts as a hit or a miss, and speaks for keeping the item. `noted`: the slot it had before, from `put` or `slotAt`; if
-   * it still has it, that spares a look into a map of perhaps many thousand.
+   * Looks an item up and counts a hit or a miss. `noted` is its previous slot, from `put` or `slotAt`. If that is still
+   * valid, it saves a probe of a map with perhaps thousands of entries.
    */
   get(at: number, noted?: Slot): T | undefined {
     let slot = noted as Slot<T> | undefined;
@@ -111,7 +108,7 @@ export class CacheSpace<T> {
     return slot.item;
   }
 
-  /** As `get`, for readers that keep notes of what they look for often: of this item in `notes[note]`. */
+  /** Like `get`, for readers that keep notes of frequent lookups. `notes[note]` is the note of this item. */
   getNoted(at: number, notes: Note[], note: number): T | undefined {
     const noted = notes[note];
     if (typeof noted === 'number') {
@@ -125,7 +122,7 @@ export class CacheSpace<T> {
     return item;
   }
 
-  /** As `put`, but replaces an item that is there, unless the new one is too large. Returns whether it was kept. */
+  /** Like `put`, but replaces a cached item unless the new one is too large. Returns true if it was cached. */
   putNoted(at: number, item: T, bytes: number, notes: Note[], note: number): boolean {
     const held = this.#slots.get(at);
     if (held !== undefined && this.#policy.admits(bytes + SLOT_BYTES)) this.#policy.remove(held);
@@ -134,40 +131,39 @@ export class CacheSpace<T> {
     return slot !== undefined;
   }
 
-  /** To be noted by whoever may look for the same item again. */
+  /** Returns the slot of an item, for use as a note. */
   slotAt(at: number): Slot | undefined {
     return this.#slots.get(at);
   }
 
-  /** Leaves no trace: for readers that pass by once. */
+  /** Looks an item up without counting a hit. For one-time readers such as scans. */
   peek(at: number): T | undefined {
     return this.#slots.get(at)?.item;
   }
 
   /**
-   * Whether to keep an item that a lookup missed: if there is room, or if it was missed before, not long ago. Otherwise to put
-   * it here would cost more than it is likely to save, since most items are asked for once.
+   * True if a missed item should be cached: there is room, or it was also missed recently. Most items are read only
+   * once, so caching the others would cost more than it saves.
    */
   wants(at: number, bytes: number): boolean {
     const cost = bytes + SLOT_BYTES;
     return this.#policy.admits(cost) && this.#policy.wants(this.#home, at, cost);
   }
 
-  /** As `wants`, of an item that `getNoted` missed: the notes tell when it was missed before. */
+  /** Like `wants`, for an item that `getNoted` missed. Its note says when it was last missed. */
   wantsNoted(at: number, bytes: number, notes: Note[], note: number): boolean {
     const noted = notes[note];
     const { misses } = this.#counts;
     notes[note] = misses;
-    // Earlier notes may have left the cache with the page that they belong to.
+    // An earlier note may have been evicted with its page.
     if (typeof noted !== 'number') return this.wants(at, bytes);
     const cost = bytes + SLOT_BYTES;
     return this.#policy.admits(cost) && this.#policy.wantsAfter((misses - noted) * cost, this.#home, at, cost);
   }
 
   /**
-   * Keeps an item for a while, unless it takes more than an eighth of the capacity. Files never change, so an item that
-   * is there already stays as it is. `bytes`: what the item occupies, all that it refers to included. Returns its
-   * slot; `undefined`: it is not kept.
+   * Caches an item and returns its slot. Returns `undefined` if the item needs more than an eighth of the capacity, or
+   * is already cached (files never change). `bytes` must include everything that the item refers to.
    */
   put(at: number, item: T, bytes: number): Slot | undefined {
     const cost = bytes + SLOT_BYTES;
@@ -177,7 +173,7 @@ export class CacheSpace<T> {
     return slot;
   }
 
-  /** Lets everything of this space go. */
+  /** Drops all items of this space. */
   clear(): void {
     for (const slot of this.#slots.values()) this.#policy.remove(slot);
   }

@@ -1,29 +1,29 @@
 /**
- * Memory of blocks that left the cache, for those that come into it. What a reader never gets to see need not wait for
- * the garbage collector: of a lookup that misses the cache, making and collecting memory took a third of the time.
+ * Recycles the memory of evicted blocks. Readers never see this memory, so it need not wait for the garbage collector.
+ * Without recycling, allocation and collection take a third of the time of a cache miss.
  */
 
-/** Sizes of memory: sixteen between a power of two and the next, so that at most a sixteenth is left over. */
+/** There are sixteen size classes for each power of two, so at most a sixteenth is wasted. */
 const SIZE_BITS = 4;
 const LEAST_BYTES = 512;
 const MOST_BYTES = 64 * 1024;
 
 /**
- * Most bytes of a piece of new memory. Blocks share pieces, since V8 collects garbage more often if it has many
+ * The maximum size of one allocation. Blocks share such pieces, because V8 collects garbage more often if it has many
  * objects.
  */
 const PIECE_BYTES = 64 * 1024;
 /**
- * The memory that is kept for reuse has room for so many pieces. Blocks in a cache have some thirty sizes. Each size
- * has a piece that is partly used, and a piece stays as long as any of its blocks is in use.
+ * The spare memory has room for this many pieces. Cached blocks fall into about thirty size classes. Each class has one
+ * partly used piece, and a piece stays while any of its blocks is in use.
  */
 const PIECES_KEPT = 32;
 
-/** Memory of one size. */
+/** The free list of one size class. */
 interface Spare {
   readonly size: number;
   readonly blocks: Uint8Array[];
-  /** How often any memory had been taken when some of this size was last. */
+  /** The allocation count when this class was last used. */
   takenAt: number;
 }
 
@@ -34,13 +34,13 @@ export class BlockMemory {
   #spareBytes = 0;
   #taken = 0;
 
-  /** Keeps at most `mostSpareBytes` that are in no use, of the sizes that were taken lately. */
+  /** Keeps at most `maxSpareBytes` of free memory, preferring recently used size classes. */
   constructor(mostSpareBytes: number) {
     this.#mostSpareBytes = mostSpareBytes;
     this.#pieceBytes = Math.min(PIECE_BYTES, mostSpareBytes / PIECES_KEPT);
   }
 
-  /** Room for `length` bytes or a little more; what is in it is left over from its last use. */
+  /** Returns at least `length` bytes, without clearing them. */
   take(length: number): Uint8Array {
     if (length > MOST_BYTES) return new Uint8Array(length);
     const size = sizeFor(length);
@@ -51,7 +51,7 @@ export class BlockMemory {
     return spare.blocks.pop() as Uint8Array;
   }
 
-  /** Nobody may look at what {@link BlockMemory.take} gave any more. */
+  /** Returns memory from {@link BlockMemory.take} to the pool. The caller must not use it afterwards. */
   give(memory: Uint8Array): void {
     const size = memory.length;
     if (size > MOST_BYTES) return;
@@ -62,7 +62,7 @@ export class BlockMemory {
     this.#spareBytes += size;
   }
 
-  /** Lets go of the size that was taken least lately, if that is longer ago than for this one. */
+  /** Frees the least recently used size class, if it is older than this one. */
   #letGoBefore(spare: Spare): void {
     let oldest = spare;
     for (const other of this.#spares.values()) {

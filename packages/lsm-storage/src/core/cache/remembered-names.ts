@@ -1,35 +1,36 @@
 /**
- * The names of items that came into the cache, left it, or were not let in: whoever asks for one of them again asks for it
- * often. One word for each name, at a place that its hash gives: a name may be overwritten by another one, or in one of a
- * million cases be taken for another one, and nothing but the choice of what to keep depends on it.
+ * The ghost queue of S3-FIFO: it remembers the names of items that were recently inserted, evicted or rejected. A
+ * second request for such an item shows that it is popular. Each name is one word in a direct-mapped hash table. Names
+ * can overwrite each other, and one in a million is mistaken for another. Only the choice of what to cache depends on
+ * this.
  */
 
 import type { SlotHome } from './slot-queue.ts';
 
 const U32 = 2 ** 32;
-/** Bytes of cache for each word. */
+/** The table has one word for this many bytes of cache. */
 const BYTES_PER_WORD = 1024;
 const LEAST_WORDS = 1024;
 
-/** The low bits of a word tell when the name was remembered, in steps; the others are of its hash. */
+/** The low bits of a word hold the time step at which the name was added. The other bits come from its hash. */
 const TIME_BITS = 12;
 const LATEST = 2 ** TIME_BITS - 1;
-/** Steps after which a name is forgotten: a quarter of those that can be told apart. */
+/** A name expires after this many steps: a quarter of the range of the time bits. */
 const STEPS = 1024;
 
 export class RememberedNames {
   readonly #words: Uint32Array;
   readonly #bytesPerStep: number;
-  /** Bytes of all items that were ever remembered. */
+  /** The total size of all items ever added. It serves as the clock. */
   #bytes = 0;
 
-  /** Remembers names for as long as it takes to remember `mostBytes` of other items. */
+  /** A name expires once `maxBytes` of other items have been added. */
   constructor(mostBytes: number) {
     this.#words = new Uint32Array(Math.max(LEAST_WORDS, 2 ** Math.ceil(Math.log2(mostBytes / BYTES_PER_WORD + 1))));
     this.#bytesPerStep = Math.max(1, mostBytes / STEPS);
   }
 
-  /** Remembers a name from now on; returns whether it was remembered already. */
+  /** Adds or refreshes a name. Returns true if it was already present. */
   remember(home: SlotHome, at: number, bytes: number): boolean {
     this.#bytes += bytes;
     const now = Math.floor(this.#bytes / this.#bytesPerStep);
@@ -42,7 +43,7 @@ export class RememberedNames {
   }
 }
 
-/** The part of a word that is of the hash; never 0, which is the word of no name. */
+/** The hash bits of a word. Never 0, which marks an empty word. */
 function wordOf(hash: number): number {
   return (Math.imul(hash, 0x9e3779b1) | (1 << TIME_BITS)) & ~LATEST;
 }

@@ -1,30 +1,30 @@
 /**
- * What stays in the cache: S3-FIFO (Yang et al., "FIFO queues are all you need for cache eviction", SOSP 2023), weighed
- * by bytes.
+ * The eviction policy: S3-FIFO (Yang et al., "FIFO queues are all you need for cache eviction", SOSP 2023), weighted by
+ * bytes.
  *
  *     put ──► small ──hit twice──► main ◄──┐ hit since
  *               │ else               ├─────┘
  *               ▼                    ▼ else
- *             names ──put again──► main    gone
+ *             ghost ──put again──► main    gone
  *
- * Most items are asked for once: they pass through a small queue and leave only their name. What is put again while its
- * name is remembered, or was hit in passing, has earned a place in `main`, where each round without a hit brings it closer
- * to its end. A hit moves nothing, it only counts.
+ * Most items are read once. They pass through the small queue and leave only their name in the ghost queue. An item
+ * enters `main` if it is hit in the small queue, or put again while it is a ghost. Each pass through `main` halves its
+ * hit count, and it is evicted at 0. A hit only increments the count; it moves nothing.
  */
 
 import { RememberedNames } from './remembered-names.ts';
 import { Slot, SlotQueue, type SlotHome } from './slot-queue.ts';
 
-/** One part of the capacity is for the small queue, the rest for the main one. The paper's share is a tenth. */
+/** The small queue gets one of this many parts of the capacity, and the main queue the rest. The paper uses a tenth. */
 const PARTS = 8;
 
 /**
- * An item was missed not long ago if the bytes of those missed since are at most this share of the capacity. With more, items
- * are exchanged for others that are asked for as often; with less, those that are asked for more often come in late.
+ * A miss is recent if the items missed since then total at most this share of the capacity. A larger share swaps items
+ * for others that are no more popular. A smaller one admits popular items late.
  */
 const REMEMBERED_SHARE = 0.55;
 
-/** Hits that let an item pass from the small queue to the main one. */
+/** An item needs this many hits to move from the small queue to the main queue. */
 const HITS_TO_STAY = 2;
 
 export class S3Fifo {
@@ -33,52 +33,52 @@ export class S3Fifo {
   readonly #small: SlotQueue = new SlotQueue();
   readonly #main: SlotQueue = new SlotQueue();
   readonly #names: RememberedNames;
-  /** Those in no use. */
+  /** Free slots. */
   readonly #slots: Slot[] = [];
   /**
-   * Whether the newest item took the place of others, so that what is left over is chance. Most items take a little more than
-   * was known when {@link S3Fifo.wants} was asked about them: by the bytes alone there would be room for each.
+   * True if the newest item evicted others, so any remaining room is accidental. Most items turn out slightly larger
+   * than the size passed to {@link S3Fifo.wants}, so a test of bytes alone would find room for each.
    */
   #isFull = false;
   #evictions = 0;
 
-  /** `capacity`: in bytes. */
+  /** `capacity` is in bytes. */
   constructor(capacity: number) {
     this.capacity = capacity;
     this.#smallShare = Math.floor(capacity / PARTS);
     this.#names = new RememberedNames(capacity * REMEMBERED_SHARE);
   }
 
-  /** Of the items held; never above the capacity. */
+  /** The size of the cached items. Never above the capacity. */
   get bytes(): number {
     return this.#small.bytes + this.#main.bytes;
   }
 
-  /** Items that had to make room. */
+  /** The number of items evicted so far. */
   get evictions(): number {
     return this.#evictions;
   }
 
-  /** An item that would push most others out is not worth it. */
+  /** Rejects an item so large that it would evict most others. */
   admits(bytes: number): boolean {
     return bytes <= this.#smallShare;
   }
 
-  /** Whether an item pushes nothing out. */
+  /** True if an item of this size would evict nothing. */
   hasRoom(bytes: number): boolean {
     return !this.#isFull && this.bytes + bytes <= this.capacity;
   }
 
   /**
-   * Whether an item is worth being inserted: if it pushes nothing out, or if its name is remembered, which it is from now
-   * on, and what would have to go was not asked for lately either. Of items that are all asked for equally often, to exchange
-   * one for another costs much and saves nothing.
+   * True if an item is worth inserting: it evicts nothing, or it is in the ghost queue and the next victim had no
+   * recent hits. Swapping equally popular items costs much and saves nothing. If there is no room, this also adds the
+   * item to the ghost queue.
    */
   wants(home: SlotHome, at: number, bytes: number): boolean {
     return this.hasRoom(bytes) || (this.#names.remember(home, at, bytes) && !this.#spares(this.#next()));
   }
 
-  /** As `wants`, for a caller that knows how many bytes of items were missed since this one was: `passed`. */
+  /** Like `wants`, for a caller that knows `passed`: the bytes of the items missed since this one was last missed. */
   wantsAfter(passed: number, home: SlotHome, at: number, bytes: number): boolean {
     if (this.hasRoom(bytes)) return true;
     if (passed > this.capacity * REMEMBERED_SHARE || this.#spares(this.#next())) return false;
@@ -86,7 +86,7 @@ export class S3Fifo {
     return true;
   }
 
-  /** Inserts an item that {@link admits} let in, and that is not there. */
+  /** Inserts an item that {@link admits} accepted and that is not cached yet. */
   insert<T>(home: SlotHome<T>, at: number, item: T, bytes: number): Slot<T> {
     const remembered = this.#names.remember(home, at, 0);
     while (this.bytes + bytes > this.capacity) {
@@ -103,7 +103,6 @@ export class S3Fifo {
     return slot;
   }
 
-  /** Lets an item go. */
   remove(slot: Slot): void {
     this.#isFull = false;
     slot.queue?.remove(slot);
@@ -119,14 +118,14 @@ export class S3Fifo {
     this.remove(slot);
   }
 
-  /** What has to go next, unless it is spared; there must be something. */
+  /** Returns the next candidate for eviction. The cache must not be empty. */
   #next(): Slot {
     const small = this.#small.oldest;
     const isFull = this.#small.bytes > this.#smallShare || this.#main.oldest === undefined;
     return (small !== undefined && isFull ? small : this.#main.oldest) as Slot;
   }
 
-  /** Whether a slot was hit often enough to stay for another round, which then begins. */
+  /** If the slot has enough hits, moves it to the back of the main queue and returns true. */
   #spares(slot: Slot): boolean {
     if (slot.hits < (slot.queue === this.#small ? HITS_TO_STAY : 1)) return false;
     slot.hits = slot.queue === this.#small ? 0 : slot.hits >>> 1;

@@ -1,21 +1,21 @@
 /** The queues of the block cache: doubly linked through the slots themselves, so that moving a slot allocates nothing. */
 
-/** The space of a slot. */
+/** The cache space that owns a slot. */
 export interface SlotHome<T = never> {
-  /** Its own among all spaces of a cache. */
+  /** Unique among the spaces of a cache. */
   readonly number: number;
-  /** The item at this place goes. */
+  /** Called when the item at this position leaves the cache. */
   dropped(at: number, item: T): void;
 }
 
-/** The place of one item while it is in the cache, and then of another one. */
+/** Holds one cached item. Slots are reused. */
 export class Slot<T = unknown> {
   home: SlotHome<T>;
   at: number;
-  /** `undefined`: the slot is in no use. */
+  /** `undefined` if the slot is free. */
   item: T | undefined = undefined;
   bytes: number = 0;
-  /** Hits since it came into its queue, at most three. */
+  /** Hits since the slot entered its queue, at most three. */
   hits: number = 0;
   /** The queue it is in, and its neighbours there. */
   queue: SlotQueue | undefined = undefined;
@@ -27,7 +27,6 @@ export class Slot<T = unknown> {
     this.at = at;
   }
 
-  /** Lets the item go. */
   drop(): void {
     const item = this.item as T;
     this.item = undefined;
@@ -35,7 +34,7 @@ export class Slot<T = unknown> {
   }
 }
 
-/** First in, first out, weighed by bytes. */
+/** A FIFO queue that tracks its size in bytes. */
 export class SlotQueue {
   #oldest: Slot | undefined;
   #newest: Slot | undefined;
@@ -50,7 +49,7 @@ export class SlotQueue {
     return this.#bytes;
   }
 
-  /** `slot` is in no queue. */
+  /** `slot` must not be in a queue. */
   push(slot: Slot): void {
     slot.queue = this;
     slot.older = this.#newest;
@@ -61,7 +60,7 @@ export class SlotQueue {
     this.#bytes += slot.bytes;
   }
 
-  /** `slot` is in this queue. */
+  /** `slot` must be in this queue. */
   remove(slot: Slot): void {
     if (slot.older === undefined) this.#oldest = slot.newer;
     else slot.older.newer = slot.newer;

@@ -1,9 +1,9 @@
 /**
- * Checkpoints: second names for the files of a store, with a manifest of their own, from which the store can be opened as
- * it was. Runs and value files never change, so a checkpoint takes no space until the original lets go of them.
+ * A checkpoint is a directory of hard links to the files of a store, with its own manifest. It opens as a store frozen
+ * at that moment. Runs and value files never change, so a checkpoint takes no space until the store removes them.
  *
- * A checkpoint is there once its manifest is: everything else is durable and was read back before that gets its name.
- * The next opening removes an unfinished checkpoint that a crash left behind, and so does making it again.
+ * The rename of its manifest commits a checkpoint; everything else is durable and checked by then. If a crash leaves an
+ * unfinished checkpoint, the next open removes it, and so does a new checkpoint of the same name.
  */
 
 import { checkName } from '../base/check-arguments.ts';
@@ -30,26 +30,26 @@ import type { Store } from '../store/store.ts';
 import { subdirectory } from './subdirectory.ts';
 
 export interface CheckpointOptions {
-  /** Whether every block is read back; default true. False: only that every file is there and whole at its ends. */
+  /** Default true: read back every block. If false, only check the header, size and footer of each file. */
   readonly verify?: boolean;
-  /** How fast that reads, as of {@link VerifyOptions}. */
+  /** The read rate of the check; see {@link VerifyOptions}. */
   readonly bytesPerSecond?: number;
-  /** Called when it is certain what the checkpoint has: nothing that is written from then on, however long the rest takes. */
+  /** Called once the contents are fixed. No later write is in the checkpoint, however long the rest takes. */
   readonly decided?: () => void;
 }
 
 export interface Checkpoint {
-  /** Its directory, relative to that of the store. */
+  /** Its directory, relative to the store's. */
   readonly path: string;
-  /** Everything up to this sequence is in it. */
+  /** The checkpoint contains all writes up to this sequence. */
   readonly sequence: number;
   readonly runs: number;
   readonly valueFiles: number;
-  /** Of runs and value files, which it shares with the store for as long as that has them too. */
+  /** The size of its runs and value files. It shares them with the store until the store removes them. */
   readonly bytes: number;
 }
 
-/** A store that is opened for reading. */
+/** A store that is open read-only. */
 export interface OpenedForReading {
   verify(options: VerifyOptions): Promise<VerifyReport>;
   close(): Promise<void>;
@@ -59,9 +59,9 @@ export interface CheckpointsDependencies {
   readonly fileSystem: FileSystem;
   readonly manifest: Manifest;
   readonly store: Store;
-  /** Puts everything acknowledged into runs. */
+  /** Flushes all acknowledged writes to runs. */
   readonly flush: () => Promise<void>;
-  /** Takes the manifest over. */
+  /** Takes ownership of the manifest. */
   readonly openForReading: (fileSystem: FileSystem, manifest: Manifest) => Promise<OpenedForReading>;
 }
 
@@ -77,8 +77,9 @@ export class Checkpoints {
   }
 
   /**
-   * Makes a checkpoint of everything acknowledged before the call, when those asked for before it are made. If it fails,
-   * nothing is left of it. `INVALID_ARGUMENT`, `ALREADY_EXISTS`, damage that was found, what flushing or the disk said.
+   * Creates a checkpoint of all writes acknowledged before the call. Checkpoints are created one at a time, and a
+   * failed one leaves nothing behind. Fails with `INVALID_ARGUMENT`, `ALREADY_EXISTS`, `CORRUPTION`, or the error of
+   * the flush or the disk.
    */
   async make(name: string, options: CheckpointOptions = {}): Promise<Checkpoint> {
     checkName('checkpoint', name);
@@ -100,7 +101,7 @@ export class Checkpoints {
     }
   }
 
-  /** Gives up what is under way. */
+  /** Cancels the checkpoints in progress. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await this.#checked?.close();
@@ -155,7 +156,7 @@ export class Checkpoints {
     for (const { description } of version.valueFiles.values()) {
       await link(valueFileName(description.number), description.bytes);
     }
-    // Of its own: the segments that the store writes from now on must not pass for the checkpoint's.
+    // The checkpoint gets its own identity, so that later segments of the store cannot be mistaken for its segments.
     const opening = nextOpening(store.openingsFrom(oldestSegment), oldestSegment, 0);
     const log = sealedSegment(oldestSegment, flushedSequence + 1, opening.identity);
     await createFile(home, segmentFileName(oldestSegment), log);
@@ -164,7 +165,7 @@ export class Checkpoints {
     return { path, sequence: flushedSequence, runs: version.runs.length, valueFiles: version.valueFiles.size, bytes };
   }
 
-  /** Opens what was made as if it had been found, and reads all of it if so wished. */
+  /** Opens the new checkpoint as a reader would, and verifies all blocks if requested. */
   async #check(home: FileSystem, name: string, { verify = true, ...rate }: CheckpointOptions): Promise<void> {
     const { manifest, openForReading } = this.#use;
     const opened = await openForReading(home, await manifest.openCopy(`${pathOf(name)}/${NEW_MANIFEST_FILE}`));
@@ -179,7 +180,7 @@ export class Checkpoints {
     }
   }
 
-  /** Removes what there is of it, and the directory of checkpoints if there is nothing else in it. */
+  /** Removes a checkpoint, and the directory of checkpoints if that is then empty. */
   async #clear(name: string): Promise<void> {
     const { fileSystem } = this.#use;
     const files = await this.#filesOf(name);
@@ -190,7 +191,7 @@ export class Checkpoints {
     await fileSystem.removeDirectory(CHECKPOINTS_DIRECTORY);
   }
 
-  /** `undefined`: there is no such directory. */
+  /** Returns `undefined` if the directory does not exist. */
   async #filesOf(name: string): Promise<readonly string[] | undefined> {
     const { fileSystem } = this.#use;
     if (!(await fileSystem.exists(CHECKPOINTS_DIRECTORY))) return undefined;
@@ -202,15 +203,13 @@ export class Checkpoints {
   }
 }
 
-/**
- * Whether the directory has only files that a checkpoint has before its manifest. If not, it may be an application's.
- */
+/** True if the directory holds only the files of an uncommitted checkpoint. Other files may be an application's. */
 function isUnfinished(files: readonly string[]): boolean {
   const numbered = [runNumbers(files), valueFileNumbers(files), segmentNumbers(files)].flat();
   return numbered.length + files.filter((file) => file.startsWith(NEW_MANIFEST_FILE)).length === files.length;
 }
 
-/** Damage of a file that has a second name in the checkpoint is damage of the store. */
+/** Reports damage under the store's name of the file, because the checkpoint only links to it. */
 function ofTheStore(error: unknown, name: string): unknown {
   const prefix = `${pathOf(name)}/`;
   if (!(error instanceof CorruptionError) || !error.file.startsWith(prefix)) return error;

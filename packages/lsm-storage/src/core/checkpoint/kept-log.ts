@@ -1,4 +1,4 @@
-/** The commit log as it is kept for others, such as backups: by name, from a moment on, for as long as they want it. */
+/** Archives the commit log for named consumers, such as backups, from `begin` until `end`. */
 
 import { checkName } from '../base/check-arguments.ts';
 import type { CommitLog } from '../commit-log/commit-log.ts';
@@ -6,13 +6,13 @@ import { KEPT_DIRECTORY, segmentFileName } from '../io/file-names.ts';
 import type { ReadsUnderWay } from '../io/reads-under-way.ts';
 
 export interface KeptSegment {
-  /** Of its file; a copy must have the same. */
+  /** The file name. A copy must keep it. */
   readonly name: string;
   readonly bytes: number;
 }
 
 export interface KeptSegmentsFound {
-  /** The directory in which they are, relative to that of the store. */
+  /** The directory of the segments, relative to the store's. */
   readonly path: string;
   /** Oldest first. They never change. */
   readonly segments: readonly KeptSegment[];
@@ -35,16 +35,17 @@ export class KeptLog {
   }
 
   /**
-   * Keeps all that is written from now on, also over the next openings. Changes nothing if the name has that already. After a
-   * failure it may be kept all the same: call this again, or {@link KeptLog.end}.
+   * Keeps all writes from now on, also across restarts. Does nothing if the log is already kept for this name. After a
+   * failure the log may still be kept: call this again, or call {@link KeptLog.end}.
    */
   begin(name: string): Promise<void> {
     return this.#during(name, () => this.#use.log.kept.begin(name));
   }
 
   /**
-   * What is kept: everything acknowledged between {@link KeptLog.begin} and this call, and perhaps some of before. `NOT_FOUND`:
-   * the log is not kept for this name, or no longer, because the disk was full or it was more than 1 GiB.
+   * Lists the kept segments. They hold every write acknowledged between {@link KeptLog.begin} and this call, and
+   * perhaps earlier ones. Fails with `NOT_FOUND` if the log is not kept for this name, or was dropped because the disk
+   * was full or it exceeded 1 GiB.
    */
   segments(name: string): Promise<KeptSegmentsFound> {
     return this.#during(name, async () => {
@@ -58,12 +59,12 @@ export class KeptLog {
     });
   }
 
-  /** Lets segments go, by the names of their files; the log is still kept. */
+  /** Removes kept segments by file name. Later segments are still kept. */
   drop(name: string, segments: readonly string[]): Promise<void> {
     return this.#during(name, () => this.#use.log.kept.drop(name, segments));
   }
 
-  /** Lets all segments go, and keeps no more. */
+  /** Removes all segments of this name and stops keeping the log for it. */
   end(name: string): Promise<void> {
     return this.#during(name, () => this.#use.log.kept.end(name));
   }

@@ -1,4 +1,4 @@
-/** Reads a commit log that was kept, as the writes that it was made of: to be carried out on another store. */
+/** Decodes a kept commit log into write batches, for replay on another store. */
 
 import type { Place } from '../base/byte-reader.ts';
 import { copyBytes } from '../base/bytes.ts';
@@ -25,12 +25,12 @@ import type { Codec } from '../ports/codec.ts';
 import type { FileSystem } from '../ports/file-system.ts';
 import { type BatchOperation, checkBatch } from '../write/write.ts';
 
-/** Packed values become longer than in the log: a batch ends before it has more than an engine takes. */
+/** Compressed values grow when they are decoded, so batches end well below the engine's limit. */
 const BATCH_BYTES = MAX_BATCH_BYTES / 2;
 
 /**
- * The writes behind the sequence `after`, in their order, as batches for an engine. The segments lie in one directory,
- * under their names. A `CorruptionError` names the segment that is damaged, or that does not follow the one before.
+ * Yields the writes after the sequence `after`, in order, as batches. The segments must be in one directory under their
+ * original names. A `CorruptionError` names a segment that is damaged or does not follow the previous one.
  */
 export async function* readLogFiles(
   fileSystem: FileSystem,
@@ -44,7 +44,7 @@ export async function* readLogFiles(
     for (const frame of await framesOf(fileSystem, segment)) {
       const { firstSequence, entries } = frame.header;
       const end = firstSequence + entries - 1;
-      // A checkpoint has whole groups.
+      // A checkpoint contains whole groups, so no frame straddles `after`.
       if (end <= after) continue;
       if (firstSequence > last + 1 || (firstSequence <= last && last > after)) {
         const why =

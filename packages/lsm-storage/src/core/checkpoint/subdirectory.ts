@@ -1,8 +1,8 @@
-/** A directory as a file system of its own. */
+/** Presents a subdirectory as a file system. */
 
 import type { FileSystem } from '../ports/file-system.ts';
 
-/** `path`: of the directory, within `inner`; it need not exist yet. */
+/** `path` is relative to `inner` and need not exist yet. */
 export function subdirectory(inner: FileSystem, path: string): FileSystem {
   const below = (name: string): string => (name === '' || name === '.' ? path : `${path}/${name}`);
   return {

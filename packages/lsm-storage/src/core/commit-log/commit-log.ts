@@ -1,14 +1,14 @@
 /**
- * The writing side of the commit log: appends groups to the newest segment, begins the next one, removes old ones.
+ * Writes the commit log (the write-ahead log): appends groups to the newest segment, starts new segments, and removes
+ * old ones.
  *
- * Each memtable has a segment of its own, which goes when the memtable is in a run. A segment is never written again by
- * a later opening, and the newest one is never removed, even when all its entries are in runs, so that a missing one
- * always shows.
+ * Each memtable has its own segment, which is removed after the flush. A reopened store never appends to an old
+ * segment. The newest segment is never removed, even if all its entries are flushed, so a missing segment is always
+ * detected.
  *
- * The newest segment is longer than what it holds. Where every group is synced and groups are small, zeros are written
- * ahead of them: a sync of bytes that only replace others has no new blocks and no new length to make durable, and takes
- * half the time. Of large groups the bytes themselves take longer than that, so for them the file only becomes longer.
- * What lies behind the last frame is zeros either way, and goes when the segment is sealed.
+ * The newest segment is preallocated. If each group is synced and groups are small, the log writes zeros ahead of them:
+ * a sync of overwritten bytes has no new blocks or length to persist, and takes half the time. For large groups the
+ * data dominates, so the log only extends the file. Either way zeros follow the last frame, and sealing truncates them.
  */
 
 import { isIoError, isShortage, StorageError } from '../base/errors.ts';
@@ -30,48 +30,48 @@ export interface RecoveredSegments {
   readonly nextSegment: number;
 }
 
-/** A group as the memtable holds it: its first part has room in front for the header of the frame. */
+/** A group as the memtable holds it. Its first part starts with room for the frame header. */
 export interface LoggedGroup {
   readonly parts: readonly Uint8Array[];
   readonly firstSequence: number;
   readonly entries: number;
 }
 
-/** The opening of the store that writes the log. */
+/** The opening of the store that writes this log. */
 export interface LogWriter {
-  /** What its segments carry. */
+  /** The identity in its segment headers. */
   readonly identity: number;
-  /** Resolves when the manifest knows of it, durably. */
+  /** Resolves once the manifest has durably recorded this opening. */
   named(): Promise<void>;
 }
 
-/** A log without a manifest. */
+/** The writer of a log without a manifest. */
 const NOBODY: LogWriter = { identity: 0, named: () => Promise.resolve() };
 
 interface ActiveSegment {
   readonly number: number;
   readonly file: StorageFile;
   bytes: number;
-  /** How long the file is. */
+  /** The length of the file. */
   extent: number;
-  /** Up to where zeros were written. */
+  /** The offset up to which zeros were written. */
   written: number;
 }
 
-/** An opening looks through as much for what a crash left behind the last frame. */
+/** Recovery must search this many bytes after the last frame for the remains of a crash. */
 const MOST_EXTENT_BYTES = 8 * 1024 * 1024;
 
-/** Zeros are written ahead as far as the next multiple of this: more would be felt as a pause by whoever waits for it. */
+/** Zeros are written up to the next multiple of this size. More would be a noticeable pause for the waiting writers. */
 const ZEROS: Uint8Array = new Uint8Array(256 * 1024);
-/** Only ahead of groups of which so many fit: of larger ones the zeros would cost what their syncs save. */
+/** Zeros are written only if this many groups fit into them. For larger groups they cost as much as they save. */
 const LEAST_GROUPS_AHEAD = 4;
 
 export class CommitLog {
-  /** What others have of it. */
+  /** The segments archived for backups. */
   readonly kept: KeptSegments;
   readonly #fileSystem: FileSystem;
   readonly #syncsEachGroup: boolean;
-  /** By how much the newest segment is lengthened at a time. */
+  /** The step by which the newest segment is extended. */
   readonly #extentBytes: number;
   readonly #aheadBytes: number;
   readonly #writer: LogWriter;
@@ -81,17 +81,14 @@ export class CommitLog {
   /** Bytes appended since the last sync began. */
   #unsyncedBytes = 0;
   #bytesWritten = 0;
-  /** Segments are begun one at a time. Never rejects. */
+  /** Serialises the creation of segments. Never rejects. */
   #beginning: Promise<unknown> = Promise.resolve();
-  /** They are removed one at a time, too. Never rejects. */
+  /** Serialises the removal of segments. Never rejects. */
   #removing: Promise<unknown> = Promise.resolve();
-  /** The last sync that was begun. */
+  /** The most recent sync. */
   #syncing: Promise<void> = Promise.resolve();
 
-  /**
-   * `syncsEachGroup`: an appended group is durable; else it is handed to the operating system. `memtableBytes`: about what
-   * a segment will hold.
-   */
+  /** If `syncsEachGroup`, the caller syncs after every append. `memtableBytes` is the expected size of a segment. */
   constructor(
     fileSystem: FileSystem,
     syncsEachGroup: boolean,
@@ -119,7 +116,7 @@ export class CommitLog {
     return bytes;
   }
 
-  /** Bytes appended since opening, and zeros ahead of them. */
+  /** Bytes written since the store was opened, including preallocated zeros. */
   get bytesWritten(): number {
     return this.#bytesWritten;
   }
@@ -128,17 +125,17 @@ export class CommitLog {
     return this.#unsyncedBytes;
   }
 
-  /** The number that the segment after the newest one gets. */
+  /** The number of the next segment to be created. */
   get nextSegment(): number {
     return this.#nextSegment;
   }
 
-  /** The segments to which nothing is written any more, oldest first. */
+  /** The segments that no longer change, oldest first. */
   get sealed(): readonly Segment[] {
     return [...this.#older];
   }
 
-  /** Seals the newest segment, and begins the next one; returns its number. `nextSequence`: of its first entry. */
+  /** Seals the newest segment, creates the next one and returns its number. Its first entry will be `nextSequence`. */
   beginSegment(nextSequence: number): Promise<number> {
     const begun = this.#beginning.then(() => this.#begin(nextSequence));
     this.#beginning = begun.catch(() => undefined);
@@ -146,8 +143,8 @@ export class CommitLog {
   }
 
   /**
-   * Begins a segment behind this one, to which nothing may be appended any more, if there is none yet; returns the
-   * number of the newest one then.
+   * Makes sure that a segment follows the segment `number`, which must take no more appends. Returns the number of the
+   * newest segment.
    */
   beginBehind(number: number, nextSequence: number): Promise<number> {
     const begun = this.#beginning.then(() => {
@@ -158,8 +155,8 @@ export class CommitLog {
   }
 
   /**
-   * Appends a group as one frame to the segment begun last. Never called while an append is under way. After a write
-   * that failed it may be called again: the frame goes to the same place.
+   * Appends a group as one frame to the newest segment. Appends must not overlap. After a failed write it may be called
+   * again: the frame goes to the same offset.
    */
   async append(group: LoggedGroup): Promise<void> {
     const active = this.#active;
@@ -184,8 +181,8 @@ export class CommitLog {
   }
 
   /**
-   * Removes segments below `number`; returns whether there were any that could be removed. Only after a manifest that no longer
-   * needs them is durable. One that cannot be removed does no harm: it is tried again at the next call, and at the next opening.
+   * Removes the segments below `number`, and returns true if it removed any. Call it only once a manifest that no
+   * longer needs them is durable. A failed removal is harmless: the next call and the next open retry it.
    */
   removeBelow(number: number): Promise<boolean> {
     const removed = this.#removing.then(() => this.#removeBelow(number));
@@ -193,11 +190,11 @@ export class CommitLog {
     return removed;
   }
 
-  /** Ends the newest segment in order: whatever is broken before a seal is proven damage, not a torn tail. */
+  /** Ends the newest segment cleanly. A broken frame before a seal is provably corruption, not a torn tail. */
   async seal(nextSequence: number): Promise<void> {
     const active = this.#active;
     if (active === undefined) return;
-    // Never two syncs at once, and no file closed under one.
+    // Syncs must not overlap, and the file must not be closed during one.
     await this.#syncing;
     const seal = encodeSeal(active.number, active.bytes, nextSequence);
     await active.file.write(active.bytes, [seal]);
@@ -242,8 +239,8 @@ export class CommitLog {
   }
 
   /**
-   * Sees to it that the next frame, which ends at `end`, finds room, and those after it for a while. Before the frame
-   * is written: a group whose frame is whole must not be refused because there was no space for zeros.
+   * Preallocates space for the next frame, which ends at `end`, and for some later ones. This comes before the write: a
+   * group whose frame is complete must not be refused for lack of space for zeros.
    */
   async #makeRoom(active: ActiveSegment, end: number): Promise<void> {
     const small = (end - active.bytes) * LEAST_GROUPS_AHEAD <= this.#aheadBytes;
@@ -279,7 +276,10 @@ export class CommitLog {
   }
 }
 
-/** Whatever a sync fails with, it leaves unknown what is durable: that is no full disk, which may be tried again. */
+/**
+ * Turns every sync failure into `IO_ERROR`. It leaves durability unknown, so it must not look like a retryable full
+ * disk.
+ */
 async function syncFile(file: StorageFile): Promise<void> {
   try {
     await file.sync();

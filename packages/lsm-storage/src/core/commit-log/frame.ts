@@ -1,9 +1,9 @@
 /**
- * The unit of the commit log: one frame per group commit, so that a group is replayed whole or not at all. Both its
- * checksums are seeded with segment and position, so that a frame counts only where it was written: what a segment
- * file held in an earlier life is never taken for a frame of this one.
+ * A frame is one record of the commit log. Each group commit writes one frame, so a group is replayed entirely or not
+ * at all. Both checksums are seeded with segment number and position, so stale bytes from an earlier use of the disk
+ * space are never mistaken for a frame.
  *
- * Drawn in docs/formats/commit-log.md.
+ * See docs/formats/commit-log.md.
  */
 
 import { readU32 } from '../base/byte-reader.ts';
@@ -12,7 +12,7 @@ import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../entries/entry.ts';
 
 export const FRAME_HEADER_BYTES = 32;
 
-/** Where the fields of the header are. */
+/** The offsets of the header fields. */
 const AT = {
   headerChecksum: 0,
   bodyChecksum: 4,
@@ -23,7 +23,7 @@ const AT = {
   kind: 28,
 } as const;
 
-/** A group takes no further entry once its body has this many bytes: an upper bound for memory and for one sync. */
+/** A group takes no more entries once its body reaches this size. This bounds memory and the work of one sync. */
 export const GROUP_BYTES: number = 4 * 1024 * 1024;
 
 const KIND_GROUP = 1;
@@ -38,7 +38,7 @@ export interface FrameHeader {
   readonly entries: number;
 }
 
-/** Where a frame goes, and what it holds. */
+/** The location of a frame and the sequences in it. */
 export interface FramePlace {
   readonly segment: number;
   readonly position: number;
@@ -46,11 +46,11 @@ export interface FramePlace {
   readonly entries: number;
 }
 
-/** No body is longer than a batch may be: a full group and one more batch of the greatest size. */
+/** The largest batch. The largest frame body is a full group followed by such a batch. */
 export const MAX_BATCH_BYTES: number = 64 * 1024 * 1024;
 export const MAX_BODY_BYTES: number = GROUP_BYTES + MAX_BATCH_BYTES + MAX_VALUE_BYTES + 2 * MAX_KEY_BYTES;
 
-/** Fills in the header of a group, for which the first part has room in front. Returns the bytes of the frame. */
+/** Writes the frame header into the room at the start of the first part. Returns the size of the frame. */
 export function finishGroup(parts: readonly Uint8Array[], place: FramePlace): number {
   const [first, ...rest] = parts;
   if (first === undefined) throw new Error('a group has at least one part');
@@ -62,7 +62,7 @@ export function finishGroup(parts: readonly Uint8Array[], place: FramePlace): nu
   return FRAME_HEADER_BYTES + bodyLength;
 }
 
-/** Encodes the seal that ends a segment; `firstSequence` is the one that the next entry would get. */
+/** Encodes the seal that ends a segment. `nextSequence` is the sequence of the next entry. */
 export function encodeSeal(segment: number, position: number, nextSequence: number): Uint8Array {
   const seal = new Uint8Array(FRAME_HEADER_BYTES);
   const checksum = checksumAt(segment, position, seal.subarray(FRAME_HEADER_BYTES));
@@ -70,7 +70,7 @@ export function encodeSeal(segment: number, position: number, nextSequence: numb
   return seal;
 }
 
-/** The header at `start` of `bytes`, or `undefined` if no frame written at this place begins there. */
+/** Decodes the header at `start`. Returns `undefined` unless a frame for this segment and position begins there. */
 export function decodeFrameHeader(
   bytes: Uint8Array,
   start: number,

@@ -1,9 +1,9 @@
 /**
- * Group commit: writes gather in a group while the one before is being logged and synced. There is never more than one
- * in flight, and all writers of a group are answered by its one promise.
+ * Group commit: writes collect in a group while the previous group is logged and synced. At most one group is in
+ * flight, and all writers of a group share one promise.
  *
- * Entries are in the memtable from the moment they are written, and seen by later decisions; readers see them once
- * their group is acknowledged.
+ * Entries enter the memtable as soon as they are written, so later calls of `decide` see them. Readers see them only
+ * once their group is acknowledged.
  */
 
 import { isDiskFull, isShortage, StorageError } from '../base/errors.ts';
@@ -12,21 +12,23 @@ import type { LoggedGroup } from './commit-log.ts';
 import { FRAME_HEADER_BYTES } from './frame.ts';
 
 export interface GroupCommitTarget {
-  /** The memtable that a new group goes to; `nextSequence` is what its first entry gets. */
+  /** Returns the memtable for a new group, whose first entry gets `nextSequence`. */
   memtable(nextSequence: number): Memtable;
-  /** Resolves when a further group may be logged; fails when it must not be. `makesRoom`: on a full disk it may be, too. */
+  /**
+   * Resolves when the next group may be logged, or rejects to refuse it. With `makesRoom` it passes on a full disk too.
+   */
   admit(memtable: Memtable, makesRoom: boolean): Promise<void>;
   /** Logs a group, and makes it as durable as its acknowledgement promises. */
   append(group: ClosedGroup): Promise<void>;
-  /** The disk is full, and writes wait that would make room: whether some was found for them, so that it may be tried again. */
+  /** Tries to free space on a full disk for waiting writes that make room. Returns true if they should be retried. */
   findRoom(): Promise<boolean>;
-  /** A group is acknowledged: what it wrote becomes readable. */
+  /** Makes the writes of an acknowledged group visible to readers. */
   publish(lastSequence: number): void;
-  /** Every entry behind this sequence was refused. */
+  /** Discards the entries after this sequence, which were refused. */
   forget(lastSequence: number): void;
 }
 
-/** A group to which nothing is added any more. */
+/** A group that takes no more entries. */
 export interface ClosedGroup extends LoggedGroup {
   readonly memtable: Memtable;
 }
@@ -37,11 +39,11 @@ interface Group {
   readonly acknowledged: Promise<void>;
   readonly resolve: () => void;
   readonly reject: (error: Error) => void;
-  /** Memory that the memtable held when the group began. */
+  /** The size of the memtable when the group began. */
   readonly memoryBefore: number;
   entries: number;
   bytes: number;
-  /** Whether any of its writes makes room on the disk. */
+  /** True if any of its writes frees disk space. */
   makesRoom: boolean;
   /** Set when the group is closed. */
   parts: readonly Uint8Array[] | undefined;
@@ -59,7 +61,7 @@ export class GroupCommit {
   #groups = 0;
   #bytes = 0;
 
-  /** `lastSequence`: of the newest entry that there is. A group of `groupBytes` of memory takes no further entry. */
+  /** `lastSequence` belongs to the newest existing entry. A group closes once it takes `groupBytes` of memory. */
   constructor(target: GroupCommitTarget, lastSequence: number, groupBytes: number) {
     this.#target = target;
     this.#groupBytes = groupBytes;
@@ -82,24 +84,24 @@ export class GroupCommit {
     return this.#groups;
   }
 
-  /** Bytes of them. */
+  /** The bytes in the acknowledged groups. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Set once anything failed that cannot be tried again. */
+  /** Set after a failure that cannot be retried. */
   get poison(): StorageError | undefined {
     return this.#poison;
   }
 
-  /** The memtable to write to, before a call of {@link GroupCommit.wrote}. */
+  /** Returns the memtable to write to. Call {@link GroupCommit.wrote} after writing. */
   open(): Memtable {
     return (this.#openGroup() ?? this.#beginGroup()).memtable;
   }
 
   /**
-   * So many entries and bytes were put into the memtable of {@link GroupCommit.open}; resolves when acknowledged.
-   * `makesRoom`: so that there is more space on the disk afterwards.
+   * Records entries that were added to the memtable from {@link GroupCommit.open}, and resolves when they are
+   * acknowledged. `makesRoom` marks a write that will free disk space.
    */
   wrote(entries: number, bytes: number, makesRoom = false): Promise<void> {
     const group = this.#queue.at(-1) as Group;
@@ -129,7 +131,7 @@ export class GroupCommit {
     while (this.#queue.length > 0);
   }
 
-  /** Refuses everything not yet acknowledged and everything to come. */
+  /** Refuses all unacknowledged and all future writes. */
   poisonWith(cause: unknown): void {
     if (this.#poison !== undefined) return;
     const message = `a write or sync failed (${messageOf(cause)}); the engine must be opened again before it can write`;
@@ -153,7 +155,7 @@ export class GroupCommit {
   }
 
   async #run(): Promise<void> {
-    // A turn later, so that the writes of one burst of calls are one group.
+    // Wait one microtask, so that a burst of calls forms one group.
     await Promise.resolve();
     for (let group = this.#queue[0]; group !== undefined; group = this.#queue[0]) {
       try {
@@ -169,7 +171,7 @@ export class GroupCommit {
     }
   }
 
-  /** What stands before a write that makes room has to go through with it. */
+  /** True if any queued group makes room. The groups ahead of it must then be logged too. */
   #makesRoom(): boolean {
     return this.#queue.some((group) => group.makesRoom);
   }
@@ -183,7 +185,7 @@ export class GroupCommit {
     group.resolve();
   }
 
-  /** Later groups go with the first: their decisions were made on what it wrote. */
+  /** Refuses all queued groups, because the decisions of later groups depend on the writes of the first. */
   #refuse(error: StorageError): void {
     const refused = this.#queue.splice(0);
     for (const group of refused) close(group);
@@ -215,7 +217,7 @@ function newGroup(memtable: Memtable, firstSequence: number): Group {
   };
 }
 
-/** More than its bytes where range tombstones lie over each other: such a group must not fill memory unseen. */
+/** The memory that a group added. Overlapping range tombstones can make it much larger than the group's bytes. */
 function memoryOf({ memtable, memoryBefore }: Group): number {
   return memtable.bytes - memoryBefore;
 }

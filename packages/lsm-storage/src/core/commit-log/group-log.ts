@@ -1,4 +1,4 @@
-/** Hands groups to the log, each memtable's to a segment of its own, and makes them as durable as was asked for. */
+/** Appends groups to the log, with a new segment for each memtable, and syncs as the option `durability` requires. */
 
 import { isShortage } from '../base/errors.ts';
 import type { Memtable } from '../memtable/memtable.ts';
@@ -13,22 +13,22 @@ export interface GroupLogDependencies {
   readonly commits: () => GroupCommit;
 }
 
-/** Bytes that the operating system may gather before it is told to write them where nobody asked for it yet. */
+/** With durability `none`, a background sync starts once this many bytes are unsynced. */
 const SYNC_AHEAD_BYTES = 8 * 1024 * 1024;
 
 export class GroupLog {
-  /** As the statistics have them, under the same names. */
+  /** Counters for the statistics, under the same names. */
   readonly counts: { syncs: number; syncMs: number } = { syncs: 0, syncMs: 0 };
   readonly #use: GroupLogDependencies;
   readonly #options: ResolvedOptions;
-  /** The memtable that the newest segment was begun for. */
+  /** The memtable that the newest segment belongs to. */
   #logged: Memtable | undefined;
   #syncing: Promise<void> | undefined;
-  /** The sequence behind the last group of the newest segment; `undefined`: it has none yet. */
+  /** The sequence after the last group of the newest segment, or `undefined` if it has no group yet. */
   #nextSequence: number | undefined;
-  /** The append that was begun last. */
+  /** The most recent append. */
   #appending: Promise<void> = Promise.resolve();
-  /** Set while the newest segment is being ended: nothing may be appended meanwhile. */
+  /** Set while the newest segment is being ended. Appends wait for it. */
   #ending: Promise<void> | undefined;
 
   constructor(dependencies: GroupLogDependencies, options: ResolvedOptions) {
@@ -41,7 +41,7 @@ export class GroupLog {
     return (this.#appending = this.#append(group));
   }
 
-  /** Has the next group go to another segment: all that was acknowledged is in segments that do not change, then. */
+  /** Switches to a new segment, so that all acknowledged writes are in segments that no longer change. */
   endSegment(): Promise<void> {
     return (this.#ending ??= this.#end().finally(() => (this.#ending = undefined)));
   }
@@ -65,7 +65,7 @@ export class GroupLog {
     await this.#appending.catch(() => undefined);
     const [memtable, nextSequence] = [this.#logged, this.#nextSequence];
     if (memtable === undefined || nextSequence === undefined) return;
-    // If it fails, the next group begins a segment of its own.
+    // If this fails, the next group starts a new segment.
     this.#logged = undefined;
     try {
       memtable.segments.push(await this.#use.log.beginSegment(nextSequence));
@@ -78,8 +78,8 @@ export class GroupLog {
   }
 
   /**
-   * If it fails, nothing may be written any more, since it is unknown what is durable. That holds for a full disk too: the
-   * kernel may have dropped what it could not write.
+   * A failed sync poisons the engine, because it is unknown what is durable. This holds for a full disk too: the kernel
+   * may have dropped the pages that it could not write.
    */
   async #sync(): Promise<void> {
     const { log, clock } = this.#use;
@@ -94,7 +94,7 @@ export class GroupLog {
     }
   }
 
-  /** Without an end to wait for: the sync that ends the segment has the less to do. */
+  /** Syncs in the background, so that the sync at the end of the segment has less to do. */
   async #syncAhead(): Promise<void> {
     await this.#sync().catch(() => undefined);
     this.#syncing = undefined;

@@ -1,9 +1,9 @@
 /**
- * Segments that stay for whoever asked for the log: under second names in `kept/<name>`, one directory for each who asked.
- * They are given before the first name goes, so that no segment is missing between two that are there.
+ * Archives segments as hard links in `kept/<name>`, one directory for each consumer. A segment is linked before the log
+ * removes it, so an archive has no gaps.
  *
- * A directory counts while it has the file {@link KEPT_FILE}. That comes last and goes first: of a log that is given up,
- * nothing is taken for the whole, whenever a crash comes.
+ * A directory is valid only while it has the marker {@link KEPT_FILE}. The marker is created last and removed first, so
+ * a crash never leaves a partial archive that looks complete.
  */
 
 import { isName } from '../base/check-arguments.ts';
@@ -13,22 +13,22 @@ import { sizeOf } from '../io/with-file.ts';
 import type { FileSystem } from '../ports/file-system.ts';
 import type { Segment } from './commit-log.ts';
 
-/** The most that is kept for one name: a log that nobody fetches must not fill the disk. */
+/** The size limit for one name. An archive that is never fetched must not fill the disk. */
 const MOST_BYTES = 1024 * 1024 * 1024;
 
 interface Keeping {
   /** Oldest first. */
   readonly segments: readonly Segment[];
-  /** Number of the newest one that there ever was. */
+  /** The number of the newest segment ever kept. */
   readonly newest: number;
 }
 
 export class KeptSegments {
   readonly #fileSystem: FileSystem;
   readonly #mostBytes: number;
-  /** By name; `undefined` until it is needed. */
+  /** The archives by name, loaded on first use. */
   #kept: Map<string, Keeping> | undefined;
-  /** One change at a time. Never rejects. */
+  /** Serialises changes. Never rejects. */
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(fileSystem: FileSystem, mostBytes: number = MOST_BYTES) {
@@ -36,12 +36,12 @@ export class KeptSegments {
     this.#mostBytes = mostBytes;
   }
 
-  /** Whether it is known that nothing is kept for anybody. */
+  /** True if the archives are loaded and there are none. */
   get isEmpty(): boolean {
     return this.#kept?.size === 0;
   }
 
-  /** Keeps every segment that the store lets go of from now on. Changes nothing if the name has that already. */
+  /** Keeps every segment that the store removes from now on. Does nothing if the name is already registered. */
   begin(name: string): Promise<void> {
     return this.#next(async (kept) => {
       const fileSystem = this.#fileSystem;
@@ -51,7 +51,7 @@ export class KeptSegments {
         if (await fileSystem.exists(pathOf(name))) await this.#clear(name);
         await fileSystem.createDirectory(pathOf(name));
         await fileSystem.syncDirectory(KEPT_DIRECTORY);
-        // From here on the directory may count, even if this fails: then it must have all segments too.
+        // The marker may exist from here on, even if this call fails, so the directory must get every segment.
         kept.set(name, { segments: [], newest: 0 });
       }
       const whole = `${pathOf(name)}/${KEPT_FILE}`;
@@ -60,7 +60,7 @@ export class KeptSegments {
     });
   }
 
-  /** Those that are kept for a name, with the `sealed` ones that the store still has. `NOT_FOUND`: none are. */
+  /** Links the store's `sealed` segments and returns all segments of a name. Throws `NOT_FOUND` for an unknown name. */
   of(name: string, sealed: () => readonly Segment[]): Promise<readonly Segment[]> {
     return this.#next(async (kept) => {
       for (const { number } of sealed()) await this.#keep(kept, name, number);
@@ -70,7 +70,7 @@ export class KeptSegments {
     });
   }
 
-  /** Removes a segment that the store no longer needs, once all who asked for it have it. */
+  /** Links a segment into every archive, then removes it from the log. */
   letGo(number: number): Promise<void> {
     return this.#next(async (kept) => {
       for (const name of [...kept.keys()]) await this.#keep(kept, name, number);
@@ -78,7 +78,7 @@ export class KeptSegments {
     });
   }
 
-  /** Lets segments go that are kept for a name: it has them elsewhere. */
+  /** Removes segments from an archive after its consumer has copied them. */
   drop(name: string, files: readonly string[]): Promise<void> {
     return this.#next(async (kept) => {
       const keeping = kept.get(name);
@@ -91,12 +91,12 @@ export class KeptSegments {
     });
   }
 
-  /** Keeps nothing for a name any more. */
+  /** Removes an archive. */
   end(name: string): Promise<void> {
     return this.#next((kept) => this.#end(kept, name));
   }
 
-  /** Keeps nothing for anybody any more, as far as it can be given up; returns whether that made room. Never fails. */
+  /** Removes as many archives as possible. Returns true if that freed space. Never fails. */
   endAll(): Promise<boolean> {
     return this.#next(async (kept) => {
       let madeRoom = false;
@@ -105,7 +105,7 @@ export class KeptSegments {
           await this.#end(kept, name);
           madeRoom ||= segments.length > 0;
         } catch {
-          // Those of other names may still go.
+          // Continue with the other archives.
         }
       }
       return madeRoom;
@@ -118,13 +118,15 @@ export class KeptSegments {
     return outcome;
   }
 
-  /** What cannot be kept, or is too much, ends the keeping: the store must not stop for it, and a gap would be worse. */
+  /**
+   * Links a segment. A failure or the size limit ends the archive: the store must not stall, and a gap would be worse.
+   */
   async #keep(kept: Map<string, Keeping>, name: string, number: number): Promise<void> {
     const keeping = kept.get(name);
     if (keeping === undefined || number <= keeping.newest) return;
     try {
       const path = `${pathOf(name)}/${segmentFileName(number)}`;
-      // An attempt that failed may have left it.
+      // A failed attempt may have left this file.
       await unlessMissing(this.#fileSystem.remove(path));
       await this.#fileSystem.link(segmentFileName(number), path);
       await this.#fileSystem.syncDirectory(pathOf(name));
@@ -134,23 +136,23 @@ export class KeptSegments {
         return;
       }
     } catch (error) {
-      // Without a descriptor the segment stays in the log, and is kept later.
+      // Out of file descriptors: the segment stays in the log and is linked later.
       if (isShortage(error) && !isDiskFull(error)) throw error;
     }
     await this.#end(kept, name);
   }
 
-  /** Where it fails, the directory may still count: until it does not, no segment goes without being kept. */
+  /** If this fails, the directory may still be valid, so it keeps receiving segments until the marker is gone. */
   async #end(kept: Map<string, Keeping>, name: string): Promise<void> {
     if (!kept.has(name)) return;
-    // If somebody removed the directory, that ends it too.
+    // A directory that was removed from outside counts as ended.
     await unlessMissing(this.#fileSystem.remove(`${pathOf(name)}/${KEPT_FILE}`));
     await unlessMissing(this.#fileSystem.syncDirectory(pathOf(name)));
     kept.delete(name);
     await unlessMissing(this.#clear(name));
   }
 
-  /** Files of others stay, and the directory with them. */
+  /** Leaves foreign files, and then the directory too. */
   async #clear(name: string): Promise<void> {
     const files = await this.#fileSystem.list(pathOf(name));
     const own = [...segmentNumbers(files).map(segmentFileName), ...files.filter((file) => file === KEPT_FILE)];
@@ -158,7 +160,7 @@ export class KeptSegments {
     if (own.length === files.length) await this.#fileSystem.removeDirectory(pathOf(name));
   }
 
-  /** What there is on the disk; what a crash left of a log that was given up goes. */
+  /** Loads the archives from disk, and removes the remains of those whose removal a crash interrupted. */
   async #read(): Promise<Map<string, Keeping>> {
     const kept = new Map<string, Keeping>();
     if (!(await this.#fileSystem.exists(KEPT_DIRECTORY))) return kept;
@@ -170,7 +172,7 @@ export class KeptSegments {
         continue;
       }
       const numbers = segmentNumbers(files);
-      // Those behind it are kept anew from the log: where there are no links, a crash may have left a part of a copy.
+      // Later segments are linked again from the log. Without hard links, a crash may have left a partial copy.
       const lastGone = numbers.findLastIndex((number) => !inLog.includes(segmentFileName(number)));
       const segments: Segment[] = [];
       for (const number of numbers.slice(0, lastGone + 1)) {
@@ -182,8 +184,8 @@ export class KeptSegments {
   }
 
   /**
-   * None in what is no directory, as others may have put there. Where it fails, it is unknown what is kept, and segments that
-   * went then would be missing from it.
+   * Lists a directory; a foreign file gives an empty list. Other errors must propagate: the archives are then unknown,
+   * and a segment removed meanwhile would be missing from them.
    */
   async #namesIn(directory: string): Promise<readonly string[]> {
     return (await unlessMissing(this.#fileSystem.list(directory))) ?? [];
@@ -194,7 +196,7 @@ function pathOf(name: string): string {
   return `${KEPT_DIRECTORY}/${name}`;
 }
 
-/** For work on what need not be there, or may have been removed by others. */
+/** Ignores `NOT_FOUND`, for files that are optional or may have been removed from outside. */
 async function unlessMissing<T>(work: Promise<T>): Promise<T | undefined> {
   try {
     return await work;

@@ -1,4 +1,4 @@
-/** Creates segments of the log, and reads from their headers how they were written, and by which opening of the store. */
+/** Creates log segments, and decodes from their headers how and by which opening of the store they were written. */
 
 import { concatBytes } from '../base/bytes.ts';
 import { encodeFileHeader, FILE_HEADER_BYTES, flagsOf } from '../io/file-header.ts';
@@ -7,21 +7,21 @@ import type { FileSystem, StorageFile } from '../ports/file-system.ts';
 import { encodeSeal } from './frame.ts';
 
 export interface SegmentOrigin {
-  /** False: a torn group does not prove that groups behind it were acknowledged. */
+  /** If false, a valid group after a torn one does not prove that the torn one was ever durable. */
   readonly syncsEachGroup: boolean;
-  /** Of the opening of the store that wrote it; 0: from before they had one. */
+  /** Identifies the opening that wrote the segment. 0 in older segments that have no identity. */
   readonly identity: number;
 }
 
 const UNSYNCED = 1;
 
-/** Of a header that is whole. */
+/** Decodes a header that has been checked. */
 export function originOf(header: Uint8Array): SegmentOrigin {
   const flags = flagsOf(header);
   return { syncsEachGroup: (flags & UNSYNCED) === 0, identity: flags >>> 1 };
 }
 
-/** Creates a segment without entries. Its file and its name are durable before anything in it can be acknowledged. */
+/** Creates an empty segment. The file and its name are durable before any write in it is acknowledged. */
 export async function createSegmentFile(
   fileSystem: FileSystem,
   number: number,
@@ -35,7 +35,7 @@ export async function createSegmentFile(
     await fileSystem.syncDirectory('');
     return file;
   } catch (error) {
-    // A file that stayed would keep the next attempt from creating it.
+    // A leftover file would make the next attempt fail.
     await file.close().catch(() => undefined);
     await fileSystem.remove(path).catch(() => undefined);
     throw error;
@@ -43,8 +43,8 @@ export async function createSegmentFile(
 }
 
 /**
- * The bytes of a segment that is sealed and has no entries: the log of a store whose entries are all in runs. `nextSequence`:
- * what the next entry of the store gets; `identity`: of the opening that the manifest names for this segment.
+ * Encodes an empty, sealed segment: the log of a fully flushed store. `nextSequence` is the sequence of the store's
+ * next entry. `identity` belongs to the opening that the manifest records for this segment.
  */
 export function sealedSegment(number: number, nextSequence: number, identity: number): Uint8Array {
   const header = encodeHeader(number, { syncsEachGroup: true, identity });

@@ -1,9 +1,9 @@
 /**
- * Reads one segment of the commit log from its start and says how it ends.
+ * Reads one segment of the commit log and reports how it ends.
  *
- * A group is written only after the group before it was synced. So a valid frame anywhere behind a broken place
- * proves that the broken bytes were once durable, which makes them damage; where there is none, they are the torn tail
- * of a write that a crash cut short. Where groups were not synced one by one, nothing is proven.
+ * A group is written only after the previous one was synced. So a valid frame anywhere after broken bytes proves that
+ * they were once durable, which makes them corruption. Without such a frame they are the torn tail of a write that a
+ * crash interrupted. If groups were not synced one by one, a later frame proves nothing.
  */
 
 import { CorruptionError } from '../base/errors.ts';
@@ -18,17 +18,17 @@ import { originOf } from './segment-file.ts';
 export interface Frame {
   readonly header: FrameHeader;
   readonly position: number;
-  /** Memory that nobody else changes; consecutive frames share it. Whole memory of the pool, if there is one. */
+  /** A buffer that is not overwritten; consecutive frames share it. With a pool, it is a whole slab of that pool. */
   readonly bytes: Uint8Array;
   readonly start: number;
   readonly end: number;
 }
 
 /**
- * - `complete`: every byte belongs to a valid frame, up to the seal if the last one is a seal; else zeros may follow, to
- *   which nothing was written yet. `bytes` is where the last frame ends.
- * - `broken`: from `position` to `bytes`, behind which there are only zeros, no frame can be read; `laterFrame` is where a
- *   valid one follows nevertheless, unless the segment's groups were not synced one by one.
+ * - `complete`: all frames are valid, and end with a seal, with preallocated zeros, or with the file. `bytes` is the
+ *   end of the last frame.
+ * - `broken`: no frame can be read at `position`, and only zeros follow `bytes`. `laterFrame` is the offset of a valid
+ *   frame after `position`. It is not searched for unless each group was synced.
  */
 export type SegmentEnd =
   | { readonly kind: 'complete'; readonly sealed: boolean; readonly bytes: number }
@@ -44,8 +44,8 @@ export type SegmentEnd =
 export const CHUNK_BYTES: number = 1024 * 1024;
 
 /**
- * Calls `visit` for each valid frame in order. What `visit` throws ends the reading. `pool`: where the memory that is
- * read into comes from; what no frame refers to is not given back.
+ * Calls `visit` for each valid frame in order, and stops if it throws. Read buffers come from `pool`; a buffer that no
+ * frame refers to is not returned to it.
  */
 export async function readSegment(
   file: StorageFile,
@@ -61,7 +61,7 @@ class SegmentReader {
   readonly #segment: number;
   readonly #bytes: number;
   readonly #pool: SlabPool | undefined;
-  /** What was read is the first part of it. */
+  /** The read buffer. Its first `#chunkBytes` are valid. */
   #chunk: Uint8Array = new Uint8Array(0);
   #chunkBytes = 0;
   #chunkStart = 0;
@@ -104,7 +104,7 @@ class SegmentReader {
     }
   }
 
-  /** The frame at a position, or what is wrong there. */
+  /** Returns the frame at a position, or a description of the fault. */
   async #readFrame(position: number): Promise<Frame | string> {
     const headerStart = await this.#chunkWith(position, FRAME_HEADER_BYTES);
     const header = decodeFrameHeader(this.#chunk, headerStart, this.#segment, position);
@@ -118,7 +118,7 @@ class SegmentReader {
     return { header, position, bytes: this.#chunk, start, end };
   }
 
-  /** Sees to it that the chunk holds these bytes of the file, as far as there are any; returns where they begin. */
+  /** Loads these bytes into the chunk, up to the end of the file. Returns their offset in the chunk. */
   async #chunkWith(position: number, length: number): Promise<number> {
     const end = Math.min(position + length, this.#bytes);
     if (position < this.#chunkStart || end > this.#chunkStart + this.#chunkBytes)
@@ -127,7 +127,8 @@ class SegmentReader {
   }
 
   async #readChunk(position: number, length: number): Promise<void> {
-    // A long frame brings the next header along. Otherwise a whole chunk would be read for that header, and then read again.
+    // Read the next header together with a long frame. Otherwise a whole chunk would be read for it, and then read
+    // again.
     const bytes = Math.min(Math.max(length + FRAME_HEADER_BYTES, CHUNK_BYTES), this.#bytes - position);
     const memory = this.#pool?.take(bytes);
     const read = await this.#file.read(position, bytes, memory);
@@ -136,7 +137,7 @@ class SegmentReader {
     this.#chunkStart = position;
   }
 
-  /** Where the zeros at the end begin; `position` if there is nothing else behind it. */
+  /** Returns the offset of the trailing zeros, or `position` if only zeros follow it. */
   async #writtenEnd(position: number): Promise<number> {
     for (let end = this.#bytes; end > position; end -= CHUNK_BYTES) {
       const start = Math.max(position, end - CHUNK_BYTES);
@@ -151,7 +152,7 @@ class SegmentReader {
     return { kind: 'broken', position, bytes: written, what, laterFrame };
   }
 
-  /** The position of the first valid frame behind a broken place, where anything was written. */
+  /** Finds the first valid frame between `broken` and `written`. */
   async #findFrameBehind(broken: number, written: number): Promise<number | undefined> {
     const step = 64 * 1024;
     for (let start = broken + 1; start < written; start += step) {

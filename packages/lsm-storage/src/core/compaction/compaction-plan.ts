@@ -1,4 +1,4 @@
-/** What a compaction is to do, and the terms on which it is chosen. */
+/** The plan of a compaction, and the parameters for choosing one. */
 
 import type { CompactionReason } from '../options/compaction-progress.ts';
 import type { RunDescription } from '../ports/manifest.ts';
@@ -6,16 +6,18 @@ import type { RunLoss } from '../ports/run-damage.ts';
 import type { RangeDeleted } from './range-deleted.ts';
 
 export interface CompactionPlan {
-  /** Numbers of the runs to merge, newest first: neighbours in age. */
+  /** The numbers of the runs to merge, newest first. They are adjacent in age. */
   readonly inputs: readonly number[];
-  /** Numbers of the value files whose values move to a new one; but for `damage`, no other run refers to them. */
+  /**
+   * The value files whose live values move to a new file. No other run refers to them, unless the reason is `damage`.
+   */
   readonly relocate: readonly number[];
-  /** The oldest run is among the inputs: nothing older can hold what a tombstone hides. */
+  /** True if the inputs include the oldest run, so tombstones have nothing older to hide. */
   readonly oldest: boolean;
   readonly reason: CompactionReason;
-  /** Nothing waits for it: it keeps to a rate even where others go as fast as they can. */
+  /** True for idle work, which is rate-limited even if other compactions are not. */
   readonly unhurried?: boolean;
-  /** What is to be cut out of the one input. */
+  /** The damaged part to remove from the single input. */
   readonly cut?: RunLoss;
 }
 
@@ -28,32 +30,32 @@ export interface CompactionTerms {
    */
   readonly scaling: number;
   /**
-   * Share of the bytes in value files that may be garbage, above 0 and below 1. Smaller: less space, and more values
-   * copied, at most (1 − 0.8 g) / 0.8 g bytes for each byte that is won back.
+   * The share of garbage allowed in value files, above 0 and below 1. A smaller ratio g needs less space but copies
+   * more: at most (1 − 0.8 g) / 0.8 g bytes for each byte reclaimed.
    */
   readonly garbageRatio: number;
   /** Milliseconds since 1970. */
   readonly now: number;
   /**
-   * Numbers of runs whose tombstones could not go though nothing older was left, since the caller's purge rules held
-   * them. A merge with the oldest run whose outcome {@link isMostlyTombstones} adds that; rules that release more empty
-   * the set. Without it such a run would be rewritten for ever.
+   * The runs whose tombstones the purge rules retained although nothing older was left. A merge with the oldest run
+   * adds its output if that {@link isMostlyTombstones}. Rules that release more clear the set. Without this set, such a
+   * run would be rewritten forever.
    */
   readonly heldTombstones: ReadonlySet<number>;
   /**
-   * Milliseconds after the earliest deadline of a run until the run is rewritten for it; default one day. Smaller:
-   * values are gone sooner; runs with deadlines at all times are rewritten more often, at most once per this time.
+   * A run is rewritten this many milliseconds after its earliest deadline; default one day. A shorter time removes
+   * expired values sooner, but rewrites runs more often: at most once in this time.
    */
   readonly deadlineGraceMs?: number;
-  /** What newer range tombstones delete of each run, in the order of the runs; left out: nothing. */
+  /** For each run, in order, the part that newer range tombstones delete. Default: nothing. */
   readonly rangeDeleted?: readonly (RangeDeleted | undefined)[];
-  /** Nobody writes, or the disk is full: then less is enough to be worth a compaction. Default false. */
+  /** True if the store is idle or the disk is full, which lowers the thresholds. Default false. */
   readonly idle?: boolean;
-  /** Bytes that the compaction may write, as there is no space for more; default: any number. */
+  /** Limits the output of the compaction when disk space is short. Default: no limit. */
   readonly mostBytes?: number;
 }
 
-/** Bytes that a compaction writes at most. */
+/** Returns an upper bound for the bytes that a compaction writes. */
 export function outputBytes({ inputs, relocate }: CompactionPlan, runs: readonly RunDescription[]): number {
   let bytes = 0;
   for (const run of runs) {

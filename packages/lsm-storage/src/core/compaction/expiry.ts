@@ -1,6 +1,6 @@
 /**
- * Finds runs of which much is past its deadline. The manifest knows only the earliest deadline of a run, so a few entries
- * are looked at from then on: again and again, but ever more seldom.
+ * Finds runs with many expired entries. The manifest records only the earliest deadline of a run. After that time the
+ * run is sampled repeatedly, with exponential backoff.
  */
 
 import type { DiskReader } from '../io/read-queue.ts';
@@ -11,16 +11,16 @@ export interface ExpiringRun {
   expiredShare(now: number, reader: DiskReader): Promise<number>;
 }
 
-/** From this share on a run is worth rewriting. */
+/** A run is worth rewriting once this share has expired. */
 const MUCH = 1 / 4;
-/** Between the first two looks; what expires meanwhile goes together. */
+/** The shortest wait before a sample, so that entries that expire close together are removed together. */
 const LEAST_WAIT_MS = 5000;
 
 export class Expiry {
-  /** By run: when it is to be looked at next. */
+  /** The time of the next sample, by run number. */
   #next: ReadonlyMap<number, number> = new Map();
 
-  /** When a run is to be looked at next; `Infinity`: none has a deadline. */
+  /** Returns the time of the next sample, or `Infinity` if no run has a deadline. */
   nextAt(runs: readonly ExpiringRun[]): number {
     return Math.min(Infinity, ...runs.map(({ description }) => this.#nextOf(description)));
   }

@@ -1,12 +1,12 @@
 /**
- * Decides which runs to merge, always neighbours in age, for one of three reasons, the first that holds:
+ * Picks the runs to merge. They are always adjacent in age. The first of these reasons that holds decides:
  *
- * - a tier holds as many runs as it may not (the lowest such tier, all its runs);
- * - too much of the value files is garbage;
- * - tombstones or passed deadlines lie where no other merge would come by.
+ * - A tier has too many runs. All runs of the lowest such tier are merged.
+ * - The value files hold too much garbage.
+ * - A run holds tombstones or expired entries that no other merge would reach.
  *
- * Descriptions are all it looks at, and each answer leads to fewer runs, less garbage or fewer tombstones: asked again
- * and again, it comes to an end.
+ * The choice uses only the descriptions of files. Each plan reduces the runs, the garbage or the tombstones, so
+ * repeated calls terminate.
  */
 
 import { compareBytes } from '../base/bytes.ts';
@@ -17,10 +17,10 @@ import { garbageOf, planGarbage, planLeftGarbage, shareOf } from './plan-garbage
 import { planTombstones } from './plan-tombstones.ts';
 import { tierShape, tiersOf } from './tiers.ts';
 
-/** Share of garbage from which on a full compaction moves what is left in a value file. */
+/** A full compaction relocates the live values of a file with more than this share of garbage. */
 const WORTH_MOVING = 0.1;
 
-/** `runs`: newest first. `undefined`: nothing to do. */
+/** `runs` must be newest first. Returns `undefined` if there is nothing to do. */
 export function pickCompaction(
   runs: readonly RunDescription[],
   valueFiles: readonly ValueFileDescription[],
@@ -38,8 +38,8 @@ export function pickCompaction(
 }
 
 /**
- * Everything into one run, and the garbage that is known out of the value files; `undefined` if that could change
- * nothing. What the merge itself turns into garbage is known after it: asked a second time, it reclaims that too.
+ * Plans to merge all runs and reclaim the known garbage of the value files. Returns `undefined` if that would change
+ * nothing. The merge itself creates garbage, which a second call reclaims.
  */
 export function planFull(
   runs: readonly RunDescription[],
@@ -50,7 +50,9 @@ export function planFull(
   return planSpan(runs, 0, runs.length, relocate);
 }
 
-/** Every run that holds something of a range of keys, and those between in age, into one; `undefined` as above. */
+/**
+ * Plans to merge the runs that overlap a key range, and those between them in age. `undefined` if nothing would change.
+ */
 export function planRange(runs: readonly RunDescription[], range: KeyRange): CompactionPlan | undefined {
   const touches = (run: RunDescription): boolean => overlaps(run, range);
   return planSpan(runs, runs.findIndex(touches), runs.findLastIndex(touches) + 1);
@@ -68,7 +70,7 @@ function planTier(runs: readonly RunDescription[], scaling: number): CompactionP
   return undefined;
 }
 
-/** One run alone is worth rewriting only for what may be dropped from it or moves along. */
+/** A single run is rewritten only if it has entries to drop or values to relocate. */
 function planSpan(
   runs: readonly RunDescription[],
   start: number,

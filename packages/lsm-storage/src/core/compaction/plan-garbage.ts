@@ -1,28 +1,28 @@
 /**
- * Reclaims the space of values that no run refers to any more: what still counts in the emptiest files moves to a new
- * one, so that little is copied for much that is won.
+ * Plans garbage collection of value files. The live values of the emptiest files move to a new file, which reclaims the
+ * most space for the least copying.
  */
 
 import type { RunDescription, ValueFileDescription } from '../ports/manifest.ts';
 import { planOf, type CompactionPlan, type CompactionTerms } from './compaction-plan.ts';
 
-/** Goes below the ratio that began it, so that the next little garbage does not begin it again. */
+/** Collects down to this fraction of the ratio, so that a little new garbage does not trigger it again. */
 const MARGIN = 0.8;
 
-/** Share of garbage from which on what is left in a file moves when there is nothing else to do. */
+/** An idle store relocates the live values of a file with more than this share of garbage. */
 const WORTH_MOVING_IDLY = 0.2;
 
-/** What moves in one such step: whatever is urgent does not wait for long. */
+/** The bytes relocated in one idle step, so that urgent work does not wait long. */
 const IDLE_STEP_BYTES = 64 * 1024 * 1024;
 
-/** How much of a value file no run refers to any more. */
+/** The bytes of a value file that no run refers to. */
 export interface FileGarbage {
   readonly file: number;
   readonly bytes: number;
   readonly garbage: number;
 }
 
-/** Of the files that any run refers to, the emptiest first; the others go without being moved. */
+/** Returns the garbage of each referenced file, emptiest first. Unreferenced files are simply removed. */
 export function garbageOf(runs: readonly RunDescription[], valueFiles: readonly ValueFileDescription[]): FileGarbage[] {
   const counted = new Map<number, { readonly values: number; readonly bytes: number }>();
   for (const { file, values, bytes } of runs.flatMap((run) => run.references)) {
@@ -32,7 +32,7 @@ export function garbageOf(runs: readonly RunDescription[], valueFiles: readonly 
   const files = valueFiles.flatMap((file) => {
     const used = counted.get(file.number);
     if (used === undefined) return [];
-    // A file whose values all count has only its frame beside them, which moving would not make smaller.
+    // If all values are live, the remaining bytes are header and footer, which relocation would not reclaim.
     const garbage = used.values >= file.values ? 0 : Math.max(0, file.bytes - used.bytes);
     return [{ file: file.number, bytes: file.bytes, garbage }];
   });
@@ -43,7 +43,7 @@ export function shareOf({ bytes, garbage }: FileGarbage): number {
   return garbage / bytes;
 }
 
-/** `runs`: newest first. `undefined` while the share of garbage is not above `garbageRatio`. */
+/** `runs` must be newest first. Returns `undefined` unless the share of garbage exceeds `garbageRatio`. */
 export function planGarbage(
   runs: readonly RunDescription[],
   valueFiles: readonly ValueFileDescription[],
@@ -67,14 +67,14 @@ export function planGarbage(
   return planMove(runs, upTo(mostBytes - runBytes(runs), emptiest));
 }
 
-/** For when nobody writes, or the disk is full: whatever is worth it, a step at a time. */
+/** Plans one step of garbage collection for an idle store or a full disk. */
 export function planLeftGarbage(
   runs: readonly RunDescription[],
   valueFiles: readonly ValueFileDescription[],
   { mostBytes = Infinity }: CompactionTerms,
 ): CompactionPlan | undefined {
   const files = garbageOf(runs, valueFiles).filter((file) => shareOf(file) > WORTH_MOVING_IDLY);
-  // Each step writes the runs anew, too.
+  // Each step rewrites the runs too, so it should move at least as many bytes.
   const step = Math.max(IDLE_STEP_BYTES, runBytes(runs));
   const plan = planMove(runs, upTo(Math.min(step, mostBytes - runBytes(runs)), files));
   return plan && { ...plan, unhurried: true };
@@ -87,7 +87,7 @@ function planMove(runs: readonly RunDescription[], files: readonly FileGarbage[]
   return planOf(runs, runs.findIndex(refers), runs.findLastIndex(refers) + 1, 'garbage', relocate);
 }
 
-/** The first files of which no more than that is to be copied, but one at least. */
+/** Takes files from the front until their live bytes would exceed `bytes`. Takes at least one. */
 function upTo(bytes: number, files: readonly FileGarbage[]): readonly FileGarbage[] {
   let left = bytes;
   const end = files.findIndex((file, i) => (left -= file.bytes - file.garbage) < 0 && i > 0);

@@ -1,29 +1,30 @@
 /**
- * Brings tombstones to where they end. Merges by tier do it for most; what is left are runs that are mostly tombstones,
- * range tombstones over much that is older, and values past their deadline in runs that nothing else touches.
+ * Plans compactions that move tombstones down to the oldest run, where they are dropped. Tier merges handle most
+ * tombstones. This covers the rest: runs that are mostly tombstones, range tombstones over much older data, and expired
+ * values in runs that no other merge touches.
  */
 
 import type { RunDescription } from '../ports/manifest.ts';
 import { planOf, type CompactionPlan, type CompactionTerms } from './compaction-plan.ts';
 
-/** Entries that a merge may rewrite for each tombstone it brings along. */
+/** A merge may rewrite this many entries for each tombstone that it moves down. */
 const ENTRIES_PER_TOMBSTONE = 8;
 
-/** Bytes that a merge may rewrite for each byte that range tombstones delete. */
+/** A merge may rewrite this many bytes for each byte that tombstones delete. */
 const BYTES_PER_DELETED = 8;
-/** Less than that is left to merges by tier. */
+/** Smaller deletions are left to tier merges. */
 const LEAST_DELETED_BYTES = 64 * 1024;
 
 const DEADLINE_GRACE_MS = 24 * 60 * 60 * 1000;
 
-/** Whether a run is one to be rewritten for its tombstones alone. */
+/** True if a run is worth rewriting for its tombstones alone. */
 export function isMostlyTombstones(run: RunDescription): boolean {
   return 2 * (run.tombstones + run.ranges) > run.entries + run.ranges;
 }
 
 type Fits = (plan: CompactionPlan | undefined) => CompactionPlan | undefined;
 
-/** `runs`: newest first. The first plan that `fits` lets pass. */
+/** Returns the first plan that `fits` accepts. `runs` must be newest first. */
 export function planTombstones(
   runs: readonly RunDescription[],
   terms: CompactionTerms,
@@ -38,7 +39,7 @@ export function planTombstones(
   );
 }
 
-/** Below the oldest run there is nothing to hide: its tombstones go, unless they are known to be held. */
+/** Drops the tombstones of the oldest run, which hide nothing, unless the purge rules are known to retain them. */
 function planOldest(runs: readonly RunDescription[], { heldTombstones }: CompactionTerms): CompactionPlan | undefined {
   const oldest = runs.at(-1);
   if (oldest === undefined || heldTombstones.has(oldest.number) || !isMostlyTombstones(oldest)) return undefined;
@@ -46,9 +47,9 @@ function planOldest(runs: readonly RunDescription[], { heldTombstones }: Compact
 }
 
 /**
- * Merges range tombstones with the first older run of which they delete enough for that. Unless the store is idle, the values of
- * these runs count as rewritten too: their space is free only when the rest of them has moved. Otherwise each of many small range
- * deletions would rewrite all entries that point to large values.
+ * Merges range tombstones with the first older run of which they delete enough. Unless the store is idle, the cost
+ * includes the values of these runs, because their space is freed only when the remaining values are relocated.
+ * Otherwise each of many small range deletions would rewrite all entries that point to large values.
  */
 function planRangeDeleted(
   runs: readonly RunDescription[],
@@ -64,8 +65,8 @@ function planRangeDeleted(
 }
 
 /**
- * Merges neighbours that are mostly tombstones with the next older run that is not, or with the oldest, once they are
- * worth its rewriting.
+ * Merges adjacent runs that are mostly tombstones with the next older run that is not, or with the oldest run, once
+ * they have enough tombstones to pay for rewriting it.
  */
 function planMoveDown(runs: readonly RunDescription[]): CompactionPlan | undefined {
   let start = 0;
@@ -82,8 +83,8 @@ function planMoveDown(runs: readonly RunDescription[]): CompactionPlan | undefin
 }
 
 /**
- * Merges runs as soon as the tombstones of the newer ones are worth it, however many other entries they have: by their
- * number, or by what they free where entries only point to their values.
+ * Merges runs once the tombstones of the newer ones pay for it, however many other entries they have. Tombstones count
+ * by their number, or by the bytes that they free in value files.
  */
 function planScattered(runs: readonly RunDescription[]): CompactionPlan | undefined {
   let start = runs.length;
@@ -104,7 +105,7 @@ function planScattered(runs: readonly RunDescription[]): CompactionPlan | undefi
   return undefined;
 }
 
-/** What so many tombstones free in an older run, if it has all of their keys. */
+/** Estimates the bytes that this many tombstones free in an older run, assuming that it has all their keys. */
 function bytesFreed(run: RunDescription, tombstones: number): number {
   return run.entries === 0 ? 0 : Math.min(1, tombstones / run.entries) * storedBytes(run);
 }
@@ -114,7 +115,7 @@ function storedBytes({ bytes, references }: RunDescription): number {
   return references.reduce((sum, reference) => sum + reference.bytes, bytes);
 }
 
-/** A run by itself, the oldest first: values past their deadline go, and what is then a tombstone is as any other. */
+/** Rewrites the oldest run with long-expired entries, on its own. Expired entries become ordinary tombstones. */
 function planExpired(
   runs: readonly RunDescription[],
   { now, deadlineGraceMs = DEADLINE_GRACE_MS }: CompactionTerms,

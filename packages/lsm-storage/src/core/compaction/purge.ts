@@ -1,7 +1,7 @@
 /**
- * What becomes of an entry when a job writes it anew. From its deadline on it is a tombstone of the same meta. A
- * tombstone with meta hides older versions from whoever compares metas, so it stays until the caller's rules release
- * its version; then, like one that never had a meta, it stays until nothing older is left that it could hide.
+ * Decides what a flush or compaction keeps of an entry. An expired entry becomes a tombstone with the same meta. A
+ * tombstone with meta lets `decide` reject older versions, so it keeps its meta until the purge rules release its
+ * version. A tombstone without meta stays until no older data is left for it to hide.
  */
 
 import { compareRange } from '../base/bytes.ts';
@@ -11,12 +11,11 @@ import type { Disposal, PurgeRules } from '../ports/job.ts';
 
 const NO_META: Uint8Array = new Uint8Array(0);
 
-/** What is left of an entry without its value. */
 export interface Tombstone extends VersionedEntry {
   readonly value: undefined;
 }
 
-/** The entry as it is to be written: the same object if nothing of it changes; `undefined`: not at all. */
+/** Returns the entry to write, which is the same object if unchanged, or `undefined` to drop it. */
 export function disposed<E extends VersionedEntry>(entry: E, disposal: Disposal): E | Tombstone | undefined {
   const { key, meta, deadline, value } = entry;
   if (value !== undefined && (deadline === 0 || deadline > disposal.now)) return entry;

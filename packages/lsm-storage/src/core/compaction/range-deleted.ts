@@ -1,4 +1,4 @@
-/** How much of each run the range tombstones of newer runs delete. */
+/** Estimates how much of each run the range tombstones of newer runs delete. */
 
 import { compareBytes } from '../base/bytes.ts';
 import type { MaybePromise } from '../base/maybe-promise.ts';
@@ -8,23 +8,25 @@ import type { DiskReader } from '../io/read-queue.ts';
 import type { RunDescription } from '../ports/manifest.ts';
 
 export interface RangeDeleted {
-  /** About how many bytes on disk are deleted, values kept apart included. */
+  /** The estimated deleted bytes on disk, including those in value files. */
   readonly bytes: number;
-  /** Position, newest first, of the newest run whose range tombstones count. */
+  /** The index, counted from the newest run, of the first run with range tombstones. */
   readonly since: number;
 }
 
-/** What is asked of a run. */
+/** The part of a run that the estimates need. */
 export interface RangedRun {
   readonly description: RunDescription;
   readonly ranges: readonly KeyRange[];
   approximateBytes(range: KeyRange, reader: DiskReader): MaybePromise<number>;
 }
 
-/** Of more ranges, so many are asked about, and stand for the rest: a run may read two blocks for each. */
+/** An estimate samples at most this many ranges, because each may cost two block reads. */
 const MOST_ASKED = 16;
 
-/** `runs`: newest first. The outcome has one for each of them; `undefined`: no newer run has range tombstones. */
+/**
+ * Returns an estimate for each run, or `undefined` if no newer run has range tombstones. `runs` must be newest first.
+ */
 export async function rangeDeletedOf(
   runs: readonly RangedRun[],
   reader: DiskReader,
@@ -38,7 +40,10 @@ export async function rangeDeletedOf(
   );
 }
 
-/** The runs of which newer range tombstones leave nothing: they can go unread. `runs`: newest first. */
+/**
+ * Returns the runs that newer range tombstones cover entirely, which can be dropped unread. `runs` must be newest
+ * first.
+ */
 export function whollyDeleted<Run extends RangedRun>(runs: readonly Run[]): Run[] {
   const newer = newerRanges(runs);
   return runs.filter(({ description: { smallestKey, largestKey } }, i) => {
@@ -49,8 +54,8 @@ export function whollyDeleted<Run extends RangedRun>(runs: readonly Run[]): Run[
 }
 
 /**
- * About how many bytes on disk a run has in ranges that do not overlap. Damage that is met here is for readers and
- * compactions to report: then it is none.
+ * Estimates the bytes on disk that a run has in disjoint ranges. Returns 0 on damage, and leaves it to readers and
+ * compactions to report.
  */
 export async function bytesWithin(run: RangedRun, ranges: readonly KeyRange[], reader: DiskReader): Promise<number> {
   const step = Math.max(1, ranges.length / MOST_ASKED);

@@ -1,27 +1,27 @@
 /**
- * Tiers: runs of similar size, and how many of them may be. One parameter leads from tiered to leveled, as in Cassandra's
+ * Groups runs of similar size into tiers. One parameter moves between tiered and leveled compaction, as in Cassandra's
  * UnifiedCompactionStrategy (CEP-26, "Unified Compaction Strategy").
  */
 
 import type { RunDescription } from '../ports/manifest.ts';
 
-/** Runs below this times the growth share the lowest tier. */
+/** Runs smaller than this size times the growth factor share the lowest tier. */
 const BASE_BYTES = 64 * 1024;
 
 export interface TierShape {
-  /** How much larger the runs of a tier are than those of the one before. */
+  /** The size ratio between adjacent tiers. */
   readonly growth: number;
-  /** So many runs of one tier are merged. */
+  /** A tier is merged once it has this many runs. */
   readonly threshold: number;
 }
 
-/** `scaling`: the parameter w of the policy. */
+/** `scaling` is the parameter w of the strategy. */
 export function tierShape(scaling: number): TierShape {
   if (scaling < 0) return { growth: 2 - scaling, threshold: 2 };
   return { growth: 2 + scaling, threshold: 2 + scaling };
 }
 
-/** The tier of each run, newest first: by its size, and at least that of every newer run, so that tiers rise with age. */
+/** Returns the tier of each run, newest first. It follows from the size, but is never below the tier of a newer run. */
 export function tiersOf(runs: readonly RunDescription[], growth: number): number[] {
   let highest = 0;
   return runs.map((run) => {
@@ -30,7 +30,7 @@ export function tiersOf(runs: readonly RunDescription[], growth: number): number
   });
 }
 
-/** By repeated division, which is the same on every machine (a logarithm need not be). */
+/** Uses repeated division, because a logarithm may round differently on another machine. */
 function tierOf(bytes: number, growth: number): number {
   let tier = 0;
   for (let rest = bytes / BASE_BYTES; rest >= growth; rest /= growth) tier++;

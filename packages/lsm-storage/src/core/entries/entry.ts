@@ -1,12 +1,12 @@
-/** What the engine stores and what it answers: the words of its public surface. */
+/** The public types for entries, versions and scan ranges. */
 
-/** What the store knows about a key. The bytes are the caller's own copies. */
+/** The stored state of a key. The bytes are the caller's own copies. */
 export interface Entry {
-  /** Caller bytes that are kept with the key and can be read without the value; empty when none were given. */
+  /** Caller-defined bytes that are stored with the key and can be read without the value. Empty if none were given. */
   readonly meta: Uint8Array;
-  /** `undefined`: a tombstone, which only entries with meta leave behind for readers. */
+  /** `undefined` for a tombstone. Readers see only tombstones that have a meta. */
   readonly value: Uint8Array | undefined;
-  /** Milliseconds since 1970 from which on the entry is a tombstone of the same meta; 0: it has none. */
+  /** The time, in milliseconds since 1970, at which the entry becomes a tombstone with the same meta. 0 means never. */
   readonly deadline: number;
 }
 
@@ -25,25 +25,26 @@ export interface KeyedMeta extends EntryMeta {
   readonly key: Uint8Array;
 }
 
-/** What a merge of two versions comes to. */
+/** The result of merging two versions. */
 export interface Merged {
   readonly meta: Uint8Array;
-  /** `undefined`: a tombstone. */
+  /** `undefined` for a tombstone. */
   readonly value: Uint8Array | undefined;
-  /** Default 0: none. */
+  /** Default 0: no deadline. */
   readonly deadline?: number | undefined;
 }
 
 /** A version that is offered to the store. */
 export interface Offered extends Merged {
-  /** As {@link PutOptions.makesRoom}; default: whether it is a tombstone. */
+  /** See {@link PutOptions.makesRoom}. Default: true for a tombstone. */
   readonly makesRoom?: boolean | undefined;
 }
 
 /**
- * Judges an incoming version against the one the engine holds (`undefined`: none). Called synchronously, at most once
- * per `apply`, where the order of writes is fixed: no other write comes between the judgement and its effect. Must
- * not call the engine, change the bytes or keep them. `currentValue` reads the value held (`undefined`: a tombstone).
+ * Compares the meta of an incoming version with the stored one, which is `undefined` if there is none. The engine calls
+ * it synchronously, at most once per `apply`, and no other write comes between the decision and its effect. It must not
+ * call the engine, change the bytes or keep them. `currentValue` reads the stored value, or `undefined` for a
+ * tombstone.
  */
 export type Decide = (
   current: Uint8Array | undefined,
@@ -52,13 +53,13 @@ export type Decide = (
 ) => 'keep' | 'replace' | Merged;
 
 export interface Applied {
-  /** `kept`: the engine held something that `decide` preferred, and still holds it. */
+  /** `kept` means that `decide` preferred the stored version. */
   readonly outcome: 'replaced' | 'kept' | 'merged';
-  /** The meta that the engine holds for the key now; the caller's own copy. Empty when a `kept` key holds none. */
+  /** A copy of the meta that is now stored. Empty if a `kept` key has none. */
   readonly meta: Uint8Array;
 }
 
-/** Bounds are by byte order. `gt` wins over `gte` and `lt` over `lte` where both are given. */
+/** Bounds compare in byte order. If both are given, `gt` overrides `gte`, and `lt` overrides `lte`. */
 export interface ScanRange {
   readonly gte?: Uint8Array;
   readonly gt?: Uint8Array;
@@ -66,7 +67,7 @@ export interface ScanRange {
   readonly lt?: Uint8Array;
   /** Default false: ascending. */
   readonly reverse?: boolean;
-  /** Stop after so many entries; default: no limit. */
+  /** The maximum number of entries. Default: no limit. */
   readonly limit?: number;
 }
 

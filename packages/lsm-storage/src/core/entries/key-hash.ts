@@ -1,19 +1,19 @@
 /**
- * The hash of a key, by which memtables and bloom filters find it: MurmurHash3 x86-32 (Austin Appleby, public domain).
- * Frozen: filters on disk were written with it.
+ * The key hash of memtables and Bloom filters: MurmurHash3 x86-32 (Austin Appleby, public domain). It must never
+ * change, because the filters on disk depend on it.
  */
 
-/** Of the first `length` bytes of `key`. An unsigned 32-bit integer. */
+/** Hashes the first `length` bytes of `key` to an unsigned 32-bit integer. */
 export function hashKey(key: Uint8Array, length: number = key.length): number {
   return murmur3(key, 0, 0, length);
 }
 
-/** Of the key that lies from `start` to `end`. */
+/** Hashes the key that lies from `start` to `end`. */
 export function hashKeyIn(bytes: Uint8Array, start: number, end: number): number {
   return murmur3(bytes, 0, start, end);
 }
 
-/** Of the bytes from `start` to `end`. An unsigned 32-bit integer. */
+/** Hashes the bytes from `start` to `end` to an unsigned 32-bit integer. */
 export function murmur3(bytes: Uint8Array, seed: number, start = 0, end: number = bytes.length): number {
   let hash = seed;
   const length = end - start;
@@ -34,7 +34,7 @@ export function murmur3(bytes: Uint8Array, seed: number, start = 0, end: number 
   return finish(hash ^ length);
 }
 
-/** The last step of the hash: every bit of a number comes to bear on all of them. An unsigned 32-bit integer. */
+/** Murmur's finaliser: every input bit affects every output bit. Returns an unsigned 32-bit integer. */
 export function finish(number: number): number {
   let hash = Math.imul(number ^ (number >>> 16), 0x85ebca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);

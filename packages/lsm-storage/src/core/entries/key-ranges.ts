@@ -4,7 +4,7 @@ import { compareBytes, copyBytes } from '../base/bytes.ts';
 import { MAX_KEY_BYTES } from './entry.ts';
 import type { KeyRange } from './versioned-entry.ts';
 
-/** The range that covers the key. `ranges`: in key order, not overlapping. */
+/** Finds the range that covers the key. `ranges` must be sorted and disjoint. */
 export function rangeCovering<R extends KeyRange>(ranges: readonly R[], key: Uint8Array): R | undefined {
   let low = 0;
   let high = ranges.length;
@@ -17,12 +17,12 @@ export function rangeCovering<R extends KeyRange>(ranges: readonly R[], key: Uin
   return last !== undefined && endsAfter(last.to, key) ? last : undefined;
 }
 
-/** `ranges`: in key order, not overlapping. */
+/** `ranges` must be sorted and disjoint. */
 export function coversKey(ranges: readonly KeyRange[], key: Uint8Array): boolean {
   return rangeCovering(ranges, key) !== undefined;
 }
 
-/** Merges lists, which may have any order and overlap, into one: in key order, with gaps between the ranges. */
+/** Merges lists of unsorted, overlapping ranges into one sorted list whose ranges do not touch. */
 export function mergeRanges(lists: readonly (readonly KeyRange[])[]): KeyRange[] {
   const sorted = lists.flat().sort((left, right) => compareBytes(left.from, right.from));
   const merged: KeyRange[] = [];
@@ -34,14 +34,14 @@ export function mergeRanges(lists: readonly (readonly KeyRange[])[]): KeyRange[]
   return merged;
 }
 
-/** The first byte string behind another one. */
+/** Returns the immediate successor of a byte string. */
 export function behind(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);
   next.set(key);
   return next;
 }
 
-/** The first byte string behind all that begin with `prefix`; `undefined`: there is none. */
+/** Returns the first byte string after all that begin with `prefix`, or `undefined` if there is none. */
 export function prefixEnd(prefix: Uint8Array): Uint8Array | undefined {
   const last = prefix.findLastIndex((byte) => byte < 0xff);
   if (last < 0) return undefined;
@@ -50,18 +50,18 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array | undefined {
   return end;
 }
 
-/** The first key behind another one, among those that are not too long; `undefined`: there is none. */
+/** Returns the next key within the length limit, or `undefined` if there is none. */
 export function keyAfter(key: Uint8Array): Uint8Array | undefined {
   return key.length < MAX_KEY_BYTES ? behind(key) : prefixEnd(key.subarray(0, MAX_KEY_BYTES));
 }
 
-/** Whether a range that ends at `to` has an end behind `other`, where `undefined` is behind everything. */
+/** True if `to` is greater than `other`. `undefined` is greater than every key. */
 function endsAfter(to: Uint8Array | undefined, other: Uint8Array | undefined): boolean {
   if (other === undefined) return false;
   return to === undefined || compareBytes(to, other) > 0;
 }
 
-/** Whether there is no gap between a range that ends at `to` and one that begins at `from`. */
+/** True if there is no gap between a range that ends at `to` and one that begins at `from`. */
 function reaches(to: Uint8Array | undefined, from: Uint8Array): boolean {
   return to === undefined || compareBytes(to, from) >= 0;
 }

@@ -1,14 +1,14 @@
 /**
- * The range tombstones of a memtable, cut where they begin and end, so that between two neighbouring cuts all keys are
- * covered alike:
+ * The range tombstones of a memtable, fragmented at their bounds, so that the same ranges cover all keys between two
+ * adjacent cuts:
  *
  *     sequence 7        ├───────────┤
  *     sequence 3   ├────────┤
  *     cuts         │    │   │       │
  *     stacks       3   7,3  7       –
  *
- * Sequences only rise, so a new range goes on top of the stacks it covers; stacks share what lies below. A range that
- * covers many cuts costs as many stack cells: the price of look-ups that search once.
+ * Sequences only rise, so a new range goes on top of the stacks that it covers, and stacks share their lower cells. A
+ * range needs one cell for each cut that it covers. In return, a lookup is a single search.
  */
 
 import { compareBytes } from '../base/bytes.ts';
@@ -19,18 +19,18 @@ export interface RangeFragment extends KeyRange {
   readonly sequence: number;
 }
 
-/** The ranges over one stretch of keys, the newest on top. */
+/** One cell in the stack of ranges that cover a fragment. The newest is on top. */
 interface Cell {
   readonly sequence: number;
   readonly below: Cell | undefined;
 }
 
-/** What a cut and a cell take in memory beside the key's bytes. */
+/** The memory overhead of a cut and of a cell, excluding the key. */
 const CUT_BYTES = 96;
 const CELL_BYTES = 32;
 
 export class RangeTombstones {
-  /** Cuts in key order; the stack of each reaches to the next cut, that of the last one has no end. */
+  /** The cuts in key order. The stack of each reaches to the next cut; the last one has no end. */
   readonly #cuts: Uint8Array[] = [];
   readonly #stacks: (Cell | undefined)[] = [];
   #bytes = 0;
@@ -39,12 +39,12 @@ export class RangeTombstones {
     return this.#cuts.length === 0;
   }
 
-  /** Memory taken, keys included. */
+  /** The memory used, including keys. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** `to`: exclusive; `undefined`: no end. Keeps both keys. `sequence` is not below any that was added before. */
+  /** `to` is exclusive, or `undefined` for no end. Keeps both keys without copying. Sequences must not decrease. */
   add(from: Uint8Array, to: Uint8Array | undefined, sequence: number): void {
     if (to !== undefined && compareBytes(from, to) >= 0) return;
     const start = this.#cutAt(from);
@@ -53,19 +53,21 @@ export class RangeTombstones {
     this.#bytes += (end - start) * CELL_BYTES;
   }
 
-  /** The sequence of the newest range that covers the key and is not above `upTo`; 0: there is none. */
+  /** Returns the sequence of the newest range up to `upTo` that covers the key, or 0 if there is none. */
   newestCovering(key: Uint8Array, upTo: number = Number.POSITIVE_INFINITY): number {
     return this.#newestAt(this.#firstCutAbove(key) - 1, upTo);
   }
 
-  /** The keys around `key` that the same newest range covers, of those not above `upTo`; `undefined`: none does. */
+  /**
+   * Returns the fragment around `key` with its newest sequence up to `upTo`, or `undefined` if no range covers the key.
+   */
   fragmentAt(key: Uint8Array, upTo: number): RangeFragment | undefined {
     const at = this.#firstCutAbove(key) - 1;
     const sequence = this.#newestAt(at, upTo);
     return sequence === 0 ? undefined : { from: this.#cuts[at] as Uint8Array, to: this.#cuts[at + 1], sequence };
   }
 
-  /** What the ranges come to: in key order, not overlapping, each with its newest sequence. */
+  /** Returns sorted, disjoint fragments, each with its newest sequence. */
   fragments(): RangeFragment[] {
     const fragments: RangeFragment[] = [];
     for (const [i, stack] of this.#stacks.entries()) {
@@ -80,14 +82,14 @@ export class RangeTombstones {
     return fragments;
   }
 
-  /** Behind a cut: the newest sequence that is not above `upTo`, or 0. */
+  /** Returns the newest sequence up to `upTo` in the stack of a cut, or 0. */
   #newestAt(cut: number, upTo: number): number {
     let cell = this.#stacks[cut];
     while (cell !== undefined && cell.sequence > upTo) cell = cell.below;
     return cell === undefined ? 0 : cell.sequence;
   }
 
-  /** The number of the cut at this key, which is made if it is not there. */
+  /** Returns the index of the cut at this key, and creates the cut if necessary. */
   #cutAt(key: Uint8Array): number {
     const above = this.#firstCutAbove(key);
     const before = this.#cuts[above - 1];

@@ -1,23 +1,25 @@
-/** An entry as memtables, runs and the merges of them hand it on: its bytes may be views of the engine's memory. */
+/**
+ * The internal entry types that memtables, runs and merges exchange. Their bytes may be views of the engine's memory.
+ */
 
 import { copyBytes, copyRange } from '../base/bytes.ts';
 import type { MaybePromise } from '../base/maybe-promise.ts';
 
-/** Where a block lies in its file; `storedLength` is without the block's header. */
+/** The location of a block in its file. `storedLength` excludes the block header. */
 export interface BlockPointer {
   readonly position: number;
   readonly storedLength: number;
 }
 
-/** A value in a block of its own in a value file; `rawLength` is the value's length. */
+/** The location of a value, which has its own block in a value file. `rawLength` is its uncompressed length. */
 export interface ValuePointer extends BlockPointer {
   readonly file: number;
   readonly rawLength: number;
 }
 
 /**
- * A value in the form that value files store. A value that was compressed on its way in is logged and kept in memory in
- * this form too, and one that moves to another value file keeps it.
+ * A value in the stored form of value files. A value that was compressed when it was written has this form in the log
+ * and the memtable too. A relocated value keeps it.
  */
 export class PackedValue implements StoredBytes {
   readonly bytes: Uint8Array;
@@ -37,11 +39,11 @@ export interface VersionedEntry {
   readonly meta: Uint8Array;
   /** Milliseconds since 1970; 0: none. */
   readonly deadline: number;
-  /** The value, or where it lies, or `undefined` for a tombstone. */
+  /** The value, a pointer to it, or `undefined` for a tombstone. */
   readonly value: Uint8Array | PackedValue | ValuePointer | undefined;
 }
 
-/** A part of `bytes`, without a view of it: the reader copies it before anything else is read into the same memory. */
+/** A range of `bytes`, which is cheaper than a view. The reader must copy it before the memory is reused. */
 export class BytesPart {
   readonly bytes: Uint8Array;
   readonly start: number;
@@ -54,12 +56,12 @@ export class BytesPart {
   }
 }
 
-/** What a lookup found. */
+/** The result of a lookup. */
 export interface FoundEntry extends Omit<VersionedEntry, 'value'> {
   readonly value: VersionedEntry['value'] | BytesPart;
 }
 
-/** Copies what an entry of a run has in the cache, so that it outlasts other lookups. A promise brings such a copy already. */
+/** Copies an entry out of the cache, so that it survives other lookups. A promise already resolves to such a copy. */
 export function detached(entry: MaybePromise<FoundEntry | undefined>): MaybePromise<FoundEntry | undefined> {
   if (entry === undefined || entry instanceof Promise) return entry;
   const { key, meta, deadline, value } = entry;
@@ -75,17 +77,17 @@ export interface RunEntry extends VersionedEntry {
 /** Deletes every older entry with `from <= key < to`. */
 export interface KeyRange {
   readonly from: Uint8Array;
-  /** Exclusive; `undefined`: no end. */
+  /** Exclusive, or `undefined` for no end. */
   readonly to: Uint8Array | undefined;
 }
 
-/** What a block stores of its raw bytes. */
+/** The contents of a block as stored, possibly compressed. */
 export interface StoredBytes {
   readonly bytes: Uint8Array;
   readonly codec: number;
 }
 
-/** Where a cursor begins: at the first key beyond `key` in its direction, or at `key` itself if `inclusive`. */
+/** A cursor starts at the first key beyond `key` in its direction, or at `key` itself if `inclusive`. */
 export interface CursorStart {
   readonly key: Uint8Array | undefined;
   readonly inclusive: boolean;

@@ -1,8 +1,8 @@
 /**
- * The first bytes of every file that the engine writes by itself: magic, format version, file number, checksum. They stay
- * where they are in every version, so that any version can tell what it cannot read from what is damaged.
+ * The header of every file that the engine writes itself: magic, format version, file number and checksum. The layout
+ * is the same in all versions, so any version can distinguish an unsupported format from corruption.
  *
- * Drawn in docs/formats/commit-log.md.
+ * See docs/formats/commit-log.md.
  */
 
 import { ByteReader, type Place, readU32 } from '../base/byte-reader.ts';
@@ -12,7 +12,7 @@ import { CorruptionError, StorageError } from '../base/errors.ts';
 
 export type FileKind = 'kv-log' | 'kv-run' | 'kv-val';
 
-/** What is written and read. A kind's version is raised with every change of its format. */
+/** The format versions that this engine reads and writes. Every change of a format raises its version. */
 export const FORMAT_VERSIONS: Readonly<Record<FileKind, number>> = { 'kv-log': 2, 'kv-run': 2, 'kv-val': 1 };
 export const FILE_HEADER_BYTES = 24;
 
@@ -21,7 +21,7 @@ const NUMBER_AT = 8;
 const FLAGS_AT = 16;
 const CHECKED_BYTES = 20;
 
-/** `flags`: 32 bits whose meaning depends on the kind. */
+/** `flags` has 32 bits whose meaning depends on the kind. */
 export function encodeFileHeader(kind: FileKind, fileNumber: number, flags = 0): Uint8Array {
   const writer = new ByteWriter(FILE_HEADER_BYTES);
   for (let i = 0; i < MAGIC_BYTES; i++) writer.u8(kind.charCodeAt(i));
@@ -34,25 +34,25 @@ export function encodeFileHeader(kind: FileKind, fileNumber: number, flags = 0):
   return writer.take();
 }
 
-/** Whether a file may be one of this kind, by its first bytes: also one that was cut off there, or holds zeros behind them. */
+/** True if the first bytes could belong to a file of this kind, even a truncated or partly zeroed one. */
 export function beginsAs(kind: FileKind, start: Uint8Array): boolean {
   const written = start.findLastIndex((byte) => byte !== 0) + 1;
   return start.subarray(0, Math.min(written, MAGIC_BYTES)).every((byte, i) => byte === kind.charCodeAt(i));
 }
 
-/** The number that a header gives its file, whether or not the header is whole. */
+/** Reads the file number from a header without checking it. */
 export function numberIn(header: Uint8Array): number {
   return readU32(header, NUMBER_AT) + readU32(header, NUMBER_AT + 4) * 2 ** 32;
 }
 
-/** Whether a header is as it was written, by its checksum. */
+/** True if a header matches its checksum. */
 export function isWhole(header: Uint8Array): boolean {
   return (
     header.length === FILE_HEADER_BYTES && readU32(header, CHECKED_BYTES) === crc32(header.subarray(0, CHECKED_BYTES))
   );
 }
 
-/** The flags of a header that is whole. */
+/** Reads the flags of a checked header. */
 export function flagsOf(header: Uint8Array): number {
   return readU32(header, FLAGS_AT);
 }

@@ -1,17 +1,17 @@
-/** Every file name of a store, made and recognised here and nowhere else. All files lie in one directory. */
+/** Builds and parses all file names of a store. No other module does. */
 
 export const LOCK_FILE = 'LOCK';
 export const MANIFEST_FILE = 'manifest.db';
-/** A manifest in the making, which takes the place of {@link MANIFEST_FILE} when it is whole. */
+/** A manifest under construction. It replaces {@link MANIFEST_FILE} once it is complete. */
 export const NEW_MANIFEST_FILE = 'manifest.db.new';
 /** Reserves disk space. The engine recognises this file by its name alone. */
 export const RESERVE_FILE = '0000000000.reserve';
 /** The reserve of earlier versions. A file or a directory of an application may have this name too. */
 export const EARLIER_RESERVE_FILE = 'reserve';
 export const CHECKPOINTS_DIRECTORY = 'checkpoints';
-/** Has a directory for each who asked for the log. */
+/** Holds one subdirectory for each consumer of the kept log. */
 export const KEPT_DIRECTORY = 'kept';
-/** Says that a directory of kept segments is whole; nothing is in it. */
+/** An empty marker file that says that a directory of kept segments is complete. */
 export const KEPT_FILE = 'whole';
 
 const DIGITS = 10;
@@ -32,27 +32,27 @@ export function valueFileName(valueFile: number): string {
   return `${digitsOf(valueFile)}.values`;
 }
 
-/** Where a file goes that is set aside because it is damaged; `copy` tells apart those of one name. */
+/** The name under which a damaged file is set aside. `copy` distinguishes files of the same name. */
 export function lostFileName(name: string, copy: number): string {
   return `${name}.${copy}.lost`;
 }
 
-/** The file that `replaceFile` fills before it takes the place of `path`. */
+/** The file that `replaceFile` writes before renaming it to `path`. */
 export function temporaryFileName(path: string): string {
   return path + TEMPORARY_SUFFIX;
 }
 
-/** The names of the files that SQLite keeps beside a database: what it has not moved into the database yet is there. */
+/** Selects SQLite's companion files, such as its WAL, which hold changes that are not yet in the database. */
 export function companionsOf(database: string, names: readonly string[]): string[] {
   return names.filter((name) => name.startsWith(`${database}-`));
 }
 
-/** The highest number that a run or a value file has, also among those that were set aside; 0 if there is none. */
+/** The highest number of any run or value file, including those set aside; 0 if there is none. */
 export function highestFileNumber(names: readonly string[]): number {
   return Math.max(0, ...numbers(names, /^(\d{10,})\.(?:run|values)(?:\.\d+\.lost)?$/));
 }
 
-/** Of a file whose name begins with one. */
+/** Parses the number at the start of a file name. */
 export function fileNumberOf(name: string): number {
   return Number.parseInt(name, 10);
 }
@@ -77,8 +77,8 @@ function digitsOf(number: number): string {
 }
 
 /**
- * Applications name files by numbers too, such as 0 or the time in nanoseconds: only names that the engine would write
- * count.
+ * Accepts only names that the engine would write. Applications also use numbers as names, such as 0 or a time in
+ * nanoseconds.
  */
 function numbers(names: readonly string[], pattern: RegExp): number[] {
   const found: number[] = [];

@@ -1,21 +1,21 @@
 /**
- * Keeps work to so many bytes per second, by having it pause when it got ahead. The time that the work itself takes counts:
- * it runs at its rate, not below.
+ * A rate limiter that pauses work when it gets ahead of its bytes per second. The time of the work itself counts, so
+ * the work runs at its rate, not below it.
  */
 
 import type { StorageClock } from '../ports/clock.ts';
 import type { StorageFile } from '../ports/file-system.ts';
 
-/** Called with the bytes done since the last call; resolves when the work may go on. */
+/** Call it with the bytes processed since the last call. It resolves when the work may continue. */
 export type Pace = (bytes: number) => Promise<void>;
 
-/** Pauses shorter than this are put off until they add up. */
+/** Shorter pauses are deferred until they add up. */
 const LEAST_PAUSE_MS = 10;
 
-/** What was done too slowly is made up for as far as this: beyond it, catching up would be a burst. */
+/** Slow work earns at most this much credit, so that catching up causes no burst. */
 const MOST_CREDIT_MS = 100;
 
-/** `bytesPerSecond` 0: no pauses. A clock that is set costs or gains no more than one pause. */
+/** A `bytesPerSecond` of 0 means no limit. A jump of the clock costs or gains at most one pause. */
 export function pacer(bytesPerSecond: number, clock: StorageClock): Pace {
   let owedMs = 0;
   let last = clock.now();
@@ -34,7 +34,7 @@ export function pacer(bytesPerSecond: number, clock: StorageClock): Pace {
   };
 }
 
-/** A file whose asynchronous reads keep to a pace. */
+/** Wraps a file so that its asynchronous reads are rate-limited. */
 export function pacedReads(file: StorageFile, pace: Pace): StorageFile {
   return {
     path: file.path,

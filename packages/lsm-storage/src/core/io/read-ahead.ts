@@ -1,6 +1,6 @@
 /**
- * Sequential reading in large steps: small reads that follow one another, in either direction, are served from one
- * window of the file. The window begins small and doubles, so that a short walk does not pay for a long one.
+ * Serves small sequential reads, in either direction, from one window of the file. The window starts small and doubles,
+ * so a short scan does not pay for a long one.
  */
 
 import { viewOf } from '../base/bytes.ts';
@@ -8,18 +8,18 @@ import type { StorageFile } from '../ports/file-system.ts';
 import { type DiskReader, unqueued } from './read-queue.ts';
 
 const MOST_BYTES = 512 * 1024;
-/** So many bytes come from the page cache sooner than another thread would begin to read. */
+/** Up to this size, a read from the page cache ends before another thread would start it. */
 const MOST_QUICK_BYTES = 64 * 1024;
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
 export interface ReadAheadOptions {
-  /** Reads follow one another towards the beginning of the file; default false. */
+  /** True if reads move towards the start of the file. Default false. */
   readonly reverse?: boolean;
-  /** Size of the first window; default: as large as windows get. 0: what the first read asks for. */
+  /** The size of the first window; 0 uses the size of the first read. Default: the maximum. */
   readonly firstBytes?: number;
-  /** Size that windows grow to; default 512 KiB. */
+  /** The maximum size of a window. Default 512 KiB. */
   readonly mostBytes?: number;
-  /** Whether a read may overwrite the bytes that earlier reads returned, to save memory; default false. */
+  /** True if a read may overwrite the bytes that earlier reads returned, to save memory. Default false. */
   readonly reusesMemory?: boolean;
 }
 
@@ -31,7 +31,7 @@ export class ReadAhead {
   readonly #mostBytes: number;
   readonly #reusesMemory: boolean;
   #nextBytes: number;
-  /** Memory that all windows of `mostBytes` share, if they may overwrite each other. */
+  /** The buffer that all full-size windows share if `reusesMemory` is set. */
   #memory: Uint8Array | undefined;
   #window: Uint8Array = NO_BYTES;
   #start = 0;
@@ -47,7 +47,7 @@ export class ReadAhead {
     this.#nextBytes = options.firstBytes ?? this.#mostBytes;
   }
 
-  /** A view that stays valid, unless memory is reused; shorter than asked for only where the bounds or the file end. */
+  /** Returns a view that stays valid unless memory is reused. It is short only at the end of the bounds or the file. */
   async read(position: number, length: number, reader: DiskReader = unqueued): Promise<Uint8Array> {
     if (!this.#holds(position, length)) {
       // The first read always waits for another thread, so that messages of this turn of the event loop can leave.
@@ -62,7 +62,7 @@ export class ReadAhead {
     return this.#view(position, length);
   }
 
-  /** As `read`, without leaving the call. */
+  /** Like `read`, but synchronous. */
   readSync(position: number, length: number): Uint8Array {
     if (!this.#holds(position, length)) {
       const bytes = this.#move(position, length);
@@ -78,7 +78,7 @@ export class ReadAhead {
 
   /** Chooses the next window, and returns its size. */
   #move(position: number, length: number): number {
-    // A read that fails must not leave an old window in a new place.
+    // A failed read must not leave the old window at the new offset.
     this.#window = NO_BYTES;
     const wanted = Math.max(length, this.#nextBytes);
     this.#nextBytes = Math.min(this.#mostBytes, 2 * wanted);
@@ -87,7 +87,7 @@ export class ReadAhead {
     return Math.max(0, (this.#reverse ? last : Math.min(position + wanted, this.#end)) - this.#start);
   }
 
-  /** `undefined`: the file makes new memory. */
+  /** Returns `undefined` to let the file allocate. */
   #memoryFor(bytes: number): Uint8Array | undefined {
     if (!this.#reusesMemory || bytes !== this.#mostBytes) return undefined;
     return (this.#memory ??= new Uint8Array(bytes));

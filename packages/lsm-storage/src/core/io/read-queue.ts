@@ -1,17 +1,17 @@
 /**
- * Schedules the reads that leave the calling thread. It bounds how many are in flight, lets requests go before background
- * work, and drops a read whose answer nobody waits for any more.
+ * Schedules the reads that leave the calling thread. It limits the reads in flight, gives requests priority over
+ * background work, and drops reads whose deadline has passed.
  */
 
 import { StorageError } from '../base/errors.ts';
 import type { StorageFile } from '../ports/file-system.ts';
 
 export interface ReadOptions {
-  /** Default false. True: the read waits while reads that are not marked so wait. */
+  /** If true, the read yields to foreground reads. Default false. */
   readonly background?: boolean | undefined;
   /**
-   * The time on the engine's monotonic clock after which the answer is useless. The read fails with `READ_DROPPED` if it has not
-   * begun by then, or if the queue is full. Default: it waits as long as it takes.
+   * The time on the engine's monotonic clock after which the result is useless. The read fails with `READ_DROPPED` if
+   * it has not started by then, or if the queue is full. Default: no deadline.
    */
   readonly deadlineMs?: number | undefined;
 }
@@ -21,10 +21,10 @@ export interface DiskReader {
   read(file: StorageFile, position: number, length: number, memory?: Uint8Array): Promise<Uint8Array>;
 }
 
-/** How a lookup gets data that is not in memory. `disk`: it reads within the call. With a reader it returns a promise. */
+/** Says how a lookup reads data that is not in memory: synchronously with `disk`, or asynchronously with a reader. */
 export type ReadFrom = 'disk' | DiskReader;
 
-/** For jobs and checks, which have a thread or a pace of their own. */
+/** Bypasses the queue. For jobs and verification, which have their own thread or rate limit. */
 export const unqueued: DiskReader = { read: (file, position, length, memory) => file.read(position, length, memory) };
 
 /** Bounds the memory of requests that arrive faster than the disk serves them. */
@@ -53,7 +53,7 @@ class Lane {
     this.#last = read;
   }
 
-  /** A read must be waiting. */
+  /** The lane must not be empty. */
   shift(): QueuedRead {
     const read = this.#first as QueuedRead;
     this.#first = read.next;
@@ -63,7 +63,7 @@ class Lane {
 }
 
 export class ReadQueue {
-  /** As the statistics have them, under the same names. */
+  /** Counters for the statistics, under the same names. */
   readonly counts: { diskReads: number; diskReadMs: number; droppedReads: number } = {
     diskReads: 0,
     diskReadMs: 0,
@@ -73,10 +73,10 @@ export class ReadQueue {
   readonly #monotonicMs: () => number;
   readonly #requests: Lane = new Lane();
   readonly #background: Lane = new Lane();
-  /** While it is above 0, background reads go first. */
+  /** Background reads go first while this is above 0. */
   #hurried = 0;
 
-  /** `limit`: how many reads may be in flight. */
+  /** `limit` is the maximum number of reads in flight. */
   constructor(limit: number, monotonicMs: () => number) {
     this.#limit = limit;
     this.#monotonicMs = monotonicMs;
@@ -94,7 +94,7 @@ export class ReadQueue {
     return new QueuedReader(this, options);
   }
 
-  /** Calls `begin` when it is the read's turn. */
+  /** Queues a read, which `begin` starts. */
   enqueue(begin: () => Promise<Uint8Array>, options: ReadOptions | undefined): Promise<Uint8Array> {
     const lane = options?.background === true ? this.#background : this.#requests;
     const deadlineMs = options?.deadlineMs ?? Infinity;
@@ -123,7 +123,7 @@ export class ReadQueue {
     }
   }
 
-  /** Background work always gets one read, so that repair and moves also end on a disk that is never idle. */
+  /** Background work always gets one read, so that repair and rebalancing finish even on a disk that is never idle. */
   #nextLane(): Lane | undefined {
     if (this.inFlight >= this.#limit) return undefined;
     const { waiting, inFlight } = this.#background;

@@ -1,10 +1,10 @@
 /**
- * The asynchronous reads that have begun and not ended. Closing waits for them: a file that is closed under a read gives
- * its descriptor to the next file that is opened, and the read would go on in that one.
+ * Counts the asynchronous reads in progress, so that closing can wait for them. If a file were closed during a read,
+ * the next opened file could reuse its descriptor, and the read would continue in that file.
  */
 
 export class ReadsUnderWay {
-  /** Resolves when the reads are told to stop: for those that would wait for something else meanwhile. */
+  /** Resolves when `stop` is called, to wake reads that wait for something else. */
   readonly stopping: Promise<void>;
   #stop: () => void = () => undefined;
   #count = 0;
@@ -14,7 +14,7 @@ export class ReadsUnderWay {
     this.stopping = new Promise((resolve) => (this.#stop = resolve));
   }
 
-  /** Begins a read; resolves or rejects as it does. */
+  /** Runs a read and counts it until it settles. */
   async during<T>(read: () => Promise<T>): Promise<T> {
     this.#count++;
     try {
@@ -25,7 +25,7 @@ export class ReadsUnderWay {
     }
   }
 
-  /** Tells the reads under way to stop; resolves when none is left. None may begin afterwards. */
+  /** Signals the reads to stop, and resolves when none is left. No read may start afterwards. */
   async stop(): Promise<void> {
     this.#stop();
     if (this.#count > 0) await new Promise<void>((resolve) => (this.#ended = resolve));

@@ -36,8 +36,8 @@ export function createFile(fileSystem: FileSystem, path: string, bytes: Uint8Arr
 }
 
 /**
- * Replaces a small file as one durable step: after a crash it is the old one or the new one, whole. After a shortage it is
- * the old one.
+ * Replaces a small file atomically and durably: a crash leaves the old or the new file. After `DISK_FULL` or
+ * `TOO_MANY_FILES`, the old file remains.
  */
 export async function replaceFile(fileSystem: FileSystem, path: string, bytes: Uint8Array): Promise<void> {
   const temporary = temporaryFileName(path);

@@ -1,7 +1,7 @@
 /**
- * Carries a flush out: reads the segments of a memtable back from the log, puts their entries in order, and writes the
- * newest of each key into a run. What is flushed is what the log holds, so that it is checked once more before the log
- * goes, and nothing but numbers has to be handed to another thread.
+ * Runs a flush: reads a memtable's segments back from the log, sorts the entries, and writes the newest of each key to
+ * a run. Flushing from the log verifies it once more before it is removed, and only numbers must be sent to the worker
+ * thread.
  */
 
 import { CorruptionError, StorageError } from '../base/errors.ts';
@@ -17,12 +17,12 @@ import type { AddedRun } from '../ports/manifest.ts';
 import type { FilePorts } from '../ports/storage-ports.ts';
 import { type RunWriter, writeRun } from '../sorted-run/run-writer.ts';
 
-/** What a job works with. */
+/** The ports of a flush or compaction. */
 export interface JobPorts extends FilePorts {
   readonly control: JobControl;
-  /** Called with the bytes read and written since the last call; resolves when the job may go on. */
+  /** Called with the bytes read and written since the last call. Resolves when the job may continue. */
   readonly pace: (bytes: number) => Promise<void>;
-  /** For what a flush reads; without it, new memory each time. */
+  /** Provides the read buffers of a flush. Without it, each buffer is newly allocated. */
   readonly pool?: SlabPool;
 }
 
@@ -36,7 +36,7 @@ export async function flushLog(job: FlushJob, ports: JobPorts): Promise<AddedRun
   }
 }
 
-/** Writes what a memtable holds. */
+/** Writes a memtable to a run. */
 export function flushMemtable(memtable: Memtable, job: FlushJob, ports: JobPorts): Promise<AddedRun | undefined> {
   return writeRun(ports, job.plan, async (writer) => {
     await writeEntries(memtable, job.disposal, ports, writer);

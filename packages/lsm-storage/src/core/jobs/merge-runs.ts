@@ -1,6 +1,6 @@
 /**
- * Carries a compaction out: the newest entry of each key goes into a new run. Values that are kept apart stay where they
- * are; only those in files that are mostly garbage move, as they are stored, neither decompressed nor looked into.
+ * Runs a compaction: writes the newest entry of each key to a new run. Values in value files stay there, unless the job
+ * relocates their file. Relocated values are copied in their stored form, without decompression.
  */
 
 import { compareBytes } from '../base/bytes.ts';
@@ -18,7 +18,7 @@ import { type RunWriter, writeRun } from '../sorted-run/run-writer.ts';
 import { ValueFile } from '../value-file/value-file.ts';
 import type { JobPorts } from './flush.ts';
 
-/** `undefined` if nothing is left of the inputs. Throws `CLOSED` once it is cancelled. */
+/** Returns `undefined` if nothing is left of the inputs. Throws `CLOSED` once it is cancelled. */
 export async function mergeRuns(job: CompactionJob, ports: JobPorts): Promise<AddedRun | undefined> {
   const merge = new RunMerge(job, ports);
   try {
@@ -29,7 +29,7 @@ export async function mergeRuns(job: CompactionJob, ports: JobPorts): Promise<Ad
   }
 }
 
-/** Bytes read and written between two looks at the clock, the brake and whoever wants to know. */
+/** After this many bytes, the merge checks for cancellation, reports progress and applies the rate limit. */
 const PACE_BYTES = 256 * 1024;
 
 class RunMerge {
@@ -38,7 +38,7 @@ class RunMerge {
   /** Newest first. */
   readonly #inputs: RunScanner[] = [];
   readonly #relocated: Map<number, ValueFile> = new Map();
-  /** What is left out, and has range tombstones instead. */
+  /** The lost key ranges. Range tombstones replace their entries. */
   readonly #lost: readonly KeyRange[];
   #bytesRead = 0;
   #paced = 0;
@@ -77,14 +77,14 @@ class RunMerge {
       if (kept !== undefined) await this.#write(writer, kept);
       await this.#passBy(entry.key, first);
       if (writer.full) await writer.drain();
-      // What is dropped takes its time too.
+      // Count the bytes read too, because dropped entries also take time.
       if (this.#bytesRead + writer.bytes - this.#paced >= PACE_BYTES) await this.#pause(writer);
     }
     if (this.#job.disposal.oldest) return;
     for (const range of mergeRanges([...this.#inputs.map(({ ranges }) => ranges), this.#lost])) writer.addRange(range);
   }
 
-  /** The input whose entry comes first, of equal keys the newest; -1 at the end. */
+  /** Returns the input with the smallest key, the newest on a tie, or -1 at the end. */
   #first(): number {
     let found = -1;
     let key: Uint8Array | undefined;
@@ -97,14 +97,14 @@ class RunMerge {
     return found;
   }
 
-  /** Whether the entry is lost, or a newer input deletes everything that older ones know of the key. */
+  /** True if the entry is lost, or a range tombstone of a newer input covers it. */
   #isDropped(key: Uint8Array, input: number): boolean {
     if (this.#lost.length > 0 && coversKey(this.#lost, key)) return true;
     for (let i = 0; i < input; i++) if (coversKey((this.#inputs[i] as RunScanner).ranges, key)) return true;
     return false;
   }
 
-  /** Older inputs may know the key too. */
+  /** Advances every input that is at this key. */
   async #passBy(key: Uint8Array, first: number): Promise<void> {
     for (let i = first; i < this.#inputs.length; i++) {
       const input = this.#inputs[i] as RunScanner;
@@ -140,7 +140,7 @@ class RunMerge {
   }
 }
 
-/** Whoever is told of the failure must know which file to look into. */
+/** Turns an I/O error into a `CorruptionError` that names the file. */
 async function readingOf<T>(file: string, read: () => Promise<T>): Promise<T> {
   try {
     return await read();

@@ -1,4 +1,4 @@
-/** Carries a job out: what a worker thread calls, and what the engine calls where there is none. */
+/** The entry point for jobs, on a worker thread or on the engine's own. */
 
 import type { Job, JobResult } from '../ports/job.ts';
 import { flushLog, type JobPorts } from './flush.ts';

@@ -1,6 +1,6 @@
 /**
- * Holds writers back when flushes and compactions fall behind: first a little with each group, then altogether. It is
- * the promise of the write that waits; nothing blocks, and reads are not affected.
+ * Stalls writes when flushes and compactions fall behind: first a short delay for each group, then a full stop. Only
+ * the promise of the write waits. The thread does not block, and reads are not affected.
  */
 
 import { isDiskFull } from '../base/errors.ts';
@@ -9,7 +9,7 @@ import type { ResolvedOptions } from '../options/options.ts';
 import { monotonicMsOf } from '../ports/clock.ts';
 import type { ReclaimerDependencies } from './reclaimer.ts';
 
-/** Memtables that may wait to be flushed. */
+/** The number of memtables that may wait for a flush. */
 const WAITING_MEMTABLES = 2;
 /** Pause before each group, for each run above `slowdownRuns`. */
 const PAUSE_PER_RUN_MS = 1;
@@ -17,7 +17,7 @@ const PAUSE_PER_RUN_MS = 1;
 export type BackPressureDependencies = Pick<ReclaimerDependencies, 'store' | 'flusher' | 'compactor' | 'clock'>;
 
 export class BackPressure {
-  /** As the statistics have them, under the same names. */
+  /** Counters for the statistics, under the same names. */
   readonly counts: { slowdowns: number; stops: number; stalledMs: number } = { slowdowns: 0, stops: 0, stalledMs: 0 };
   readonly #use: BackPressureDependencies;
   readonly #options: ResolvedOptions;
@@ -28,8 +28,8 @@ export class BackPressure {
   }
 
   /**
-   * Resolves when a group of this memtable may be logged; fails with `DISK_FULL` or `TOO_MANY_FILES` while nothing can be flushed.
-   * `makesRoom`: it may be logged then too, since what it deletes need not be flushed.
+   * Resolves when a group of this memtable may be logged. Fails with `DISK_FULL` or `TOO_MANY_FILES` while nothing can
+   * be flushed, except for a group that `makesRoom`: the data that it deletes need not be flushed.
    */
   async admit(memtable: Memtable, makesRoom: boolean): Promise<void> {
     if (this.#mustStop(memtable)) {
@@ -60,7 +60,7 @@ export class BackPressure {
     return this.#waitingBefore(memtable) > WAITING_MEMTABLES || this.#tooManyRuns();
   }
 
-  /** Only those older than the group's own: its own cannot be flushed before the group is logged. */
+  /** Counts only older memtables, because the group's own cannot be flushed before the group is logged. */
   #waitingBefore(memtable: Memtable): number {
     const { memtables } = this.#use.store.current;
     return memtables.length - 1 - memtables.indexOf(memtable);
@@ -76,7 +76,7 @@ export class BackPressure {
       const shortage = this.#use.flusher.diskFull;
       if (shortage !== undefined) {
         if (makesRoom) return;
-        // On a full disk each attempt writes much in vain. Whether files can be opened again is known at once.
+        // Retry only for file descriptors, which fail fast. On a full disk each attempt writes much in vain.
         if (tried || isDiskFull(shortage)) throw shortage;
         tried = true;
         this.#use.flusher.retry();

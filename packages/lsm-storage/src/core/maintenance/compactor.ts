@@ -1,4 +1,4 @@
-/** Merges runs whenever their number, their garbage or their tombstones call for it, one merge at a time. */
+/** Schedules compactions, one at a time, when the number of runs, their garbage or their tombstones require it. */
 
 import { isDiskFull, StorageError } from '../base/errors.ts';
 import type { GroupCommit } from '../commit-log/group-commit.ts';
@@ -25,29 +25,29 @@ export interface CompactorDependencies {
   readonly clock: StorageClock;
   readonly reader: DiskReader;
   readonly commits: () => GroupCommit;
-  /** The disk is full: whether so many bytes were found, so that a compaction may be tried again. Never fails. */
+  /** Tries to free this many bytes on a full disk. Returns true if the compaction may be retried. Never fails. */
   readonly findRoom: (bytes: number) => Promise<boolean>;
-  /** Runs were merged or dropped. */
+  /** Called after runs were merged or dropped. */
   readonly done: () => void;
 }
 
 export class Compactor {
-  /** As the statistics have them, under the same names. */
+  /** Counters for the statistics, under the same names. */
   readonly counts: { compactions: number; compactedBytes: number } = { compactions: 0, compactedBytes: 0 };
   readonly #use: CompactorDependencies;
   readonly #options: ResolvedOptions;
-  /** Never rejects: what fails is kept below. */
+  /** Never rejects: errors go to `#failure`. */
   #running: Promise<void> | undefined;
   #failure: Error | undefined;
   #underWay: CompactionProgress | undefined;
-  /** What the caller threw that was told of the compaction begun last. */
+  /** The error that `onCompaction` threw during the latest compaction. */
   #listenerFailure: Error | undefined;
   #stopped = false;
-  /** What a compaction may write, after one that wrote more found no space. */
+  /** Limits the output of compactions after a larger one ran out of space. */
   #mostBytes = Infinity;
   readonly #expiry: Expiry = new Expiry();
   #rangeDeleted: { readonly runs: readonly SortedRun[]; readonly deleted: (RangeDeleted | undefined)[] } | undefined;
-  /** Runs that nothing older lies below, and that keep their tombstones for want of a purge rule. */
+  /** Oldest runs that keep their tombstones because no purge rule releases them. */
   readonly #heldTombstones: Set<number> = new Set();
 
   constructor(dependencies: CompactorDependencies, options: ResolvedOptions) {
@@ -55,14 +55,14 @@ export class Compactor {
     this.#options = options;
   }
 
-  /** The compaction that is being carried out. */
+  /** The progress of the running compaction. */
   get underWay(): CompactionProgress | undefined {
     return this.#underWay;
   }
 
   /**
-   * Why the last compaction failed, until one succeeds; or what the caller did wrong about it: no purge rules to be had, an
-   * exception where it was told of it.
+   * The error of the last compaction, until one succeeds. Otherwise the error of `purge.rules` or `onCompaction`, if
+   * any.
    */
   get failure(): Error | undefined {
     return this.#failure ?? this.#use.jobs.rulesFailure ?? this.#listenerFailure;
@@ -72,12 +72,12 @@ export class Compactor {
     return this.#running;
   }
 
-  /** When it is to be looked next whether much is past its deadline; `Infinity`: nothing has one. */
+  /** The time of the next check for expired entries, or `Infinity` if no entry has a deadline. */
   get expiresAt(): number {
     return this.#expiry.nextAt(this.#use.store.current.runs);
   }
 
-  /** Begins whatever compaction the present runs call for; `idle`: also those that can wait while there is more to do. */
+  /** Starts compacting if the runs require it. `idle` includes the compactions that a busy store defers. */
   keepUp(idle = false): void {
     if (this.#stopped || this.#use.store.isBroken || this.#running !== undefined) return;
     this.#mostBytes = Infinity;
@@ -87,25 +87,25 @@ export class Compactor {
     void this.#start(() => this.#compactWhileNeeded(idle));
   }
 
-  /** Merges all runs into one, and moves values together out of files that are partly garbage. */
+  /** Merges all runs into one, and relocates the live values of files with garbage. */
   async full(): Promise<void> {
     const planned = (): CompactionPlan | undefined => planFull(this.#use.store.runs, this.#use.store.valueFiles);
     await this.#manual(planned);
-    // Which values were replaced is known only now that their entries have met.
+    // Only the merge reveals which values were overwritten.
     await this.#manual(() => {
       const plan = planned();
       return plan !== undefined && plan.relocate.length > 0 ? plan : undefined;
     });
   }
 
-  /** Merges all runs that hold anything of a key range. */
+  /** Merges all runs that overlap a key range. */
   range(range: KeyRange): Promise<void> {
     return this.#manual(() => planRange(this.#use.store.runs, range));
   }
 
   /**
-   * Carries out what is planned, one after the other, while no other compaction runs: the runs that are there when it begins
-   * are there to the end. Fails with what the planning throws, or at the first one that fails.
+   * Runs the plans in order while no other compaction runs, so their input runs cannot disappear. Rejects if planning
+   * throws, or at the first plan that fails.
    */
   async exclusively(planned: () => readonly CompactionPlan[]): Promise<void> {
     await this.#idle();
@@ -121,7 +121,7 @@ export class Compactor {
     throw this.#stopped || this.#failure === undefined ? closed() : this.#failure;
   }
 
-  /** Resolves when nothing calls for a compaction any more. */
+  /** Resolves when no compaction is needed any more. */
   async settled(): Promise<void> {
     for (this.keepUp(); this.#running !== undefined; this.keepUp()) {
       await this.#running;
@@ -129,7 +129,7 @@ export class Compactor {
     }
   }
 
-  /** Gives up the compaction under way. */
+  /** Cancels the running compaction and waits for it. */
   async stop(): Promise<void> {
     this.#stopped = true;
     while (this.#running !== undefined) await this.#running;
@@ -163,20 +163,22 @@ export class Compactor {
     return this.#running;
   }
 
-  /** True if range tombstones hide older runs, and it is not known yet how much of the present runs they delete. */
+  /** True if range tombstones hide older runs and there is no estimate for the current runs yet. */
   #lacksEstimate(): boolean {
     const { runs } = this.#use.store.current;
     return this.#rangeDeleted?.runs !== runs && runs.slice(0, -1).some((run) => run.ranges.length > 0);
   }
 
-  /** A flush may change the runs meanwhile. Then the next plan does without the estimate, so that compactions keep up. */
+  /**
+   * A flush may change the runs meanwhile. The next plan then goes without the estimate, so that compactions keep up.
+   */
   async #estimate(): Promise<void> {
     const version = this.#use.store.current;
     const { runs } = version;
     this.#rangeDeleted = { runs, deleted: await version.heldDuring(rangeDeletedOf(runs, this.#use.reader)) };
   }
 
-  /** The runs of which nothing is left: they need not be read to be rid of them. */
+  /** Returns the runs that range tombstones cover entirely, which can be dropped unread. */
   #deletedRuns(): SortedRun[] {
     return whollyDeleted(this.#use.store.current.runs);
   }
@@ -197,7 +199,7 @@ export class Compactor {
   }
 
   async #compactWhileNeeded(idle: boolean): Promise<void> {
-    // A turn later, so that the caller has stored this promise before it can end.
+    // Wait one microtask, so that the caller stores this promise before it can settle.
     await Promise.resolve();
     while (!this.#stopped) {
       if (!(await this.#dropDeleted())) return;
@@ -210,7 +212,7 @@ export class Compactor {
     }
   }
 
-  /** Damage that is met here is for readers and compactions to report. */
+  /** Ignores damage, and leaves it to readers and compactions to report. */
   async #planExpired(): Promise<CompactionPlan | undefined> {
     const { store, clock, reader } = this.#use;
     const version = store.current;
@@ -226,7 +228,9 @@ export class Compactor {
     }
   }
 
-  /** After a compaction that failed: whether it was for want of space, and there is some now, or smaller ones may do. */
+  /**
+   * True if a compaction failed on a full disk. Then this frees space, or else halves the size limit for the next one.
+   */
   async #canDoLess(plan: CompactionPlan): Promise<boolean> {
     if (this.#stopped || !isDiskFull(this.#failure)) return false;
     const bytes = outputBytes(plan, this.#use.store.runs);
@@ -234,7 +238,7 @@ export class Compactor {
     return true;
   }
 
-  /** False if it failed. */
+  /** Returns false if compacting should stop because of a failure. */
   async #dropDeleted(): Promise<boolean> {
     const deleted = this.#deletedRuns();
     if (deleted.length === 0) return true;
@@ -247,7 +251,7 @@ export class Compactor {
     }
   }
 
-  /** If it fails, everything is as it was, unless an edit failed half-way. */
+  /** Returns false on failure. The store is then unchanged, unless a manifest edit failed halfway. */
   async #attempt(plan: CompactionPlan): Promise<boolean> {
     const { store, jobs } = this.#use;
     const inputs = store.current.runs.filter((run) => plan.inputs.includes(run.description.number));
@@ -296,7 +300,7 @@ export class Compactor {
     this.#use.done();
   }
 
-  /** What the caller throws must not fail a compaction. */
+  /** An exception from `onCompaction` must not fail the compaction. */
   #tell(progress: CompactionProgress): void {
     this.#underWay = progress.stage === 'begun' || progress.stage === 'running' ? progress : undefined;
     try {

@@ -1,8 +1,8 @@
 /**
- * Puts full memtables into runs, oldest first, one at a time; several together only where there is no space for that.
+ * Flushes full memtables to runs, oldest first and one at a time. It combines several only if the disk is full.
  *
- * The order that durability hangs on: run written, synced, its name synced; manifest edit durable; only then are the
- * segments it replaces removed.
+ * Durability depends on this order: write and sync the run, sync the directory, commit the manifest edit, and only then
+ * remove the replaced segments.
  */
 
 import { isDamage, isDiskFull, isShortage, StorageError } from '../base/errors.ts';
@@ -21,34 +21,34 @@ export interface FlusherDependencies {
   readonly log: CommitLog;
   readonly jobs: JobRunner;
   readonly clock: StorageClock;
-  /** What of the log may stay on the disk though all of it is in runs. */
+  /** A fully flushed log may stay on disk if it is smaller than this. */
   readonly spareLogBytes: number;
   readonly commits: () => GroupCommit;
-  /** A flush is done. */
+  /** Called after each flush. */
   readonly flushed: () => void;
-  /** The disk is full: whether some room was found, so that the flush may be tried again. Never fails. */
+  /** Tries to free space on a full disk. Returns true if the flush may be retried. Never fails. */
   readonly findRoom: () => Promise<boolean>;
 }
 
-/** How long after a full disk the next attempt is made. */
+/** The delay before a retry on a full disk. */
 const RETRY_MS = 500;
 
 export class Flusher {
-  /** As the statistics have them, under the same names. */
+  /** Counters for the statistics, under the same names. */
   readonly counts: { flushes: number; flushedBytes: number } = { flushes: 0, flushedBytes: 0 };
   readonly #use: FlusherDependencies;
   #running: Promise<void> | undefined;
   #attempt: Promise<void> | undefined;
   #failure: Error | undefined;
   #diskFull: StorageError | undefined;
-  /** Whether the next attempt takes all memtables that wait. */
+  /** True if the next attempt flushes all waiting memtables together. */
   #together = false;
-  /** How many callers wait for a flush. */
+  /** The number of callers that wait for a flush. */
   #awaited = 0;
   /** Ends the wait for space. */
   #wake: (() => void) | undefined;
   #stopped = false;
-  /** The segment that took the place of a damaged one last; 0: none did. */
+  /** The last segment that was created to replace the newest one, or 0. */
   #newestSegment = 0;
 
   constructor(dependencies: FlusherDependencies) {
@@ -60,7 +60,7 @@ export class Flusher {
     return this.#diskFull;
   }
 
-  /** Whether memtables wait to be flushed. */
+  /** True if memtables wait to be flushed. */
   get isBehind(): boolean {
     return this.#waiting().length > 0;
   }
@@ -74,7 +74,7 @@ export class Flusher {
     return this.#attempt;
   }
 
-  /** Resolves when the flush under way, or the wait before the next attempt, has ended. */
+  /** Resolves when the running flush, or the wait before its retry, has ended. */
   async running(): Promise<void> {
     this.#awaited++;
     try {
@@ -84,10 +84,10 @@ export class Flusher {
     }
   }
 
-  /** Begins to flush what is full; a memtable that was set aside counts as that. */
+  /** Starts flushing the immutable memtables. */
   keepUp(): void {
     if (this.#stopped || this.#failure !== undefined) return;
-    // After a write that failed, the log may hold more than was acknowledged.
+    // After a failed write, the log may hold more than was acknowledged.
     if (this.#use.commits().poison !== undefined) return;
     if (!this.isBehind) return;
     this.#running ??= this.#step().finally(() => {
@@ -96,19 +96,19 @@ export class Flusher {
     });
   }
 
-  /** There may be space now: a flush that waits for some is tried at once. */
+  /** Retries a waiting flush at once, because space may have been freed. */
   retry(): void {
     this.#diskFull = undefined;
     this.#wake?.();
   }
 
-  /** Flushes all memtables that were set aside. Throws what keeps it from doing so. */
+  /** Flushes all immutable memtables, or throws the error that prevents it. */
   async finish(): Promise<void> {
     this.#wake?.();
     for (this.keepUp(); this.#running !== undefined; ) {
       const before = this.#diskFull;
       await this.running();
-      // What failed before the call may have been the wait for this attempt.
+      // An error from before the call may be out of date. Throw only a new one.
       if (this.#diskFull !== undefined && this.#diskFull !== before) throw this.#diskFull;
     }
     if (this.#failure !== undefined) throw this.#failure;
@@ -119,22 +119,22 @@ export class Flusher {
     }
   }
 
-  /** Finishes the flush under way. */
+  /** Waits for the running flush and starts no other. */
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#wake?.();
     while (this.#running !== undefined) await this.#running;
   }
 
-  /** The memtables that may be flushed, newest first: those of which all is acknowledged. */
+  /** Returns the immutable memtables whose entries are all acknowledged, newest first. */
   #waiting(): readonly Memtable[] {
     const { acknowledged } = this.#use.commits();
     return this.#use.store.current.memtables.slice(1).filter(({ lastSequence }) => lastSequence <= acknowledged);
   }
 
   /**
-   * Flushes the oldest memtable alone. While there is no space for it, every second attempt takes all that wait: newer ones
-   * may delete what older ones hold, and then they take less together.
+   * Flushes the oldest memtable alone. On a full disk, every second attempt takes all waiting memtables: newer ones may
+   * delete data of older ones, so together they may need less space.
    */
   async #step(): Promise<void> {
     const waiting = this.#waiting();
@@ -158,17 +158,17 @@ export class Flusher {
       this.#together = !together;
       await this.#waitForSpace(error);
     } else if (together && isDamage(error)) {
-      // One by one it is known which of them has to be written from memory.
+      // Flush them one by one, to find which must be written from memory.
       this.#together = false;
     } else {
       this.#fail(error);
     }
   }
 
-  /** `isSecond`: the run of the first attempt could not be read back. */
+  /** `isSecond` marks the retry after a run that could not be read back. */
   async #flush(memtables: readonly Memtable[], isSecond = false): Promise<void> {
     const { store, log, jobs } = this.#use;
-    // With nothing written since, its segment is the newest, which never goes. If it is large, another one takes its place.
+    // Without later writes, the flushed segment is the newest, which is never removed. If it is large, start another.
     const isLast = store.current.active.size === 0;
     if (isLast && log.bytes >= this.#use.spareLogBytes) await this.#replaceNewest(memtables[0] as Memtable);
     const filled = memtables.filter(({ size }) => size > 0);
@@ -180,15 +180,15 @@ export class Flusher {
       await store.flushed(memtables, added, { flushedSequence, oldestSegment });
     } catch (error) {
       if (isSecond || store.isBroken || isShortage(error)) throw error;
-      // That run is gone, and all else as it was. A disk that cannot read the next one either is no accident.
+      // That run was removed and nothing else changed. Retry once: a second unreadable run means a failing disk.
       return this.#flush(memtables, true);
     }
     await log.removeBelow(oldestSegment);
   }
 
   /**
-   * From the log; from memory if the log turns out to be damaged or unreadable before it could go. What is damaged must
-   * not stay as the newest segment, which no opening would read past, so another one takes its place.
+   * Writes the run from the log, or from memory if the log is damaged or unreadable. A damaged segment must not remain
+   * the newest, because recovery would stop at it, so this starts a new one.
    */
   async #write(job: FlushJob, [memtable, ...older]: readonly Memtable[]): Promise<AddedRun | undefined> {
     const { jobs } = this.#use;
@@ -197,7 +197,7 @@ export class Flusher {
     } catch (error) {
       if (!isDamage(error) || memtable === undefined || older.length > 0) throw error;
       await this.#replaceNewest(memtable);
-      // The second attempt writes files with new numbers: those of the first one may still be there.
+      // The second attempt uses new file numbers, because the files of the first may still exist.
       return flushMemtable(memtable, jobs.planFlush([memtable]), jobs.portsFor(this));
     }
   }
@@ -223,13 +223,15 @@ export class Flusher {
 
   async #waitForSpace(error: StorageError): Promise<void> {
     this.#diskFull = error;
-    // Nobody would wake it any more, and nothing else may keep the process alive until the store is closed.
+    // After a stop, nothing would wake this wait, and nothing may keep the process alive until the store has closed.
     if (this.#stopped) return;
     const woken = new Promise<void>((resolve) => (this.#wake = resolve));
     await Promise.race([this.#use.clock.pause(RETRY_MS, this.#awaited === 0), woken]);
   }
 
-  /** After a failure that leaves memory and disk different, so that the flush cannot be tried again. */
+  /**
+   * Poisons the engine after a failure that leaves memory and disk inconsistent, so that the flush cannot be retried.
+   */
   #fail(cause: unknown): void {
     this.#failure = cause instanceof Error ? cause : new Error(String(cause));
     this.#use.commits().poisonWith(cause);

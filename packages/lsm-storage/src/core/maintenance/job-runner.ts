@@ -1,4 +1,4 @@
-/** Plans flushes and compactions as the options have it, and has them carried out. */
+/** Builds flush and compaction jobs from the options, and runs them through the `Jobs` port. */
 
 import { copyBytes, equalBytes } from '../base/bytes.ts';
 import { isIoError, StorageError } from '../base/errors.ts';
@@ -21,7 +21,7 @@ export interface JobRunnerDependencies extends Omit<StoragePorts, 'manifest'> {
   readonly store: Store;
 }
 
-/** Read and written by compactions that nothing waits for. */
+/** The rate limit of idle compactions, for reads and writes together. */
 const UNHURRIED_BYTES_PER_SECOND = 64 * 1024 * 1024;
 
 const WHOLE: KeyRange = { from: new Uint8Array(0), to: undefined };
@@ -37,7 +37,7 @@ export class JobRunner {
     this.#options = options;
   }
 
-  /** `memtables`: neighbours in age, newest first, none of them empty. */
+  /** `memtables` must be non-empty, adjacent in age, and newest first. */
   planFlush(memtables: readonly Memtable[]): FlushJob {
     const [newest, oldest] = [memtables[0] as Memtable, memtables.at(-1) as Memtable];
     return {
@@ -48,7 +48,7 @@ export class JobRunner {
     };
   }
 
-  /** `inputs`: the runs that the plan names, newest first. */
+  /** `inputs` are the runs of the plan, newest first. */
   planCompaction(plan: CompactionPlan, inputs: readonly SortedRun[]): CompactionJob {
     const descriptions = inputs.map((run) => run.description);
     const [only] = inputs;
@@ -67,7 +67,7 @@ export class JobRunner {
     };
   }
 
-  /** 0: as fast as it goes. */
+  /** Returns 0 for no limit. */
   #rateOf({ unhurried = false }: CompactionPlan): number {
     const { compactionBytesPerSecond: most } = this.#options;
     if (!unhurried) return most;
@@ -83,8 +83,8 @@ export class JobRunner {
     try {
       return (await this.#use.jobs.run(job, control, here)).added;
     } catch (error) {
-      // A job that fails removes its files itself, but a crashed thread cannot. If the job failed because a name was
-      // taken, which is no `IO_ERROR`, the file is not the job's.
+      // A failed job removes its own files, but a crashed thread cannot. If the job failed because a name was taken,
+      // which is not an `IO_ERROR`, the file is not the job's.
       const files = isIoError(error) ? [runFileName(job.plan.run), valueFileName(job.plan.valueFile)] : [];
       for (const file of files) await fileSystem.remove(file).catch(() => undefined);
       throw error;
@@ -96,12 +96,12 @@ export class JobRunner {
     return { fileSystem, codec, control, pace: pacer(bytesPerSecond, clock) };
   }
 
-  /** Why the caller's rules for tombstones could not be had when they were last asked for. */
+  /** The error from the last call of `purge.rules`, if it threw. */
   get rulesFailure(): Error | undefined {
     return this.#rulesFailure;
   }
 
-  /** Whether the caller's rules for tombstones are others than at the last call. */
+  /** True if the purge rules changed since the last call. */
   purgeRulesChanged(): boolean {
     const rules = this.#rules();
     const known = this.#knownRules;
@@ -127,7 +127,7 @@ export class JobRunner {
     return { oldest, now: this.#use.clock.now(), purge: { versionAt, rules: this.#rules() } };
   }
 
-  /** What fails in the caller's code must not fail a flush, and no rule is the safe one: more tombstones stay. */
+  /** An exception from the caller's code must not fail a flush. Using no rules is safe: more tombstones stay. */
   #rules(): readonly PurgeRule[] {
     this.#rulesFailure = undefined;
     try {
@@ -140,7 +140,7 @@ export class JobRunner {
   }
 }
 
-/** As it is now, whatever the caller does to its own. */
+/** Copies a rule, so that the caller cannot change it later. */
 function copyRule({ from, to, upTo }: PurgeRule): PurgeRule {
   return { from: copyBytes(from), to: to === undefined ? undefined : copyBytes(to), upTo: copyBytes(upTo) };
 }

@@ -1,4 +1,4 @@
-/** What goes on behind the writers' backs: flushes, compactions, and what keeps space on the disk. */
+/** Coordinates the background work: flushes, compactions, space reclamation and the disk reserve. */
 
 import { StorageError } from '../base/errors.ts';
 import type { CommitLog } from '../commit-log/commit-log.ts';
@@ -15,15 +15,15 @@ import { Reclaimer } from './reclaimer.ts';
 import type { Reserve } from './reserve.ts';
 
 const SPARE_LOG_BYTES = 1024 * 1024;
-/** By how much the log grows until the reserve is looked at: a disk may be full before the first flush is done. */
+/** The reserve is resized after this much log growth, because the disk may fill before the first flush ends. */
 const RESERVED_LOG_BYTES = 4 * 1024 * 1024;
 
 export interface MaintenanceDependencies extends Omit<StoragePorts, 'manifest'> {
   readonly store: Store;
   readonly log: CommitLog;
-  /** For the samples by which compactions are planned. */
+  /** Reads the samples for planning compactions. */
   readonly reader: DiskReader;
-  /** Asked for only when something was written or is to be flushed. */
+  /** Called only after a write or before a flush. */
   readonly commits: () => GroupCommit;
 }
 
@@ -34,9 +34,9 @@ export class Maintenance {
   readonly reserve: Reserve;
   readonly #use: MaintenanceDependencies;
   readonly #reclaimer: Reclaimer;
-  /** Of the log, when the reserve was looked at last. */
+  /** The size of the log when the reserve was last resized. */
   #logBytes = 0;
-  /** Finished flushes and compactions, when the log last found the disk full. */
+  /** The count of finished flushes and compactions when the log last found the disk full. */
   #jobsDone = 0;
 
   constructor(dependencies: MaintenanceDependencies, options: ResolvedOptions, reserve: Reserve) {
@@ -64,42 +64,44 @@ export class Maintenance {
     this.#reclaimer = new Reclaimer({ store, clock, flusher, compactor, reserve, reader, setAside });
   }
 
-  /** Begins what an opened store calls for. */
+  /** Starts the work that a newly opened store needs. */
   begin(): void {
     this.compactor.keepUp();
     this.#reclaimer.written();
     this.#changed();
   }
 
-  /** A group is acknowledged. */
+  /** Called when a group is acknowledged. */
   acknowledged(): void {
     this.flusher.keepUp();
     this.#reclaimer.written();
     if (!this.reserve.spent && this.#use.log.bytes >= this.#logBytes + RESERVED_LOG_BYTES) this.#keepReserve();
   }
 
-  /** Every entry behind this sequence was refused. */
+  /** Called when all entries after this sequence were refused. */
   refused(sequence: number): void {
     this.#use.store.forget(sequence);
-    // A memtable that was set aside under them may be flushed now.
+    // An immutable memtable that held them may be ready to flush now.
     this.flusher.keepUp();
   }
 
-  /** Throws where a write may not even be queued: the space that the reserve gave up is for those that make room. */
+  /**
+   * Throws `DISK_FULL` while the reserve is released, unless the write makes room: the space is meant for such writes.
+   */
   assertRoom(makesRoom: boolean): void {
     if (makesRoom || !this.reserve.spent) return;
     throw new StorageError('DISK_FULL', 'the disk is full: free some space; until then only deletions are accepted');
   }
 
-  /** Has the next write go to a new memtable, if there is anything in the present one. */
+  /** Makes the active memtable immutable and starts a new one, unless it is empty. */
   setAside(): void {
     const nextSequence = this.#use.commits().closeOpen();
     if (this.#use.store.current.active.size > 0) this.#use.store.addMemtable(nextSequence);
   }
 
   /**
-   * On a full disk: gives up the log that is kept for others, else segments that could not be removed when they were no longer
-   * needed, else the reserve, if that is so many bytes at least.
+   * Frees space on a full disk. It tries the kept logs, then obsolete segments whose removal failed earlier, then the
+   * reserve if that has at least `bytes`.
    */
   async findRoom(bytes: number): Promise<boolean> {
     const { log, store } = this.#use;
@@ -108,14 +110,14 @@ export class Maintenance {
       (await log.removeBelow(store.position.oldestSegment).catch(() => false)) ||
       (this.reserve.bytes >= bytes && (await this.reserve.release().catch(() => false)));
     if (found) this.flusher.retry();
-    // Also where there is none now: whoever else fills the disk may make some.
+    // Check again later even if nothing was freed: another program may free space.
     this.#reclaimer.changed();
     return found;
   }
 
   /**
-   * As {@link findRoom}, for the log. A flush or a compaction may have taken the room of the reserve, and gives room back when it ends.
-   * So the log waits for one that is running, and tries again after one that has just ended.
+   * Like {@link findRoom}, for the log. A flush or compaction may be using the space of the reserve, and frees space
+   * when it ends. So the log waits for a running job, and retries after one that has just ended.
    */
   async findRoomForLog(): Promise<boolean> {
     if (await this.findRoom(0)) return true;
@@ -127,7 +129,7 @@ export class Maintenance {
     return job !== undefined || this.#jobsDone > before;
   }
 
-  /** Finishes the flush under way, and gives up the compaction. */
+  /** Finishes the running flush and cancels the running compaction. */
   async stop(): Promise<void> {
     const reclaiming = this.#reclaimer.stop();
     await this.flusher.stop();
@@ -136,7 +138,7 @@ export class Maintenance {
     await this.reserve.idle();
   }
 
-  /** The store has another size. While the disk is full, the space is needed for what comes next. */
+  /** Called when the size of the store changes. The reserve does not grow while a pending flush needs the space. */
   #changed(): void {
     const isNeeded = this.flusher.diskFull !== undefined || (this.reserve.spent && this.flusher.isBehind);
     if (!isNeeded) this.#keepReserve();

@@ -1,6 +1,6 @@
 /**
- * Has deleted data leave the disk though nobody writes any more: flushes a memtable whose deletions free much, and looks
- * whether there is something to compact that could wait while there was more to do.
+ * Frees the space of deleted data when writes have stopped. It flushes a memtable whose deletions free much, and starts
+ * the compactions that a busy store defers.
  */
 
 import { bytesWithin } from '../compaction/range-deleted.ts';
@@ -19,47 +19,47 @@ export interface ReclaimerDependencies {
   readonly flusher: Flusher;
   readonly compactor: Compactor;
   readonly reserve: Reserve;
-  /** Sets the memtable that takes writes aside, to be flushed. */
+  /** Makes the active memtable immutable, so that it is flushed. */
   readonly setAside: () => void;
 }
 
-/** The reclaimer waits this long after the last deletion, so that one flush has many of them. */
+/** The reclaimer waits this long after the last deletion, so that one flush covers many. */
 const DELETIONS_MS = 1000;
-/** While deletions go on, it waits so many times more: ten seconds in all. Then it frees their space. */
+/** While deletions continue, it waits this many more times: ten seconds in all. */
 const MOST_DELAYS = 9;
-/** After so long without a flush the store counts as idle: then it does the compactions that could wait. */
+/** After this long without a flush, the store counts as idle and runs the deferred compactions. */
 const IDLE_MS = 5000;
-/** Timers take no more. */
+/** The longest delay that a timer accepts. */
 const MOST_MS = 2 ** 31 - 1;
 
-/** Deletions that free less do not call for a flush of their own. */
+/** Deletions that free less do not trigger a flush. */
 const LEAST_FREED_BYTES = 1024 * 1024;
-/** Share of the store from which on they do, whatever the memtable holds beside them. */
+/** Deletions that free this share of the store trigger a flush, whatever else the memtable holds. */
 const MUCH = 1 / 8;
 
 export class Reclaimer {
   readonly #use: ReclaimerDependencies;
-  /** How long it waits until the next look; `Infinity`: for a change. */
+  /** The delay of the pending check, or `Infinity` while it waits for a change. */
   #pause = Infinity;
   #stopped = false;
-  /** The store changed since it was last looked at. */
+  /** True if the store changed since the last check. */
   #changed = false;
   #restedAt = -1;
-  /** The number of deletions in the memtable that takes writes, and when it last changed. */
+  /** The number of deletions in the active memtable, and when it last changed. */
   #deletions = 0;
   #deletedAt = -Infinity;
   /** How often the reclaimer has waited for further deletions. */
   #delays = 0;
-  /** How many flushes there were when it was looked at last. */
+  /** The flush count at the last check. */
   #flushes = 0;
-  /** Settles when the runs have told what range deletions free in them. */
+  /** Settles when the pending estimates of range deletions are done. */
   #estimating: Promise<unknown> = Promise.resolve();
 
   constructor(dependencies: ReclaimerDependencies) {
     this.#use = dependencies;
   }
 
-  /** Writes were acknowledged. */
+  /** Called when writes were acknowledged. */
   written(): void {
     const { deletions, earliestDeadline } = this.#use.store.current.active;
     if (deletions !== this.#deletions) this.#deletedAt = this.#use.clock.now();
@@ -68,7 +68,7 @@ export class Reclaimer {
     else if (earliestDeadline < Infinity) this.#comeBack(IDLE_MS);
   }
 
-  /** Runs came or went. */
+  /** Called when runs were added or removed. */
   changed(): void {
     this.#changed = true;
     this.#comeBack(this.#use.reserve.spent ? DELETIONS_MS : IDLE_MS);
@@ -83,7 +83,7 @@ export class Reclaimer {
     if (pause >= this.#pause || this.#stopped) return;
     this.#pause = pause;
     void this.#use.clock.pause(pause, true).then(() => {
-      // What was to come sooner has taken its place.
+      // An earlier check has replaced this one.
       if (this.#pause !== pause || this.#stopped) return;
       this.#pause = Infinity;
       this.#look(pause);
@@ -112,7 +112,7 @@ export class Reclaimer {
     this.#estimating = Promise.all([this.#estimating, reclaimed]).then(() => undefined);
   }
 
-  /** `rangeBytes`: what the range deletions of the memtable free in runs. */
+  /** `rangeBytes` estimates the bytes that the memtable's range deletions free in runs. */
   #reclaim(pause: number, rangeBytes: number): void {
     const { store, flusher, compactor, reserve, setAside } = this.#use;
     if (this.#freesMuch(store.current.active, rangeBytes)) setAside();
@@ -120,26 +120,26 @@ export class Reclaimer {
     this.#flushes = flusher.counts.flushes;
     compactor.keepUp(idle);
     if (!flusher.isRunning && compactor.running === undefined) void reserve.keepUp();
-    // What was left to do while the store was busy is looked for once more; if there is nothing, only a change may bring some.
+    // Check once more for work deferred while the store was busy. After that, only a change can create work.
     if (reserve.spent) this.#comeBack(DELETIONS_MS);
     else if (this.#changed && !idle) this.#comeBack(IDLE_MS);
     else this.#rest();
   }
 
-  /** Until something changes or expires. */
+  /** Sleeps until something changes or expires. */
   #rest(): void {
     this.#changed = false;
     const now = this.#use.clock.now();
     const { earliestDeadline } = this.#use.store.current.active;
-    // What expires one by one is looked at ever more seldom.
+    // Back off exponentially, in case entries expire one by one.
     const memtableAt = earliestDeadline > now ? earliestDeadline : 2 * now - earliestDeadline;
     const expiresIn = Math.min(this.#use.compactor.expiresAt, memtableAt) - now;
-    // A clock that stands still would never reach it.
+    // Do not reschedule if the clock stands still: it would never reach the deadline.
     if (expiresIn < Infinity && now > this.#restedAt) this.#comeBack(Math.min(MOST_MS, Math.max(IDLE_MS, expiresIn)));
     this.#restedAt = now;
   }
 
-  /** Whether it is worth a flush by itself: by what leaves the log with it, and what its deletions free in runs. */
+  /** True if a flush pays off, by the dead bytes in the log and the bytes that its deletions free in runs. */
   #freesMuch(memtable: Memtable, rangeBytes: number): boolean {
     const now = this.#use.clock.now();
     if (memtable.deletions === 0 && memtable.earliestDeadline > now) return false;
@@ -151,7 +151,7 @@ export class Reclaimer {
       entries += description.entries;
       stored += description.references.reduce((bytes, reference) => bytes + reference.bytes, description.bytes);
     }
-    // Which of the keys are there is not looked up: an entry for each deletion is the most that it can free.
+    // Assume that each deletion frees one average entry. This upper bound needs no lookups.
     if (entries > 0) freed += Math.min(1, memtable.deletions / entries) * stored;
     return freed >= LEAST_FREED_BYTES && freed >= Math.min(memtable.bytes, MUCH * (stored + memtable.bytes));
   }

@@ -1,8 +1,9 @@
 /**
- * Space on the disk that is held back by a file, so that a full disk still takes what makes room on it: deletions, flushes,
- * compactions and an opening. It is a share of the store, up to what a flush may need, and small stores have none.
+ * A ballast file that reserves disk space, so that a full disk still allows the work that frees space: deletions,
+ * flushes, compactions and opening the store. Its size is a share of the store, up to what a flush may need. Small
+ * stores have none.
  *
- * From when it is given up until it is whole again, other writes are refused: they would only take what it gave.
+ * From its release until it is refilled, other writes are refused, because they would use up the released space.
  */
 
 import { equalBytes } from '../base/bytes.ts';
@@ -16,11 +17,13 @@ import type { FileSystem, StorageFile } from '../ports/file-system.ts';
 import type { Store } from '../store/store.ts';
 
 const MIB = 1024 * 1024;
-/** Stores below this have none: a deletion could not free much there. */
+/** Smaller stores have no reserve, because a deletion could not free much. */
 const LEAST_STORE_BYTES = 4 * MIB;
-/** A new segment of the log and the pages of a manifest edit. */
+/** Enough for a new log segment and the pages of a manifest edit. */
 const LEAST_BYTES = MIB / 2;
-/** Until a memtable can be flushed into it: where none can, nothing leaves the log, and no deletion makes room. */
+/**
+ * The larger share applies until a memtable fits. Without a flush, the log cannot shrink and no deletion frees space.
+ */
 const FIRST_SHARE = 1 / 4;
 const SHARE = 1 / 16;
 /** It shrinks only when it is too large by this factor. */
@@ -36,12 +39,12 @@ export interface ReserveDependencies {
 export class Reserve {
   readonly #use: ReserveDependencies;
   #bytes: number;
-  /** What it must hold to be whole again; 0 while it is. */
+  /** The size at which a released reserve counts as refilled, or 0 if it is not released. */
   #missing: number;
-  /** One change of the file at a time. Never rejects. */
+  /** Serialises changes of the file. Never rejects. */
   #last: Promise<unknown> = Promise.resolve();
 
-  /** `spent`: the opening needed the space. */
+  /** `isReleased` is true if opening the store needed the space. */
   constructor(dependencies: ReserveDependencies, bytes: number, spent: boolean) {
     this.#use = dependencies;
     this.#bytes = bytes;
@@ -49,8 +52,8 @@ export class Reserve {
   }
 
   /**
-   * Carries out an opening. If the disk is full, it removes the reserve and the kept logs, and opens again. An opening
-   * for reading does not take them from the writer.
+   * Opens a store. If the disk is full, removes the reserve and the kept logs, and tries again. A read-only open never
+   * removes them.
    */
   static async opening<T extends Pick<ReserveDependencies, 'store' | 'log'>>(
     fileSystem: FileSystem,
@@ -77,12 +80,12 @@ export class Reserve {
     return this.#bytes;
   }
 
-  /** Whether it was given up and is not whole again: then only writes that make room are taken. */
+  /** True from its release until it is refilled. Meanwhile only writes that make room are accepted. */
   get spent(): boolean {
     return this.#missing > 0;
   }
 
-  /** Gives its space to whoever needs some. False: there was none. */
+  /** Removes the file to free its space. Returns false if there was none. */
   release(): Promise<boolean> {
     return this.#next(async () => {
       if (this.#bytes === 0) return false;
@@ -93,12 +96,12 @@ export class Reserve {
     });
   }
 
-  /** Brings it to the size that the store calls for now, as far as there is space for it. Never fails. */
+  /** Resizes the reserve to fit the store, as far as space allows. Never fails. */
   async keepUp(): Promise<void> {
     await this.#next(() => this.#resize()).catch(() => undefined);
   }
 
-  /** Resolves when its file is left alone. */
+  /** Resolves when no change of the file is pending. */
   async idle(): Promise<void> {
     await this.#last;
   }
@@ -132,7 +135,7 @@ export class Reserve {
     this.#bytes = bytes;
   }
 
-  /** What there was space for stays, so that a disk that stays full is not filled and freed again and again. */
+  /** Keeps partial growth, so that a disk that stays full is not filled and freed repeatedly. */
   async #grow(bytes: number): Promise<void> {
     await this.#withFile(async (file) => {
       while (this.#bytes < bytes) {
@@ -159,7 +162,7 @@ async function renameEarlier(fileSystem: FileSystem): Promise<void> {
 
 let filled: Uint8Array | undefined;
 
-/** Bytes that no file system can store in less space than they take. */
+/** Returns bytes that a compressing file system cannot shrink. */
 function filling(): Uint8Array {
   return (filled ??= incompressible(MIB / 4));
 }

@@ -1,14 +1,13 @@
 /**
- * The checksums that tie a manifest together: every row carries one, and the state row carries one over the set of
- * runs and value files. So a changed cell, a lost row and a row of another time all show, which a database by itself
- * does not promise.
+ * The checksums of the manifest. Every row has one, and the state row has one over the set of runs and value files.
+ * They detect a changed cell, a lost row and a stale row, which the database alone does not guarantee.
  */
 
 import { ByteWriter } from '../base/byte-writer.ts';
 import { checksumOfParts, crc32 } from '../base/checksum.ts';
 import type { ManifestPosition, RunDescription, RunPage, ValueFileDescription } from '../ports/manifest.ts';
 
-/** Of all that is said of a run, what its entries point to included. */
+/** Covers the whole description of a run, including its references to value files. */
 export function checksumOfDescription(run: RunDescription): number {
   const writer = new ByteWriter();
   writer.u64(run.number);
@@ -31,7 +30,7 @@ export function checksumOfDescription(run: RunDescription): number {
   return crc32(writer.view());
 }
 
-/** `pageKeys`: the checksum of the first keys of its pages. */
+/** `pageKeys` is the checksum of the first keys of the run's pages. */
 export function checksumOfRun(run: RunDescription, pages: number, pageKeys: number): number {
   const writer = new ByteWriter();
   writer.u32(checksumOfDescription(run));
@@ -49,7 +48,7 @@ export function checksumOfValueFile({ number, bytes, values, footerChecksum }: V
   return crc32(writer.view());
 }
 
-/** The checksums of all live runs, then of all value files, each by ascending number. */
+/** Takes the checksums of all live runs and of all value files, each by ascending number. */
 export function checksumOfState(
   position: ManifestPosition,
   runs: readonly number[],
@@ -65,14 +64,14 @@ export function checksumOfState(
   return crc32(writer.view());
 }
 
-/** A page of a run counts only as that page of that run. */
+/** Includes the run and page numbers, so that a misplaced page is detected. */
 export function checksumOfPage(run: number, page: number, { firstKey, index, filter }: RunPage): number {
   const lengths = new ByteWriter();
   for (const part of [firstKey, index, filter]) lengths.u32(part.length);
   return checksumOfParts(run, page, [lengths.view(), firstKey, index, filter]);
 }
 
-/** Of the first keys of all pages of a run, which are read without the pages. */
+/** Covers the first keys of all pages of a run, which are read without the pages. */
 export function checksumOfPageKeys(firstKeys: readonly Uint8Array[]): number {
   const writer = new ByteWriter();
   for (const key of firstKeys) writeKey(writer, key);

@@ -1,32 +1,35 @@
 /**
- * Which opening of a store wrote which segments. Each opening for writing has an identity that the manifest knows before
- * the first segment carries it. So a manifest that an older copy took the place of does not go with the segments that
- * were written since, however well their numbers and sequences fit.
+ * Records which opening of a store wrote which segments. An opening is one session of a writer, from open to close. Its
+ * identity is in the manifest before any segment carries it. So a manifest restored from an older copy does not match
+ * later segments, even if their numbers and sequences fit.
  */
 
 import { ByteWriter } from '../base/byte-writer.ts';
 import { crc32 } from '../base/checksum.ts';
 import type { Opening } from '../ports/manifest.ts';
 
-/** Of segments that were written before openings had identities. */
+/** The identity of segments that were written before openings had identities. */
 const NO_IDENTITY = 0;
 
-/** What the segment carries that goes with these openings. */
+/** Returns the identity that this segment must carry. */
 export function identityOf(openings: readonly Opening[], segment: number): number {
   return openings.findLast(({ firstSegment }) => firstSegment <= segment)?.identity ?? NO_IDENTITY;
 }
 
-/** An opening whose segments begin with this one: different from the one before, and from all that followed that one. */
+/**
+ * Creates an opening that starts at `firstSegment`. Its identity differs from the previous one and its other
+ * successors.
+ */
 export function nextOpening(openings: readonly Opening[], firstSegment: number, now: number): Opening {
   const writer = new ByteWriter();
   writer.u32(openings.at(-1)?.identity ?? NO_IDENTITY);
   writer.u64(firstSegment);
   writer.u64(Math.max(0, Math.floor(now)));
-  // 31 bits, as many as a segment has for it.
+  // A segment header has 31 bits for the identity.
   return { firstSegment, identity: crc32(writer.view()) >>> 1 || 1 };
 }
 
-/** Without those of which no segment is left from `oldestSegment` on. */
+/** Drops the openings that have no segment from `oldestSegment` on. */
 export function openingsFrom(openings: readonly Opening[], oldestSegment: number): readonly Opening[] {
   return openings.filter((_, i) => (openings[i + 1]?.firstSegment ?? Infinity) > oldestSegment);
 }

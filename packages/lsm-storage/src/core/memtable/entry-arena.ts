@@ -1,7 +1,7 @@
 /**
- * The entries of a memtable, numbered from 0 in the order of writing, as bytes in slabs: each is written once, as the
- * commit log wants it, and from there it is logged and read. Between them lies room for the header of each group's
- * frame, so that a group is handed to the log without being copied.
+ * Stores the entries of a memtable in slabs, numbered from 0 in write order. Each entry is encoded once, in the format
+ * of the commit log, and is both logged and read from there. Each group starts with room for its frame header, so the
+ * log needs no copy.
  */
 
 import type { Place } from '../base/byte-reader.ts';
@@ -38,7 +38,7 @@ export class EntryArena {
   #count = 0;
   #slab: Uint8Array = NO_BYTES;
   #used = 0;
-  /** The parts of the group being written, and where the last of them began. */
+  /** The finished parts of the open group, and the start of its current part. */
   #parts: Uint8Array[] = [];
   #partStart = 0;
 
@@ -58,13 +58,15 @@ export class EntryArena {
     this.#used += headerBytes;
   }
 
-  /** The group's bytes, in order, the room for the header first: views, to be filled in and then left alone. */
+  /**
+   * Returns views of the group's bytes in order. The caller fills in the header at the front and changes nothing else.
+   */
   endGroup(): Uint8Array[] {
     this.#endPart();
     return this.#parts;
   }
 
-  /** Copies an entry in; returns its number. `rest`: the value of a put, packed or not, or the end of a range. */
+  /** Copies an entry in and returns its number. `rest` is the value of a put, packed or not, or the end of a range. */
   append(kind: number, key: Uint8Array, meta: Uint8Array, deadline: number, rest: Uint8Array | undefined): number {
     const body = rest ?? NO_BYTES;
     const length = logEntryBytes(key, meta, deadline, body);
@@ -79,7 +81,7 @@ export class EntryArena {
     return this.#count - 1;
   }
 
-  /** Takes over bytes that hold entries from `start` to `end`, as a log was read. If they do not, none. */
+  /** Takes ownership of log bytes with entries from `start` to `end`. If any is malformed, throws and adds none. */
   adopt(slab: Uint8Array, start: number, end: number, place: Place): void {
     if (slab !== this.#slab) this.#addSlab(slab);
     const before = this.#count;
@@ -96,12 +98,12 @@ export class EntryArena {
     this.#used = slab.length;
   }
 
-  /** Forgets the entries from this number on; their bytes stay used. */
+  /** Discards the entries from this number on, without freeing their bytes. */
   truncate(count: number): void {
     this.#count = count;
   }
 
-  /** Gives the memory back. Nothing may be read any more, nor may any view that was handed out. */
+  /** Returns the slabs to the pool. All entries and views become invalid. */
   release(): void {
     for (const slab of this.#slabs.splice(0)) this.#pool.give(slab);
     this.#slab = NO_BYTES;
@@ -130,12 +132,12 @@ export class EntryArena {
     const length = keyLengthAt(slab, at);
     if (length !== key.length) return false;
     const start = keyStartAt(slab, at);
-    // From the end: keys of one place differ late.
+    // Compare from the end, because keys often share a prefix.
     for (let i = length - 1; i >= 0; i--) if (slab[start + i] !== key[i]) return false;
     return true;
   }
 
-  /** As `hashKey` of the key. */
+  /** Equals `hashKey` of the entry's key. */
   keyHash(entry: number): number {
     const slab = this.#slabOfEntry(entry);
     const at = this.#at[entry] as number;
@@ -164,7 +166,7 @@ export class EntryArena {
     return keyLengthAt(this.#slabOfEntry(entry), this.#at[entry] as number);
   }
 
-  /** How many bytes two keys have in common at their beginning, `most` at most. */
+  /** Returns the length of the common prefix of two keys, up to `max`. */
   sharedKeyPrefix(left: number, right: number, most: number): number {
     const slab = this.#slabOfEntry(left);
     const other = this.#slabOfEntry(right);
@@ -176,7 +178,7 @@ export class EntryArena {
     return length;
   }
 
-  /** The four bytes of a key from `offset` on, the first one the most significant; zeros where it ends. */
+  /** Reads four bytes of a key from `offset` as a big-endian number, padded with zeros. */
   keyWord(entry: number, offset: number): number {
     const slab = this.#slabOfEntry(entry);
     const at = this.#at[entry] as number;
@@ -187,7 +189,7 @@ export class EntryArena {
     return word >>> 0;
   }
 
-  /** A copy. */
+  /** Returns a copy. */
   key(entry: number): Uint8Array {
     const slab = this.#slabOfEntry(entry);
     const at = this.#at[entry] as number;
@@ -195,7 +197,7 @@ export class EntryArena {
     return copyRange(slab, start, start + keyLengthAt(slab, at));
   }
 
-  /** A view. */
+  /** Returns a view. */
   meta(entry: number): Uint8Array {
     const slab = this.#slabOfEntry(entry);
     const at = this.#at[entry] as number;
@@ -216,14 +218,14 @@ export class EntryArena {
     return packedValueAt(slab, start, start + (restLengthAt(slab, at) as number));
   }
 
-  /** A view of the key that a range ends before; `undefined`: it has no end. */
+  /** A view of the exclusive end of a range, or `undefined` if it has no end. */
   rangeEnd(entry: number): Uint8Array | undefined {
     const slab = this.#slabOfEntry(entry);
     const at = this.#at[entry] as number;
     return kindAt(slab, at) === KIND_RANGE ? this.#rest(slab, at) : undefined;
   }
 
-  /** All of an entry: a copy of its key, and views of meta and value. */
+  /** Returns the entry with a copy of its key, and views of its meta and value. */
   entry(entry: number): VersionedEntry {
     return { key: this.key(entry), meta: this.meta(entry), deadline: this.deadline(entry), value: this.value(entry) };
   }

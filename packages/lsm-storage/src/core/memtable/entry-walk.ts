@@ -1,4 +1,4 @@
-/** Steps from key to key of a memtable in one direction: to the neighbour, without searching. */
+/** Iterates over the keys of a memtable in one direction, without a search for each step. */
 
 import type { KeyRange } from '../entries/versioned-entry.ts';
 import type { EntryPlace, OrderedEntries } from './ordered-entries.ts';
@@ -8,7 +8,7 @@ const NONE = -1;
 export class EntryWalk {
   readonly #order: OrderedEntries;
   readonly #reverse: boolean;
-  /** Where the next key is, in this chunk. */
+  /** The position of the next key: its chunk, and its index there. */
   #chunk = 0;
   #at = 0;
   #changes = NONE;
@@ -18,7 +18,9 @@ export class EntryWalk {
     this.#reverse = reverse;
   }
 
-  /** Goes before the first key beyond `key` in its direction (or at it, if `inclusive`); of all for `undefined`. */
+  /**
+   * Seeks to the first key beyond `key` in its direction, or to `key` if `inclusive`. `undefined` seeks to the start.
+   */
   goTo(key: Uint8Array | undefined, inclusive: boolean): void {
     const order = this.#order;
     this.#changes = order.changes;
@@ -32,12 +34,12 @@ export class EntryWalk {
     }
   }
 
-  /** To be called before the next step wherever keys may have been added or taken out; `key` is the one it stands at. */
+  /** Restores the position after the current `key`. Call it before a step if keys may have been added or removed. */
   goOnFrom(key: Uint8Array): void {
     if (this.#order.changes !== this.#changes) this.goTo(key, false);
   }
 
-  /** Passes keys of a range by while `isPassed` says so of the number of their first entry. */
+  /** Skips keys within a range while `isPassed` is true for the number of their first entry. */
   pass({ from, to }: KeyRange, isPassed: (first: number) => boolean): void {
     const edge = this.#reverse ? from : to;
     const end = edge === undefined ? undefined : this.#order.placeAbove(edge, true);

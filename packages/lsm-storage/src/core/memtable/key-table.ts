@@ -1,10 +1,9 @@
 /**
- * Finds the entries of a key: a hash table with open addressing over entry numbers, and for each key the chain of its
- * versions, newest first. It holds numbers alone; the keys are where the entries are.
+ * The hash index of a memtable: an open-addressing table of entry numbers, with a chain of versions for each key,
+ * newest first. It holds only numbers; the keys stay in the arena.
  *
- * A table of millions of keys is far larger than any cache of the processor, so what a lookup costs is how many places it
- * touches. Therefore a slot holds beside the number of an entry as many bits of the hash as there is room for: those of
- * other keys along the way are passed over without looking anything up.
+ * A table of millions of keys does not fit the CPU caches, so cache misses dominate a lookup. Each slot therefore fills
+ * its spare bits with bits of the hash, and a probe skips most other keys without reading them.
  */
 
 import type { EntryArena } from './entry-arena.ts';
@@ -16,21 +15,21 @@ const FREE = 0;
 export class KeyTable {
   readonly #entries: EntryArena;
   /**
-   * The number of the first entry of a key, + 1, in the low bits that are set in `#numberMask`; above them, what the hash
-   * has there. Linear probing, at most half full.
+   * The bits in `#numberMask` hold the number of a key's first entry plus 1. The higher bits come from the key's hash.
+   * The table uses linear probing and is at most half full.
    */
   #slots: Int32Array = new Int32Array(INITIAL_SLOTS);
   #numberMask: number = INITIAL_SLOTS - 1;
-  /** The first entry of each key, in the order of adding. */
+  /** The first entry of each key, in insertion order. */
   #firsts: Int32Array = new Int32Array(INITIAL_SLOTS / 2);
   #keys = 0;
   /** By entry number. */
   #hashes: Uint32Array = new Uint32Array(INITIAL_SLOTS / 2);
-  /** The version of the same key before this one. */
+  /** The previous version of the same key. */
   #previous: Int32Array = new Int32Array(INITIAL_SLOTS / 2);
   /** The first version of the same key. */
   #first: Int32Array = new Int32Array(INITIAL_SLOTS / 2);
-  /** Of a first version: the newest one. */
+  /** Maps the first version of a key to its newest version. */
   #newest: Int32Array = new Int32Array(INITIAL_SLOTS / 2);
 
   constructor(entries: EntryArena) {
@@ -42,13 +41,13 @@ export class KeyTable {
     return this.#keys;
   }
 
-  /** Makes room for so many entries, so that it need not be made step by step. */
+  /** Preallocates room for this many entries. */
   reserve(entries: number): void {
     if (entries > this.#hashes.length) this.#growEntries(entries);
     if (2 * entries > this.#slots.length) this.#growSlots(entries);
   }
 
-  /** Takes an entry in, whose number is higher than those before. True: its key is new. */
+  /** Adds an entry with a higher number than all before. Returns true if its key is new. */
   add(entry: number, hash: number): boolean {
     if (entry >= this.#hashes.length) this.#growEntries(entry + 1);
     if (2 * (this.#keys + 1) > this.#slots.length) this.#growSlots(this.#keys + 1);
@@ -65,12 +64,12 @@ export class KeyTable {
     return true;
   }
 
-  /** Takes out the entry that was added last, of those still there. True: its key is gone. */
+  /** Removes the most recently added entry. Returns true if it was the only version of its key. */
   removeLast(entry: number): boolean {
     const first = this.#first[entry] as number;
     this.#newest[first] = this.#previous[entry] as number;
     if (first !== entry) return false;
-    // What was added last to a chain of probes can go without breaking it.
+    // Removing the last slot of a probe sequence does not break the sequence.
     this.#slots[this.#slotOfEntry(entry, this.#hashes[entry] as number)] = FREE;
     this.#keys--;
     return true;
@@ -90,14 +89,14 @@ export class KeyTable {
     return NONE;
   }
 
-  /** The same of the key whose first version is `first`. */
+  /** Like `find`, for the key whose first version is `first`. */
   newestOf(first: number, limit: number): number {
     let entry = this.#newest[first] as number;
     while (entry > limit && entry !== NONE) entry = this.#previous[entry] as number;
     return entry;
   }
 
-  /** Whether a later entry of the same key was taken in. */
+  /** True if the same key has a later entry. */
   isReplaced(entry: number): boolean {
     return this.#newest[this.#first[entry] as number] !== entry;
   }
@@ -133,7 +132,7 @@ export class KeyTable {
     this.#numberMask = numberMask;
   }
 
-  /** In the order of entry numbers, so that the last added is also the last in its chain of probes. */
+  /** Reinserts in entry order, so that the last key added is also the last in its probe sequence. */
   #growSlots(keys: number): void {
     let { length } = this.#slots;
     while (length < 2 * keys) length *= 2;

@@ -1,6 +1,6 @@
 /**
- * One write as the commit log holds it, and as memory holds it until it is flushed: a memtable is an index over the
- * bytes of its log. Little-endian; the head has a fixed size, so that any field is found without reading the others.
+ * The encoding of one write, in both the commit log and the memtable: a memtable is an index over the bytes of its log.
+ * Numbers are little-endian. The head has a fixed size, so any field can be found without decoding the others.
  *
  * ```
  *  offset  size
@@ -20,7 +20,7 @@
  *       5        the value, compressed
  * ```
  *
- * Drawn in docs/formats/commit-log.md too.
+ * See also docs/formats/commit-log.md.
  */
 
 import { type Place, readU32 } from '../base/byte-reader.ts';
@@ -33,7 +33,7 @@ export const KIND_TOMBSTONE = 2;
 export const KIND_RANGE = 3;
 export const KIND_PACKED_PUT = 4;
 
-/** In front of the compressed bytes of a packed value. */
+/** The size of the header before the compressed bytes of a packed value. */
 export const PACKED_HEAD_BYTES = 5;
 
 const HEAD_BYTES = 8;
@@ -49,7 +49,7 @@ export function logEntryBytes(key: Uint8Array, meta: Uint8Array, deadline: numbe
   return HEAD_BYTES + (deadline === 0 ? 0 : DEADLINE_BYTES) + key.length + meta.length + rest.length;
 }
 
-/** Writes an entry at `at`, where there must be room; `rest` is the value or, with `hasRest`, the end of a range. */
+/** Writes an entry at `at`, which must have room. `rest` is the value or, with `hasRest`, the end of a range. */
 export function writeLogEntry(
   slab: Uint8Array,
   at: number,
@@ -84,7 +84,7 @@ export function kindAt(slab: Uint8Array, at: number): number {
   return (slab[at] as number) & KIND_BITS;
 }
 
-/** 0: none. */
+/** Returns 0 if there is no deadline. */
 export function deadlineAt(slab: Uint8Array, at: number): number {
   if (((slab[at] as number) & DEADLINE_FLAG) === 0) return 0;
   const start = at + HEAD_BYTES;
@@ -103,19 +103,19 @@ export function metaLengthAt(slab: Uint8Array, at: number): number {
   return slab[at + 1] as number;
 }
 
-/** Where value or end of the range begin. */
+/** Returns the offset of the value, or of the end key of a range. */
 export function restStartAt(slab: Uint8Array, at: number): number {
   return keyStartAt(slab, at) + keyLengthAt(slab, at) + metaLengthAt(slab, at);
 }
 
-/** Of a put: of its value. Of a range: of the key it ends before; `undefined` if it has no end. */
+/** Returns the length of a put's value or of a range's end key. `undefined` if the range has no end. */
 export function restLengthAt(slab: Uint8Array, at: number): number | undefined {
   const length = readU32(slab, at + 4);
   if (kindAt(slab, at) !== KIND_RANGE) return length;
   return length === 0 ? undefined : length - 1;
 }
 
-/** Writes what is in front of the compressed bytes. */
+/** Writes the header of a packed value. */
 export function writePackedHead(packed: Uint8Array, codec: number, rawLength: number): void {
   packed[0] = codec;
   packed[1] = rawLength;
@@ -130,7 +130,7 @@ export function packedValueAt(slab: Uint8Array, start: number, end: number): Pac
   return new PackedValue(bytes, slab[start] as number, readU32(slab, start + 1));
 }
 
-/** The bytes that the entry at `at` takes; throws a `CorruptionError` unless it is whole and ends by `end`. */
+/** Returns the size of the entry at `at`. Throws a `CorruptionError` if it is malformed or extends past `end`. */
 export function checkedLengthAt(slab: Uint8Array, at: number, end: number, place: Place): number {
   if (end - at < HEAD_BYTES) throw malformed(place, 'an entry ends within its head');
   const kind = kindAt(slab, at);

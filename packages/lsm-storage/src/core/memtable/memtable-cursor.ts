@@ -1,4 +1,4 @@
-/** A place in the order of a memtable's entries as of a sequence. It stays valid while the memtable grows. */
+/** A cursor over a memtable as of a sequence. It stays valid while the memtable grows. */
 
 import { compareBytes } from '../base/bytes.ts';
 import type { CursorStart, VersionedEntry } from '../entries/versioned-entry.ts';
@@ -40,7 +40,7 @@ export class MemtableCursor {
     this.#step();
   }
 
-  /** As that of a run's cursor. */
+  /** Behaves like `RunCursor.seek`. */
   seek(key: Uint8Array | undefined): void {
     if (this.#current === undefined) return;
     if (key === undefined) {
@@ -51,14 +51,14 @@ export class MemtableCursor {
     }
   }
 
-  /** What the same range deleted is told by its first key alone. */
+  /** Skips the other keys that the same range tombstone deletes. The cursor reports only the first. */
   #passDeleted(key: Uint8Array): void {
     const fragment = this.#memtable.ranges.fragmentAt(key, this.#upTo);
     if (fragment === undefined) return;
     this.#walk.pass(fragment, (first) => this.#memtable.isOlder(first, this.#upTo, fragment.sequence));
   }
 
-  /** To the next key of which there is something as of the sequence. What a range deleted is a tombstone. */
+  /** Moves to the next key that has a version as of the sequence. A key deleted by a range appears as a tombstone. */
   #step(): void {
     const memtable = this.#memtable;
     let first = this.#walk.next();

@@ -1,6 +1,6 @@
 /**
- * The newest entries, in memory: the bytes of their log in an arena, a hash table over the keys for lookups, and an
- * order for scans. Every version stays until the memtable goes, so that a reader sees the state as of any sequence.
+ * Holds the newest entries in memory: their log bytes in an arena, a hash table for lookups, and a sorted index for
+ * scans. Every version stays until the memtable is released, so a reader can see the state as of any sequence.
  */
 
 import type { Place } from '../base/byte-reader.ts';
@@ -14,14 +14,14 @@ import { KIND_PACKED_PUT, KIND_PUT, KIND_RANGE, KIND_TOMBSTONE } from './log-ent
 import { OrderedEntries } from './ordered-entries.ts';
 import type { SlabPool } from './slab-pool.ts';
 
-/** Of a lookup: the memtable knows nothing of the key. */
+/** Lookup result: the memtable has no entry for the key. */
 export const UNKNOWN = -1;
-/** Of a lookup: a range tombstone is the newest that the memtable knows of the key. */
+/** Lookup result: a range tombstone is newer than any entry of the key. */
 export const RANGE_DELETED = -2;
 
-/** What an entry costs in memory beside its bytes. */
+/** The memory overhead of an entry. */
 const ENTRY_OVERHEAD_BYTES = 40;
-/** So many entries tell how many of all are dead. */
+/** The sample size for estimating the share of dead entries. */
 const SAMPLED_ENTRIES = 256;
 
 export class Memtable {
@@ -38,7 +38,7 @@ export class Memtable {
   #deletions = 0;
   #earliestDeadline = Infinity;
 
-  /** `firstSequence`: what its first entry will get. */
+  /** `firstSequence` is the sequence of its first entry. */
   constructor(pool: SlabPool, firstSequence: number) {
     this.entries = new EntryArena(pool);
     this.#table = new KeyTable(this.entries);
@@ -46,27 +46,27 @@ export class Memtable {
     this.#firstSequence = firstSequence;
   }
 
-  /** Memory held by what was written, in bytes. */
+  /** The memory used by the entries, in bytes. */
   get bytes(): number {
     return this.#bytes + this.#ranges.bytes;
   }
 
-  /** Entries, all versions, tombstones and range tombstones included. */
+  /** The number of entries, including old versions, tombstones and range tombstones. */
   get size(): number {
     return this.entries.count;
   }
 
-  /** Tombstones, range tombstones, and what else was noted as such. */
+  /** The number of tombstones, range tombstones and calls of `noteDeletion`. */
   get deletions(): number {
     return this.#deletions;
   }
 
-  /** Milliseconds since 1970; `Infinity`: no entry has a deadline. */
+  /** In milliseconds since 1970, or `Infinity` if no entry has a deadline. */
   get earliestDeadline(): number {
     return this.#earliestDeadline;
   }
 
-  /** The entry written last replaces something larger, as a tombstone does. */
+  /** Counts the last entry as a deletion, because it replaces something larger. */
   noteDeletion(): void {
     this.#deletions++;
   }
@@ -85,7 +85,7 @@ export class Memtable {
     this.#bytes += headerBytes;
   }
 
-  /** Adds a put (with a value, packed or not) or a tombstone (without); returns its sequence. Copies all it is given. */
+  /** Adds a put, whose value may be packed, or a tombstone. Copies its arguments and returns the sequence. */
   add(kind: number, key: Uint8Array, hash: number, meta: Uint8Array, deadline: number, value?: Uint8Array): number {
     const entry = this.entries.append(kind, key, meta, deadline, value);
     this.#bytes += ENTRY_OVERHEAD_BYTES + key.length + meta.length + (value === undefined ? 0 : value.length);
@@ -95,7 +95,7 @@ export class Memtable {
     return this.#firstSequence + entry;
   }
 
-  /** Adds a range tombstone; returns its sequence. `to` undefined: no end. */
+  /** Adds a range tombstone and returns its sequence. `to` is `undefined` for no end. */
   addRange(from: Uint8Array, to: Uint8Array | undefined): number {
     const entry = this.entries.append(KIND_RANGE, from, new Uint8Array(0), 0, to);
     this.#bytes += ENTRY_OVERHEAD_BYTES + from.length + (to === undefined ? 0 : to.length);
@@ -103,7 +103,7 @@ export class Memtable {
     return this.#firstSequence + entry;
   }
 
-  /** Takes over log bytes in which whole entries lie from `start` to `end`. Throws on malformed ones. */
+  /** Takes ownership of log bytes with whole entries from `start` to `end`. Throws on a malformed entry. */
   adopt(slab: Uint8Array, start: number, end: number, place: Place): void {
     let entry = this.entries.count;
     this.entries.adopt(slab, start, end, place);
@@ -117,7 +117,7 @@ export class Memtable {
     }
   }
 
-  /** About what share of the entries a flush leaves out or writes without a value, from 0 to 1. */
+  /** Estimates the share of entries, from 0 to 1, that a flush drops or writes without a value. */
   deadShare(now: number): number {
     const step = Math.max(1, this.size / SAMPLED_ENTRIES);
     let sampled = 0;
@@ -126,12 +126,12 @@ export class Memtable {
     return sampled === 0 ? 0 : dead / sampled;
   }
 
-  /** Makes room for so many entries, so that it need not be made step by step. */
+  /** Preallocates room for this many entries. */
   reserve(entries: number): void {
     this.#table.reserve(entries);
   }
 
-  /** The entry that is the newest of its key with a sequence not above `upTo`, or one of the two constants. */
+  /** Returns the newest entry of the key up to the sequence `upTo`, or `UNKNOWN`, or `RANGE_DELETED`. */
   find(key: Uint8Array, hash: number, upTo: number): number {
     const entry = this.#table.find(key, hash, upTo - this.#firstSequence);
     if (this.#rangeCount === 0) return entry;
@@ -145,12 +145,12 @@ export class Memtable {
     return kind !== KIND_PUT && kind !== KIND_PACKED_PUT;
   }
 
-  /** Steps from key to key; each is told by the number of its first version, for {@link Memtable.newestOf}. */
+  /** Iterates over the keys. It yields the number of each key's first version, for {@link Memtable.newestOf}. */
   walk(reverse: boolean): EntryWalk {
     return new EntryWalk(this.#order, reverse);
   }
 
-  /** Of the key whose first version is `first`: as {@link Memtable.find}. */
+  /** Like {@link Memtable.find}, for the key whose first version is `first`. */
   newestOf(first: number, upTo: number): number {
     const entry = this.#table.newestOf(first, upTo - this.#firstSequence);
     if (this.#rangeCount === 0 || entry === UNKNOWN) return entry;
@@ -159,17 +159,17 @@ export class Memtable {
       : entry;
   }
 
-  /** Whether all versions as of `upTo` of the key whose first one is `first` are older than a sequence. */
+  /** True if, as of `upTo`, all versions of the key whose first version is `first` are older than `sequence`. */
   isOlder(first: number, upTo: number, sequence: number): boolean {
     return this.#table.newestOf(first, upTo - this.#firstSequence) + this.#firstSequence < sequence;
   }
 
-  /** The ranges deleted as of `upTo` in which older sources have nothing to say: newest sequence of each. */
+  /** The range tombstones, which also hide the keys of older memtables and runs. */
   get ranges(): RangeTombstones {
     return this.#ranges;
   }
 
-  /** The first of the entries from one sequence to another that puts a key of this range; `high` undefined: no end. */
+  /** Finds the first put of a key in [`low`, `high`) between two sequences. `high` is `undefined` for no end. */
   firstPut(
     low: Uint8Array,
     high: Uint8Array | undefined,
@@ -186,7 +186,7 @@ export class Memtable {
     return undefined;
   }
 
-  /** The newest entry of each key in byte order, tombstones included, without what a range deleted later. */
+  /** Yields the newest entry of each key in order, including tombstones, unless a later range tombstone covers it. */
   *inOrder(): IterableIterator<VersionedEntry> {
     for (const first of this.#order.all()) {
       const entry = this.newestOf(first, Infinity);
@@ -194,7 +194,7 @@ export class Memtable {
     }
   }
 
-  /** Forgets the entries behind a sequence, if there are any. */
+  /** Discards the entries after a sequence. */
   truncate(lastSequence: number): void {
     if (lastSequence >= this.lastSequence) return;
     const count = Math.max(0, lastSequence + 1 - this.#firstSequence);
@@ -207,12 +207,12 @@ export class Memtable {
     if (ranges) this.#rebuildRanges();
   }
 
-  /** Only while it is empty. */
+  /** The memtable must be empty. */
   rebase(firstSequence: number): void {
     this.#firstSequence = firstSequence;
   }
 
-  /** Gives the memory back. Nothing may be read any more. */
+  /** Returns the memory to the pool. Nothing may be read afterwards. */
   release(): void {
     this.entries.release();
   }

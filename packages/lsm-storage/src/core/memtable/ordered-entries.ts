@@ -1,7 +1,7 @@
 /**
- * The keys of a memtable in byte order, each by the number of its first entry, as a list of short sorted lists: finding
- * is two binary searches, inserting shifts one short list. New keys wait unsorted until the first question about order,
- * so that a memtable that is only written and looked up pays nothing for it.
+ * The sorted index of a memtable: a list of short sorted lists, in which the number of its first entry stands for each
+ * key. A search is two binary searches, and an insert shifts one short list. New keys stay unsorted until the order is
+ * first needed, so a memtable with only writes and lookups pays nothing for it.
  */
 
 import type { EntryArena } from './entry-arena.ts';
@@ -16,7 +16,7 @@ export interface EntryPlace {
 
 export class OrderedEntries {
   readonly #entries: EntryArena;
-  /** Never an empty chunk; every key of a chunk is smaller than every key of the next. */
+  /** No chunk is empty, and every key of a chunk is smaller than every key of the next. */
   #chunks: number[][] = [];
   #waiting: number[] = [];
   /** How often the chunks changed. */
@@ -31,7 +31,7 @@ export class OrderedEntries {
     this.#waiting.push(entry);
   }
 
-  /** Takes out a key that was added. */
+  /** Removes a key that was added. */
   remove(entry: number): void {
     this.#settle();
     this.#changes++;
@@ -52,7 +52,7 @@ export class OrderedEntries {
     return this.#chunks;
   }
 
-  /** Where the first key is that is greater than `key`, or equal if `inclusive`; behind the last chunk if there is none. */
+  /** Finds the first key greater than `key`, or equal if `inclusive`. Points past the last chunk if there is none. */
   placeAbove(key: Uint8Array, inclusive: boolean): EntryPlace {
     this.#settle();
     const c = firstWhere(this.#chunks.length, (i) => this.#reaches(this.#chunks[i]?.at(-1), key, inclusive));
@@ -60,7 +60,7 @@ export class OrderedEntries {
     return { chunk: c, at: firstWhere(chunk.length, (i) => this.#reaches(chunk[i], key, inclusive)) };
   }
 
-  /** All, ascending. */
+  /** Returns all keys in ascending order. */
   all(): number[] {
     this.#settle();
     return this.#chunks.flat();
@@ -78,7 +78,10 @@ export class OrderedEntries {
     for (const entry of waiting) this.#insert(entry);
   }
 
-  /** Whether sorted keys lie behind all others, and fill a chunk of their own if there are others. */
+  /**
+   * True if the sorted keys can be appended as new chunks: there are no others, or they follow all others and fill a
+   * chunk.
+   */
   #isAppended(entries: Uint32Array): boolean {
     const last = this.#chunks.at(-1)?.at(-1);
     if (last === undefined) return true;

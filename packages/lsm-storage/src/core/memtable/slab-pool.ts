@@ -1,12 +1,9 @@
-/**
- * Memory for what writers hand in: slabs that are filled from front to back and used again, so that a store under load
- * holds a steady amount of memory and leaves the garbage collector nothing to find.
- */
+/** A pool of slabs for memtables. Reusing them keeps the memory of a loaded store steady and creates no garbage. */
 
 const MIB = 1024 * 1024;
 
 export class SlabPool {
-  /** Of every slab that is not made for one large entry. */
+  /** The size of every slab, except those allocated for one large entry. */
   readonly slabBytes: number;
   readonly #mostSpare: number;
   readonly #spare: Uint8Array[] = [];
@@ -17,18 +14,18 @@ export class SlabPool {
     this.#mostSpare = Math.floor(spareBytes / slabBytes);
   }
 
-  /** Slabs of an eighth of a memtable, within reason; as many are kept for reuse as a memtable needs. */
+  /** Sizes slabs at an eighth of a memtable, from 4 KiB to 1 MiB, and keeps enough of them for one memtable. */
   static forMemtables(memtableBytes: number): SlabPool {
     return new SlabPool(Math.min(MIB, Math.max(4096, Math.floor(memtableBytes / 8))), memtableBytes);
   }
 
-  /** A slab of at least so many bytes; what is in it is left over from its last use. */
+  /** Returns a slab of at least this size, without clearing it. */
   take(bytes: number): Uint8Array {
     if (bytes > this.slabBytes) return new Uint8Array(bytes);
     return this.#spare.pop() ?? new Uint8Array(this.slabBytes);
   }
 
-  /** Nobody may look at the slab any more. */
+  /** Returns a slab to the pool. The caller must not use it afterwards. */
   give(slab: Uint8Array): void {
     if (slab.length === this.slabBytes && this.#spare.length < this.#mostSpare) this.#spare.push(slab);
   }

@@ -1,18 +1,18 @@
 /**
- * Puts the entries of a memtable into the order of their keys. Nearly all of it is the platform's sort of numbers: each
- * stands for a head, the four bytes that follow what all keys begin with, and for the place of its entry. Keys with equal
- * heads are sorted among themselves in the same way, and compared only where they are few.
+ * Sorts memtable entries by key, mostly with the native sort of numbers. Each number packs the entry's index and its
+ * head: the four key bytes after the common prefix. Keys with equal heads are sorted recursively, and only small groups
+ * are compared directly.
  */
 
 import type { EntryArena } from './entry-arena.ts';
 
-/** So few are compared as quickly. */
+/** Below this count, comparing keys is just as fast. */
 const FEW_ENTRIES = 24;
 
-/** A number holds 53 bits exactly: those of a head and, for so many entries, those of a place. */
+/** A number holds 53 bits exactly: 32 for the head and 21 for the index. */
 const MOST_PLACES = 2 ** 21;
 
-/** The numbers of entries in ascending order of their keys, which are distinct. */
+/** Returns the entry numbers in ascending key order. The keys must be distinct. */
 export function sortEntries(entries: EntryArena, numbers: readonly number[]): Uint32Array {
   const sorted = Uint32Array.from(numbers);
   sortInPlace(entries, sorted);
@@ -33,13 +33,13 @@ function sortInPlace(entries: EntryArena, numbers: Uint32Array): void {
     for (; end < numbers.length && Math.floor((heads[end] as number) / places) === head; end++) {
       numbers[end] = unsorted[(heads[end] as number) - head * places] as number;
     }
-    // All heads are equal only where keys end and others go on with zeros.
+    // All heads are equal only if some keys end where others continue with zeros.
     if (end - start === numbers.length) sortByComparing(entries, numbers);
     else if (end - start > 1) sortInPlace(entries, numbers.subarray(start, end));
   }
 }
 
-/** The head of each key times `places`, plus its place in `numbers`; ascending. */
+/** Returns `head * places + index` for each key, in ascending order. */
 function sortedHeads(entries: EntryArena, numbers: Uint32Array, places: number): Float64Array {
   const prefix = commonPrefixLength(entries, numbers);
   const unit = places / MOST_PLACES;
@@ -54,7 +54,7 @@ function sortByComparing(entries: EntryArena, numbers: Uint32Array): void {
   numbers.sort((left, right) => entries.compareKeys(left, right));
 }
 
-/** Keys that are numbered, or begin with a time, are written in order. */
+/** Keys that begin with a counter or a time arrive in order. */
 function isSorted(entries: EntryArena, numbers: Uint32Array): boolean {
   for (let i = 1; i < numbers.length; i++) {
     if (entries.compareKeys(numbers[i - 1] as number, numbers[i] as number) > 0) return false;

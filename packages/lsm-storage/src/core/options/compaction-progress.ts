@@ -2,16 +2,16 @@
 
 export type CompactionReason = 'tier' | 'garbage' | 'tombstones' | 'manual' | 'damage';
 
-/** How far a compaction has come. */
+/** The progress of a compaction. */
 export interface CompactionProgress {
-  /** `begun` once, `running` now and then, at last either `ended` or `failed`: nothing has changed then. */
+  /** `begun` once, `running` periodically, then `ended` or `failed`. A failed compaction has changed nothing. */
   readonly stage: 'begun' | 'running' | 'ended' | 'failed';
   readonly reason: CompactionReason;
-  /** The runs that are merged. */
+  /** The number of runs being merged. */
   readonly inputs: number;
-  /** Bytes read so far of the runs, and of the values that move to another file. */
+  /** The bytes read so far, of runs and of relocated values. */
   readonly bytesRead: number;
-  /** How many there are to read; a little less is read where values that were to move turn out to be replaced. */
+  /** The bytes to read in total. Slightly fewer are read if values to relocate turn out to be overwritten. */
   readonly bytesTotal: number;
   readonly bytesWritten: number;
 }

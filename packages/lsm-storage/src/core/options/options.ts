@@ -1,4 +1,4 @@
-/** The tunable numbers of an engine: unit, default, and what moves when one is turned. */
+/** The options of an engine, with their units, defaults and trade-offs. */
 
 import { StorageError } from '../base/errors.ts';
 import type { KeyRange } from '../entries/versioned-entry.ts';
@@ -6,46 +6,49 @@ import type { PurgeRule, PurgeRules } from '../ports/job.ts';
 import type { CompactionProgress } from './compaction-progress.ts';
 
 /**
- * When a write is acknowledged:
+ * Says when a write is acknowledged:
  *
- * - `group`: after the sync of the group it was logged in. It survives the end of the process and a loss of power.
- * - `periodic`: when the operating system has it; synced every `syncEveryMs`. It survives the end of the process; a loss
- *   of power takes at most the last writes of that time, never one without those after it.
- * - `none`: when the operating system has it; synced when its memtable is flushed.
+ * - `group`: after its group is synced. It survives a process crash and a power loss.
+ * - `periodic`: once the operating system has it. The log is synced every `syncEveryMs`. The write survives a process
+ *   crash. A power loss can lose the writes since the last sync, always the newest first.
+ * - `none`: once the operating system has it. It is synced when its memtable is flushed.
  */
 export type Durability = 'group' | 'periodic' | 'none';
 
 /**
- * `tolerate-tail`: what a crash leaves behind the last complete group of the log is cut off; damage before valid data
- * refuses to open. `point-in-time`: such damage ends the replay; later groups are set aside in `*.lost` files, and the
- * report says so. For stores whose lost writes come back from elsewhere, such as replicas.
+ * Says how recovery treats a damaged log:
+ *
+ * - `tolerate-tail` truncates a torn tail after the last complete group, but refuses to open if valid data follows
+ *   damage.
+ * - `point-in-time` stops the replay at such damage, moves later groups to `*.lost` files, and reports this. Use it for
+ *   stores that get lost writes back from elsewhere, such as replicas.
  */
 export type RecoveryMode = 'tolerate-tail' | 'point-in-time';
 
-/** What lets tombstones that carry meta go; without it they stay for ever. */
+/** Allows the removal of tombstones with a meta. Without this option they stay forever. */
 export interface PurgeOptions extends Pick<PurgeRules, 'versionAt'> {
   /**
-   * Asked before each flush and compaction for the rules that hold in a key range. Must not throw; if it does, no rule
-   * holds, and `compactionFailure` of the statistics tells why, until it gives rules again.
+   * Returns the rules for a key range. The engine calls it before each flush and compaction. It must not throw. If it
+   * does, no rule applies, and the statistic `compactionFailure` holds the error until a later call succeeds.
    */
   rules(range: KeyRange): readonly PurgeRule[];
 }
 
 export interface StorageOptions {
   /**
-   * Bytes of memory for memtables, block cache, index and filters together; default 256 MiB, at least 1 MiB. What the
-   * numbers below are derived from, unless they are given. Larger: fewer reads from disk, less rewriting.
+   * Bytes of memory for memtables, block cache, index and filters together; default 256 MiB, at least 1 MiB. The
+   * defaults of the next two options derive from it. Larger: fewer reads from disk, less rewriting.
    */
   readonly memoryBudget?: number;
   /**
    * Bytes that a memtable holds before it is flushed; default an eighth of the budget, at most 128 MiB. Up to three are
-   * in memory at once, and one that is being written by a flush. Larger: fewer, larger runs and less rewriting; a longer
-   * replay at opening.
+   * in memory at once, plus the copy that a flush works on. Larger: fewer and larger runs and less rewriting, but a
+   * longer log replay on open.
    */
   readonly memtableBytes?: number;
   /**
-   * Bytes of the block cache, which holds blocks, values, index and filters; default seven sixteenths of the budget, so
-   * that with the memtables nearly all of it is given away.
+   * Bytes of the block cache, which holds blocks, values, index pages and filters; default seven sixteenths of the
+   * budget. Together with the memtables, that uses nearly the whole budget.
    */
   readonly cacheBytes?: number;
   /**
@@ -55,21 +58,21 @@ export interface StorageOptions {
    */
   readonly blockBytes?: number;
   /**
-   * Values of so many bytes or more are kept apart from their entries, in files that compactions do not rewrite; default
-   * 4 KiB. Smaller: less rewriting; scans read more places, and replaced values hold their space longer.
+   * Values of this size or more are stored in value files, which compactions do not rewrite; default 4 KiB. Smaller:
+   * less rewriting, but scans do more random reads, and overwritten values keep their space longer.
    */
   readonly separateBytes?: number;
   /**
-   * From leveled to tiered compaction, as in Cassandra's unified strategy: -8 to 8, default 2. `w > 0`: tiered, `w + 2`
-   * runs of a size are merged; each entry is rewritten less, a read looks into more runs. `w < 0`: leveled, a level is
-   * `2 - w` times the one before; the reverse.
+   * Chooses between leveled and tiered compaction, as `w` does in Cassandra's unified strategy: -8 to 8, default 2. `w
+   * > 0` is tiered: `w + 2` runs of similar size are merged, so entries are rewritten less and reads search more runs.
+   * `w < 0` is leveled: each level is `2 - w` times the previous one, with the opposite trade-off.
    */
   readonly scaling?: number;
-  /** Share of the bytes in value files that may be garbage before values are moved together; default 0.5. */
+  /** The share of garbage in value files that triggers the relocation of live values; default 0.5. */
   readonly garbageRatio?: number;
-  /** Bytes per second that compactions may read and write; default 0: as fast as it goes. */
+  /** Bytes per second that compactions may read and write; default 0: no limit. */
   readonly compactionBytesPerSecond?: number;
-  /** Runs from which on writers are slowed down, and from which on they wait; defaults 24 and 48. */
+  /** Writes slow down above `slowdownRuns` runs and stop above `stopRuns`; defaults 24 and 48. */
   readonly slowdownRuns?: number;
   readonly stopRuns?: number;
   /**
@@ -85,13 +88,13 @@ export interface StorageOptions {
   readonly recovery?: RecoveryMode;
   readonly purge?: PurgeOptions;
   /**
-   * Told when a compaction begins, while it runs (after some hundred kilobytes, no more than every 10 ms by a worker
-   * thread), and when it has ended or failed. Must not throw; if it does, that is what `compactionFailure` tells.
+   * Called when a compaction begins, while it runs (every few hundred kilobytes, but at most every 10 ms from a worker
+   * thread), and when it ends or fails. It must not throw. If it does, `compactionFailure` holds the error.
    */
   readonly onCompaction?: (progress: CompactionProgress) => void;
   /**
-   * Default false. True: nothing is ever written, writes fail with `READ_ONLY`, and no lock is taken: what is read is the
-   * store as it was when it was opened, whether or not another engine goes on writing it.
+   * If true, the engine writes nothing and takes no lock, and writes fail with `READ_ONLY`. Reads see the store as it
+   * was when it was opened, even if another engine keeps writing it. Default false.
    */
   readonly readOnly?: boolean;
 }
@@ -102,7 +105,7 @@ export type ResolvedOptions = Required<Omit<StorageOptions, 'memoryBudget' | 'pu
 const MIB = 1024 * 1024;
 const GIB = 1024 * MIB;
 
-/** Fills in the defaults; `INVALID_ARGUMENT` names the option, its range and what was got. */
+/** Fills in the defaults. Throws `INVALID_ARGUMENT` with the option, its range and the given value. */
 export function resolveOptions(options: StorageOptions): ResolvedOptions {
   const budget = integer('memoryBudget', options.memoryBudget ?? 256 * MIB, MIB, 1024 * GIB);
   const memtableBytes = options.memtableBytes ?? Math.min(Math.floor(budget / 8), 128 * MIB);

@@ -1,13 +1,13 @@
 /** The port to time. */
 
 export interface StorageClock {
-  /** Milliseconds since 1970, against which deadlines are held. */
+  /** Milliseconds since 1970. Deadlines are compared with it. */
   now(): number;
   /** Milliseconds of a clock that is never set, to measure durations. Default: `now`. */
   monotonicMs?(): number;
   /**
-   * Resolves after so many milliseconds. Unless `idle`, somebody may be waiting for what comes then, and the process must
-   * not end before; with `idle` it may, so that a store that was left open keeps no process alive.
+   * Resolves after this many milliseconds. The timer must keep the process alive, unless `idle` is true. Idle timers
+   * let a process exit with a store left open.
    */
   pause(milliseconds: number, idle?: boolean): Promise<void>;
 }

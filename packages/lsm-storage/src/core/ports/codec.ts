@@ -1,18 +1,18 @@
 /** The port to compression: one block in, one block out. */
 
 export interface Codec {
-  /** Written beside every block it compressed; frozen: 0 = none, 1 = zstd. */
+  /** Stored with every block that this codec compressed. The ids are fixed: 0 = none, 1 = zstd. */
   readonly id: number;
-  /** The outcome is valid until the next call. */
+  /** The result is valid until the next call. */
   compress(bytes: Uint8Array): Uint8Array;
   /**
-   * Fills `into`, which is as long as the engine's own checked header says; returns how many bytes it came to. Any other
-   * number, or damage, is an error.
+   * Fills `into`, whose length comes from a checked block header, and returns the decompressed length. The engine
+   * reports an exception or any other length as corruption.
    */
   decompress(bytes: Uint8Array, into: Uint8Array): number;
 }
 
-/** Keeps bytes as they are. */
+/** Stores bytes uncompressed. */
 export const noCodec: Codec = {
   id: 0,
   compress: (bytes) => bytes,

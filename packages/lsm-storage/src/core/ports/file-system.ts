@@ -1,8 +1,8 @@
 /**
- * The port to the disk: positional reads and writes, and the syncs that make them durable, each by its own name.
- * The engine relies on nothing more than what is said here; `@kv/lsm-storage/contract` holds an implementation to it.
+ * The port to the disk: positional reads and writes, and explicit syncs. The engine relies only on the behaviour
+ * documented here, and `@kv/lsm-storage/contract` tests an implementation for it.
  *
- * Paths are separated by '/' and relative to the root that the implementation was made for.
+ * Paths use '/' and are relative to the root of the implementation.
  */
 
 /**
@@ -18,17 +18,17 @@ export type OpenMode = 'read' | 'create' | 'modify';
  */
 export interface FileSystem {
   open(path: string, mode: OpenMode): Promise<StorageFile>;
-  /** The names in a directory, files and directories, sorted by code unit. `NOT_FOUND` also if it is a file. */
+  /** Lists the files and subdirectories, sorted by code unit. Also fails with `NOT_FOUND` if the path is a file. */
   list(directory: string): Promise<readonly string[]>;
   /** No error if it exists. Not durable before the parent is synced. */
   createDirectory(path: string): Promise<void>;
-  /** Replaces `to` if it exists, as one step. Durable after `syncDirectory` of the directory. */
+  /** Atomically replaces `to` if it exists. Durable after `syncDirectory` of the directory. */
   rename(from: string, to: string): Promise<void>;
-  /** Gives a file a second name, under which it lives on when the first is removed; `ALREADY_EXISTS` if that is taken. */
+  /** Creates a hard link. Fails with `ALREADY_EXISTS` if `to` exists. */
   link(from: string, to: string): Promise<void>;
-  /** Of a file. Durable after `syncDirectory`. Files already open stay readable. */
+  /** Removes a file, which stays readable where it is already open. Durable after `syncDirectory`. */
   remove(path: string): Promise<void>;
-  /** Of a directory in which nothing is. Durable after `syncDirectory` of its parent. */
+  /** Removes an empty directory. Durable after `syncDirectory` of its parent. */
   removeDirectory(path: string): Promise<void>;
   exists(path: string): Promise<boolean>;
   /** Makes names created, linked, renamed and removed in this directory durable. '' and '.' are the root. */
@@ -47,20 +47,20 @@ export interface StorageFile {
   readonly path: string;
   size(): Promise<number>;
   /**
-   * Fewer bytes than asked for only at the end of the file. The bytes are the caller's own. They are put into `memory`,
-   * if there is one, which has room for all that is asked for and is left alone by others meanwhile.
+   * Returns fewer bytes than requested only at the end of the file. The caller owns the result. If `memory` is given,
+   * the bytes go there; it must be large enough and not be used by others meanwhile.
    */
   read(position: number, length: number, memory?: Uint8Array): Promise<Uint8Array>;
-  /** As `read`, without leaving the call: for the read path, where a hop to another thread costs more than the read. */
+  /** Like `read`, but synchronous. For the read path, where a hop to another thread can cost more than the read. */
   readSync(position: number, length: number, memory?: Uint8Array): Uint8Array;
   /**
-   * Whether the next `readSync` is likely to be over before another thread would have begun to read, as from the page cache
-   * of the system. Left out: it never is.
+   * True if the next `readSync` will probably end before another thread could start it, as with a hit in the page
+   * cache. If the method is missing, the engine assumes false.
    */
   isQuick?(): boolean;
   /**
-   * Writes the chunks one behind the other from `position`: all of them, or an error (short writes are continued).
-   * The chunks must not change before the promise settles. A gap behind the old end reads as zeros.
+   * Writes all chunks consecutively from `position`, or fails. It must continue after a short write. The chunks must
+   * not change before the promise settles. A hole after the old end reads as zeros.
    */
   write(position: number, chunks: readonly Uint8Array[]): Promise<void>;
   truncate(size: number): Promise<void>;

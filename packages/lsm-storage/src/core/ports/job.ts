@@ -1,47 +1,47 @@
-/** What flushes and compactions are: plain data, so that they can be sent to another thread. */
+/** Describes flushes and compactions as plain data, so that they can be sent to another thread. */
 
 import type { KeyRange } from '../entries/versioned-entry.ts';
 import type { AddedRun, RunDescription, ValueFileDescription } from './manifest.ts';
 import type { RunCut } from './run-damage.ts';
 
-/** How a run is to be written. */
+/** The parameters for writing a run. */
 export interface RunPlan {
   readonly run: number;
-  /** The value file that is created if any value is to be kept apart. */
+  /** The number of the value file, which is created only if a value is large enough. */
   readonly valueFile: number;
-  /** Uncompressed bytes of a block of entries; where most values are kept apart, up to two times as many. */
+  /** The uncompressed size of a block of entries. It is up to twice as large if most values are in value files. */
   readonly blockBytes: number;
-  /** Values of so many bytes or more are kept apart. */
+  /** Values of this size or more go to the value file. */
   readonly separateBytes: number;
   readonly firstSequence: number;
   readonly lastSequence: number;
 }
 
 /**
- * Allows the removal of tombstones that carry meta: those of keys from `from` to before `to` whose version, the bytes of
- * the meta that {@link PurgeRules.versionAt} names, is not above `upTo` in byte order.
+ * Allows the removal of tombstones with a meta, for keys in [`from`, `to`) whose version is at most `upTo` in byte
+ * order. The version is the part of the meta at {@link PurgeRules.versionAt}.
  */
 export interface PurgeRule extends KeyRange {
   readonly upTo: Uint8Array;
 }
 
 export interface PurgeRules {
-  /** Where a meta carries its version; a meta that is shorter is never purged. */
+  /** The position of the version in a meta. A shorter meta is never purged. */
   readonly versionAt: { readonly offset: number; readonly length: number };
   /** In key order, not overlapping. */
   readonly rules: readonly PurgeRule[];
 }
 
-/** What a job may do away with. */
+/** Says which entries a job may drop. */
 export interface Disposal {
-  /** Nothing older than the job's inputs exists: tombstones have nothing left to hide. */
+  /** True if no data is older than the job's inputs, so tombstones have nothing left to hide. */
   readonly oldest: boolean;
-  /** Milliseconds since 1970: entries whose deadline is not after it are tombstones. */
+  /** Milliseconds since 1970. Entries with a deadline up to this time become tombstones. */
   readonly now: number;
   readonly purge: PurgeRules;
 }
 
-/** Puts what consecutive segments of the log hold between two sequences into a run. */
+/** Writes the entries between two sequences from consecutive log segments to a run. */
 export interface FlushJob {
   readonly kind: 'flush';
   readonly segments: readonly number[];
@@ -49,24 +49,24 @@ export interface FlushJob {
   readonly disposal: Disposal;
 }
 
-/** Merges runs that are neighbours in age. */
+/** Merges runs that are adjacent in age. */
 export interface CompactionJob {
   readonly kind: 'compaction';
   /** Newest first. */
   readonly inputs: readonly RunDescription[];
-  /** Value files that are mostly garbage: values of the inputs that lie in them move to the new one. */
+  /** The value files to reclaim. The inputs' values in them move to the new value file. */
   readonly relocated: readonly ValueFileDescription[];
-  /** Of the one input, which is damaged: entries that are lost stay behind, and range tombstones take their place. */
+  /** The damage in the single input. The job drops the lost entries and writes range tombstones in their place. */
   readonly cut?: RunCut;
   readonly plan: RunPlan;
   readonly disposal: Disposal;
-  /** Bytes read and written per second; 0: as fast as it goes. */
+  /** Bytes read and written per second; 0 means no limit. */
   readonly bytesPerSecond: number;
 }
 
 export type Job = FlushJob | CompactionJob;
 
 export interface JobResult {
-  /** `undefined`: nothing was left to write. */
+  /** `undefined` if nothing was left to write. */
   readonly added: AddedRun | undefined;
 }

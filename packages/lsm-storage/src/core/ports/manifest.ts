@@ -1,9 +1,9 @@
 /**
- * The port to the manifest: the one place that says which sorted runs and value files make up the store, and from where
- * the commit log still counts. A flush or a compaction is one edit, and an edit is durable as a whole or did not happen.
+ * The port to the manifest, which records the sorted runs and value files of the store, and where log replay starts.
+ * Each flush or compaction is one atomic edit.
  *
- * The block index and the filter of a run are kept here too, in pages that are read one by one as lookups need them, so
- * that a run file holds entries alone and a run of any size costs little memory.
+ * The manifest also holds the block index and filter of each run, in pages that lookups load on demand. So a run file
+ * holds only entries, and a run of any size needs little memory.
  */
 
 /** A live sorted run. Sequence ranges of live runs never overlap: a run with higher sequences is newer as a whole. */
@@ -12,22 +12,22 @@ export interface RunDescription {
   readonly number: number;
   /** Size of the file in bytes. */
   readonly bytes: number;
-  /** Checksum of the file's footer: a file of the right size but of another time is not taken for this one. */
+  /** The checksum of the file's footer. It distinguishes this file from another one of the same name and size. */
   readonly footerChecksum: number;
   /** Entries, tombstones included. */
   readonly entries: number;
   readonly tombstones: number;
-  /** Range tombstones, which are no entries. */
+  /** Range tombstones, which do not count as entries. */
   readonly ranges: number;
   readonly firstSequence: number;
   readonly lastSequence: number;
-  /** Of entries and range tombstones alike. */
+  /** The key bounds cover both entries and range tombstones. */
   readonly smallestKey: Uint8Array;
-  /** `undefined`: a range tombstone without an end. */
+  /** `undefined` if a range tombstone has no end. */
   readonly largestKey: Uint8Array | undefined;
-  /** The earliest deadline of its entries that is not a tombstone's, in milliseconds since 1970; 0: none has one. */
+  /** The earliest deadline of its values, in milliseconds since 1970; 0 if none has one. */
   readonly earliestDeadline: number;
-  /** What its entries point to in value files, by file number, ascending. */
+  /** Its references to value files, by ascending file number. */
   readonly references: readonly ValueReference[];
 }
 
@@ -39,7 +39,7 @@ export interface ValueReference {
   readonly bytes: number;
 }
 
-/** A file of values kept apart from the entries that point to them, so that merging runs does not rewrite them. */
+/** A file of large values, separated from their keys so that compactions do not rewrite them. */
 export interface ValueFileDescription {
   readonly number: number;
   /** Size of the file in bytes. */
@@ -60,19 +60,19 @@ export interface AddedRun {
   readonly run: RunDescription;
   /** In key order. */
   readonly pages: readonly RunPage[];
-  /** The file that the run's own values were written to, if there were any. */
+  /** The value file that was written with the run, if any. */
   readonly valueFile: ValueFileDescription | undefined;
 }
 
-/** One time that the store was opened for writing. */
+/** One session of a writer, from opening the store to closing it. */
 export interface Opening {
-  /** The first segment of the commit log that it may have written; its last one is the one before the next opening's. */
+  /** The first log segment that it may have written. Its segments end before the first one of the next opening. */
   readonly firstSegment: number;
-  /** What those segments carry: from 1 to 2^31 - 1. */
+  /** The identity in the headers of those segments, from 1 to 2^31 - 1. */
   readonly identity: number;
 }
 
-/** The numbers that move together with the set of runs. */
+/** The counters that change atomically with the set of runs. */
 export interface ManifestPosition {
   /** Entries up to and including this sequence are in runs. */
   readonly flushedSequence: number;
@@ -87,25 +87,27 @@ export interface ManifestState extends ManifestPosition {
   readonly runs: readonly RunDescription[];
   /** Ascending by number. */
   readonly valueFiles: readonly ValueFileDescription[];
-  /** Of the last edit. Left out by a manifest that does not keep them: then segments are not held against them. */
+  /** The openings of the last edit. If a manifest omits them, recovery does not check the identities of segments. */
   readonly openings?: readonly Opening[];
 }
 
 export interface ManifestEdit extends ManifestPosition {
   readonly addedRuns: readonly AddedRun[];
-  /** Value files that come without a run of their own: a repair finds such. */
+  /** Value files that are added without a run, as during a repair. */
   readonly addedValueFiles?: readonly ValueFileDescription[];
   /** Numbers of runs that the edit replaces. Their pages stay readable until a later edit forgets them. */
   readonly removedRuns: readonly number[];
-  /** Numbers of runs that earlier edits removed and that nobody reads any more; an opening forgets all such. */
+  /**
+   * Runs that earlier edits removed and that no reader uses any more. Opening the manifest forgets all removed runs.
+   */
   readonly forgottenRuns: readonly number[];
   /** Numbers of value files that nothing points to any more. */
   readonly removedValueFiles: readonly number[];
-  /** The openings whose segments may still be there, in their order, the one that makes the edit last. Default: none. */
+  /** The openings whose segments may still exist, in order, ending with the current one. Default: none. */
   readonly openings?: readonly Opening[];
 }
 
-/** The state of a manifest that never saw an edit. */
+/** The state of a manifest before its first edit. */
 export const emptyManifestState: ManifestState = {
   runs: [],
   valueFiles: [],
@@ -115,26 +117,28 @@ export const emptyManifestState: ManifestState = {
   openings: [],
 };
 
-/** Calls are never made while an earlier `load` or `commit` is under way. Damage is a `CorruptionError`. */
+/** The engine makes no call during a `load` or `commit`. An implementation reports damage as a `CorruptionError`. */
 export interface Manifest {
-  /** Reads and verifies the state; the first call, and before it nothing is read or written. */
+  /** Reads and verifies the state. This is the first call; nothing is read or written before it. */
   load(): Promise<ManifestState>;
   /** The `firstKey` of each page of a live run, in order. */
   pageKeys(run: number): readonly Uint8Array[];
-  /** As `pageKeys`, off the calling thread. */
+  /** Like `pageKeys`, but off the calling thread. */
   loadPageKeys?(run: number): Promise<readonly Uint8Array[]>;
-  /** One page of a run that is live or not yet forgotten, verified; within the call, since a lookup may need it. */
+  /** Reads and verifies one page of a run that is live or not yet forgotten. It is synchronous, for `getSync`. */
   page(run: number, page: number): RunPage;
-  /** As `page`, off the calling thread, and at any time. A manifest that leaves it out is read within the call by all lookups. */
+  /**
+   * Like `page`, but off the calling thread, and allowed at any time. Without it, all lookups read pages synchronously.
+   */
   loadPage?(run: number, page: number): Promise<RunPage>;
   /**
-   * Resolves once the edit is durable. `DISK_FULL`, `TOO_MANY_FILES`: nothing was changed, and it may be tried again; after
-   * any other failure the durable state is unknown until the next `load`.
+   * Resolves once the edit is durable. After `DISK_FULL` or `TOO_MANY_FILES` nothing has changed, and the edit may be
+   * retried. After any other failure, the durable state is unknown until the next `load`.
    */
   commit(edit: ManifestEdit): Promise<void>;
-  /** Writes a copy of the manifest as it is now to a path that does not exist yet, synced, with other `openings` if given. */
+  /** Writes and syncs a copy of the current manifest at a new path, with other `openings` if they are given. */
   copyTo(path: string, openings?: readonly Opening[]): Promise<void>;
-  /** Opens such a copy to be read, without a trace on the disk; it is closed by itself. */
+  /** Opens such a copy read-only, without changing the disk. The copy must be closed separately. */
   openCopy(path: string): Promise<Manifest>;
   close(): Promise<void>;
 }

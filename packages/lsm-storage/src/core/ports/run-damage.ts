@@ -2,14 +2,14 @@
 
 import type { KeyRange } from '../entries/versioned-entry.ts';
 
-/** Blocks that cannot be read: from where the first of them begins to where the last one ends. */
+/** The byte range of consecutive unreadable blocks. */
 export interface Gap {
   readonly from: number;
   readonly to: number;
 }
 
 export interface RunFooter {
-  /** Where the blocks of entries end and those of ranges begin. */
+  /** The offset at which the blocks of entries end and the blocks of range tombstones begin. */
   readonly entriesEnd: number;
   readonly entries: number;
   readonly tombstones: number;
@@ -18,24 +18,24 @@ export interface RunFooter {
   readonly lastSequence: number;
 }
 
-/** What is known of a run beside its blocks of entries, whatever became of its file. */
+/** The metadata of a run that is known even if its file is damaged. */
 export interface KnownRun {
   readonly footer: RunFooter;
   readonly tombstones: readonly KeyRange[];
-  /** Where the blocks of entries are that cannot be read. */
+  /** The unreadable blocks of entries. */
   readonly gaps: readonly Gap[];
 }
 
-/** What damage took from a run. */
+/** The part of a run that damage made unreadable. */
 export interface RunLoss {
   readonly run: number;
-  /** The keys whose entries in the run are given up: in key order, not overlapping. */
+  /** The key ranges whose entries are lost, sorted and disjoint. */
   readonly ranges: readonly KeyRange[];
   /** The blocks of its file that cannot be read. */
   readonly gaps: readonly Gap[];
-  /** The damaged value files that it points into: values that can be read move out of them. */
+  /** The damaged value files that the run points to. Their readable values are relocated. */
   readonly valueFiles: readonly number[];
 }
 
-/** What a run is written anew without, and what is known of it where its file cannot be asked. */
+/** The loss to cut out of a run, with the metadata needed to read the rest of it. */
 export interface RunCut extends RunLoss, KnownRun {}

@@ -1,4 +1,4 @@
-/** What the engine takes from outside. */
+/** The dependencies that the engine takes from outside. */
 
 import type { StorageClock } from './clock.ts';
 import type { Codec } from './codec.ts';
@@ -7,7 +7,7 @@ import type { Jobs } from './jobs.ts';
 import type { Manifest } from './manifest.ts';
 
 export interface StoragePorts {
-  /** Its root is the engine's directory, in which nothing else may be. */
+  /** Its root is the engine's directory. */
   readonly fileSystem: FileSystem;
   /** The engine closes it, also when opening fails. */
   readonly manifest: Manifest;
@@ -16,5 +16,5 @@ export interface StoragePorts {
   readonly clock: StorageClock;
 }
 
-/** What it takes to read and write runs and value files. */
+/** The ports needed to read and write runs and value files. */
 export type FilePorts = Pick<StoragePorts, 'fileSystem' | 'codec'>;

@@ -1,6 +1,6 @@
 /**
- * The entries that one step of an iterator takes. Those are found first, and then the values that are not in memory are
- * read, several at once. Values that lie next to each other in their file take one read.
+ * The batch of entries that one step of an iterator returns. The step finds the entries first, then reads the uncached
+ * values concurrently. Adjacent values in a file share one read.
  */
 
 import { copyBytes } from '../base/bytes.ts';
@@ -15,7 +15,7 @@ import { readValue, valueFileOf } from './read-value.ts';
 
 const READS_AT_ONCE = 32;
 
-/** Values that fill a value file from `start` to `end`, and the entries that they belong to. */
+/** Adjacent values from `start` to `end` of a value file, and their entries. */
 interface MissingValues {
   readonly file: ValueFile;
   start: number;
@@ -30,12 +30,12 @@ export class EntryPiece {
   readonly #bytes: number;
   readonly #values: boolean;
   readonly #missing: MissingValues[] = [];
-  /** The last of them in each file. */
+  /** The last planned read of each file. */
   #lastMissing: Map<ValueFile, MissingValues> | undefined;
   #taken = 0;
   #isLast = false;
 
-  /** Has enough with so many entries, or, but for the first one, with so many bytes of keys and values. */
+  /** The batch is full at `count` entries, or at `bytes` of keys and values once it has at least one entry. */
   constructor(count: number, bytes: number, values: boolean) {
     this.#count = count;
     this.#bytes = bytes;
@@ -47,17 +47,17 @@ export class EntryPiece {
     return this.#isLast || length >= this.#count || (length > 0 && this.#taken >= this.#bytes);
   }
 
-  /** Whether no value is missing. */
+  /** True if no value remains to be read. */
   get isWhole(): boolean {
     return this.#missing.length === 0;
   }
 
-  /** Whether nothing comes after it. */
+  /** True if no entries follow this batch. */
   get isLast(): boolean {
     return this.#isLast;
   }
 
-  /** There are no more entries. */
+  /** Marks this batch as the last. */
   end(): void {
     this.#isLast = true;
   }
@@ -76,14 +76,14 @@ export class EntryPiece {
     } else this.#addApart(found, value, version);
   }
 
-  /** Reads the values that are missing. The version must be held. */
+  /** Reads the missing values. The caller must hold the version. */
   async readMissing(reader: DiskReader): Promise<void> {
     for (let start = 0; start < this.#missing.length; start += READS_AT_ONCE) {
       const reads = this.#missing.slice(start, start + READS_AT_ONCE).map(async ({ file, pointers, entries }) => {
         const values = await file.loadPassing(pointers, reader);
         entries.forEach((entry, i) => (entry.value = values[i]));
       });
-      // None may go on when this ends, since what is read may be closed then.
+      // Wait for all reads even if one fails, because the files may be closed afterwards.
       const outcomes = await Promise.allSettled(reads);
       for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
     }
@@ -114,7 +114,7 @@ export class EntryPiece {
   }
 }
 
-/** The entry in memory that belongs to the caller, as its key and the value must already. */
+/** Builds an entry that the caller owns. Copies the meta; the key and value must be copies already. */
 export function ownedEntry(
   { key, meta, deadline }: FoundEntry,
   value: Uint8Array | undefined,

@@ -1,4 +1,4 @@
-/** A lookup in a version as of a sequence. */
+/** Looks a key up in a version as of a sequence. */
 
 import { copyBytes } from '../base/bytes.ts';
 import { checkBytes } from '../base/check-arguments.ts';
@@ -10,12 +10,13 @@ import { RANGE_DELETED, UNKNOWN } from '../memtable/memtable.ts';
 import type { SortedRun } from '../sorted-run/sorted-run.ts';
 import type { StoreVersion } from '../store/store-version.ts';
 
-/** The memtables know nothing of the key, so the runs decide. */
+/** The memtables have no entry for the key, so the runs must be searched. */
 export const ASK_RUNS: unique symbol = Symbol('ask runs');
 
 /**
- * The newest entry of a key, tombstones included; `undefined`: nothing is known of it, or a range deleted it. Throws
- * `INVALID_ARGUMENT` for a key that is no byte string. The caller must hold the version until a promise has settled.
+ * Returns the newest entry of a key, even a tombstone, or `undefined` if there is none or a range deleted it. Throws
+ * `INVALID_ARGUMENT` if the key is not a byte string. The caller must hold the version until a returned promise
+ * settles.
  */
 export function findEntry(
   version: StoreVersion,
@@ -47,7 +48,7 @@ export function findInMemtables(
   return ASK_RUNS;
 }
 
-/** An entry that is returned within the call lies in the cache, until the next lookup. One that a promise brings has its own memory. */
+/** A synchronous result points into the cache and is valid until the next lookup. A promise resolves to a copy. */
 export function findInRuns(
   runs: readonly SortedRun[],
   key: Uint8Array,
@@ -64,7 +65,7 @@ export function findInRuns(
   return undefined;
 }
 
-/** `finding`: the lookup in the first of the runs. */
+/** Continues the search after `finding`, the pending lookup in the first run. */
 async function findAfter(
   finding: Promise<FoundEntry | undefined>,
   [run, ...older]: readonly SortedRun[],

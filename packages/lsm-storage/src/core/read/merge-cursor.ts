@@ -1,7 +1,7 @@
 /**
- * Merges the sources of a version into one order, in which each key comes once: with the entry of its newest source,
- * unless a range tombstone of a newer source covers it. Sources are few (memtables, and runs by fan times tiers), so
- * the first key is found by looking at all of them.
+ * The merging iterator over the memtables and runs of a version. It yields each key once, with the entry of its newest
+ * source, unless a range tombstone of a newer source covers it. There are few sources, so a linear search finds the
+ * next key.
  */
 
 import { compareBytes } from '../base/bytes.ts';
@@ -13,18 +13,18 @@ import type { RunDescription } from '../ports/manifest.ts';
 import type { RunCursor } from '../sorted-run/run-cursor.ts';
 import type { StoreVersion } from '../store/store-version.ts';
 
-/** Tells in which keys around this one a source deletes all that older ones know; `undefined`: not of this key. */
+/** Returns the range tombstone of a source that covers the key, or `undefined`. */
 type Covers = ((key: Uint8Array) => KeyRange | undefined) | undefined;
 
 export class MergeCursor {
-  /** Newest source first; all go in the same direction. */
+  /** Newest source first. All move in the same direction. */
   readonly #cursors: readonly (MemtableCursor | RunCursor)[];
   readonly #runs: readonly RunCursor[];
   readonly #covers: readonly Covers[];
   readonly #hasRanges: boolean;
   readonly #direction: 1 | -1;
 
-  /** What the version holds as of a sequence. No block is read of a run of which `isBeyond` says that all lies behind the end. */
+  /** Reads the version as of a sequence. Skips the runs that `isBeyond` places entirely past the end of the scan. */
   constructor(
     version: StoreVersion,
     start: CursorStart,
@@ -45,18 +45,18 @@ export class MergeCursor {
     this.#direction = start.reverse ? -1 : 1;
   }
 
-  /** Whether blocks must be supplied before the next entry can be told. */
+  /** True if blocks must be loaded before the next entry is known. */
   get wanting(): boolean {
     for (const cursor of this.#runs) if (cursor.wanting) return true;
     return false;
   }
 
-  /** Reads the blocks that are wanted, within the call. */
+  /** Loads the needed blocks synchronously. */
   supplySync(): void {
     for (const cursor of this.#runs) cursor.supplySync();
   }
 
-  /** Reads the blocks that are wanted, all at once. Nothing else may be asked of the cursor before it resolves. */
+  /** Loads the needed blocks concurrently. Do not use the cursor until this resolves. */
   async supply(reader: DiskReader): Promise<void> {
     const wanting = this.#runs.filter((cursor) => cursor.wanting);
     const outcomes = await Promise.allSettled(wanting.map((cursor) => cursor.supply(reader)));
@@ -64,8 +64,8 @@ export class MergeCursor {
   }
 
   /**
-   * Takes the next entry, tombstones included; `undefined`: the end. The cursor must not be wanting. The key is a copy.
-   * Read meta and value before the next call to the cursor.
+   * Returns the next entry, even a tombstone, or `undefined` at the end. The cursor must not need data. The key is a
+   * copy; meta and value are valid only until the next call.
    */
   next(): FoundEntry | undefined {
     const first = this.#first();
@@ -73,7 +73,7 @@ export class MergeCursor {
     const source = this.#cursors[first] as MemtableCursor | RunCursor;
     const entry = source.current as FoundEntry;
     source.advance();
-    // Older sources may know the key too.
+    // Older sources may have the key too.
     for (let i = first + 1; i < this.#cursors.length; i++) {
       const cursor = this.#cursors[i] as MemtableCursor | RunCursor;
       const { key } = cursor;
@@ -84,7 +84,7 @@ export class MergeCursor {
       : entry;
   }
 
-  /** The source whose entry comes first; among equal keys the newest. */
+  /** Returns the source with the next key, the newest on a tie. */
   #first(): number | undefined {
     let found: number | undefined;
     let key: Uint8Array | undefined;
@@ -98,7 +98,7 @@ export class MergeCursor {
     return found;
   }
 
-  /** If so, older sources go on behind all that is deleted with the key. */
+  /** True if a newer range tombstone covers the key. Then the older sources skip the whole range. */
   #isCovered(key: Uint8Array, source: number): boolean {
     for (let i = 0; i < source; i++) {
       const range = this.#covers[i]?.(key);

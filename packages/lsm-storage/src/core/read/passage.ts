@@ -1,11 +1,14 @@
-/** What a scan passes on its way to the next entry that it shows, noted for other scans: see {@link EmptyStretches}. */
+/**
+ * Tracks the dead entries that a scan skips between two results, so that later scans can jump over them. See
+ * {@link EmptyStretches}.
+ */
 
 import { copyBytes } from '../base/bytes.ts';
 import { behind } from '../entries/key-ranges.ts';
 import type { CursorStart } from '../entries/versioned-entry.ts';
 import type { Boundary, EmptyStretches, ScanMoment } from '../store/empty-stretches.ts';
 
-/** To pass fewer takes no longer than to look up whether that is needed. */
+/** Skipping fewer entries is as fast as looking for a known stretch. */
 const LEAST_PASSED = 32;
 
 const NO_BYTES: Uint8Array = new Uint8Array(0);
@@ -15,12 +18,12 @@ export class Passage {
   readonly #moment: ScanMoment;
   readonly #reverse: boolean;
   #isUnderWay = false;
-  /** Where it began, and where it is; `#lastKey`: what was passed since then. */
+  /** The start and the current position. `#lastKey` is the last key skipped since `#place` was updated. */
   #start: Boundary;
   #place: Boundary;
   #lastKey: Uint8Array | undefined;
   #passed = 0;
-  /** Of the entries passed, those that were in no known stretch. */
+  /** The skipped entries that were outside known stretches. */
   #looked = 0;
 
   constructor(stretches: EmptyStretches, moment: ScanMoment, reverse: boolean) {
@@ -29,12 +32,12 @@ export class Passage {
     this.#reverse = reverse;
   }
 
-  /** How many entries were passed since one was shown, without those that were leapt over. */
+  /** The number of entries skipped one by one since the last result. */
   get looked(): number {
     return this.#isUnderWay ? this.#looked : 0;
   }
 
-  /** A scan begins here. Returns where its first entry can be. */
+  /** Starts a scan. Returns the first position at which an entry can be. */
   begin(start: CursorStart): CursorStart {
     const { key, inclusive } = start;
     if (key === undefined) this.#beginAt(this.#reverse ? undefined : NO_BYTES);
@@ -42,17 +45,18 @@ export class Passage {
     return this.#leap() ?? start;
   }
 
-  /** An entry is not shown. Returns where the next one can be, if that is known to be further on. */
+  /** Records a skipped entry. Returns a position to jump to if a known stretch follows. */
   pass(key: Uint8Array): CursorStart | undefined {
     if (!this.#isUnderWay) this.#beginAt(this.#reverse ? behind(key) : copyBytes(key));
     this.#lastKey = key;
     this.#passed++;
     this.#looked++;
-    // A known stretch may begin at any key. To look for it at each would cost more than to find it a little late.
+    // A known stretch may begin at any key. Look only at powers of two: finding it late is cheaper than looking each
+    // time.
     return (this.#looked & (this.#looked - 1)) === 0 ? this.#leap() : undefined;
   }
 
-  /** An entry is shown, or the scan is at its end. */
+  /** Called when the scan returns an entry or ends. */
   end(): void {
     if (this.#looked > 0 && this.#passed >= LEAST_PASSED) {
       const [start, place] = [this.#start, this.#catchUp()];

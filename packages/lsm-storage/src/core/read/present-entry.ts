@@ -1,4 +1,4 @@
-/** Finds the entry that a decision is made on: the newest one of its key, even if it is not acknowledged yet. */
+/** Finds the entry that `decide` sees: the newest one of its key, even if it is not acknowledged yet. */
 
 import { copyBytes } from '../base/bytes.ts';
 import { andThen, type MaybePromise } from '../base/maybe-promise.ts';
@@ -32,8 +32,8 @@ export interface EntrySearch {
 }
 
 /**
- * Returns the entry, or a promise of what the runs hold. Then the caller must ask again with that as `read`: the key may have been
- * written meanwhile, and even flushed.
+ * Returns the entry, or a promise of a read from the runs. After a promise, call again with its result as `read`: the
+ * key may have been written, and even flushed, meanwhile.
  */
 export function presentEntry(
   version: StoreVersion,
@@ -50,10 +50,10 @@ export function presentEntry(
   return entry instanceof Promise ? version.heldDuring(entry).then((each) => ({ runs, entry: each })) : entry;
 }
 
-/** Reads the value of the entry within the call, unless it was read ahead. */
+/** Reads the value of the entry synchronously, unless it was read ahead. */
 export function presentValue(version: StoreVersion, key: Uint8Array, entry: PresentEntry): Uint8Array | undefined {
   if (entry.value !== undefined) return entry.value;
-  // Found again: few callers ask for the value, and by then they may have read other keys into the same memory.
+  // Look it up again. Few callers need the value, and other lookups may have reused the memory by now.
   const found = findEntry(version, key, Infinity, 'disk') as FoundEntry | undefined;
   return readValue(found?.value, version, 'disk');
 }

@@ -1,4 +1,4 @@
-/** From an entry as the engine holds it to a value that belongs to the caller. */
+/** Turns the internal form of a value into bytes that the caller owns. */
 
 import type { Place } from '../base/byte-reader.ts';
 import { ownedCopy } from '../base/bytes.ts';
@@ -14,7 +14,9 @@ export function isTombstone({ value, deadline }: FoundEntry, now: number): boole
   return value === undefined || (deadline !== 0 && deadline <= now);
 }
 
-/** In memory of its own; `undefined` for a tombstone. With the windows of a scan it leaves no trace in the cache. */
+/**
+ * Returns a copy of the value, or `undefined` for a tombstone. A read through a scan's windows does not fill the cache.
+ */
 export function readValue(
   value: FoundEntry['value'],
   version: StoreVersion,
@@ -38,17 +40,14 @@ export function readValue(
   return from instanceof BlockWindows ? file.readPassing(value, from.on(value.file)) : file.read(value, from);
 }
 
-/** The value file that a pointer of the version leads into. */
+/** Returns the value file that a pointer refers to. */
 export function valueFileOf({ file: number }: ValuePointer, version: StoreVersion): ValueFile {
   const file = version.valueFiles.get(number);
   if (file === undefined) throw new Error(`value file ${number} is not part of the version`);
   return file;
 }
 
-/**
- * A packed value, in memory of its own. The bytes were checked when they came in; what can be missing is the codec that
- * packed them.
- */
+/** Decompresses a packed value into new memory. Its bytes were checked on arrival, but its codec may be missing. */
 function unpacked(value: PackedValue, version: StoreVersion): Uint8Array {
   return openValue(value, value.rawLength, version.codec, IN_LOG);
 }

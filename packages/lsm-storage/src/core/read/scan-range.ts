@@ -1,4 +1,4 @@
-/** What the bounds of a scan come to: where a cursor begins, and where the range ends. */
+/** Converts the bounds of a scan into a cursor start and an end test. */
 
 import { compareBytes, copyBytes } from '../base/bytes.ts';
 import { checkBytes } from '../base/check-arguments.ts';
@@ -8,17 +8,17 @@ import { prefixEnd } from '../entries/key-ranges.ts';
 import type { CursorStart } from '../entries/versioned-entry.ts';
 
 export interface PrefixedRange extends ScanRange {
-  /** Only keys that begin with these bytes; narrows the bounds that are given beside it. */
+  /** Only keys that begin with these bytes. It narrows the other bounds. */
   readonly prefix?: Uint8Array;
 }
 
 export interface ScanBounds {
   readonly start: CursorStart;
-  /** Whether a key lies behind the end of the range, in the direction of the scan. */
+  /** True if a key lies past the end of the range, in the direction of the scan. */
   readonly isBeyond: (key: Uint8Array) => boolean;
 }
 
-/** Where a scan begins and ends. Throws `INVALID_ARGUMENT` if a bound is no byte string, or the limit no count. */
+/** Throws `INVALID_ARGUMENT` if a bound is not a byte string, or the limit is not a non-negative integer. */
 export function boundsOf({ gte, gt, lte, lt, prefix, limit = Infinity, reverse }: PrefixedRange): ScanBounds {
   for (const bound of [gte, gt, lte, lt, prefix]) if (bound !== undefined) checkBytes('key', bound);
   if (!(limit >= 0 && (Number.isInteger(limit) || limit === Infinity))) {
@@ -32,7 +32,7 @@ export function boundsOf({ gte, gt, lte, lt, prefix, limit = Infinity, reverse }
     if (end !== undefined && (high === undefined || compareBytes(high.key, end) >= 0)) high = boundOf(end, undefined);
   }
   const [near, far] = reverse ? [high, low] : [low, high];
-  // Programs without types may give null, which is not the same to cursors.
+  // Untyped callers may pass null, which cursors would not treat as false.
   const start = { key: near?.key, inclusive: near?.inclusive ?? true, reverse: reverse ?? false };
   if (far === undefined) return { start, isBeyond: () => false };
   const direction = reverse ? -1 : 1;

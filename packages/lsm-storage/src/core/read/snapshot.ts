@@ -1,6 +1,6 @@
 /**
- * The store as it was at one moment, for as long as it is wanted. It keeps the files and memtables of that moment, so
- * that a snapshot held for long costs the space of what was replaced since, and up to two memtables of memory.
+ * A consistent view of the store at one moment. It pins the files and memtables of that moment, so a long-lived
+ * snapshot costs the disk space of everything replaced since, and up to two memtables of memory.
  */
 
 import { StorageError } from '../base/errors.ts';
@@ -37,7 +37,7 @@ export class Snapshot extends StoreReads {
     version.retain();
   }
 
-  /** Lets go of what was kept for it; reads fail with `CLOSED` afterwards. Idempotent. */
+  /** Releases the pinned files and memtables. Later reads fail with `CLOSED`. Idempotent. */
   release(): void {
     if (this.#released) return;
     this.#released = true;

@@ -1,11 +1,11 @@
 /**
- * Goes through a range of keys in byte order, forward or backward, as the store was when the iterator was made. It keeps
- * what it reads from going away, so it must be closed; being read to its end closes it too.
+ * Iterates over a key range, forward or backward, as the store was when the iterator was created. It pins the data that
+ * it reads, so it must be closed. Reading it to the end closes it too.
  *
- * It steps in two ways, which may alternate: `next` and `nextv` read within the call, `take` and `takeMany` answer what
- * is in memory within the call and read the rest off the calling thread. Neither leaves anything in the cache.
+ * `next` and `nextv` read synchronously. `take` and `takeMany` return data in memory at once, and read the rest off the
+ * calling thread. The two styles may be mixed. Neither fills the cache.
  *
- * A step that fails may have taken entries already. The next step continues behind them; only `seek` goes back to them.
+ * A failed step may have consumed entries. The next step continues after them; only `seek` goes back.
  */
 
 import { compareBytes, copyBytes } from '../base/bytes.ts';
@@ -26,39 +26,39 @@ import { isTombstone, readValue } from './read-value.ts';
 import { boundsOf, type PrefixedRange } from './scan-range.ts';
 
 export interface IteratorOptions extends PrefixedRange, ReadOptions {
-  /** Default true; false: values are not read, and every entry's value is empty. */
+  /** If false, values are not read, and every entry's value is empty. Default true. */
   readonly values?: boolean;
-  /** Default false; true: also tombstones that carry meta. */
+  /** If true, tombstones with a meta are returned too. Default false. */
   readonly tombstones?: boolean;
   /**
-   * Where tombstones are not shown: of those that are passed one after the other and carry meta, one in so many is. It ends what
-   * `takeMany` gives, so that a caller with much to pass can let others have their turn. Also shown are entries that have lost their
-   * value though their deadline is still to come as of `now`. Default: none of these.
+   * Without `tombstones`: after skipping this many consecutive tombstones, the iterator returns the next one that has a
+   * meta. That ends the batch of `takeMany`, so a caller with much to skip can yield to others. It also returns entries
+   * whose value was dropped although their deadline is after `now`. Default: it returns neither.
    */
   readonly landmarks?: number;
-  /** Entries for which it returns true are passed too. It must not keep the bytes that it is given. Default: none. */
+  /** Skips the entries for which this returns true. It must not keep its arguments. */
   readonly passes?: (key: Uint8Array, meta: Uint8Array) => boolean;
-  /** Milliseconds since 1970 that deadlines are held against; default: when the iterator is made. */
+  /** The time, in milliseconds since 1970, that deadlines are compared with. Default: the creation of the iterator. */
   readonly now?: number;
 }
 
-/** Where an iterator reads. */
+/** The version and sequence that an iterator reads, with its dependencies. */
 export interface IteratorSource {
   readonly version: StoreVersion;
   readonly upTo: number;
   readonly now: number;
   readonly underWay: ReadsUnderWay;
   readonly reader: DiskReader;
-  /** Throws once nothing may be read any more. */
+  /** Throws once the engine or snapshot is closed. */
   readonly assertOpen: () => void;
 }
 
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
-/** In place of an entry: a block must be supplied before it can be told. */
+/** Returned in place of an entry when a block must be loaded first. */
 const WANTING = Symbol('wanting');
 
-/** What `for await` takes at once. */
+/** The batch size of `for await`. */
 const PIECE_ENTRIES = 256;
 const PIECE_BYTES = 256 * 1024;
 
@@ -70,7 +70,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
   readonly #passes: IteratorOptions['passes'];
   readonly #start: CursorStart;
   readonly #isBeyond: (key: Uint8Array) => boolean;
-  /** Of a scan that shows no tombstones. */
+  /** Set only if the scan hides tombstones. */
   readonly #passage: Passage | undefined;
   readonly #windows: BlockWindows = new BlockWindows();
   #cursor: MergeCursor | undefined;
@@ -93,13 +93,15 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
     source.version.retain();
   }
 
-  /** As the iterator protocol has it. Fails with `CLOSED`, or with what went wrong in reading. */
+  /** Implements the iterator protocol. Throws `CLOSED` or the error of a read. */
   next(): IteratorResult<KeyedEntry, undefined> {
     const value = this.#take();
     return value === undefined ? { done: true, value } : { done: false, value };
   }
 
-  /** Up to so many entries, fewer, but at least one, once they come to so many bytes of keys and values; none: the end. */
+  /**
+   * Returns up to `count` entries, and stops early once keys and values reach `bytes`. An empty array marks the end.
+   */
   nextv(count: number, bytes: number = Infinity): KeyedEntry[] {
     const entries: KeyedEntry[] = [];
     for (let taken = 0; entries.length < count && (taken < bytes || entries.length === 0); ) {
@@ -112,15 +114,15 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
   }
 
   /**
-   * The next entry, `undefined` at the end; a promise of it if it is not in memory, before whose end no other step may be
-   * taken. Fails as `next`.
+   * Returns the next entry, or `undefined` at the end. If the entry is not in memory, returns a promise, which must
+   * settle before the next step. Fails like `next`.
    */
   take(): MaybePromise<KeyedEntry | undefined> {
     const taken = this.takeMany(1);
     return taken instanceof Promise ? taken.then(([entry]) => entry) : taken[0];
   }
 
-  /** As `nextv`, in the way of `take`. */
+  /** Like `nextv`, but reads as `take` does. */
   takeMany(count: number, bytes: number = Infinity): MaybePromise<KeyedEntry[]> {
     if (this.#closed) return [];
     this.#assertReady();
@@ -129,7 +131,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
     return this.#source.underWay.during(() => this.#complete(piece));
   }
 
-  /** Goes on from the first key not before this one in the iterator's direction; bounds and limit stay. */
+  /** Moves to the first key at or beyond this one in the iterator's direction. The bounds and the limit still apply. */
   seek(key: Uint8Array): void {
     this.#assertReady();
     checkBytes('key', key);
@@ -139,7 +141,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
     this.#cursor = this.#cursorFrom(from);
   }
 
-  /** A step under way fails with `CLOSED`. */
+  /** A step in progress fails with `CLOSED`. */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
@@ -156,7 +158,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
     return this;
   }
 
-  /** By `takeMany`. Leaving the loop closes the iterator. */
+  /** Iterates with `takeMany`. Leaving the loop closes the iterator. */
   async *[Symbol.asyncIterator](): AsyncGenerator<KeyedEntry, undefined, undefined> {
     try {
       for (;;) {
@@ -190,7 +192,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
     }
   }
 
-  /** Takes the next entry that is to be shown; `undefined`: the end. */
+  /** Takes the next visible entry. Returns `undefined` at the end. */
   #step(): FoundEntry | typeof WANTING | undefined {
     if (this.#left <= 0) return undefined;
     const { now } = this.#source;
@@ -217,7 +219,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
     return this.#passage.looked >= this.#landmarks || (value === undefined && deadline > this.#source.now);
   }
 
-  /** Takes entries until the piece has enough, or there are no more; false: a block must be supplied first. */
+  /** Adds entries until the batch is full or the range ends. Returns false if a block must be loaded first. */
   #fill(piece: EntryPiece): boolean {
     const { version, now } = this.#source;
     while (!piece.isFull) {
@@ -234,7 +236,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
     return true;
   }
 
-  /** What it reads stays until it ends, even if the iterator is closed before. */
+  /** Pins the version until its reads end, even if the iterator is closed earlier. */
   async #complete(piece: EntryPiece): Promise<KeyedEntry[]> {
     const { version, reader } = this.#source;
     this.#stepping = true;

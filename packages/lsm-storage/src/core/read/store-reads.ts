@@ -1,6 +1,6 @@
 /**
- * All ways of reading, as of one sequence of one version: what the engine and its snapshots have in common. A read asks
- * the memtables, then the runs from the newest to the oldest; what is in memory is answered inside the call.
+ * The read API that the engine and its snapshots share. A read sees one version as of one sequence. It searches the
+ * memtables, then the runs from newest to oldest, and returns data in memory synchronously.
  */
 
 import { copyBytes } from '../base/bytes.ts';
@@ -17,11 +17,14 @@ import { isTombstone, readValue } from './read-value.ts';
 import { type IteratorOptions, StorageIterator } from './storage-iterator.ts';
 
 export interface LookupOptions extends ReadOptions {
-  /** Default false: a lookup that waits for the disk answers as of its call. True: as of its end, with all writes acknowledged by then. */
+  /**
+   * If true, a lookup that waits for the disk includes the writes acknowledged meanwhile. By default it answers as of
+   * the call.
+   */
   readonly latest?: boolean | undefined;
 }
 
-/** Makes the answer of a lookup from the entry that it found. */
+/** Builds the result of a lookup from the entry that it found. */
 type Answer<T> = (
   entry: FoundEntry | undefined,
   isLive: boolean,
@@ -30,63 +33,63 @@ type Answer<T> = (
 ) => MaybePromise<T>;
 
 export abstract class StoreReads {
-  /** Throws `CLOSED` once nothing may be read any more. */
+  /** Throws `CLOSED` once the engine or snapshot is closed. */
   protected abstract assertOpen(): void;
   protected abstract get version(): StoreVersion;
-  /** The sequence of the newest entry that is seen. */
+  /** The sequence of the newest visible entry. */
   protected abstract get upTo(): number;
   protected abstract get clock(): StorageClock;
-  /** Has those that have begun; what they read is not closed before they end. */
+  /** The reads in progress. Their files stay open until they end. */
   protected abstract get underWay(): ReadsUnderWay;
   protected abstract get readQueue(): ReadQueue;
 
   /**
-   * The value of a key in memory of its own; `undefined` if there is none. Reads from disk within the call if it must.
-   * `now`: milliseconds since 1970 that deadlines are held against; default: the engine's clock.
+   * Returns a copy of a key's value, or `undefined` if there is none. Blocks on the disk if necessary. Deadlines are
+   * compared with `now`, in milliseconds since 1970, which defaults to the engine's clock.
    */
   getSync(key: Uint8Array, now?: number): Uint8Array | undefined {
     return this.#lookUpSync(valueOf, key, now);
   }
 
   /**
-   * As `getSync`, but what is not in memory is read off the calling thread, and comes as a promise: of the value as of
-   * the call, whatever is written meanwhile.
+   * Like `getSync`, but reads from disk off the calling thread and then returns a promise. The result is the value as
+   * of the call, regardless of later writes.
    */
   get(key: Uint8Array, now?: number, options?: LookupOptions): MaybePromise<Uint8Array | undefined> {
     return this.#lookUp(valueOf, key, now, this.readQueue.reader(options), options?.latest);
   }
 
-  /** What the store knows of a key, tombstones that carry meta included. */
+  /** Returns the value, meta and deadline of a key. Also returns tombstones that have a meta. */
   getEntrySync(key: Uint8Array, now?: number): Entry | undefined {
     return this.#lookUpSync(entryOf, key, now);
   }
 
-  /** As `getEntrySync`, but as `get` reads. */
+  /** Like `getEntrySync`, but reads as `get` does. */
   getEntry(key: Uint8Array, now?: number, options?: LookupOptions): MaybePromise<Entry | undefined> {
     return this.#lookUp(entryOf, key, now, this.readQueue.reader(options), options?.latest);
   }
 
-  /** As `getEntrySync`, without reading the value. */
+  /** Like `getEntrySync`, without reading the value. */
   getMeta(key: Uint8Array, now?: number): EntryMeta | undefined {
     return this.#lookUpSync(metaOf, key, now);
   }
 
-  /** As `getMeta`, but as `get` reads. */
+  /** Like `getMeta`, but reads as `get` does. */
   readMeta(key: Uint8Array, now?: number, options?: LookupOptions): MaybePromise<EntryMeta | undefined> {
     return this.#lookUp(metaOf, key, now, this.readQueue.reader(options), options?.latest);
   }
 
-  /** Whether a key has a value. Reads no value. */
+  /** True if the key has a value. Does not read the value. */
   hasSync(key: Uint8Array, now?: number): boolean {
     return this.#lookUpSync(isThere, key, now);
   }
 
-  /** As `hasSync`, but as `get` reads. */
+  /** Like `hasSync`, but reads as `get` does. */
   has(key: Uint8Array, now?: number, options?: LookupOptions): MaybePromise<boolean> {
     return this.#lookUp(isThere, key, now, this.readQueue.reader(options), options?.latest);
   }
 
-  /** The values of keys, in their order, all as of the call. */
+  /** Returns the values in the order of the keys, all as of the call. */
   getMany(
     keys: readonly Uint8Array[],
     now?: number,
@@ -101,7 +104,7 @@ export abstract class StoreReads {
         else values[i] = value;
       }
     } catch (error) {
-      // What the others come to is of no interest any more, but must not be an unhandled rejection.
+      // The other results are no longer needed, but must not become unhandled rejections.
       void Promise.allSettled(waiting);
       throw error;
     }
@@ -117,10 +120,7 @@ export abstract class StoreReads {
     return new StorageIterator({ version, upTo, now, underWay, reader, assertOpen: () => this.assertOpen() }, options);
   }
 
-  /**
-   * Iterates in byte order over the entries as of the first step, reading within the call. To be read to its end, or left
-   * by `break`.
-   */
+  /** Iterates synchronously in key order, as of the first step. Read it to the end, or leave it with `break`. */
   *scan(options: IteratorOptions = {}): IterableIterator<KeyedEntry> {
     const iterator = this.iterator(options);
     try {
@@ -131,7 +131,7 @@ export abstract class StoreReads {
     }
   }
 
-  /** As `scan`, without reading values. */
+  /** Like `scan`, without reading values. */
   *scanMeta(options: IteratorOptions = {}): IterableIterator<KeyedMeta> {
     const iterator = this.iterator({ ...options, values: false });
     try {
@@ -166,7 +166,7 @@ export abstract class StoreReads {
     return latest ? this.#latest(reading, version, answer, copyBytes(key), now, from) : reading;
   }
 
-  /** Looks again if the key may have been written while `version` was read. */
+  /** Repeats the lookup if the key may have been written during the read. */
   async #latest<T>(
     reading: Promise<T>,
     { runs }: StoreVersion,
@@ -210,7 +210,7 @@ const metaOf: Answer<EntryMeta | undefined> = (entry, isLive) => {
 
 const entryOf: Answer<Entry | undefined> = (entry, isLive, version, from) => {
   if (entry === undefined || (!isLive && entry.meta.length === 0)) return undefined;
-  // First, since to read the value may take the memory of the entry.
+  // Copy the meta first, because reading the value may reuse the entry's memory.
   const meta = copyBytes(entry.meta);
   const { deadline } = entry;
   const value = isLive ? readValue(entry.value, version, from) : undefined;

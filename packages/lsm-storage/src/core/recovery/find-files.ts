@@ -1,6 +1,6 @@
 /**
- * Finds the files of a store in its directory. Their names are not enough: an application may keep its own log there, with the
- * time as its name. So a file that the manifest does not name is left alone, unless it begins like a file of the engine.
+ * Finds the files of a store in its directory. Names are not enough: an application may keep its own log there, named
+ * by a timestamp. So a file that the manifest does not list is left alone, unless it begins like a file of the engine.
  */
 
 import type { BlockFileName } from '../block-file/block-file.ts';
@@ -23,9 +23,9 @@ import type { ManifestState } from '../ports/manifest.ts';
 export interface FoundFiles {
   /** The numbers of the segments, ascending. */
   readonly segments: readonly number[];
-  /** Those of `segments` whose files do not begin like a segment, although one belongs there. */
+  /** The members of `segments` that have a needed number but do not begin like a segment. */
   readonly strange: readonly number[];
-  /** The first segment that was not written by the opening that the manifest names for it; `undefined`: there is none. */
+  /** The first segment whose identity differs from the one that the manifest records for it, if any. */
   readonly foreign: number | undefined;
   /** The runs and value files that the manifest does not name. */
   readonly orphans: readonly string[];
@@ -33,7 +33,7 @@ export interface FoundFiles {
   readonly nextFileNumber: number;
 }
 
-/** Numbers from here on are times in seconds, by which applications name files: no store makes so many files. */
+/** Numbers from here on are probably an application's timestamps in seconds. No store creates this many files. */
 const FIRST_TIME = 1_000_000_000;
 
 export async function findFiles(fileSystem: FileSystem, state: ManifestState): Promise<FoundFiles> {
@@ -49,13 +49,13 @@ export async function findFiles(fileSystem: FileSystem, state: ManifestState): P
   return { ...(await findSegments(fileSystem, state, segmentNumbers(names))), orphans, nextFileNumber };
 }
 
-/** Whether a damaged run or value file belongs to the store: then its header still has its kind or its number. */
+/** True if a damaged run or value file belongs to the store: its header still has the right kind or number. */
 export async function isOwn(fileSystem: FileSystem, { path, kind, number }: BlockFileName): Promise<boolean> {
   const header = await readHeader(fileSystem, path);
   return mayBeOwn(kind, number, header) || numberIn(header) === number;
 }
 
-/** Whether a run or a value file may belong to the store. An empty one may be left from a crash. */
+/** True if a run or value file may belong to the store. A crash can leave an empty one. */
 function mayBeOwn(kind: FileKind, number: number, header: Uint8Array): boolean {
   return beginsAs(kind, header) && (number < FIRST_TIME || !isEmpty(header));
 }

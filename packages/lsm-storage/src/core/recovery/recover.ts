@@ -1,6 +1,6 @@
 /**
- * Opens a store: reads the manifest, opens the runs and value files, and replays the commit log. Only if all of them are sound,
- * it removes the files that the manifest does not name.
+ * Opens a store: reads the manifest, opens the runs and value files, and replays the commit log. It removes the files
+ * that the manifest does not list only if all these steps succeed.
  */
 
 import { CorruptionError } from '../base/errors.ts';

@@ -1,6 +1,6 @@
 /** Describes what recovery found when the engine was opened. */
 
-/** Where a point-in-time recovery stopped. */
+/** The place at which a point-in-time recovery stopped. */
 export interface RecoveryStop {
   readonly file: string;
   readonly offset: number;
@@ -8,19 +8,19 @@ export interface RecoveryStop {
 }
 
 export interface RecoveryReport {
-  /** The log ended as `close` leaves it (or there was none). */
+  /** True if the log ended as `close` leaves it, or there was no log. */
   readonly cleanShutdown: boolean;
   readonly segments: number;
-  /** Frames and entries put back into the memtable, and frames that were already in runs. */
+  /** The frames and entries replayed into the memtable, and the frames skipped because they were already flushed. */
   readonly framesReplayed: number;
   readonly entriesReplayed: number;
   readonly framesSkipped: number;
-  /** Bytes of a torn tail cut off from the last segment. */
+  /** The bytes of a torn tail that were truncated from the last segment. */
   readonly bytesTruncated: number;
-  /** Only after `recovery: 'point-in-time'` met damage: acknowledged writes behind this place are lost here. */
+  /** Set if `recovery: 'point-in-time'` met damage. This store has lost the acknowledged writes after that place. */
   readonly stoppedAt: RecoveryStop | undefined;
-  /** Files that keep what a point-in-time recovery set aside: of the log, and runs that the manifest does not name. */
+  /** The files that a point-in-time recovery set aside: parts of the log, and runs that the manifest does not list. */
   readonly lostFiles: readonly string[];
-  /** Files of unfinished flushes and compactions that were removed. */
+  /** The number of removed files that unfinished flushes and compactions had left. */
   readonly orphansRemoved: number;
 }

@@ -1,11 +1,11 @@
 /**
  * Replays the commit log into a memtable when a store is opened.
  *
- * A crash may leave an incomplete group at the end of the last segment. Nobody was told that this group is durable, so it is
- * cut off. Any other flaw is damage:
+ * A crash may leave a torn group at the end of the last segment. It was never reported as durable, so it is truncated.
+ * Any other flaw is corruption:
  *
- * - a broken place with a valid frame behind it, if each group was synced before the next one was written
- * - a broken place in an older segment: all of it was synced before the next segment began
+ * - a broken frame followed by a valid one, if each group was synced before the next was written
+ * - a broken frame in an older segment, which was synced before the next segment began
  * - a missing segment
  * - a gap in the sequences
  */
@@ -29,13 +29,13 @@ import { setAside, setFilesAside } from './set-aside.ts';
 import { UnprovenEnd } from './unproven-end.ts';
 
 export interface ReplayedLog {
-  /** What a `CommitLog` goes on from. */
+  /** The segments with which the `CommitLog` continues. */
   readonly recovered: RecoveredSegments;
   readonly lastSequence: number;
   readonly report: Omit<RecoveryReport, 'orphansRemoved'>;
 }
 
-/** Replays the segments that the manifest still needs. With `readOnly` it changes no file, and cuts nothing off. */
+/** Replays the segments that the manifest still needs. With `readOnly` it changes no file. */
 export async function replayLog(
   fileSystem: FileSystem,
   found: FoundFiles,
@@ -70,7 +70,7 @@ async function endKeptLogs(fileSystem: FileSystem): Promise<void> {
   throw new StorageError('IO_ERROR', `the log that is kept for others in ${KEPT_DIRECTORY} cannot be given up`);
 }
 
-/** When this share of a segment is replayed, the number of all its entries is estimated. */
+/** Once this share of a segment is replayed, its total number of entries is estimated. */
 const RESERVING_SHARE = 0.25;
 /** The memtable gets room for this many times the estimate. */
 const RESERVING_MARGIN = 1.02;
@@ -88,7 +88,7 @@ class LogReplay {
   #entriesReplayed = 0;
   #framesSkipped = 0;
   #bytesTruncated = 0;
-  /** Identity of the opening that wrote the previous segment. 0: the segment was sealed, or the opening has no identity. */
+  /** The identity of the opening that wrote the previous segment. 0 if that segment was sealed or has no identity. */
   #unsealedBy = 0;
   #stoppedAt: RecoveryStop | undefined;
   #lostFiles: readonly string[] = [];
@@ -111,8 +111,8 @@ class LogReplay {
   }
 
   /**
-   * Finds out whether segments are missing at the end of the log. The manifest knows with which segment the last opening
-   * began, and, if the store was closed, with which segment the next one is to begin.
+   * Throws if segments are missing at the end of the log. The manifest records the first segment of the last opening,
+   * and, after a clean close, of the next one.
    */
   checkEnd(): void {
     const known = this.#position.openings?.at(-1)?.firstSegment ?? 0;
@@ -179,7 +179,7 @@ class LogReplay {
       this.#unsealedBy = isSealed(found) ? 0 : identity;
       if (found.kind === 'broken') this.#refuseDamage(found, number, newest);
       else if (!newest && !found.sealed && found.bytes < (await file.size())) {
-        // The zeros behind the last frame are cut off before the next segment begins.
+        // The zeros after the last frame are truncated before the next segment begins.
         throw new CorruptionError(file.path, found.bytes, 'it ends in zeros, and later segments follow');
       }
       if (!this.#readOnly && (newest || !isSealed(found))) await makeFirm(file, found, unproven);
@@ -189,9 +189,9 @@ class LogReplay {
   }
 
   /**
-   * Returns a function that is to be called for each frame of a segment. As soon as it can estimate the number of all entries,
-   * it has the memtable make room for them at once. A quarter of the segment is replayed by then, so the memtable takes at
-   * most about four times the room that it needs at that moment.
+   * Returns a function to call for each frame of a segment. As soon as it can estimate the total number of entries, it
+   * preallocates the memtable for them. A quarter of the segment is replayed by then, so the memtable takes at most
+   * about four times the room that it needs at that moment.
    */
   #reservation(bytes: number): (frame: Frame) => void {
     const before = this.#entriesReplayed;
@@ -283,7 +283,7 @@ class LogReplay {
   }
 }
 
-/** Cuts off a broken end, or the zeros behind the last frame. Makes sure that the rest is on the disk. */
+/** Truncates a torn tail or the trailing zeros, and makes the rest durable. */
 async function makeFirm(file: StorageFile, end: SegmentEnd, unproven: UnprovenEnd): Promise<void> {
   if (end.kind === 'broken' && end.position === 0) return;
   const bytes = end.kind === 'broken' ? end.position : end.bytes;
@@ -299,7 +299,7 @@ function missing(number: number): CorruptionError {
   return new CorruptionError(segmentFileName(number), 0, 'the segment is missing');
 }
 
-/** Somebody has replaced the manifest by an older copy, or a lost one by a new one. */
+/** The manifest was replaced by an older copy, or a lost one by a new one. */
 function newerThanManifest(segment: number): CorruptionError {
   return foreign(segment, `it was written by an opening of the store that ${MANIFEST_FILE} does not know`);
 }

@@ -1,10 +1,10 @@
 /**
- * Writes the end of a segment again, as it was read, so that it is certainly on the disk.
+ * Rewrites the tail of a segment exactly as it was read, so that it is certainly on disk.
  *
- * If the operating system fails to write pages to the disk, it may keep them in memory as if they were written. The pages can
- * then be read, and the next sync succeeds without writing them. So bytes that an earlier process wrote may not be on the disk
- * although they can be read. Here the same bytes are written to the same place. A crash meanwhile leaves them as they were, or
- * leaves the last group incomplete. Nobody was told that this group is durable.
+ * After a failed write-back, the operating system may keep the pages in memory and mark them clean. They can then be
+ * read, and the next sync succeeds without writing them. So readable bytes from an earlier process may not be on disk.
+ * A crash during the rewrite leaves the bytes as they were, or tears the last group, which was never reported as
+ * durable.
  */
 
 import { FRAME_HEADER_BYTES } from '../commit-log/frame.ts';
@@ -12,7 +12,7 @@ import type { Frame } from '../commit-log/segment-reader.ts';
 import { FILE_HEADER_BYTES } from '../io/file-header.ts';
 import type { StorageFile } from '../ports/file-system.ts';
 
-/** Bytes of a file that lie one behind the other in memory too. */
+/** Bytes that are contiguous both in the file and in memory. */
 interface Piece {
   readonly position: number;
   readonly memory: Uint8Array;
@@ -25,8 +25,8 @@ export class UnprovenEnd {
   #pieces: Piece[];
 
   /**
-   * `syncedEachGroup`: each group was synced before the next one was written, so only the last one has to be written again;
-   * otherwise all have to. `header`: the bytes in front of the first frame. They were synced before there was a frame.
+   * With `syncedEachGroup`, only the last group must be rewritten; otherwise all must. `header` is the file header,
+   * which was synced before the first frame was written.
    */
   constructor(header: Uint8Array, syncedEachGroup: boolean) {
     this.#syncedEachGroup = syncedEachGroup;

@@ -1,22 +1,22 @@
 /**
- * Which of the runs that lie about make up a store. The runs of a store never overlap in their sequences, and a compaction
- * puts one run in the place of several. So of runs that overlap some are the inputs of a compaction and one its outcome:
- * the outcome has all that the inputs had, whether or not the manifest ever named it.
+ * Chooses which of the run files in a directory form the store. Live runs never overlap in their sequences, and a
+ * compaction replaces several runs by one. So overlapping runs are the inputs and the output of a compaction. The
+ * output has all their data, whether or not the manifest ever listed it.
  */
 
 import type { RunDescription } from '../ports/manifest.ts';
 
 export interface FoundRun {
   readonly run: RunDescription;
-  /** Whether all value files are there that it points into. */
+  /** True if all value files that it points to exist. */
   readonly complete: boolean;
 }
 
 export interface ChosenRuns {
   readonly live: readonly FoundRun[];
-  /** Others have all that they had. */
+  /** Runs whose data is all in other runs. */
   readonly superseded: readonly FoundRun[];
-  /** They overlap with live ones in a way that no engine leaves behind. */
+  /** Runs that overlap live ones in a way that the engine never produces. */
   readonly misfits: readonly FoundRun[];
 }
 
@@ -34,14 +34,14 @@ export function chooseRuns(found: readonly FoundRun[]): ChosenRuns {
   return { live, superseded, misfits };
 }
 
-/** Those first that cover most; of equals those that lack nothing, then the newest. */
+/** Orders by widest sequence range, then complete runs first, then newest first. */
 function byPreference(left: FoundRun, right: FoundRun): number {
   const wider = lengthOf(right.run) - lengthOf(left.run);
   if (wider !== 0) return wider;
   return Number(right.complete) - Number(left.complete) || right.run.number - left.run.number;
 }
 
-/** Whether complete runs have everything, piece by piece, that this one would have. */
+/** True if consecutive complete runs cover this run's whole sequence range. */
 function isMadeUp({ firstSequence, lastSequence }: RunDescription, found: readonly FoundRun[]): boolean {
   let next = firstSequence;
   while (next <= lastSequence) {

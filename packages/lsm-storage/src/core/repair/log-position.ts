@@ -1,4 +1,4 @@
-/** From where a commit log still counts, as far as the log itself tells. */
+/** Works out from the commit log alone where replay must start. */
 
 import { originOf } from '../commit-log/segment-file.ts';
 import { readSegment } from '../commit-log/segment-reader.ts';
@@ -10,18 +10,18 @@ import type { FileSystem } from '../ports/file-system.ts';
 import type { Opening } from '../ports/manifest.ts';
 
 export interface LogPosition {
-  /** `undefined`: there is no log. */
+  /** `undefined` if there is no log. */
   readonly oldestSegment: number | undefined;
-  /** Everything up to this sequence was in runs when the log before it went. */
+  /** All entries up to this sequence were flushed before the earlier segments were removed. */
   readonly flushedSequence: number;
-  /** By what the segments carry. */
+  /** The openings, as the segment headers record them. */
   readonly openings: readonly Opening[];
 }
 
 /**
- * `segments`: the numbers of all that are there, ascending; `flushedSequence`: up to which the runs reach. Of segments
- * that were no longer needed some may be left, with gaps behind them that hide nothing; any other gap is for the replay to
- * find. What the oldest segment begins behind was flushed, also where no run has it: all of it may have been deleted.
+ * Takes the numbers of all segments in ascending order, and the highest sequence in the runs. Obsolete segments may
+ * remain, and a gap after them is harmless; replay detects any other gap. Everything before the oldest segment counts
+ * as flushed even if no run has it, because it may all have been deleted.
  */
 export async function findLogPosition(
   fileSystem: FileSystem,
@@ -52,11 +52,11 @@ export async function findLogPosition(
 interface FoundSegment {
   readonly first: number | undefined;
   readonly last: number;
-  /** Of the opening that wrote it; `undefined` if its header is damaged. */
+  /** The identity of the opening that wrote it, or `undefined` if its header is damaged. */
   readonly identity: number | undefined;
 }
 
-/** Of the frames that can be read; of a seal, the sequence that would have come next is the first. */
+/** Describes the readable frames. The first sequence of a seal is that of the next entry. */
 function describeSegment(fileSystem: FileSystem, segment: number): Promise<FoundSegment> {
   return withFile(fileSystem, segmentFileName(segment), 'read', async (file) => {
     let first: number | undefined;

@@ -18,29 +18,29 @@ import type { Store } from '../store/store.ts';
 import type { ValueFile } from '../value-file/value-file.ts';
 import { readAtPace, type VerifyDependencies, type VerifyOptions } from './verify.ts';
 
-/** What damage to a file comes to: plain data, as of when it was looked for. */
+/** The effect of damage to a file, as plain data, at the time of the search. */
 export interface Loss {
-  /** The file that was looked at, as `CorruptionError.file` names it. */
+  /** The file that was searched, as `CorruptionError.file` names it. */
   readonly file: string;
   /**
-   * The keys that may have something in what cannot be read: in key order, not overlapping. There may be
-   * nothing of some of them, and of others something newer that can be read. Empty: no key is lost, though there may be
-   * something to cut out.
+   * The sorted, disjoint key ranges that may have had entries in the unreadable parts. Some of their keys may not
+   * exist, and others may have newer, readable versions. If it is empty, no key is lost, but there may still be damage
+   * to cut out.
    */
   readonly ranges: readonly KeyRange[];
-  /** What is to be cut out, run by run. Empty: nothing is damaged. */
+  /** The damage to cut out of each run. Empty if nothing is damaged. */
   readonly runs: readonly RunLoss[];
 }
 
-/** Reads the file, and of a value file the runs that point into it. */
+/** Reads the file and, for a value file, the runs that point to it. */
 export async function lossOf(use: VerifyDependencies, file: string, options: VerifyOptions): Promise<Loss> {
   const runs = await readAtPace(use, options, searchFor(file));
   return { file, ranges: mergeRanges(runs.map(({ ranges }) => ranges)), runs };
 }
 
 /**
- * Writes each run of a loss anew without the lost entries. Range tombstones take their place, so that what the entries hid
- * in older runs stays hidden. Fails with `NOT_FOUND` if a run of the loss is gone.
+ * Rewrites each run of a loss without the lost entries. Range tombstones replace them, so that older versions stay
+ * hidden. Fails with `NOT_FOUND` if one of the runs no longer exists.
  */
 export async function cutOut(store: Store, compactor: Compactor, { file, runs: losses }: Loss): Promise<void> {
   await compactor.exclusively(() => {
@@ -52,7 +52,7 @@ export async function cutOut(store: Store, compactor: Compactor, { file, runs: l
       throw new StorageError('NOT_FOUND', `${what}: call lossOf again`);
     });
   });
-  // Compactions that the damage made fail may succeed now.
+  // Compactions that failed on the damage may succeed now.
   compactor.keepUp();
   await store.removals();
 }
@@ -78,7 +78,7 @@ function searchFor(file: string): Search {
   throw new StorageError('INVALID_ARGUMENT', `${file} is no run and no value file: ${what}`);
 }
 
-/** Also of runs that lost nothing: as long as one points into the file, the file stays. */
+/** Includes runs that lost nothing, because the file stays as long as any run points to it. */
 async function lossOfValues(values: ValueFile, runs: readonly SortedRun[], pace: Pace): Promise<RunLoss[]> {
   const { number } = values.description;
   const losses: RunLoss[] = [];

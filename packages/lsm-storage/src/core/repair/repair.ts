@@ -1,11 +1,10 @@
 /**
- * Makes a store whole again whose manifest is lost or damaged, or of whose runs and value files some are: from the files
- * themselves, which say what they are. What is damaged is set aside in `*.lost` files, never removed.
+ * Rebuilds the manifest from the runs and value files, which describe themselves, like LevelDB's `RepairDB`. Use it if
+ * the manifest or some of those files are lost or damaged. Damaged files are renamed to `*.lost`, never removed.
  *
- * A new manifest is made beside the old one and takes its place when all else is done, so that a repair cut short by a
- * crash can be begun again. Where a run is lost, older versions of what it held come forth, deleted ones too: whoever has
- * replicas should compare. The log is left as it is; if that is damaged too, the store opens with
- * `recovery: 'point-in-time'`.
+ * The new manifest replaces the old one as the last step, so a repair can be repeated after a crash. If a run is lost,
+ * older versions of its keys reappear, including deleted ones, so compare the store with its replicas if it has any.
+ * The log is left unchanged. If it is damaged too, open the store with `recovery: 'point-in-time'`.
  */
 
 import { isDamage, isIoError, StorageError } from '../base/errors.ts';
@@ -38,27 +37,28 @@ import { findLogPosition } from './log-position.ts';
 import { rewriteRun } from './rewrite-run.ts';
 
 export interface RepairPorts extends FilePorts {
-  /** Opens the manifest that is kept under a path, or a new one. */
+  /** Opens the manifest at a path, or creates one. */
   openManifest(path: string): Promise<Manifest>;
 }
 
 export interface RepairReport {
-  /** What the store consists of now. */
+  /** The numbers of files in the repaired store. */
   readonly runs: number;
   readonly valueFiles: number;
-  /** In runs, tombstones included. */
+  /** The entries in runs, including tombstones. */
   readonly entries: number;
-  /** The names under which the old manifest and all that was damaged is kept. */
+  /** The new names of the old manifest and of all damaged files. */
   readonly lostFiles: readonly string[];
-  /** Why, by those names. */
+  /** The reason for each name in `lostFiles`. */
   readonly reasons: Readonly<Record<string, string>>;
-  /** Entries of sound runs whose values lay in value files that are lost. */
+  /** The entries of intact runs that were dropped because their value files are lost. */
   readonly entriesDropped: number;
 }
 
 /**
- * Fails with `LOCKED` while the store is open, `NOT_FOUND` if there is none, `UNSUPPORTED_FORMAT` if a file is of another
- * format version or needs another codec, or with what the file system ran into beside reading; then it can be begun again.
+ * Fails with `LOCKED` if the store is open, `NOT_FOUND` if there is none, and `UNSUPPORTED_FORMAT` if a file has
+ * another format version or codec. It also fails on any file system error other than a failed read. It can then be run
+ * again.
  */
 export async function repair(ports: RepairPorts): Promise<RepairReport> {
   const { fileSystem } = ports;
@@ -88,9 +88,9 @@ class Repair {
   readonly #manifest: Manifest;
   readonly #names: readonly string[];
   readonly #valueFiles: Map<number, ValueFileDescription> = new Map();
-  /** Files to be set aside, and why. */
+  /** The files to set aside, with the reasons. */
   readonly #damaged: Map<string, string> = new Map();
-  /** The names under which files were set aside, and why. */
+  /** The new names of the files set aside, with the reasons. */
   readonly #lost: Map<string, string> = new Map();
   #runLost = false;
   #nextFileNumber: number;
@@ -109,7 +109,7 @@ class Repair {
     const live = await this.#completed(chosen);
     const referenced = new Set(live.flatMap(({ run }) => run.references.map(({ file }) => file)));
     const valueFiles = [...this.#valueFiles.values()].filter(({ number }) => referenced.has(number));
-    // What no live run points to may belong to a run that is lost.
+    // A value file that no live run points to may belong to a lost run.
     const others = [...this.#valueFiles.keys()].filter((number) => !referenced.has(number));
     for (const number of this.#runLost ? others : [])
       this.#damaged.set(valueFileName(number), 'no live run points to it');
@@ -136,7 +136,7 @@ class Repair {
     }
   }
 
-  /** Puts each sound run into the new manifest, which has its pages then. */
+  /** Adds each intact run and its pages to the new manifest. */
   async #findRuns(): Promise<FoundRun[]> {
     const found: FoundRun[] = [];
     for (const number of runNumbers(this.#names)) {
@@ -159,7 +159,7 @@ class Repair {
     }
   }
 
-  /** The live runs; those that point into lost value files written anew without the entries that do. */
+  /** Returns the live runs, after rewriting those that point to lost value files without the affected entries. */
   async #completed({ live, superseded, misfits }: ChosenRuns): Promise<FoundRun[]> {
     for (const { run, complete } of superseded) {
       if (!complete)
@@ -191,7 +191,7 @@ class Repair {
     const found = await findLogPosition(fileSystem, segmentNumbers(this.#names), inRuns);
     const { oldestSegment = 1, flushedSequence } = found;
     if (found.oldestSegment === undefined && flushedSequence > 0) {
-      // As one step: the next repair would take a part of it for the log that the store had.
+      // Create it atomically, or the next repair would mistake a partial file for the store's log.
       const log = sealedSegment(oldestSegment, flushedSequence + 1, 0);
       await replaceFile(fileSystem, segmentFileName(oldestSegment), log);
     }
@@ -217,8 +217,8 @@ class Repair {
   }
 
   /**
-   * The old manifest goes before what SQLite keeps beside it, and both before the new one comes: a write-ahead log must
-   * never lie beside a database that it was not written for.
+   * Moves the old manifest away, then its SQLite companion files, and only then renames the new one. A write-ahead log
+   * must never lie beside a database that it does not belong to.
    */
   async #replaceManifest(): Promise<void> {
     const { fileSystem } = this.#ports;

@@ -1,4 +1,4 @@
-/** Writes a run anew without the entries whose values are lost. */
+/** Rewrites a run without the entries whose values are lost. */
 
 import type { RunPlan } from '../ports/job.ts';
 import type { AddedRun, RunDescription } from '../ports/manifest.ts';
@@ -9,12 +9,12 @@ import { type RunWriter, writeRun } from '../sorted-run/run-writer.ts';
 const BLOCK_BYTES = 8 * 1024;
 
 export interface RewrittenRun {
-  /** `undefined`: nothing was left of it. */
+  /** `undefined` if no entry was left. */
   readonly added: AddedRun | undefined;
   readonly entriesDropped: number;
 }
 
-/** `number`: of the new run, which stands for the same sequences; `hasValues`: whether a value file is there. */
+/** The new run gets `number` and covers the same sequences. `hasValues` says if a value file exists. */
 export async function rewriteRun(
   ports: FilePorts,
   run: RunDescription,
@@ -54,7 +54,7 @@ async function copyEntries(
   return dropped;
 }
 
-/** Values stay where they are: those in the run are small, and the others have their files. */
+/** No value moves: the inline ones are small, and the others are already in value files. */
 function planFor({ firstSequence, lastSequence }: RunDescription, run: number): RunPlan {
   const separateBytes = Number.POSITIVE_INFINITY;
   return { run, valueFile: run, blockBytes: BLOCK_BYTES, separateBytes, firstSequence, lastSequence };

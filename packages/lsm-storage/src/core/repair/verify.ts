@@ -1,7 +1,7 @@
 /**
- * Reads a whole store and compares it with what it says of itself: every block of every run and value file against its
- * checksum, the pages of the manifest against the runs they index, and every frame of the log that is not written any
- * more. Damage that nobody has read yet is found while there is still a replica or a checkpoint to replace it.
+ * Scrubs a store: checks every block of every run and value file against its checksum, the index pages of the manifest
+ * against their runs, and every frame of the sealed log segments. It finds latent damage while a replica or checkpoint
+ * can still replace the data.
  */
 
 import { CorruptionError, StorageError } from '../base/errors.ts';
@@ -18,14 +18,14 @@ import type { Store } from '../store/store.ts';
 
 export interface VerifyOptions {
   /**
-   * Default 64 MiB, which leaves most of a disk to others, and reads a terabyte in four and a half hours. 0: as fast as it
-   * goes.
+   * Default 64 MiB, which leaves most of a disk's bandwidth free and reads a terabyte in four and a half hours. 0 means
+   * no limit.
    */
   readonly bytesPerSecond?: number;
 }
 
 export interface VerifyReport {
-  /** Files that were read, damaged ones included, and their bytes together. */
+  /** The numbers of files read, including damaged ones, and their total size. */
   readonly runs: number;
   readonly valueFiles: number;
   readonly segments: number;
@@ -34,12 +34,12 @@ export interface VerifyReport {
   readonly damage: readonly CorruptionError[];
 }
 
-/** What it takes to read through an open store. */
+/** The dependencies of a full read of an open store. */
 export interface VerifyDependencies extends Pick<StoragePorts, 'fileSystem' | 'clock'> {
   readonly store: Store;
   readonly log: CommitLog;
   readonly underWay: ReadsUnderWay;
-  /** Another engine may be writing the store: what it needs no more, it removes. */
+  /** If true, another engine may be writing the store and removing its obsolete files. */
   readonly readOnly: boolean;
   /** Throws once the store is closed. */
   readonly assertOpen: () => void;
@@ -48,8 +48,8 @@ export interface VerifyDependencies extends Pick<StoragePorts, 'fileSystem' | 'c
 const BYTES_PER_SECOND = 64 * 1024 * 1024;
 
 /**
- * Has `read` go through the store as it is now, whatever is written meanwhile. Its pace waits as the rate demands; when the
- * store is closed, it waits no longer and throws. Closing waits until `read` has ended.
+ * Runs `read` on the current version, unaffected by later writes. Its `pace` applies the rate limit, and throws at once
+ * when the store closes. Closing waits until `read` has ended.
  */
 export function readAtPace<T>(
   { store, clock, underWay, assertOpen }: VerifyDependencies,
@@ -74,13 +74,13 @@ export function readAtPace<T>(
   });
 }
 
-/** Goes on after damage. Reads file by file, in pieces between which other work has its turn. */
+/** Reads file by file, yields to other work between reads, and continues after damage. */
 export function verifyStore(use: VerifyDependencies, options: VerifyOptions): Promise<VerifyReport> {
   const { fileSystem, log, readOnly, assertOpen } = use;
   const damage: CorruptionError[] = [];
   let bytes = 0;
 
-  /** Notes the damage of a file. Returns false if the store has removed the file because nothing needed it any more. */
+  /** Records the damage of a file. Returns false if the store has removed the file as obsolete. */
   const check = async (
     path: string,
     size: number,
@@ -108,7 +108,7 @@ export function verifyStore(use: VerifyDependencies, options: VerifyOptions): Pr
     }
     let segments = 0;
     for (const segment of log.sealed) {
-      // A segment goes once its entries are in a run.
+      // A segment is removed once its entries are flushed.
       const isGone = (error: unknown): boolean => {
         if (readOnly) return error instanceof StorageError && error.code === 'NOT_FOUND';
         return !log.sealed.some(({ number }) => number === segment.number);
@@ -120,14 +120,14 @@ export function verifyStore(use: VerifyDependencies, options: VerifyOptions): Pr
   });
 }
 
-/** A file that cannot be read is as damaged as one that can be read and is wrong. */
+/** An unreadable file counts as damaged. */
 function damageOf(error: unknown, path: string): CorruptionError {
   if (error instanceof CorruptionError) return error;
   if (!(error instanceof StorageError) || (error.code !== 'IO_ERROR' && error.code !== 'NOT_FOUND')) throw error;
   return new CorruptionError(path, 0, 'it cannot be read', { cause: error });
 }
 
-/** Behind the bytes that count there may be a torn tail that a read-only opening left where it is. */
+/** Ignores anything after `bytes`, because a read-only open leaves a torn tail in place. */
 function verifySegment(fileSystem: FileSystem, { number, bytes }: Segment, pace: Pace): Promise<void> {
   return withFile(fileSystem, segmentFileName(number), 'read', async (file) => {
     const end = await readSegment(pacedReads(file, pace), number, () => undefined);

@@ -1,8 +1,8 @@
 /**
- * The index of one page of a run: where each of its blocks lies, and between any two the shortest byte string that
- * separates their keys. Blocks follow one another in the file, so their lengths tell their positions.
+ * The index of one page of a run: the position of each block, and the shortest separator between the keys of adjacent
+ * blocks. Blocks are contiguous in the file, so their lengths determine their positions.
  *
- * Drawn in docs/formats/manifest.md.
+ * See docs/formats/manifest.md.
  */
 
 import { ByteReader, type Place } from '../base/byte-reader.ts';
@@ -19,7 +19,7 @@ const U32_BYTES = 4;
 const U32 = 2 ** 32;
 const NOTE_BYTES = 8;
 
-/** The shortest beginning of `firstKey` that is greater than `previousKey`, the key before it; empty if there is none. */
+/** Returns the shortest prefix of `firstKey` that is greater than `previousKey`. Empty if there is no previous key. */
 export function separatorOf(previousKey: Uint8Array | undefined, firstKey: Uint8Array): Uint8Array {
   const length = previousKey === undefined ? 0 : sharedPrefixLength(previousKey, firstKey) + 1;
   return copyBytes(firstKey.subarray(0, length));
@@ -35,12 +35,12 @@ export class BlockIndexWriter {
     return this.#storedLengths.length;
   }
 
-  /** Bytes that the index would have now. */
+  /** The current encoded size of the index. */
   get bytes(): number {
     return HEAD_BYTES + U32_BYTES * (this.blocks + this.#separators.length) + this.#separatorBytes;
   }
 
-  /** Each block lies right behind the one before. The separator of the first one is not kept. */
+  /** Each block must directly follow the previous one. The separator of the first block is not stored. */
   add(separator: Uint8Array, pointer: BlockPointer): void {
     if (this.blocks === 0) this.#position = pointer.position;
     else {
@@ -50,7 +50,7 @@ export class BlockIndexWriter {
     this.#storedLengths.push(pointer.storedLength);
   }
 
-  /** The bytes of the index; the writer starts again from nothing. */
+  /** Returns the encoded index and resets the writer. */
   finish(): Uint8Array {
     const writer = new ByteWriter(this.bytes);
     writer.u32(this.blocks);
@@ -68,9 +68,9 @@ export class BlockIndex {
   readonly #separators: KeySearch;
   /** Position of the first block. */
   readonly #start: number;
-  /** Distance from there to the beginning of each block, and to the end of the last one. */
+  /** The offset from there to the start of each block, and to the end of the last one. */
   readonly #offsets: Uint32Array | Float64Array;
-  /** For the readers of the blocks. */
+  /** The cache notes of the blocks. */
   readonly noted: Note[];
 
   constructor(page: Uint8Array, place: Place) {
@@ -97,7 +97,7 @@ export class BlockIndex {
     return this.#offsets.length - 1;
   }
 
-  /** Memory that it takes. */
+  /** Its size in memory. */
   get bytes(): number {
     return this.#separators.bytes + this.#offsets.byteLength + NOTE_BYTES * this.noted.length;
   }

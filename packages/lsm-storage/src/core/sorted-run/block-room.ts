@@ -1,6 +1,6 @@
 /**
- * Opens blocks for a cursor in memory that is used again. Each block takes the place of the last but one, since the
- * cursor may enter the next block before its caller reads the last entry of this one.
+ * Opens blocks for a cursor in two alternating buffers. One is not enough, because the cursor may enter the next block
+ * before its caller reads the last entry of the current one.
  */
 
 import type { Place } from '../base/byte-reader.ts';
@@ -9,14 +9,14 @@ import { openBlockInto, rawLengthOf, storedBytesOf } from '../block-file/block.t
 import type { Codec } from '../ports/codec.ts';
 import { EntriesBlock } from './entries-block.ts';
 
-/** Memory that is longer than this is not used again. */
+/** Larger buffers are not reused. */
 const MOST_KEPT_BYTES = 256 * 1024;
 
 export class BlockRoom {
   #last: EntriesBlock | undefined;
   #lastButOne: EntriesBlock | undefined;
 
-  /** Opens a checked block, which stays as it is until the next but one is opened. */
+  /** Opens a checked block. It stays valid until two more blocks are opened. */
   open(block: Uint8Array, codec: Codec, place: Place): EntriesBlock {
     const length = rawLengthOf(block);
     const passed = this.#lastButOne;

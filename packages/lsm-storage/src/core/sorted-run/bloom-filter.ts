@@ -1,10 +1,11 @@
 /**
- * A blocked bloom filter: all bits of a key lie in one block of 512 bits, which is one cache line (Putze, Sanders,
- * Singler: "Cache-, Hash- and Space-Efficient Bloom Filters", 2007). Ten bits and six probes per key answer about
- * 1.3 % of the questions about absent keys with "perhaps", and never deny a key that is there.
+ * A blocked Bloom filter: all bits of a key lie in one block of 512 bits, which is one cache line (Putze, Sanders,
+ * Singler: "Cache-, Hash- and Space-Efficient Bloom Filters", 2007). Ten bits and six probes per key give about 1.3 %
+ * false positives.
  *
- * Block: the hash scaled to the number of blocks. Probes: the hash finished once more, multiplied by the golden ratio
- * (0x9E3779B9) before each probe, of which the top nine bits count. Frozen: filters on disk were written so.
+ * The hash, scaled to the number of blocks, selects the block. For the probes it is finalised again, then multiplied by
+ * the golden ratio (0x9E3779B9) before each probe, which uses the top nine bits. The filters on disk depend on this
+ * scheme, so it must never change.
  */
 
 import { finish } from '../entries/key-hash.ts';
@@ -19,18 +20,18 @@ export class BloomFilter {
   readonly bytes: Uint8Array;
   readonly #blocks: number;
 
-  /** `bytes` as made by {@link BloomFilter.bytesFor}, and filled by {@link BloomFilter.add}: at least one block. */
+  /** `bytes` must have a size from {@link BloomFilter.bytesFor}, and be zero or filled by {@link BloomFilter.add}. */
   constructor(bytes: Uint8Array) {
     this.bytes = bytes;
     this.#blocks = Math.floor(bytes.length / BLOCK_BYTES);
   }
 
-  /** The size of a filter for so many keys. */
+  /** Returns the size of a filter for this many keys. */
   static bytesFor(keys: number): number {
     return BLOCK_BYTES * Math.max(1, Math.ceil((keys * BITS_PER_KEY) / BLOCK_BITS));
   }
 
-  /** Whether these can be the bytes of a filter. */
+  /** True if the bytes have a valid length for a filter. */
   static isWellFormed(bytes: Uint8Array): boolean {
     return bytes.length > 0 && bytes.length % BLOCK_BYTES === 0;
   }
@@ -45,7 +46,7 @@ export class BloomFilter {
     }
   }
 
-  /** False: the key was never added. */
+  /** False means that the key was never added. */
   mayContain(hash: number): boolean {
     const base = this.#blockOf(hash);
     let bits = finish(hash);

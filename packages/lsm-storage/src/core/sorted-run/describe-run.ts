@@ -1,6 +1,6 @@
 /**
- * Describes a run by its file alone: what the manifest should say of it. A manifest that was lost is made again from
- * this, and one that is there is compared with it.
+ * Derives the manifest's description of a run from the run's file alone. Repair rebuilds a manifest from it, and
+ * verification compares the manifest with it.
  */
 
 import { compareBytes } from '../base/bytes.ts';
@@ -10,13 +10,16 @@ import { RunPagesWriter } from './run-pages.ts';
 import type { RunScanner } from './run-scanner.ts';
 import { RunSummary } from './run-summary.ts';
 
-/** For a scanner that stands at the beginning; its value files are to be described by themselves. */
+/** The scanner must be at its start. Value files are described separately. */
 export async function describeRun(scanner: RunScanner): Promise<AddedRun> {
   const pages: RunPage[] = [];
   return { run: await examineRun(scanner, (page) => pages.push(page)), pages, valueFile: undefined };
 }
 
-/** As {@link describeRun}, page by page. Reads and checks the whole file: damage is a `CorruptionError`. */
+/**
+ * Like {@link describeRun}, but emits the pages one by one. Checks the whole file, and throws a `CorruptionError` on
+ * damage.
+ */
 export async function examineRun(scanner: RunScanner, emit: (page: RunPage) => void): Promise<RunDescription> {
   const { footer, file } = scanner;
   const pages = new RunPagesWriter(emit);

@@ -1,4 +1,4 @@
-/** Gathers the entries of a block until it is full, and encodes them together: only then is their prefix known. */
+/** Collects the entries of a block and encodes them when it is full, because only then is their common prefix known. */
 
 import { ByteWriter } from '../base/byte-writer.ts';
 import { sharedPrefixLength } from '../base/bytes.ts';
@@ -7,7 +7,7 @@ import { FLAG_DEADLINE, FLAG_META, FLAG_SEPARATE, FLAG_TOMBSTONE, WIDE_FLAG } fr
 
 const NARROW_LIMIT = 2 ** 16;
 
-/** What an entry takes beside its bytes, about: flags, lengths, its offset. */
+/** The approximate overhead of an entry: flags, lengths and offset. */
 const ENTRY_BYTES = 6;
 const POINTER_BYTES = 16;
 
@@ -15,9 +15,9 @@ export class EntriesBlockWriter {
   readonly #writer: ByteWriter = new ByteWriter();
   readonly #entries: RunEntry[] = [];
   #prefixLength = 0;
-  /** Of all entries, as if they shared nothing. */
+  /** The size of all entries without prefix compression. */
   #bytes = 0;
-  /** Likewise of those that have their values with them, and how many they are. */
+  /** The same for the entries with inline values, and their number. */
   #inlineBytes = 0;
   #inlineCount = 0;
 
@@ -25,15 +25,15 @@ export class EntriesBlockWriter {
     return this.#entries.length;
   }
 
-  /** Raw bytes that the block would have now, give or take a few per entry. */
+  /** The current raw size of the block, to within a few bytes per entry. */
   get bytes(): number {
     return this.#bytes - this.#prefixLength * Math.max(0, this.count - 1);
   }
 
   /**
-   * Whether the entries that have their values with them take `inlineBytes`, or all of them `bytes`, which may be more. A
-   * lookup reads a whole block for one entry, so small blocks are good; but entries that only point to their values are
-   * few bytes, nearly always in the cache, and compress and are found the better for being many.
+   * True if the entries with inline values reach `inlineBytes`, or all entries reach `bytes`, which may be larger. A
+   * lookup reads a whole block for one entry, which favours small blocks. But entries with value pointers are small and
+   * nearly always cached, and larger blocks of them compress and search better.
    */
   isFull(inlineBytes: number, bytes: number): boolean {
     const inline = this.#inlineBytes - this.#prefixLength * Math.max(0, this.#inlineCount - 1);
@@ -52,7 +52,7 @@ export class EntriesBlockWriter {
   add(entry: RunEntry): void {
     const { key, meta, value } = entry;
     const first = this.#entries[0]?.key;
-    // Keys ascend, so what the first shares with the newest, all of them share.
+    // Keys ascend, so the common prefix of the first and the newest key is common to all.
     this.#prefixLength =
       first === undefined ? key.length : Math.min(this.#prefixLength, sharedPrefixLength(first, key));
     this.#entries.push(entry);
@@ -64,7 +64,7 @@ export class EntriesBlockWriter {
     this.#inlineCount++;
   }
 
-  /** The raw bytes, valid until the next block is finished; the writer starts again from nothing. */
+  /** Returns the raw bytes and resets the writer. They are valid until the next block is finished. */
   finish(): Uint8Array {
     const writer = this.#writer;
     const offsets = new Array<number>(this.count);

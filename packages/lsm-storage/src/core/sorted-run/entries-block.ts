@@ -1,9 +1,9 @@
 /**
- * The raw bytes of a block of entries, as they are read. The keys share one prefix, stored once, and an offset tells
- * where each entry begins: a lookup is one binary search without putting any key together, and both directions of
- * iteration cost the same. Drawn in docs/formats/sorted-run.md.
+ * Reads an uncompressed block of entries. The keys share one prefix, stored once, and each entry has an offset. So a
+ * lookup is one binary search that rebuilds no key, and iteration costs the same in both directions. See
+ * docs/formats/sorted-run.md.
  *
- * Where entries begin is checked when the block is opened, what an entry says of its own lengths when it is read.
+ * The offsets are checked when the block is opened, and the lengths within an entry when that is read.
  */
 
 import { ByteReader, type Place, readU32 } from '../base/byte-reader.ts';
@@ -29,39 +29,39 @@ const DEADLINE_BYTES = 6;
 const U32 = 2 ** 32;
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
-/** Lookups before a block gets its table: to make it takes longer than a few searches without it. */
+/** A block gets its table after this many lookups, because building it costs more than a few searches. */
 const LOOKUPS_BEFORE_TABLE = 8;
-/** Lookups before a block gets its hash index: to make it takes as long as some fifty searches save. */
+/** A block gets its hash index after this many lookups. Building it costs as much as about fifty searches save. */
 const LOOKUPS_BEFORE_INDEX = 32;
 
-/** A key that is being hashed. */
+/** A scratch buffer for the key being hashed. */
 const hashed: Uint8Array = new Uint8Array(MAX_KEY_BYTES);
 
-/** What the block takes in memory beside its bytes and offsets: the objects. */
+/** The memory overhead of a block's objects, excluding its bytes and offsets. */
 export const OVERHEAD_BYTES = 256;
 
 export class EntriesBlock {
-  /** The memory that its bytes lie in, if that may be used again once the block is not needed any more. */
+  /** The buffer that holds its bytes, if that may be recycled once the block is no longer needed. */
   memory: Uint8Array | undefined;
   #raw: Uint8Array;
   #place: Place;
   #count = 0;
   #prefixStart = 0;
   #prefixLength = 0;
-  /** Where the offsets begin. */
+  /** The start of the offsets, which is the end of the entries. */
   #end = 0;
   #wide = false;
   /**
-   * The head of each key behind the prefix, then where each entry begins, and behind the last one where it ends. One
-   * array, since each array is two more places in memory that a lookup must go to. A block with few lookups has none.
+   * Holds the head of each key after the prefix, then the offset of each entry, then the end of the last one. It is one
+   * array because each array costs a lookup two more cache misses. A block with few lookups has no table.
    */
   #table: Int32Array | undefined;
   #lookups = 0;
   #index: HashIndex | undefined;
-  /** Where the next field of the entry being read begins. */
+  /** The offset of the next field of the entry being read. */
   #at = 0;
 
-  /** Takes the bytes over, and `memory` with them; a `CorruptionError` names the place they came from. */
+  /** Takes ownership of `raw` and `memory`. `place` is for error messages. */
   constructor(raw: Uint8Array, place: Place, memory?: Uint8Array) {
     this.memory = memory;
     this.#raw = raw;
@@ -69,7 +69,7 @@ export class EntriesBlock {
     this.#open();
   }
 
-  /** Becomes another block: for those that are looked into once, it spares making an object for each. */
+  /** Reuses this object for another block, which saves an allocation for blocks that are read only once. */
   become(raw: Uint8Array, place: Place, memory?: Uint8Array): void {
     this.memory = memory;
     this.#raw = raw;
@@ -84,7 +84,7 @@ export class EntriesBlock {
     return this.#count;
   }
 
-  /** Memory that the block takes in the end, its bytes included. */
+  /** The memory that the block takes once its table and index are built, including its bytes. */
   get bytes(): number {
     const search = (2 * this.#count + 1) * Int32Array.BYTES_PER_ELEMENT + HashIndex.bytesFor(this.#count);
     return (this.memory ?? this.#raw).length + search + OVERHEAD_BYTES;
@@ -107,12 +107,12 @@ export class EntriesBlock {
     return this.#lowerBound(key);
   }
 
-  /** The order of an entry's key and another one: negative if the entry's is smaller. */
+  /** Compares an entry's key with another key. Negative if the entry's is smaller. */
   compareKeyAt(index: number, key: Uint8Array): number {
     return this.#comparePrefix(key) || this.#compareSuffix(index, key);
   }
 
-  /** A key in memory of its own. */
+  /** Returns a copy of a key. */
   keyAt(index: number): Uint8Array {
     const end = this.#suffixEnd(index);
     const start = this.#at;
@@ -126,12 +126,12 @@ export class EntriesBlock {
     return key;
   }
 
-  /** An entry that was found. Its value is a part of the block, or a pointer into a value file. */
+  /** Decodes an entry for a lookup. Its value is a range of the block, or a pointer into a value file. */
   foundAt(index: number, key: Uint8Array): FoundEntry {
     return this.#entry(index, key, true);
   }
 
-  /** An entry; its meta and value are views of the block. `key`: its key, if the caller has it already. */
+  /** Decodes an entry whose meta and value are views of the block. Pass `key` if it is already known. */
   entryAt(index: number, key: Uint8Array = this.keyAt(index)): RunEntry {
     return this.#entry(index, key, false) as RunEntry;
   }
@@ -171,7 +171,7 @@ export class EntriesBlock {
     return { key, meta, deadline, value };
   }
 
-  /** For a key that begins with the prefix. */
+  /** The key must begin with the prefix. */
   #findIn(index: HashIndex, key: Uint8Array, hash: number): number {
     for (let slot = index.next(hash); slot >= 0; slot = index.next(hash, slot + 1)) {
       const found = index.indexAt(slot);
@@ -196,7 +196,7 @@ export class EntriesBlock {
     return index;
   }
 
-  /** For a key that begins with the prefix. */
+  /** The key must begin with the prefix. */
   #lowerBound(key: Uint8Array): number {
     let low = 0;
     let high = this.#count;
@@ -240,7 +240,7 @@ export class EntriesBlock {
     return shared < length ? 1 : 0;
   }
 
-  /** For a key that begins with the prefix. */
+  /** The key must begin with the prefix. */
   #compareSuffix(index: number, key: Uint8Array): number {
     const end = this.#suffixEnd(index);
     const start = this.#at;
@@ -256,7 +256,7 @@ export class EntriesBlock {
     return length - rest;
   }
 
-  /** Where an entry's part of its key ends; `#at` is where it begins. */
+  /** Returns the end of an entry's key suffix, and sets `#at` to its start. */
   #suffixEnd(index: number): number {
     const entryEnd = this.#offset(index + 1);
     this.#at = this.#offset(index) + 1;
@@ -265,7 +265,7 @@ export class EntriesBlock {
     return end <= entryEnd ? end : this.#malformed('a key runs past its entry');
   }
 
-  /** Where an entry begins, or, behind the last one, where it ends. */
+  /** Returns the start of an entry, or the end of the last one for the index `count`. */
   #offset(index: number): number {
     if (this.#table !== undefined) return this.#table[this.#count + index] as number;
     if (index === this.#count) return this.#end;
@@ -310,7 +310,7 @@ export class EntriesBlock {
     return viewOf(this.#raw, start, this.#at);
   }
 
-  /** Returns where the bytes begin that are passed. */
+  /** Skips `length` bytes and returns their start. */
   #pass(length: number, end: number): number {
     const start = this.#at;
     if (length > end - start) this.#malformed(`${length} bytes were needed, ${end - start} are left`);

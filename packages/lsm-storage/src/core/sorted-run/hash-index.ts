@@ -1,21 +1,21 @@
 /**
- * Where the entries of a block are, by the hashes of their keys: a table with open addressing, at most two thirds full.
- * A slot holds the upper half of a hash and an entry's index + 1; 0: free.
+ * Finds the entries of a block by key hash. It is an open-addressing table, at most two thirds full.
+ * A slot holds the upper half of a hash and an entry's index + 1. A free slot is 0.
  *
  *     31      16 15         0
  *     │ hash>>>16 │ index + 1 │
  *
- * A lookup that has the hash already touches one line of memory where a binary search touches eight or nine.
+ * A lookup that has the hash already touches one cache line, where a binary search touches eight or nine.
  */
 
-/** Among fewer entries a search by heads is as fast; more cannot be numbered. */
+/** With fewer entries, a search by heads is as fast. More than the maximum do not fit into 16 bits. */
 const LEAST_ENTRIES = 200;
 const MOST_ENTRIES = 0xffff;
 
 export class HashIndex {
   readonly #slots: Int32Array;
 
-  /** For `count` entries, for which it must be worthwhile. */
+  /** `count` must satisfy `isWorthwhile`. */
   constructor(count: number) {
     this.#slots = new Int32Array(slotsFor(count));
   }
@@ -24,7 +24,7 @@ export class HashIndex {
     return count >= LEAST_ENTRIES && count <= MOST_ENTRIES;
   }
 
-  /** Memory that an index of so many entries takes, in bytes; 0 where there will be none. */
+  /** The bytes of memory for an index of this many entries, or 0 if they get none. */
   static bytesFor(count: number): number {
     return HashIndex.isWorthwhile(count) ? slotsFor(count) * Int32Array.BYTES_PER_ELEMENT : 0;
   }
@@ -48,7 +48,7 @@ export class HashIndex {
     }
   }
 
-  /** The entry of a slot that was found. */
+  /** Returns the entry index in a slot from `next`. */
   indexAt(slot: number): number {
     return ((this.#slots[slot] as number) & 0xffff) - 1;
   }

@@ -1,12 +1,12 @@
 /**
- * The heads of keys: their first bytes as numbers. Where keys are searched, heads decide nearly every step, in memory
- * that lies together, and keys are compared only where heads are equal.
+ * The head of a key is its first bytes as a number. Heads lie in contiguous memory and decide nearly every step of a
+ * search. Keys are compared only if their heads are equal.
  *
- * A head has 31 bits, so that the difference of two keeps its sign in 32: the search then needs no branch that depends
- * on what it compares, and no processor can guess it wrongly.
+ * A head has 31 bits, so the difference of two keeps its sign in 32 bits. That makes the search branchless and avoids
+ * mispredictions.
  */
 
-/** Of the key that lies from `start` to `end`: the top 31 bits of its first four bytes; where it ends, zeros. */
+/** Returns the top 31 bits of the first four bytes of the key from `start` to `end`, padded with zeros. */
 export function headOf(bytes: Uint8Array, start: number, end: number): number {
   const length = end - start;
   const head =
@@ -17,7 +17,7 @@ export function headOf(bytes: Uint8Array, start: number, end: number): number {
   return head >>> 1;
 }
 
-/** How many of the `count` ascending heads that begin at `start` are smaller. */
+/** Counts the heads below `head` among the `count` ascending ones from `start`. */
 export function headsBelow(heads: Int32Array, start: number, count: number, head: number): number {
   let low = start;
   for (let left = count; left > 0; ) {

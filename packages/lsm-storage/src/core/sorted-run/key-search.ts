@@ -1,34 +1,34 @@
 /**
- * Ascending keys in flat memory, made to be searched: what all of them share is compared once, what follows by heads,
- * and only among equal heads the keys themselves. No object per key.
+ * Searches sorted keys in flat memory, without an object per key. It compares the common prefix once, then the heads,
+ * and whole keys only among equal heads.
  */
 
 import { concatBytes } from '../base/bytes.ts';
 import { headOf, headsBelow } from './key-heads.ts';
 
-/** Keys in a segment: the heads of each take one line of a processor's cache. A power of two. */
+/** The number of keys in a segment, whose heads fill one CPU cache line. Must be a power of two. */
 const SEGMENT = 16;
 
-/** Where the next head begins: of its fourth byte, the first one lacks a bit. */
+/** The offset of the second head. It overlaps the first, which lacks one bit of its fourth byte. */
 const NEXT_HEAD = 3;
 
 export class KeySearch {
   readonly count: number;
-  /** The rest of each key behind the shared part: that of key i lies from `#bounds[i]` to `#bounds[i + 1]`. */
+  /** The keys without their common prefix. Key i lies from `#bounds[i]` to `#bounds[i + 1]`. */
   readonly #rests: Uint8Array;
   readonly #bounds: Uint32Array;
   readonly #sharedLength: number;
   /**
-   * What all keys share, a byte in each word; the last head of each full segment; then of each segment the heads, and the heads
-   * of what follows them. A lookup goes to one place in memory for the first two and to another for one segment, where a search
-   * through all heads goes to ten; and it hardly ever has to look at a key itself.
+   * Holds the common prefix, one byte per word; then the last head of each full segment; then, for each segment, its
+   * first and second heads. A lookup touches one place in memory for the first two parts and one for its segment, where
+   * a binary search of all heads touches ten. It rarely reads a key.
    */
   readonly #table: Int32Array;
   readonly #segments: number;
 
   /**
-   * The keys lie one behind the other in `bytes`, at these bounds: ascending, and one more than there are keys. The
-   * search keeps and changes the bounds, but not the bytes.
+   * The keys are concatenated in `bytes`. `bounds` ascend, and there is one more than there are keys. The search keeps
+   * and changes `bounds`, but not `bytes`.
    */
   constructor(bytes: Uint8Array, bounds: Uint32Array) {
     const count = bounds.length - 1;
@@ -60,7 +60,7 @@ export class KeySearch {
     return new KeySearch(concatBytes(keys), bounds);
   }
 
-  /** Memory that it takes. */
+  /** Its size in memory. */
   get bytes(): number {
     return this.#rests.length + this.#bounds.byteLength + this.#table.byteLength;
   }
@@ -75,7 +75,7 @@ export class KeySearch {
     return key;
   }
 
-  /** How many of the keys are not greater than this one. */
+  /** Counts the keys that are less than or equal to this one. */
   notGreater(key: Uint8Array): number {
     const { count } = this;
     const order = this.#compareShared(key);
@@ -86,7 +86,7 @@ export class KeySearch {
     const start = headsBelow(table, shared, this.#segments, head) * SEGMENT;
     const heads = shared + this.#segments;
     let low = start + headsBelow(table, heads + placeOf(start), Math.min(SEGMENT, count - start), head);
-    // Of keys with the same head there is mostly none or one.
+    // Usually at most one key has the same head, so gallop from here.
     let high = low;
     for (let step = 1; high < count && this.#isNotGreater(high, head, key); step *= 2) {
       low = high + 1;
@@ -101,7 +101,7 @@ export class KeySearch {
     return low;
   }
 
-  /** For a key whose head is not smaller than that of any before the index. */
+  /** `head` must not be smaller than the head of any key before the index. */
   #isNotGreater(index: number, head: number, key: Uint8Array): boolean {
     const at = this.#sharedLength + this.#segments + placeOf(index);
     if (this.#table[at] !== head) return false;
@@ -123,7 +123,7 @@ export class KeySearch {
     return length - left;
   }
 
-  /** Negative if every key here is smaller, positive if every one is greater, 0 if this one begins like them. */
+  /** Negative if every key here is smaller, positive if every one is greater, 0 if `key` has their common prefix. */
   #compareShared(key: Uint8Array): number {
     const length = this.#sharedLength;
     const compared = key.length < length ? key.length : length;
@@ -157,7 +157,7 @@ function cutShared(bytes: Uint8Array, bounds: Uint32Array, shared: number): Uint
   return rests.slice(0, end);
 }
 
-/** Where the head of a key is among those of all segments. */
+/** Returns the index of a key's head within the segments of the table. */
 function placeOf(index: number): number {
   return index + (index & -SEGMENT);
 }

@@ -1,4 +1,4 @@
-/** Range tombstones as blocks of a run. Drawn in docs/formats/sorted-run.md. */
+/** Encodes and reads the blocks of a run that hold range tombstones. See docs/formats/sorted-run.md. */
 
 import { ByteReader, type Place } from '../base/byte-reader.ts';
 import { ByteWriter } from '../base/byte-writer.ts';
@@ -18,7 +18,7 @@ const HAS_END = 1;
 /** Raw bytes after which a block of ranges ends. */
 const BLOCK_BYTES = 64 * 1024;
 
-/** In blocks, as many as are needed. */
+/** Encodes the ranges into as many blocks as necessary. */
 export function encodeRanges(ranges: readonly KeyRange[]): Uint8Array[] {
   const blocks: Uint8Array[] = [];
   const writer = new ByteWriter();
@@ -33,8 +33,8 @@ export function encodeRanges(ranges: readonly KeyRange[]): Uint8Array[] {
 }
 
 /**
- * Reads the range tombstones of a run, which lie behind its entries. Throws a `CorruptionError` if they are not in key order
- * or overlap.
+ * Reads the range tombstones of a run, which follow its entries. Throws a `CorruptionError` unless they are sorted and
+ * disjoint.
  */
 export async function readRanges(file: BlockFile, codec: Codec): Promise<readonly KeyRange[]> {
   const { entriesEnd, ranges: expected } = runFooterOf(file);

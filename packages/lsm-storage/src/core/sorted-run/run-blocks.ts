@@ -1,4 +1,4 @@
-/** The pages and blocks of one run, as lookups and cursors come by them: from the cache, the manifest, the file. */
+/** Provides the index pages and blocks of one run to lookups and cursors, from the cache, the manifest or the file. */
 
 import { equalBytes, viewOf } from '../base/bytes.ts';
 import { andThen, type MaybePromise } from '../base/maybe-promise.ts';
@@ -28,31 +28,31 @@ import { KeySearch } from './key-search.ts';
 import { runFooterOf } from './run-footer.ts';
 import { OpenPage } from './run-pages.ts';
 
-/** Bytes of memory for the note of a slot. */
+/** The memory of one cache note. */
 const NOTE_BYTES = 8;
 
-/** Bytes of memory that a view takes beside its content. */
+/** The memory overhead of a view. */
 const VIEW_BYTES = 96;
 
 /**
- * A block in the cache: opened, or as it is stored if it is compressed. A stored block takes less memory, so more of
- * them fit. Opening it at each lookup takes far less time than reading and checking it.
+ * A cached block is either open or in its compressed form. Compressed blocks take less memory, so more of them fit, and
+ * decompressing one for each lookup is still far faster than reading and checking it.
  */
 type CachedBlock = EntriesBlock | Uint8Array;
 
-/** One in so many lookups that open a cached block keeps it open: most likely a block that is looked up often. */
+/** One in this many lookups that decompress a cached block keeps it open. This most likely picks a hot block. */
 const OPENINGS_TO_STAY = 256;
 
-/** For blocks that are read and looked into within a call: as they are stored, and opened. */
+/** Scratch buffers for a block that is used within one call, in its stored and its open form. */
 const stored = new Scratch();
 const opened = new Scratch();
-/** The block in `opened`: a second lookup in it need not open it again. */
+/** The block in `opened`. A second lookup in the same block need not open it again. */
 let last: EntriesBlock | undefined;
-/** Where the cache would have it. */
+/** The cache space and position that identify that block. */
 let lastSpace: CacheSpace<CachedBlock> | undefined;
 let lastPosition = 0;
 
-/** Bytes that a cursor reads first: a second read would take longer than reading so many at once. */
+/** The size of a cursor's first read. Reading this much at once is cheaper than a second read. */
 const FIRST_READ_AHEAD_BYTES = 8 * 1024;
 /** The most bytes that a cursor reads at once. */
 const MOST_READ_AHEAD_BYTES = 256 * 1024;
@@ -72,10 +72,10 @@ export class RunBlocks {
   readonly #cache: BlockCache;
   readonly #blocks: CacheSpace<CachedBlock>;
   readonly #memory: BlockMemory;
-  /** Lookups that opened a cached block. */
+  /** Counts the lookups that decompressed a cached block. */
   #openings = 0;
 
-  /** `keys`: the first key of each page. */
+  /** `keys` holds the first key of each page. */
   constructor(
     run: RunDescription,
     file: BlockFile,
@@ -102,26 +102,26 @@ export class RunBlocks {
     });
   }
 
-  /** Memory that it takes beside the cache. */
+  /** Its size in memory outside the cache. */
   get bytes(): number {
     return this.#bounds.bytes + NOTE_BYTES * this.#notedPages.length;
   }
 
-  /** The one page that can hold the key; -1 if none can, since the key lies beyond the ends of the run. */
+  /** Returns the only page that can hold the key, or -1 if the key is outside the run's bounds. */
   pageHolding(key: Uint8Array): number {
     const page = this.#bounds.notGreater(key) - 1;
     if (page < this.pages) return page;
     return equalBytes(key, this.#largestKey as Uint8Array) ? this.pages - 1 : -1;
   }
 
-  /** The page in which a key has its place, whether or not it can be there; there must be one. */
+  /** Returns the page nearest to the key, even if the key is outside the run's bounds. The run must have a page. */
   pageFor(key: Uint8Array): number {
     return Math.min(Math.max(0, this.#bounds.notGreater(key) - 1), this.pages - 1);
   }
 
   /**
-   * About how many bytes of blocks lie before a key: to a block, which leaves no trace in the cache, or with `within` to an
-   * entry of the block that can hold the key, which is read for that.
+   * Estimates the bytes of blocks before a key. By default it is exact to a block and does not fill the cache. With
+   * `within` it reads the key's block and is exact to an entry.
    */
   bytesBefore(key: Uint8Array, within: boolean, from: ReadFrom): MaybePromise<number> {
     if (this.pages === 0) return 0;
@@ -141,7 +141,7 @@ export class RunBlocks {
     return runFooterOf(this.#file).entriesEnd - FILE_HEADER_BYTES;
   }
 
-  /** Not greater than any key of the page, and greater than every one before it; of the first page, the run's smallest key. */
+  /** Returns the separator before a page's keys. For the first page it is the run's smallest key. */
   firstKeyOf(page: number): Uint8Array {
     return this.#bounds.keyAt(page);
   }
@@ -150,7 +150,7 @@ export class RunBlocks {
     return this.#openPages.getNoted(number, this.#notedPages, number) ?? this.#fetchPage(number, from);
   }
 
-  /** As `page`, without leaving a trace in the cache. */
+  /** Like `page`, but does not fill the cache. */
   passingPage(number: number, from: ReadFrom): MaybePromise<OpenPage> {
     return this.#openPages.peek(number) ?? this.#readPage(number, from);
   }
@@ -161,8 +161,8 @@ export class RunBlocks {
   }
 
   /**
-   * A block for a lookup, to be looked into before the next one is asked for: then its memory may have other bytes.
-   * `undefined`: it is not in memory, and the caller does not want to wait within the call; see {@link RunBlocks.loadBlock}.
+   * Returns a block for a lookup, valid only until the next block is requested. Returns `undefined` if the block is not
+   * in memory and the caller must not block; then use {@link RunBlocks.loadBlock}.
    */
   block(index: BlockIndex, number: number, from: ReadFrom): EntriesBlock | undefined {
     const cached = this.#blocks.getNoted(index.position(number), index.noted, number);
@@ -199,20 +199,17 @@ export class RunBlocks {
     return look(entries);
   }
 
-  /** A block as it is on the disk, past the cache. */
+  /** Reads a block from disk, bypassing the cache. */
   async fromDisk(pointer: BlockPointer): Promise<EntriesBlock> {
     return this.open(pointer, await this.#file.read('entries', pointer));
   }
 
-  /**
-   * A cached block for a cursor, which leaves no trace in the cache. `room`: opens it if the cache has it as it is
-   * stored.
-   */
+  /** Returns a cached block for a cursor, without counting a hit. A compressed block is opened in `room`. */
   passingBlock(pointer: BlockPointer, room: BlockRoom): EntriesBlock | undefined {
     const cached = this.#blocks.peek(pointer.position);
     if (cached === undefined) return undefined;
     if (!(cached instanceof EntriesBlock)) return this.#openIn(room, pointer, viewOf(cached, 0, wholeBytes(pointer)));
-    // The cache may drop the block while the cursor still reads it: then its memory must not be used again.
+    // The cache may evict the block while the cursor reads it, so its memory must not be recycled.
     cached.memory = undefined;
     return cached;
   }
@@ -266,7 +263,7 @@ export class RunBlocks {
     );
   }
 
-  /** Opens a checked block that a lookup has read, and keeps it if the cache wants it. The memory of `block` is not kept. */
+  /** Opens a checked block that a lookup has read, and caches it if the policy admits it. Does not keep `block`. */
   #openRead(index: BlockIndex, number: number, block: Uint8Array, content: StoredBytes): EntriesBlock {
     const pointer = index.pointer(number);
     const length = rawLengthOf(block);
@@ -279,19 +276,19 @@ export class RunBlocks {
     return entries;
   }
 
-  /** Whether the cache keeps a checked block open: if it is not compressed, or while half of the cache is empty. */
+  /** True if a checked block is cached in open form: it is not compressed, or half of the cache is empty. */
   #staysOpen(block: Uint8Array): boolean {
     return isPlain(block) || this.#cache.hasRoomToSpare(rawLengthOf(block) + OVERHEAD_BYTES);
   }
 
-  /** `block`: a checked one. */
+  /** `block` must be checked. */
   #openIn(room: BlockRoom, pointer: BlockPointer, block: Uint8Array): EntriesBlock {
     return room.open(block, this.#codec, { file: this.#file.path, offset: pointer.position });
   }
 
   /**
-   * Opens a block that is cached as it is stored. It stays open if there is room or if it is looked up often, and is
-   * otherwise open for one lookup.
+   * Opens a block that is cached in compressed form. It stays open if there is room or it is hot; otherwise it is open
+   * for one lookup.
    */
   #openCached(index: BlockIndex, number: number, block: Uint8Array): EntriesBlock {
     const pointer = index.pointer(number);
@@ -301,7 +298,7 @@ export class RunBlocks {
     return staysOpen ? this.#admit(index, number, content, length) : this.#lookInto(pointer, content, length);
   }
 
-  /** Opens a block for one lookup. `content`: of a checked block. */
+  /** Opens a checked block in scratch memory, for one lookup. */
   #lookInto(pointer: BlockPointer, content: StoredBytes, rawLength: number): EntriesBlock {
     lastSpace = undefined;
     const place = { file: this.#file.path, offset: pointer.position };
@@ -314,7 +311,7 @@ export class RunBlocks {
     return last;
   }
 
-  /** Puts an opened block into the cache. `content`: of a checked block; it is not kept. */
+  /** Opens a checked block and caches it. Does not keep `content`. */
   #admit(index: BlockIndex, number: number, content: StoredBytes, length: number): EntriesBlock {
     const pointer = index.pointer(number);
     const place = { file: this.#file.path, offset: pointer.position };
@@ -327,7 +324,7 @@ export class RunBlocks {
     return entries;
   }
 
-  /** Puts a copy of a checked block into the cache, as it is stored. */
+  /** Caches a copy of a checked block in its stored form. */
   #admitStored(index: BlockIndex, number: number, block: Uint8Array): void {
     const memory = this.#memory.take(block.length);
     memory.set(block);

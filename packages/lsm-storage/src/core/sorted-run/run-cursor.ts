@@ -1,7 +1,6 @@
 /**
- * A place in the order of a run's entries. The cursor takes blocks from the cache where they are, and leaves none
- * there. Where it needs the disk it does not read by itself: it is `wanting` until it is supplied, at once by a scan,
- * or after a wait.
+ * A cursor over the entries of a run. It uses cached blocks but adds none to the cache. It never reads from disk by
+ * itself: `needsData` is true until the caller runs `supplySync` or `supply`.
  */
 
 import { compareBytes } from '../base/bytes.ts';
@@ -20,20 +19,20 @@ export class RunCursor {
   readonly #run: RunBlocks;
   readonly #reverse: boolean;
   readonly #step: 1 | -1;
-  /** Made when the disk is needed first. */
+  /** Created on the first read from disk. */
   #reader: ReadAhead | undefined;
   #page: number;
   #hasEnded: boolean;
-  /** The index of that page; `undefined`: it is wanted, or the run has ended. */
+  /** The index of that page, or `undefined` if it must be loaded or the run has ended. */
   #index: BlockIndex | undefined;
   #blockNumber = 0;
   #block: EntriesBlock | undefined;
   /** For blocks that are not open in the cache. */
   readonly #room: BlockRoom = new BlockRoom();
-  /** The entry in the block, and the one behind its last. */
+  /** The current entry of the block, and the index past its last one in the cursor's direction. */
   #at = 0;
   #end = 0;
-  /** Where to stand in the block that is wanted; `undefined`: at its beginning. */
+  /** The position to take in the pending block, or `undefined` for its beginning. */
   #start: CursorStart | undefined;
   #key: Uint8Array | undefined;
   #current: FoundEntry | undefined;
@@ -49,12 +48,12 @@ export class RunCursor {
     else this.#enterPage();
   }
 
-  /** Whether a page of the index or a block must be supplied before `current` can be told. */
+  /** True if an index page or a block must be loaded before `current` is known. */
   get wanting(): boolean {
     return this.#block === undefined && !this.#hasEnded;
   }
 
-  /** Reads what is wanted, within the call. */
+  /** Loads the needed data synchronously. */
   supplySync(): void {
     while (this.wanting) {
       if (this.#index === undefined) {
@@ -67,7 +66,7 @@ export class RunCursor {
     }
   }
 
-  /** Reads what is wanted. Nothing else may be asked of the cursor before it resolves. */
+  /** Loads the needed data. Do not use the cursor until this resolves. */
   async supply(reader: DiskReader): Promise<void> {
     while (this.wanting) {
       if (this.#index === undefined) {
@@ -80,15 +79,15 @@ export class RunCursor {
     }
   }
 
-  /** In memory of its own; `undefined`: a block is wanted, or the run has ended. */
+  /** A copy of the current key, or `undefined` if the cursor needs data or has ended. */
   get key(): Uint8Array | undefined {
     if (this.#key === undefined) this.#key = this.#block?.keyAt(this.#at);
     return this.#key;
   }
 
   /**
-   * `undefined`: a block is wanted, or the run has ended. Meta and value lie in the block: read them before the cursor
-   * leaves the next block.
+   * `undefined` if the cursor needs data or has ended. Meta and value point into the block, and are valid until the
+   * cursor leaves the next block.
    */
   get current(): FoundEntry | undefined {
     if (this.#current === undefined && this.#block !== undefined) {
@@ -106,8 +105,8 @@ export class RunCursor {
   }
 
   /**
-   * Moves to the key, or to the first one beyond it in the cursor's direction; to the end for `undefined`. Does nothing if
-   * that lies behind.
+   * Moves to the key, or to the first one beyond it in the cursor's direction, or to the end for `undefined`. Never
+   * moves backwards.
    */
   seek(key: Uint8Array | undefined): void {
     if (key === undefined) {
@@ -141,7 +140,7 @@ export class RunCursor {
     this.#enterBlock((ahead === 0 ? this.#block : undefined) ?? this.#passingBlock());
   }
 
-  /** Stands in the page, or wants it if it is not cached. */
+  /** Enters the page if it is cached. Otherwise the cursor needs data. */
   #enterPage(): void {
     this.#index = undefined;
     this.#enterBlock(undefined);
@@ -150,7 +149,7 @@ export class RunCursor {
     this.#enterIndex(this.#wantedPage('disk') as OpenPage);
   }
 
-  /** The cache keeps the page in which a cursor begins, but not those that it walks through. */
+  /** Caches the page in which a cursor starts, but not the pages that it walks through. */
   #wantedPage(from: ReadFrom): MaybePromise<OpenPage> {
     return this.#start === undefined ? this.#run.passingPage(this.#page, from) : this.#run.page(this.#page, from);
   }
@@ -179,7 +178,7 @@ export class RunCursor {
     }
   }
 
-  /** Stands in a block, or wants it if it is not there. */
+  /** Enters a block. With `undefined`, the cursor needs data. */
   #enterBlock(block: EntriesBlock | undefined): void {
     this.#key = undefined;
     this.#current = undefined;

@@ -1,4 +1,4 @@
-/** The numbers in the footer of a sorted run, by their names. Drawn in docs/formats/sorted-run.md. */
+/** Converts between a run's footer numbers and their named fields. See docs/formats/sorted-run.md. */
 
 import type { BlockFile, BlockFileName } from '../block-file/block-file.ts';
 import { runFileName } from '../io/file-names.ts';

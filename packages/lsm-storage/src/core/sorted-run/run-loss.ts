@@ -1,6 +1,6 @@
 /**
- * Finds out what damage to the file of a run took from it. A block that cannot be read does not say what was in it, and a
- * damaged header not even where the next one begins; the index in the manifest says both.
+ * Finds the keys that damage to a run's file made unreadable. A damaged block reveals neither its keys nor, if its
+ * header is damaged, the start of the next block. The index in the manifest gives both.
  */
 
 import { isDamage, readsWell } from '../base/errors.ts';
@@ -27,7 +27,7 @@ export interface SearchedRun extends Pick<RunDescription, 'number' | 'largestKey
   readonly codec: Codec;
 }
 
-/** `undefined`: the file is whole, and all of the index can be read. */
+/** Returns `undefined` if the file is intact and its whole index is readable. */
 export async function findLoss(run: SearchedRun, pace: Pace): Promise<RunLoss | undefined> {
   const search = new LossSearch(run, pace);
   await search.entries();
@@ -40,7 +40,7 @@ class LossSearch {
   readonly #pace: Pace;
   readonly #ranges: KeyRange[] = [];
   readonly #gaps: Gap[] = [];
-  /** Of what holds no entries, or is read in another way. */
+  /** True if there is damage outside the blocks of entries. */
   #damagedElsewhere = false;
 
   constructor(run: SearchedRun, pace: Pace) {
@@ -56,7 +56,7 @@ class LossSearch {
   async entries(): Promise<void> {
     const { blocks, file } = this.#run;
     let position = FILE_HEADER_BYTES;
-    /** The first of the pages just before that cannot be read. */
+    /** The first of the unreadable pages directly before the current one. */
     let unread: number | undefined;
     for (let page = 0; page < blocks.pages; page++) {
       const index = await this.#indexOf(page);
@@ -72,7 +72,7 @@ class LossSearch {
     if (unread !== undefined) await this.#walk(position, runFooterOf(file).entriesEnd, unread, this.#end());
   }
 
-  /** Header, footer and range tombstones. */
+  /** Checks the header, the footer and the range tombstones. */
   async ends(): Promise<void> {
     const { file, codec, number } = this.#run;
     const whole = await readsWell(async () => {
@@ -104,7 +104,7 @@ class LossSearch {
     this.#lose({ from: position, to: position + bytes }, { from, to });
   }
 
-  /** Without an index, all is lost from the first block on that cannot be read. */
+  /** Walks blocks that have no index. Everything from the first unreadable block on is lost. */
   async #walk(start: number, end: number, page: number, to: Uint8Array | undefined): Promise<void> {
     const { file, blocks, codec } = this.#run;
     const walk = new BlockWalk(file, { start, end, pace: this.#pace });
@@ -127,7 +127,7 @@ class LossSearch {
     this.#ranges.push(range);
   }
 
-  /** Where the keys of a page end. */
+  /** Returns the exclusive upper bound of a page's keys. */
   #endOf(page: number): Uint8Array | undefined {
     const { blocks } = this.#run;
     return page + 1 < blocks.pages ? blocks.firstKeyOf(page + 1) : this.#end();

@@ -1,7 +1,7 @@
 /**
- * The index and the filters of a run, cut into pages that are kept in the manifest and read one by one: a page holds
- * the index of a stretch of blocks and a filter over exactly their keys. So a lookup in a run of any size costs two
- * small pieces of it, and a run costs no memory but the first key of each page.
+ * The partitioned index and filters of a run. The manifest stores them in pages that load on demand. A page holds the
+ * index of consecutive blocks and a filter over exactly their keys. So a lookup needs one page and one block, whatever
+ * the size of the run, and only the first key of each page stays in memory.
  */
 
 import type { Place } from '../base/byte-reader.ts';
@@ -12,10 +12,10 @@ import type { RunPage } from '../ports/manifest.ts';
 import { BlockIndex, BlockIndexWriter, separatorOf } from './block-index.ts';
 import { BloomFilter } from './bloom-filter.ts';
 
-/** Size at which a page is full, index and filter together: a few reads of SQLite's pages, and quickly checked. */
+/** The size of a full page, index and filter together. It spans a few SQLite pages and is quick to check. */
 const PAGE_BYTES = 32 * 1024;
 
-/** What an open page takes in memory beside index and filter: the objects. */
+/** The memory overhead of an open page's objects. */
 const OVERHEAD_BYTES = 512;
 
 export class RunPagesWriter {
@@ -24,17 +24,17 @@ export class RunPagesWriter {
   readonly #hashes: number[] = [];
   #firstKey: Uint8Array = new Uint8Array(0);
 
-  /** `emit` is handed each page once it is full. */
+  /** `emit` receives each page once it is full. */
   constructor(emit: (page: RunPage) => void) {
     this.#emit = emit;
   }
 
-  /** A key of the block that is added next. */
+  /** Adds a key of the next block. */
   addKey(key: Uint8Array): void {
     this.#hashes.push(hashKey(key));
   }
 
-  /** `previousKey`: the greatest key before the block, `undefined` for the first; `firstKey`: its smallest. */
+  /** `previousKey` is the greatest key before the block, if any. `firstKey` is the block's smallest key. */
   addBlock(previousKey: Uint8Array | undefined, firstKey: Uint8Array, pointer: BlockPointer): void {
     const separator = separatorOf(previousKey, firstKey);
     if (this.#index.blocks === 0) this.#firstKey = separator;
@@ -66,7 +66,7 @@ export class OpenPage {
     this.filter = new BloomFilter(filter);
   }
 
-  /** Memory that it takes. */
+  /** Its size in memory. */
   get bytes(): number {
     return this.index.bytes + this.filter.bytes.length + OVERHEAD_BYTES;
   }

@@ -1,6 +1,6 @@
 /**
- * Goes through a run file from its first entry to its last, with nothing but the file itself: for merging runs on
- * another thread, and for repair. It reads far ahead and checks all that it reads.
+ * Reads a run from its first entry to its last, using only its file. Compactions on worker threads and repair use it.
+ * It reads far ahead and checks everything.
  */
 
 import { CorruptionError } from '../base/errors.ts';
@@ -34,7 +34,7 @@ export class RunScanner {
   #ended = false;
   #current: RunEntry | undefined;
 
-  /** `ranges`: the range tombstones of the run, which are not read. With `pace` its reads keep to that. */
+  /** Takes the run's range tombstones instead of reading them. `pace` limits the read rate. */
   constructor(file: BlockFile, ranges: readonly KeyRange[], codec: Codec, options: Pick<WalkOptions, 'pace' | 'gaps'>) {
     this.file = file;
     this.footer = runFooterOf(file);
@@ -43,7 +43,7 @@ export class RunScanner {
     this.#walk = new BlockWalk(file, { end: this.footer.entriesEnd, ...options });
   }
 
-  /** `recorded`: what the manifest says of the file; without it any whole run of this number will do. */
+  /** Checks the file against `recorded`. Without it, accepts any complete run of this number. */
   static async open({ fileSystem, codec }: FilePorts, number: number, recorded?: RecordedFile): Promise<RunScanner> {
     const file = await BlockFile.open(fileSystem, runFile(number), recorded);
     try {
@@ -54,12 +54,12 @@ export class RunScanner {
     }
   }
 
-  /** A scanner of a file that is open already. With `pace` its reads keep to that. */
+  /** Scans a file that is already open. `pace` limits the read rate. */
   static async over(file: BlockFile, codec: Codec, pace?: Pace): Promise<RunScanner> {
     return new RunScanner(file, await readRanges(file, codec), codec, { pace });
   }
 
-  /** A scanner that reads nothing but blocks of entries, and of those only what is not damaged. */
+  /** Creates a scanner that reads only the undamaged blocks of entries. */
   static async openDamaged(
     { fileSystem, codec }: FilePorts,
     { number, bytes, footerChecksum }: RunDescription,
@@ -69,7 +69,7 @@ export class RunScanner {
     return new RunScanner(await BlockFile.openDamaged(fileSystem, runFile(number), known), tombstones, codec, { gaps });
   }
 
-  /** Whether the next block must be supplied before `current` can be told. */
+  /** True if the next block must be loaded before `current` is known. */
   get wanting(): boolean {
     return this.#block === undefined && !this.#ended;
   }
@@ -83,7 +83,7 @@ export class RunScanner {
     return next === undefined ? 0 : wholeBytes(next.pointer);
   }
 
-  /** `undefined`: a block is wanted, or the run has ended. Meta and value are views. */
+  /** `undefined` if the scanner needs data or has ended. Meta and value are views. */
   get current(): RunEntry | undefined {
     if (this.#current === undefined) this.#current = this.#block?.entryAt(this.#at);
     return this.#current;
@@ -96,7 +96,7 @@ export class RunScanner {
     if (this.#at === this.#block?.count) this.#block = undefined;
   }
 
-  /** The next block as a whole, instead of its entries one by one; `undefined`: there are no more. */
+  /** Returns the next whole block instead of single entries, or `undefined` at the end. */
   async nextBlock(): Promise<ScannedBlock | undefined> {
     const walked = await this.#walk.next();
     if (walked === undefined) return undefined;

@@ -1,4 +1,4 @@
-/** What is known of a run once all that is in it has passed by: all of its description but what its file has to say. */
+/** Accumulates the parts of a run's description that follow from its entries and range tombstones. */
 
 import { compareBytes, copyBytes } from '../base/bytes.ts';
 import { wholeBytes } from '../block-file/block.ts';
@@ -18,12 +18,12 @@ export class RunSummary {
   #lastRange: KeyRange | undefined;
   readonly #references: Map<number, { values: number; bytes: number }> = new Map();
 
-  /** Entries and range tombstones. */
+  /** The number of entries and range tombstones. */
   get size(): number {
     return this.#entries + this.#ranges;
   }
 
-  /** In key order. */
+  /** Entries must come in key order. */
   add(entry: RunEntry): void {
     const { key, deadline, value } = entry;
     this.#firstKey ??= copyBytes(key);
@@ -39,14 +39,14 @@ export class RunSummary {
     if (!(value instanceof Uint8Array)) this.#refer(value);
   }
 
-  /** In key order. */
+  /** Ranges must come in key order. */
   addRange(range: KeyRange): void {
     this.#firstFrom ??= copyBytes(range.from);
     this.#lastRange = range;
     this.#ranges++;
   }
 
-  /** There must be something to describe. */
+  /** The summary must not be empty. */
   describe(): Contents {
     const references = [...this.#references].map(([file, reference]) => ({ file, ...reference }));
     return {

@@ -1,6 +1,6 @@
 /**
- * Writes a sorted run and, beside it, the value file of the values that are kept apart. Entries come in key order, and
- * so do range tombstones; the two in any order to each other.
+ * Writes a sorted run, and a value file for its large values. Entries must come in key order, and so must range
+ * tombstones, but the two may be interleaved freely.
  */
 
 import { copyBytes } from '../base/bytes.ts';
@@ -16,17 +16,17 @@ import { numbersOfFooter, runFile } from './run-footer.ts';
 import { RunPagesWriter } from './run-pages.ts';
 import { RunSummary } from './run-summary.ts';
 
-/** A block of entries that only point to their values may be so many times as long as the longest of others. */
+/** A block of value pointers may be this many times as long as the longest block of inline values. */
 const POINTERS_FACTOR = 2;
 
-/** The shortest block has this share of the longest one's bytes, both uncompressed. */
+/** The raw size of the shortest block, as a share of the longest. */
 const SHORTEST_SHARE = 1 / 4;
-/** Blocks are longest if compression saves so many times what it leaves. */
+/** Blocks reach full size if compression saves this many times the bytes that it leaves. */
 const MOST_SAVED = 6;
 
 /**
- * Has a run filled and makes it durable, with its value file and the names of both: afterwards the manifest may name
- * them. `undefined`, and no file, if nothing was added. If it fails, no file is left either.
+ * Lets `fill` write a run, then syncs it, its value file and the directory, so that the manifest may list them. Returns
+ * `undefined` if nothing was added. An empty or failed run leaves no file.
  */
 export async function writeRun(
   { fileSystem, codec }: FilePorts,
@@ -59,8 +59,8 @@ export class RunWriter {
   readonly #pagesWriter: RunPagesWriter = new RunPagesWriter((page) => this.#pages.push(page));
   readonly #ranges: KeyRange[] = [];
   /**
-   * Bytes at which a block is full. A lookup that misses the cache reads, checks and decompresses a whole block, so only what
-   * compresses well comes in longer blocks, and compresses the better for it.
+   * The current target size of a block. A cache miss reads, checks and decompresses a whole block. So only data that
+   * compresses well gets longer blocks, which improves its compression further.
    */
   #blockBytes: number;
   /** The greatest key of the finished blocks. */
@@ -73,19 +73,19 @@ export class RunWriter {
     this.#blockBytes = plan.blockBytes * SHORTEST_SHARE;
   }
 
-  /** Bytes that the finished blocks of both files take. */
+  /** The size of the finished blocks of both files. */
   get bytes(): number {
     return this.#run.position + this.#values.bytes;
   }
 
-  /** Whether `drain` has something to do. */
+  /** True if the caller should call `drain`. */
   get full(): boolean {
     return this.#run.full || this.#values.full;
   }
 
   /**
-   * Keys ascend strictly. Large values and packed ones go to the value file; a pointer is kept as it is. `value`: replaces
-   * the entry's own.
+   * Keys must ascend strictly. Large and packed values go to the value file, and a pointer is kept as it is. `value`
+   * overrides the entry's own.
    */
   add(entry: VersionedEntry, value: VersionedEntry['value'] = entry.value): void {
     const placed: RunEntry = { ...entry, value: this.#placed(value) };
@@ -95,19 +95,19 @@ export class RunWriter {
     if (this.#block.isFull(this.#blockBytes, POINTERS_FACTOR * this.#plan.blockBytes)) this.#finishBlock();
   }
 
-  /** Ranges ascend and do not overlap. They delete nothing of this run. */
+  /** Ranges must be sorted and disjoint. They apply only to older runs. */
   addRange(range: KeyRange): void {
     this.#ranges.push(range);
     this.#summary.addRange(range);
   }
 
-  /** Writes out what has gathered once it is worth a write. Nothing may be added before it resolves. */
+  /** Writes out the full buffers. Do not add anything until this resolves. */
   async drain(): Promise<void> {
     await this.#values.drain();
     await this.#run.drain();
   }
 
-  /** Makes both files durable, but not their names. */
+  /** Syncs both files, but not their directory. */
   async finish(): Promise<AddedRun | undefined> {
     if (this.#summary.size === 0) return undefined;
     if (this.#block.count > 0) this.#finishBlock();
@@ -121,7 +121,7 @@ export class RunWriter {
     return { run: { number, ...file, ...summary, firstSequence, lastSequence }, pages: this.#pages, valueFile };
   }
 
-  /** What an entry of the run has as its value. */
+  /** Returns the value to store inline, or writes it to the value file and returns its pointer. */
   #placed(value: VersionedEntry['value']): RunEntry['value'] {
     if (value instanceof PackedValue) return this.#values.appendPacked(value);
     const separate = value instanceof Uint8Array && value.length >= this.#plan.separateBytes;

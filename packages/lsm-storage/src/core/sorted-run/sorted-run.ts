@@ -1,4 +1,4 @@
-/** The reading side of a sorted run: an immutable file of entries, with its index and filters in the manifest. */
+/** Reads a sorted run (an SSTable): an immutable file of entries, with its index and filters in the manifest. */
 
 import { compareBytes, copyBytes } from '../base/bytes.ts';
 import { CorruptionError } from '../base/errors.ts';
@@ -24,7 +24,7 @@ import { findLoss } from './run-loss.ts';
 import type { OpenPage } from './run-pages.ts';
 import { RunScanner } from './run-scanner.ts';
 
-/** Lookups that a filter lets pass, one after the other, until it is taken to be of no use at the moment. */
+/** After this many consecutive positive answers, the filter counts as useless for now and is skipped. */
 const PASSES_BEFORE_SKIPPING = 1024;
 
 const SAMPLED_BLOCKS = 16;
@@ -36,14 +36,14 @@ export interface RunDependencies extends Pick<StoragePorts, 'fileSystem' | 'mani
 
 export class SortedRun {
   readonly description: RunDescription;
-  /** Its range tombstones, in key order and not overlapping. They delete what is older than this run. */
+  /** Its range tombstones, sorted and disjoint. They apply only to older runs. */
   readonly ranges: readonly KeyRange[];
   readonly #use: RunDependencies;
   readonly #file: BlockFile;
   readonly #blocks: RunBlocks;
   /**
-   * How often the filters passed since they last denied a key, or were not asked about one that is not there. Where all that
-   * is looked for is in the run, as with the only one, a filter is one more place in memory to go to for nothing.
+   * Counts the filter's positive answers since a lookup last found no key. If every lookup finds its key here, as in a
+   * store with one run, the filter only costs a cache miss.
    */
   #passes = 0;
 
@@ -62,8 +62,8 @@ export class SortedRun {
   }
 
   /**
-   * Opens the file of a run and makes sure that it is the one that is described; blocks and pages are checked as they
-   * are read. The manifest must stay open. `pages`: of a run that is not in the manifest yet; it must be there before the
+   * Opens the file of a run and checks that it matches the description. Blocks and pages are checked as they are read.
+   * The manifest must stay open. Pass `pages` for a run that is not in the manifest yet; it must be there before the
    * first lookup.
    */
   static async open(use: RunDependencies, description: RunDescription, pages?: readonly RunPage[]): Promise<SortedRun> {
@@ -77,14 +77,14 @@ export class SortedRun {
     }
   }
 
-  /** Memory that the run takes beside the cache, in bytes. */
+  /** Its size in memory outside the cache. */
   get bytes(): number {
     return this.#blocks.bytes;
   }
 
   /**
-   * The entry with this key, tombstones included; `undefined` if there is none, whatever ranges say. It has the key
-   * that is given; its meta and value lie in the cache. An entry that a promise brings has its own memory.
+   * Returns the entry with this key, even a tombstone, or `undefined`. Ignores range tombstones. A synchronous result
+   * has the given key, and its meta and value point into the cache. A promise resolves to a copy.
    */
   find(key: Uint8Array, hash: number, from: 'disk'): FoundEntry | undefined;
   find(key: Uint8Array, hash: number, from: ReadFrom): MaybePromise<FoundEntry | undefined>;
@@ -96,14 +96,14 @@ export class SortedRun {
     return this.#findInPage(page, key, hash, from);
   }
 
-  /** Whether a range tombstone of this run deletes older entries of this key. */
+  /** True if a range tombstone of this run deletes older entries of this key. */
   deletedByRange(key: Uint8Array): boolean {
     return this.ranges.length > 0 && coversKey(this.ranges, key);
   }
 
   /**
-   * About how many bytes on disk the entries of a key range take, values kept apart by their average: to a block of the run,
-   * but to an entry if there are such values, since one block may point to many megabytes of them.
+   * Estimates the bytes on disk of a key range, counting values in value files by their average. It is exact to a
+   * block, or to an entry if the run has such values, because one block may point to many megabytes.
    */
   approximateBytes({ from, to }: KeyRange, source: ReadFrom): MaybePromise<number> {
     const { smallestKey, largestKey, references } = this.description;
@@ -121,7 +121,7 @@ export class SortedRun {
     );
   }
 
-  /** About what share of its entries are past their deadline, from 0 to 1, by the first ones of a few blocks. */
+  /** Estimates the share of expired entries, from 0 to 1, from the first entries of a few blocks. */
   async expiredShare(now: number, reader: DiskReader): Promise<number> {
     let seen = 0;
     let expired = 0;
@@ -145,8 +145,7 @@ export class SortedRun {
   }
 
   /**
-   * Reads the whole file at that pace if there is one, and compares it with all that the manifest says of it. Damage is a
-   * `CorruptionError`.
+   * Reads the whole file, limited by `pace`, and compares it with the manifest. Throws a `CorruptionError` on damage.
    */
   async verify(pace?: Pace): Promise<void> {
     const checksums: number[] = [];
@@ -163,7 +162,7 @@ export class SortedRun {
     if (checksumOfDescription(found) !== checksumOfDescription(this.description)) this.#mismatch('another description');
   }
 
-  /** What is lost of the run by damage to its file; `undefined`: nothing is damaged. Reads the whole file at that pace. */
+  /** Reads the whole file, limited by `pace`. Returns the damaged part, or `undefined` if the run is intact. */
   async loss(pace: Pace): Promise<RunLoss | undefined> {
     const { number, largestKey } = this.description;
     return findLoss({ number, largestKey, blocks: this.#blocks, file: this.#file, codec: this.#use.codec }, pace);
@@ -174,12 +173,12 @@ export class SortedRun {
     return runFooterOf(this.#file);
   }
 
-  /** Goes through the entries as they are on the disk, at that pace. */
+  /** Scans the entries on disk, bypassing the cache and limited by `pace`. */
   scanner(pace: Pace): RunScanner {
     return new RunScanner(this.#file, this.ranges, this.#use.codec, { pace });
   }
 
-  /** Nothing may be asked of the run or of its cursors afterwards. */
+  /** The run and its cursors must not be used afterwards. */
   async close(): Promise<void> {
     this.#blocks.clear();
     await this.#file.close();

@@ -1,50 +1,49 @@
 /**
- * Stretches of keys in which scans met only what is not shown: tombstones, deleted ranges, expired entries. The next scan
- * leaps over them. So whoever takes the first key again and again, as from a queue, does not pass all that was taken
- * before each time.
+ * Remembers key ranges in which scans met only dead entries: tombstones, deleted ranges and expired values. Later scans
+ * jump over them. So a queue consumer that keeps taking the first key does not rescan all that it has deleted.
  *
- *     scan      ├─ † † † † † † † † † † ──► the first key that is shown
+ *     scan      ├─ † † † † † † † † † † ──► the first live key
  *     stretch   ├───────────────────┤
  *
- * A stretch is empty as of a sequence, and as of later ones if nothing was put into it since. That is looked up in the
- * memtables when a scan comes to the stretch, so that writes have nothing to do with it.
+ * A stretch is empty as of one sequence, and stays empty until a key is put into it. A scan checks the memtables for
+ * such puts when it reaches the stretch, so writes pay nothing.
  */
 
 import { compareBytes } from '../base/bytes.ts';
 import { behind } from '../entries/key-ranges.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 
-/** A place between keys: before this one, and behind all that are smaller. `undefined`: behind all keys. */
+/** A position between keys: just before this key, or after all keys for `undefined`. */
 export type Boundary = Uint8Array | undefined;
 
 export interface Stretch {
   readonly low: Uint8Array;
   readonly high: Boundary;
-  /** Entries that a scan need not pass any more. */
+  /** The number of entries that a scan saves by jumping. */
   readonly passed: number;
 }
 
 interface KnownStretch extends Stretch {
   readonly sequence: number;
-  /** Milliseconds since 1970: later it is empty too, since deadlines only pass. */
+  /** The time of the scan, in milliseconds since 1970. The stretch stays empty later, because entries stay expired. */
   readonly now: number;
 }
 
-/** What a scan sees. */
+/** The version, sequence and time that a scan reads at. */
 export interface ScanMoment {
   readonly version: { readonly memtables: readonly Memtable[] };
   readonly upTo: number;
   readonly now: number;
 }
 
-/** One for each of so many queues in a store. Every scan looks through them. */
+/** Enough for this many queues in one store. Every scan searches all stretches. */
 const MOST_STRETCHES = 64;
 
 export class EmptyStretches {
-  /** Those that were of use last come first. */
+  /** Most recently used first. */
   #known: KnownStretch[] = [];
 
-  /** What is empty from this place on, in the direction of the scan. */
+  /** Returns the known empty stretch that continues from this position in the direction of the scan. */
   from(place: Boundary, reverse: boolean, moment: ScanMoment): Stretch | undefined {
     while (this.#known.length > 0) {
       const stretch = this.#known.find((known) => {
@@ -57,7 +56,7 @@ export class EmptyStretches {
     return undefined;
   }
 
-  /** Takes the place of those within it. */
+  /** Records a stretch, and drops the known ones that it contains. */
   note(stretch: Stretch, { upTo, now }: ScanMoment): void {
     const { low, high } = stretch;
     this.#known = this.#known.filter((known) => !isOrdered(low, known.low) || !isOrdered(known.high, high));
@@ -70,8 +69,8 @@ export class EmptyStretches {
 }
 
 /**
- * What is left of a stretch as of a later moment: all of it; or, up to the first put into it, what lies on both sides of
- * that; or nothing, where passing it again takes no longer than looking through what was written since.
+ * Brings a stretch forward to a later sequence. It stays whole, or splits at the first put into it. It is dropped if
+ * scanning it again is as cheap as checking the writes since.
  */
 function leftOf(stretch: KnownStretch, { version: { memtables }, upTo }: ScanMoment): KnownStretch[] {
   const { low, high, passed, sequence } = stretch;
@@ -94,7 +93,7 @@ function leadsOn({ low, high }: Stretch, place: Boundary, reverse: boolean): boo
   return high !== undefined && isOrdered(low, place) && !isOrdered(high, place);
 }
 
-/** Whether one place is not behind the other. */
+/** True if `place` is not after `other`. */
 function isOrdered(place: Boundary, other: Boundary): boolean {
   return other === undefined || (place !== undefined && compareBytes(place, other) <= 0);
 }

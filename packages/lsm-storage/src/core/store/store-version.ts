@@ -1,7 +1,7 @@
 /**
- * What makes up the store at one time: memtables, runs and value files. A version never changes; a flush or a compaction
- * makes the next one. Readers hold on to the version that they began with, and what is in no version that anybody holds
- * goes.
+ * A version is the immutable set of memtables, runs and value files that form the store at one time, like LevelDB's
+ * `Version`. Each flush or compaction creates the next one. Readers hold the version that they started with, and a part
+ * is freed when no held version contains it.
  */
 
 import type { Memtable } from '../memtable/memtable.ts';
@@ -13,16 +13,16 @@ import type { EmptyStretches } from './empty-stretches.ts';
 export type StorePart = Memtable | SortedRun | ValueFile;
 
 export interface StoreParts {
-  /** Newest first: the one that takes writes, then those that are being flushed. */
+  /** Newest first: the active memtable, then the immutable ones that wait for their flush. */
   readonly memtables: readonly Memtable[];
   /** Newest first. */
   readonly runs: readonly SortedRun[];
   readonly valueFiles: ReadonlyMap<number, ValueFile>;
-  /** What values that are packed in memtables were packed with. */
+  /** The codec of the packed values in the memtables. */
   readonly codec: Codec;
 }
 
-/** Counts in how many versions each part is, and says when one is in none any more. */
+/** Counts the versions that contain each part, and reports when a count reaches zero. */
 export class Lifetimes {
   readonly #holders: Map<StorePart, number> = new Map();
   readonly #unheld: (part: StorePart) => void;
@@ -56,12 +56,12 @@ export class StoreVersion implements StoreParts {
   readonly runs: readonly SortedRun[];
   readonly valueFiles: ReadonlyMap<number, ValueFile>;
   readonly codec: Codec;
-  /** Of all versions of the store. */
+  /** Shared by all versions of the store. */
   readonly emptyStretches: EmptyStretches;
   readonly #lifetimes: Lifetimes;
   #holders = 1;
 
-  /** Held by its maker until the first {@link StoreVersion.release}. */
+  /** The creator holds the first reference, and must {@link StoreVersion.release} it. */
   constructor(parts: StoreParts, lifetimes: Lifetimes, emptyStretches: EmptyStretches) {
     this.memtables = parts.memtables;
     this.runs = parts.runs;

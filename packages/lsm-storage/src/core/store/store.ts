@@ -1,6 +1,7 @@
 /**
- * The store as it is now: the current version, and its changes. A change of runs is one manifest edit; only when that is
- * durable does the version change, and only when nobody reads the files it replaced do they go.
+ * Holds the current version and installs new ones, like LevelDB's `VersionSet`. Each change of runs is one manifest
+ * edit. The version changes only after the edit is durable, and replaced files are removed only when no reader uses
+ * them.
  */
 
 import { isShortage } from '../base/errors.ts';
@@ -29,11 +30,11 @@ export interface StoreDependencies extends Omit<StoragePorts, 'jobs'> {
   readonly slabs: SlabPool;
 }
 
-/** What an edit changes. */
+/** The changes of one edit. */
 interface Change {
   readonly added: AddedRun | undefined;
   readonly removed: readonly SortedRun[];
-  /** How far the log is flushed afterwards; left out: as before. */
+  /** The new flush position of the log. Default: unchanged. */
   readonly position?: Pick<ManifestPosition, 'flushedSequence' | 'oldestSegment'>;
   /** The memtables that the added run replaces. */
   readonly flushed?: readonly Memtable[];
@@ -46,11 +47,11 @@ export class Store {
   #current: StoreVersion;
   #position: Pick<ManifestPosition, 'flushedSequence' | 'oldestSegment'>;
   #nextFileNumber: number;
-  /** This one last. */
+  /** The current opening is last. */
   readonly #openings: readonly Opening[];
-  /** What the manifest says, until it knows of this opening. */
+  /** The position loaded from the manifest. Cleared once the manifest has recorded this opening. */
   #loaded: ManifestPosition | undefined;
-  /** Rejected for good once a commit failed half-way, so that none follows it. */
+  /** Stays rejected after a commit failed halfway, so that no other commit follows. */
   #lastCommit: Promise<void> = Promise.resolve();
   #isBroken = false;
   #removals: Promise<void> = Promise.resolve();
@@ -58,7 +59,7 @@ export class Store {
   #forgotten: number[] = [];
   #closing = false;
 
-  /** `nextFileNumber`: no file has this number or a higher one. `opening`: by which the manifest is to know this one. */
+  /** No file has the number `nextFileNumber` or a higher one. `opening` identifies this session in the manifest. */
   constructor(
     dependencies: StoreDependencies,
     parts: StoreParts,
@@ -75,24 +76,24 @@ export class Store {
     this.#loaded = state;
   }
 
-  /** What the segments carry that this opening writes. */
+  /** The identity in the segments that this opening writes. */
   get identity(): number {
     return this.#openings.at(-1)?.identity ?? 0;
   }
 
-  /** Of the segments from this one on. */
+  /** Returns the openings that have segments from this one on. */
   openingsFrom(oldestSegment: number): readonly Opening[] {
     return openingsFrom(this.#openings, oldestSegment);
   }
 
-  /** Resolves when the manifest knows of this opening: before that, nothing is written to the log. */
+  /** Resolves once the manifest has recorded this opening. Nothing is written to the log before that. */
   async named(): Promise<void> {
     if (this.#loaded !== undefined) await this.#inTurn(() => this.#nameOpening());
   }
 
   /**
-   * Has the manifest know how far the log goes that this opening wrote: up to before `nextSegment`. So the newest segment is
-   * missed, too, if it gets lost. Where there is no space for that, the next opening believes what it finds.
+   * Records in the manifest that the log ends before `nextSegment`, so that a lost newest segment is detected too. If
+   * there is no space for this edit, the next open trusts the segments that it finds.
    */
   async ended(nextSegment: number): Promise<void> {
     if (this.#loaded !== undefined || this.#openings.at(-1)?.firstSegment === nextSegment) return;
@@ -107,7 +108,7 @@ export class Store {
     return this.#current;
   }
 
-  /** Whether an edit failed half-way: memory and disk may differ then, and no other edit follows. */
+  /** True if an edit failed halfway. Memory and disk may then differ, and no other edit follows. */
   get isBroken(): boolean {
     return this.#isBroken;
   }
@@ -124,12 +125,12 @@ export class Store {
     return [...this.#current.valueFiles.values()].map((file) => file.description);
   }
 
-  /** A number that no file has had. */
+  /** Returns a number that no file has had. */
   takeFileNumber(): number {
     return this.#nextFileNumber++;
   }
 
-  /** Puts a new memtable in front; `firstSequence` is what its first entry will get. */
+  /** Adds a new active memtable, whose first entry will get `firstSequence`. */
   addMemtable(firstSequence: number): Memtable {
     const memtable = new Memtable(this.#use.slabs, firstSequence);
     const { memtables, runs, valueFiles, codec } = this.#current;
@@ -137,17 +138,17 @@ export class Store {
     return memtable;
   }
 
-  /** Takes back what memtables hold behind a sequence. */
+  /** Discards the memtable entries after a sequence. */
   forget(lastSequence: number): void {
     for (const memtable of this.#current.memtables) {
-      // An empty memtable stays in its place too: where it ends, a flush takes for the end of what is in runs.
+      // Leave an empty memtable as it is too: a flush takes its last sequence as the flushed sequence.
       if (memtable.lastSequence <= lastSequence) continue;
       memtable.truncate(lastSequence);
       if (memtable.size === 0) memtable.rebase(lastSequence + 1);
     }
   }
 
-  /** The oldest memtables are in the run now, or held nothing that needs one. */
+  /** Installs a flush: the run, if there is one, replaces the oldest memtables. */
   flushed(
     memtables: readonly Memtable[],
     added: AddedRun | undefined,
@@ -156,24 +157,24 @@ export class Store {
     return this.#commit({ added, removed: [], position, flushed: memtables });
   }
 
-  /** The outcome of a compaction takes the place of its inputs, which are neighbours. */
+  /** Installs a compaction: its output replaces its inputs, which must be adjacent. */
   compacted(inputs: readonly SortedRun[], added: AddedRun | undefined): Promise<void> {
     return this.#commit({ added, removed: inputs });
   }
 
-  /** Closes all files, those of versions that somebody still holds too. Nothing may be read any more. */
+  /** Closes all files, even those of versions that are still held. Nothing may be read afterwards. */
   async close(): Promise<void> {
     this.#closing = true;
     await this.#removals;
     for (const part of this.#lifetimes.parts()) if (!(part instanceof Memtable)) await part.close();
   }
 
-  /** Resolves when the files that went out of use so far are removed. */
+  /** Resolves when the files that became obsolete so far are removed. */
   removals(): Promise<void> {
     return this.#removals;
   }
 
-  /** Has work done between two edits: what it is given is what the manifest says for as long as it takes. */
+  /** Runs `work` between two edits, so that its arguments match the manifest until it ends. */
   frozen<T>(work: (version: StoreVersion, position: ManifestPosition) => Promise<T>): Promise<T> {
     const before = this.#lastCommit;
     const done = before.then(() => work(this.#current, this.#positionNow()));
@@ -185,7 +186,7 @@ export class Store {
     return done;
   }
 
-  /** If it fails, everything is as it was, unless {@link Store.isBroken} is set then. */
+  /** A failure changes nothing, unless it sets {@link Store.isBroken}. */
   #commit(change: Change): Promise<void> {
     return this.#inTurn(() => this.#carryOut(change));
   }
@@ -199,7 +200,10 @@ export class Store {
     return outcome;
   }
 
-  /** An edit of its own that changes nothing else, so that what it leaves behind half done cannot be taken for another. */
+  /**
+   * Records the opening in an edit that changes nothing else, so that a half-done one cannot be mistaken for another
+   * edit.
+   */
   async #nameOpening(): Promise<void> {
     if (this.#loaded === undefined) return;
     await this.#noteOpenings(this.#loaded, this.#openings);
@@ -253,8 +257,8 @@ export class Store {
     let valueFile: ValueFile | undefined;
     try {
       await this.#nameOpening();
-      // Opened before the edit: if they cannot be read, or there is no descriptor for them, the same entries go to other
-      // files later, and the manifest must not name both.
+      // Open the files before the edit. If that fails, the same entries go to other files later, and the manifest must
+      // not list both.
       if (added !== undefined) run = await SortedRun.open(this.#use, added.run, added.pages);
       if (added?.valueFile !== undefined && !removedValueFiles.includes(added.valueFile.number)) {
         valueFile = await ValueFile.open(this.#use, added.valueFile);
@@ -287,7 +291,7 @@ export class Store {
     });
   }
 
-  /** Nothing of an edit that could not be made may go on taking space. */
+  /** Removes the files of a failed edit. */
   async #takeBack(added: AddedRun | undefined, forgottenRuns: readonly number[]): Promise<void> {
     this.#forgotten.unshift(...forgottenRuns);
     if (added === undefined) return;
@@ -301,7 +305,7 @@ export class Store {
     return added === undefined ? left : [added.run, ...left];
   }
 
-  /** The value files to which none of the runs points. */
+  /** Returns the value files that none of the runs points to. */
   #unreferenced(runs: readonly RunDescription[], added: AddedRun | undefined): number[] {
     const referenced = new Set(runs.flatMap((run) => run.references.map(({ file }) => file)));
     const files = [...this.#current.valueFiles.keys()];
@@ -324,7 +328,7 @@ export class Store {
     if (part instanceof SortedRun) this.#forgotten.push(part.description.number);
     const { number } = part.description;
     const path = part instanceof SortedRun ? runFileName(number) : valueFileName(number);
-    // A file that cannot be removed now is removed at the next opening, since no manifest names it.
+    // If this fails, the next open removes the file, because the manifest does not list it.
     this.#removals = this.#removals
       .then(() => part.close())
       .then(() => this.#use.fileSystem.remove(path))
@@ -332,7 +336,7 @@ export class Store {
   }
 }
 
-/** A run that replaces others takes their place in age; one that replaces none is the newest. */
+/** A run that replaces others takes their position in the age order. A run that replaces none is the newest. */
 function replaced(
   runs: readonly SortedRun[],
   removed: readonly SortedRun[],

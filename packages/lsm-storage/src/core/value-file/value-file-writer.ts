@@ -1,4 +1,4 @@
-/** Writes a value file: values one behind the other, each in a block of its own, in the order they are added. */
+/** Writes a value file: one block for each value, in the order of adding. */
 
 import { BlockFileWriter } from '../block-file/block-file-writer.ts';
 import type { PackedValue, ValuePointer } from '../entries/versioned-entry.ts';
@@ -12,7 +12,7 @@ export class ValueFileWriter {
   readonly #file: BlockFileWriter;
   #values = 0;
 
-  /** The file is created once there is something to write. */
+  /** The file is created by the first write. */
   constructor(fileSystem: FileSystem, codec: Codec, number: number) {
     this.#number = number;
     this.#file = new BlockFileWriter(fileSystem, valueFile(number), codec);
@@ -23,7 +23,7 @@ export class ValueFileWriter {
     return this.#values === 0 ? 0 : this.#file.position;
   }
 
-  /** Whether `drain` has something to do. */
+  /** True if the caller should call `drain`. */
   get full(): boolean {
     return this.#file.full;
   }
@@ -34,19 +34,19 @@ export class ValueFileWriter {
     return { file: this.#number, ...this.#file.append('value', value), rawLength: value.length };
   }
 
-  /** Adds a value that has the stored form already. */
+  /** Adds a value that is already in its stored form. */
   appendPacked(value: PackedValue): ValuePointer {
     const { rawLength } = value;
     this.#values++;
     return { file: this.#number, ...this.#file.appendStored('value', value, rawLength), rawLength };
   }
 
-  /** Writes out what has gathered once it is worth a write. Nothing may be appended before it resolves. */
+  /** Writes the buffer out if it is full. Do not append until this resolves. */
   async drain(): Promise<void> {
     await this.#file.drain();
   }
 
-  /** Makes the file durable, but not its name; `undefined`, and no file, if there are no values. */
+  /** Syncs the file, but not its directory. Without values, it creates no file and returns `undefined`. */
   async finish(): Promise<ValueFileDescription | undefined> {
     if (this.#values === 0) return undefined;
     const { bytes, footerChecksum } = await this.#file.finish([this.#values]);

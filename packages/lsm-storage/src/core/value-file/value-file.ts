@@ -1,7 +1,6 @@
 /**
- * The reading side of a value file: an immutable file of values kept apart from the entries that point to them, so that
- * merging runs does not rewrite them (the separation of keys and values is WiscKey's: Lu et al., FAST 2016). Drawn in
- * docs/formats/value-file.md.
+ * Reads a value file: an immutable file of large values, separated from their keys so that compactions do not rewrite
+ * them. The idea is WiscKey's (Lu et al., FAST 2016); RocksDB calls this a blob file. See docs/formats/value-file.md.
  */
 
 import { viewOf } from '../base/bytes.ts';
@@ -32,9 +31,9 @@ import type { FileSystem } from '../ports/file-system.ts';
 import type { ValueFileDescription } from '../ports/manifest.ts';
 import type { FilePorts } from '../ports/storage-ports.ts';
 
-/** What scans read within the call before one of their reads leaves it, so that others have their turn. */
+/** After scans have read this many bytes synchronously, one read goes to another thread, so that other work can run. */
 const MOST_BYTES_WITHIN = 1024 * 1024;
-/** Bytes of values that the scans of this thread have read so since then. */
+/** The bytes that this thread's scans have read synchronously since then. */
 let bytesWithin = 0;
 
 /** The block file of values. */
@@ -42,7 +41,7 @@ export function valueFile(number: number): BlockFileName {
   return { path: valueFileName(number), kind: 'kv-val', number, footerNumbers: 1 };
 }
 
-/** Describes a value file by what it says of itself, after checking all of it. */
+/** Checks a whole value file and derives its description from it. */
 export async function describeValueFile(fileSystem: FileSystem, number: number): Promise<ValueFileDescription> {
   const file = await BlockFile.open(fileSystem, valueFile(number));
   try {
@@ -63,8 +62,8 @@ export class ValueFile {
   readonly #cache: BlockCache;
   readonly #memory: BlockMemory;
   /**
-   * Checked values as they are stored: a reader needs memory of its own, into which they are decompressed. As long as half of
-   * the cache is empty they are kept decompressed instead: to copy one takes a third of the time.
+   * Caches checked values in their stored form, because each reader needs its own copy anyway and decompresses into it.
+   * While half of the cache is empty, values are cached uncompressed: copying one takes a third of the time.
    */
   readonly #values: CacheSpace<Uint8Array>;
 
@@ -77,20 +76,20 @@ export class ValueFile {
     this.#values = cache.space((memory) => this.#memory.give(memory));
   }
 
-  /** Opens the file and makes sure that it is the one the manifest describes; values are checked as they are read. */
+  /** Opens the file and checks that it matches the manifest. Values are checked as they are read. */
   static async open(use: ValueFileDependencies, description: ValueFileDescription): Promise<ValueFile> {
     const file = await BlockFile.open(use.fileSystem, valueFile(description.number), description);
     return new ValueFile(description, file, use);
   }
 
-  /** As `open`, for a file whose header and footer may be damaged. */
+  /** Like `open`, for a file whose header and footer may be damaged. */
   static async openDamaged(use: ValueFileDependencies, description: ValueFileDescription): Promise<ValueFile> {
     const known = { ...description, footer: [description.values] };
     const file = await BlockFile.openDamaged(use.fileSystem, valueFile(description.number), known);
     return new ValueFile(description, file, use);
   }
 
-  /** In memory of its own, as all values that are read. */
+  /** Returns a copy of the value, as all reads do. */
   read(pointer: ValuePointer, from: 'disk'): Uint8Array;
   read(pointer: ValuePointer, from: ReadFrom): MaybePromise<Uint8Array>;
   read(pointer: ValuePointer, from: ReadFrom): MaybePromise<Uint8Array> {
@@ -107,14 +106,14 @@ export class ValueFile {
     return value;
   }
 
-  /** As `read` from the disk, without leaving a trace in the cache: for scans, each with a window of its own. */
+  /** Reads synchronously through a scan's window, without filling the cache. */
   readPassing(pointer: ValuePointer, window: BlockWindow): Uint8Array {
     return this.peek(pointer) ?? this.#open(pointer, this.#file.readThrough(window, 'value', pointer));
   }
 
   /**
-   * Reads values that lie next to each other, in one read that leaves no trace in the cache. It reads off the calling thread;
-   * where that takes longer, only now and then.
+   * Reads adjacent values in one call, without filling the cache. It reads off the calling thread, or only occasionally
+   * so while synchronous reads are quick.
    */
   async loadPassing(pointers: readonly ValuePointer[], reader: DiskReader): Promise<Uint8Array[]> {
     const blocks = this.#file;
@@ -138,19 +137,19 @@ export class ValueFile {
     });
   }
 
-  /** The value if it is cached, without leaving a trace in the cache. */
+  /** Returns the value if it is cached, without counting a hit. */
   peek(pointer: ValuePointer): Uint8Array | undefined {
     const cached = this.#values.peek(pointer.position);
     return cached === undefined ? undefined : this.#open(pointer, cached);
   }
 
-  /** A value as it is stored, checked: to be moved to another file. */
+  /** Reads and checks a value in its stored form, for relocation. */
   async readStored(pointer: ValuePointer): Promise<PackedValue> {
     const { bytes, codec } = storedBytesOf(await this.#file.read('value', pointer));
     return new PackedValue(bytes, codec, pointer.rawLength);
   }
 
-  /** Reads and checks every block, at that pace if there is one. Throws a `CorruptionError` at the first damage. */
+  /** Reads and checks every block, limited by `pace`. Throws a `CorruptionError` at the first damage. */
   async verify(pace?: Pace): Promise<void> {
     const { values } = await describe(this.#file, pace);
     if (values === this.description.values) return;
@@ -158,7 +157,7 @@ export class ValueFile {
     throw new CorruptionError(this.#file.path, 0, what);
   }
 
-  /** Whether anything in the file is wrong or cannot be read, values or not. Reads all of it at that pace. */
+  /** True if any part of the file is corrupt or unreadable. Reads all of it, limited by `pace`. */
   async isDamaged(pace: Pace): Promise<boolean> {
     try {
       await this.#file.checkEnds(valueFile(this.description.number));
@@ -188,7 +187,7 @@ export class ValueFile {
     if (this.#values.put(position, memory, memory.length) === undefined) this.#memory.give(memory);
   }
 
-  /** The block to keep for one that holds this value: the same, or where there is room one that need not be decompressed. */
+  /** Returns the block to cache: the given one, or an uncompressed copy if the cache has room to spare. */
   #unpacked(block: Uint8Array, value: Uint8Array): Uint8Array {
     const bytes = BLOCK_HEADER_BYTES + value.length;
     if (isPlain(block) || !this.#cache.hasRoomToSpare(bytes)) return block;
@@ -199,7 +198,7 @@ export class ValueFile {
     return plain;
   }
 
-  /** `block`: a checked block, behind which there may be something else. */
+  /** `block` must be checked, and may have trailing bytes. */
   #open({ position, rawLength }: ValuePointer, block: Uint8Array): Uint8Array {
     const place = { file: this.#file.path, offset: position };
     if (rawLengthOf(block) === rawLength) {

@@ -1,4 +1,4 @@
-/** Checks and judges writes, and gives each its place in the memtable and in the next group of the log. */
+/** Validates writes, runs `decide`, and adds each write to the memtable and to the next group of the log. */
 
 import { copyBytes } from '../base/bytes.ts';
 import type { GroupCommit } from '../commit-log/group-commit.ts';
@@ -40,11 +40,11 @@ export interface StoreWriterDependencies {
   readonly packer: ValuePacker;
   readonly readQueue: ReadQueue;
   readonly clock: StorageClock;
-  /** Throws `DISK_FULL` unless the write may be made. */
+  /** Throws `DISK_FULL` if the write must be refused. */
   readonly assertRoom: (makesRoom: boolean) => void;
 }
 
-/** A decision that has its place in the order of writes. */
+/** A decision that has been sequenced among the writes. */
 interface Decided {
   readonly applied: Applied;
   readonly acknowledged: Promise<void>;
@@ -52,7 +52,7 @@ interface Decided {
 
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
-/** Its methods throw or reject, and resolve when the write is acknowledged. */
+/** Its write methods resolve when the write is acknowledged. They may throw or reject. */
 export class StoreWriter {
   readonly #use: StoreWriterDependencies;
   readonly #waiting: WaitingWrites = new WaitingWrites((done) => this.#use.readQueue.hurryUntil(done));
@@ -66,7 +66,7 @@ export class StoreWriter {
     const { store, readQueue } = this.#use;
     const from = options === undefined ? 'disk' : readQueue.reader(options);
     const search = { key, hash: hashKey(key), needsValue: options?.needs === 'value', from } as const;
-    // Also if it is held back: so the reads of all waiting writes run side by side.
+    // Start the read even if the write is held back, so that the reads of all waiting writes run concurrently.
     const entry = presentEntry(store.current, search);
     const isBackground = options?.background === true;
     if (entry instanceof Promise) return this.#applyLater(search, offered, decide, isBackground, entry);
@@ -97,14 +97,14 @@ export class StoreWriter {
     return this.#writeLater(operations, this.#waiting.fence());
   }
 
-  /** Resolves when the writes that wait for the disk now have their place, or have failed; `undefined`: none waits. */
+  /** Resolves when the writes that now wait for the disk are sequenced or have failed. `undefined` if none waits. */
   waiting(): Promise<unknown> | undefined {
     return this.#waiting.all();
   }
 
   /**
-   * Its promise settles as many microtasks after the acknowledgement as that of a decision within the call. So callers hear of the writes
-   * of one key in the order of the decisions.
+   * Its promise settles the same number of microtasks after the acknowledgement as that of a synchronous decision. So
+   * the writes of one key resolve in the order of their decisions.
    */
   #applyLater(
     search: EntrySearch,
@@ -124,7 +124,7 @@ export class StoreWriter {
     });
   }
 
-  /** Calls `decideOn` with the present entry, once that is read and the earlier writes have their place. */
+  /** Calls `decideOn` with the present entry, once that is read and the earlier writes are sequenced. */
   async #inTurn(
     turn: Turn,
     search: EntrySearch,
@@ -132,7 +132,7 @@ export class StoreWriter {
     decideOn: (entry: PresentEntry | undefined) => void,
   ): Promise<void> {
     try {
-      // The turn must not end before the earlier ones, not even by a failed read.
+      // The ticket must not end before the earlier ones, even if the read fails.
       if (turn.earlier !== undefined) await Promise.allSettled([turn.earlier, reading]);
       for (let read = await reading; ; ) {
         this.#assertNotPoisoned();
@@ -150,14 +150,14 @@ export class StoreWriter {
     try {
       await turn.earlier;
       this.#assertNotPoisoned();
-      // Not awaited: the turn ends when the batch has its place, long before it is durable.
+      // Not awaited: the ticket ends when the batch is sequenced, long before it is durable.
       return this.#writeBatch(operations, checkBatch(operations));
     } finally {
       turn.end();
     }
   }
 
-  /** Decides and writes within the call. */
+  /** Decides and writes synchronously. */
   #decide({ key, hash }: EntrySearch, offered: Offered, decide: Decide, entry: PresentEntry | undefined): Decided {
     const { store, commits, clock } = this.#use;
     const isDead = entry === undefined || entry.isTombstone || (entry.deadline !== 0 && entry.deadline <= clock.now());

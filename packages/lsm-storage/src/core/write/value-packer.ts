@@ -1,14 +1,14 @@
 /**
- * Compresses values on their way in, before they are logged: then log, memory and flush have half the bytes to move, or
- * fewer, and no job compresses them again. Only values that get a block of their own in a value file, since small ones
- * compress better together; and none so large that the caller would notice.
+ * Compresses values before they are logged. The log, the memtable and the flush then handle half the bytes or less, and
+ * no job compresses them again. It packs only values bound for a value file, because small ones compress better
+ * together, and none so large that the caller would notice the delay.
  */
 
 import { isCompressed, worthStoring } from '../block-file/block.ts';
 import { PACKED_HEAD_BYTES, writePackedHead } from '../memtable/log-entry.ts';
 import type { Codec } from '../ports/codec.ts';
 
-/** Above it a job compresses the value: fast levels of zstd take about a microsecond a kilobyte. */
+/** A flush compresses larger values. Fast levels of zstd take about a microsecond per kilobyte. */
 const MOST_BYTES = 64 * 1024;
 
 /** After values that did not become smaller, at most this many are skipped before another one is tried. */
@@ -18,22 +18,25 @@ export class ValuePacker {
   readonly #codec: Codec;
   readonly #leastBytes: number;
   #packed: Uint8Array = new Uint8Array(0);
-  /** How many of the next values are skipped, and how many will be after the next one that does not become smaller. */
+  /** The number of values still to skip, and the number to skip after the next incompressible one. */
   #skip = 0;
   #nextSkip = 1;
 
-  /** `leastBytes`: shorter values are left as they are. */
+  /** Values shorter than `minBytes` are not packed. */
   constructor(codec: Codec, leastBytes: number) {
     this.#codec = codec;
     this.#leastBytes = leastBytes;
   }
 
-  /** The compressed value as a log entry holds it, valid until the next call; `undefined`: the value stays uncompressed. */
+  /**
+   * Returns the packed value as a log entry holds it, valid until the next call, or `undefined` to leave it
+   * uncompressed.
+   */
   pack(value: Uint8Array): Uint8Array | undefined {
     const { length } = value;
     if (length < this.#leastBytes || length > MOST_BYTES || this.#codec.id === 0 || isCompressed(value))
       return undefined;
-    // If one value does not become smaller, the next ones mostly do not either: photographs come in albums.
+    // Incompressible values, such as photographs, tend to come in series.
     if (this.#skip > 0) {
       this.#skip--;
       return undefined;

@@ -4,24 +4,24 @@
  * range deletion still removes them.
  */
 
-/** A write that waits. */
+/** The position of a waiting write in the queue. */
 export interface Turn {
-  /** Resolves when the earlier writes have their place in the log; `undefined` if no write is ahead. Never rejects. */
+  /** Resolves when the earlier writes are sequenced, and never rejects. `undefined` if no write is ahead. */
   readonly earlier: Promise<unknown> | undefined;
-  /** To be called once, after `earlier`, when the write has its place or has failed. */
+  /** Call it once, after `earlier`, when the write is sequenced or has failed. */
   readonly end: () => void;
 }
 
 export class WaitingWrites {
   /** The last fence, until it ends. */
   #fence: Promise<void> | undefined;
-  /** The last write behind that fence for each hash of a key, until it ends. Keys that share a hash merely wait longer. */
+  /** The last pending write after that fence, by key hash. Keys that share a hash merely wait longer. */
   readonly #ofKeys: Map<number, Promise<void>> = new Map();
-  /** The writes of keys whose reads give way to requests. */
+  /** The writes whose reads have background priority. */
   readonly #background: WeakSet<Promise<void>> = new WeakSet();
   readonly #hurryUntil: (done: Promise<unknown> | undefined) => void;
 
-  /** `hurryUntil` is called when requests wait for writes whose reads may give way to them. */
+  /** `hurryUntil` is called when requests wait for background writes, to avoid a priority inversion. */
   constructor(hurryUntil: (done: Promise<unknown> | undefined) => void) {
     this.#hurryUntil = hurryUntil;
   }
@@ -30,12 +30,12 @@ export class WaitingWrites {
     return this.#fence === undefined && this.#ofKeys.size === 0;
   }
 
-  /** Whether a write of a key with this hash must wait for earlier writes. */
+  /** True if a write of a key with this hash must wait for earlier writes. */
   holdsBack(hash: number): boolean {
     return this.#fence !== undefined || (this.#ofKeys.size > 0 && this.#ofKeys.has(hash));
   }
 
-  /** Resolves when all writes that wait now have their place; `undefined`: none waits. */
+  /** Resolves when all writes that wait now are sequenced. `undefined` if none waits. */
   all(): Promise<unknown> | undefined {
     return this.isEmpty ? undefined : Promise.all([this.#fence, ...this.#ofKeys.values()]);
   }

@@ -13,11 +13,11 @@ import type { ValuePacker } from './value-packer.ts';
 export interface PutOptions {
   /** At most 255 bytes that are kept with the key; default none. */
   readonly meta?: Uint8Array;
-  /** Milliseconds since 1970 from which on the entry is a tombstone; default 0: never. */
+  /** The time, in milliseconds since 1970, at which the entry becomes a tombstone. Default 0: never. */
   readonly deadline?: number;
   /**
-   * The write replaces something larger, as a tombstone of the caller's own does, so that space can be freed: on a full
-   * disk it may use the store's reserve. Default false.
+   * Marks a write that replaces something larger, such as an application's own tombstone. It frees space, so it may use
+   * the reserve on a full disk. Default false.
    */
   readonly makesRoom?: boolean;
 }
@@ -25,7 +25,7 @@ export interface PutOptions {
 /** One write of a batch. */
 export type BatchOperation =
   | ({ readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array } & PutOptions)
-  /** `meta`: as that of a value, kept with the tombstone. */
+  /** `meta` is stored with the tombstone. */
   | { readonly type: 'delete'; readonly key: Uint8Array; readonly meta?: Uint8Array }
   | { readonly type: 'delete-range'; readonly from: Uint8Array; readonly to: Uint8Array | undefined };
 
@@ -72,12 +72,12 @@ export function copyOperation(operation: BatchOperation): BatchOperation {
   return Object.fromEntries(fields) as BatchOperation;
 }
 
-/** Whether each of the operations deletes something, or is marked as making room. */
+/** True if every operation is a deletion or is marked as making room. */
 export function makesRoom(operations: readonly BatchOperation[]): boolean {
   return operations.every((operation) => operation.type !== 'put' || operation.makesRoom === true);
 }
 
-/** The bytes that the operations take in the log if nothing is packed. Throws `INVALID_ARGUMENT` if one or all of them break a limit. */
+/** Returns the size of the operations in the log, before packing. Throws `INVALID_ARGUMENT` if any limit is broken. */
 export function checkBatch(operations: readonly BatchOperation[]): number {
   let bytes = 0;
   for (const operation of operations) bytes += checkOperation(operation);
@@ -106,7 +106,7 @@ function unknownOperation(operation: { readonly type?: unknown }): StorageError 
   return new StorageError('INVALID_ARGUMENT', `an operation is of type put, delete or delete-range, got ${got}`);
 }
 
-/** Throws `INVALID_ARGUMENT` for bounds that no key can have. `to` undefined: no end. */
+/** Throws `INVALID_ARGUMENT` for a bound that is not a valid key. `to` is `undefined` for no end. */
 export function checkRange(from: Uint8Array, to: Uint8Array | undefined): void {
   checkLength('key', from, MAX_KEY_BYTES);
   if (to !== undefined) checkLength('key', to, MAX_KEY_BYTES);

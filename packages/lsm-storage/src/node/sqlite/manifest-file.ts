@@ -1,4 +1,4 @@
-/** The manifest of a store on a real disk: a SQLite file that loses no commit and lets no other process in. */
+/** The manifest of a store on a real disk: a SQLite file with durable commits and an exclusive lock. */
 
 import { open } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
@@ -19,7 +19,7 @@ export function openManifestFile(directory: string): SqliteManifest {
 class ManifestFile extends SqliteManifest {
   readonly #directory: string;
   #database: SqliteDatabase | undefined;
-  /** Of the opening that the database itself names, without its write-ahead log. */
+  /** The identity of the opening that the database file itself records, without its write-ahead log. */
   #identity: number | undefined;
 
   constructor(path: string) {
@@ -29,7 +29,7 @@ class ManifestFile extends SqliteManifest {
       makeDurable(database);
       writeLogAgain(path);
     };
-    // Until the store is locked, a repair may put another manifest in the place of this one.
+    // Open lazily: until the store is locked, a repair may replace the manifest.
     super(() => openDatabase(path), { beforeLoad, ...copiesIn(dirname(path)) });
     this.#directory = dirname(path);
   }
@@ -55,9 +55,9 @@ class ManifestFile extends SqliteManifest {
   }
 
   /**
-   * Moves SQLite's write-ahead log into the database before and after an edit that names an opening. The name in the database
-   * tells which opening the log belongs to. So the old log must be empty before the name changes, and the new name must be in
-   * the database before the next edit.
+   * Checkpoints SQLite's write-ahead log before and after an edit that records an opening. The identity in the database
+   * says which opening the log belongs to. So the old log must be empty before the identity changes, and the new
+   * identity must be in the database before the next edit.
    */
   async #nameOpening(edit: ManifestEdit, identity: number | undefined): Promise<void> {
     this.#database?.pragma('wal_checkpoint(TRUNCATE)');
@@ -68,8 +68,8 @@ class ManifestFile extends SqliteManifest {
 }
 
 /**
- * A manifest that is to take another one's place: `file` in `directory` is the whole of it after each commit. In
- * write-ahead mode it would be so only after a close that went well, and whether it did SQLite does not tell.
+ * Opens a manifest that will replace another one, so `file` alone must be complete after each commit. In WAL mode that
+ * holds only after a successful close, and SQLite does not report whether the close succeeded.
  */
 export function openReplacement(directory: string, file: string): SqliteManifest {
   return new SqliteManifest(openDatabase(resolve(directory, file)), { beforeLoad: makeWhole, ...copiesIn(directory) });
@@ -83,7 +83,7 @@ function openDatabase(path: string): SqliteDatabase {
   }
 }
 
-/** Copies are made in a directory, under paths relative to it, wherever the process changes to meanwhile. */
+/** Resolves the paths of copies against `directory`, even if the working directory changes later. */
 export function copiesIn(directory: string): Pick<SqliteManifestOptions, 'copyTo' | 'openCopy'> {
   const root = resolve(directory);
   return {
@@ -92,7 +92,7 @@ export function copiesIn(directory: string): Pick<SqliteManifestOptions, 'copyTo
   };
 }
 
-/** A copy is one file and not in write-ahead mode: to read it leaves no trace. */
+/** A copy is one file and not in WAL mode, so reading it changes nothing on disk. */
 function openCopy(path: string): SqliteManifest {
   try {
     return new SqliteManifest(new Database(path, { readonly: true }), copiesIn(dirname(path)));
@@ -102,8 +102,8 @@ function openCopy(path: string): SqliteManifest {
 }
 
 /**
- * A commit is synced before it returns: with `synchronous = NORMAL` a power loss may take back the last ones, after
- * the files that they replaced were removed. And the kernel's lock keeps other processes out while the file is open.
+ * Syncs each commit before it returns. With `synchronous = NORMAL`, a power loss could undo the last commits after the
+ * files that they replaced were removed. The exclusive lock keeps other processes out while the file is open.
  */
 export function makeDurable(database: SqliteDatabase): void {
   database.pragma('locking_mode = EXCLUSIVE');
@@ -118,7 +118,7 @@ function makeWhole(database: SqliteDatabase): void {
   reachTheDisk(database);
 }
 
-/** On macOS, where a plain sync leaves what was written in the cache of the disk; elsewhere it makes no difference. */
+/** On macOS a plain sync leaves data in the disk's cache. Elsewhere this has no effect. */
 function reachTheDisk(database: SqliteDatabase): void {
   database.pragma('fullfsync = ON');
 }
@@ -137,8 +137,8 @@ const copyDurably: SqliteManifestOptions['copyTo'] = async (database, path, fini
 };
 
 /**
- * Opens a copy that nobody else has open, and moves its write-ahead log into it, so that the copy is one file. This needs no
- * shared memory, which some file systems do not have. Nothing is synced.
+ * Opens a private copy and moves its write-ahead log into it, so that the copy is one file. This needs no shared
+ * memory, which some file systems lack. Nothing is synced.
  */
 export function openAsOneFile(path: string): SqliteDatabase {
   const database = new Database(path, { timeout: 0 });
@@ -153,7 +153,7 @@ export function openAsOneFile(path: string): SqliteDatabase {
   }
 }
 
-/** Leaves one file that is complete by itself, without what only readers of the original still need. */
+/** Makes a copy self-contained, and drops the pages that only readers of the original still need. */
 function makePlain(path: string, finish: (copy: SqliteDatabase) => void): void {
   const copy = openAsOneFile(path);
   try {

@@ -1,6 +1,6 @@
 /**
- * A manifest whose database lives in memory and whose every commit is put on a file system as one synced file: the
- * same SQL as in production, on any disk, also a simulated one.
+ * A manifest with an in-memory database that each commit writes out as one synced file. It runs the production SQL on
+ * any `FileSystem`, including a simulated one.
  */
 
 import { dirname } from 'node:path/posix';
@@ -10,7 +10,7 @@ import { MANIFEST_FILE } from '../../core/io/file-names.ts';
 import { createFile, replaceFile, withFile } from '../../core/io/with-file.ts';
 import { SqliteManifest } from './sqlite-manifest.ts';
 
-/** Reads the image that is there, or begins with an empty one. */
+/** Reads the existing image, or starts with an empty one. */
 export async function openManifestImage(fileSystem: FileSystem, path: string = MANIFEST_FILE): Promise<SqliteManifest> {
   let durable = await readImage(fileSystem, path);
   return new SqliteManifest(databaseOf(durable, path), {
@@ -19,7 +19,7 @@ export async function openManifestImage(fileSystem: FileSystem, path: string = M
       await replaceFile(fileSystem, path, image);
       durable = image;
     },
-    // From memory: without a descriptor the disk cannot be read either.
+    // Restore from memory: without a free descriptor, the disk cannot be read either.
     reopen: async () => databaseOf(durable, path),
     openCopy: (copy) => openManifestImage(fileSystem, copy),
     copyTo: async (copied, target, finish) => {

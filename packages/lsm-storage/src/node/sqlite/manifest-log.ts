@@ -1,7 +1,7 @@
 /**
- * What is done to the write-ahead log that SQLite left beside a manifest, since SQLite takes it for the database's own and
- * for durable: whoever puts an older copy of the database in its place leaves a log that is another one's, and what can be
- * read after a failed write may be in the system's memory alone.
+ * Checks and rewrites the write-ahead log that SQLite left beside a manifest. SQLite assumes that the log belongs to
+ * the database and is durable. But restoring an older database leaves a foreign log, and bytes that are readable after
+ * a failed write may exist only in the page cache.
  */
 
 import { closeSync, existsSync, fdatasyncSync, openSync, readFileSync, readSync, writeSync } from 'node:fs';
@@ -13,13 +13,13 @@ import { openingsOfRow } from './manifest-rows.ts';
 import type { StateRow } from './manifest-schema.ts';
 import { committedPages } from './sqlite-log.ts';
 
-/** The pages in which all tables begin, since they were made first, are among these bytes. */
+/** The root pages of all tables were created first, so they lie within this many bytes. */
 const FIRST_BYTES = 64 * 1024;
 const PIECE_BYTES = 1024 * 1024;
 
 /**
- * Throws a `CorruptionError` if the log beside the database under `path` was written for another one. To be called before
- * SQLite has read it: what SQLite has read, it moves into the database when that is closed.
+ * Throws a `CorruptionError` if the log beside the database at `path` belongs to another database. Call it before
+ * SQLite reads the log, because SQLite then checkpoints it on close.
  */
 export function refuseForeignLogOf(path: string): void {
   if (!existsSync(`${path}-wal`)) return;
@@ -31,8 +31,8 @@ export function refuseForeignLogOf(path: string): void {
 }
 
 /**
- * The first commit of an opening names it and changes nothing else. The log is moved into the database before this commit and
- * after it. So a log with any other commit belongs to the opening that the database names.
+ * The first commit of an opening records its identity and nothing else, with a checkpoint before and after it. So a log
+ * with any other commit belongs to the opening that the database records.
  */
 export function refuseForeignLog(database: Buffer, log: Buffer): void {
   const pages = Buffer.from(database.subarray(0, FIRST_BYTES));
@@ -45,7 +45,7 @@ export function refuseForeignLog(database: Buffer, log: Buffer): void {
   if (identityIn(before) !== identityIn(after)) throw foreignLog();
 }
 
-/** Writes the log of a database that is locked once more, to the same place, and syncs it. */
+/** Rewrites the log of a locked database in place, and syncs it. */
 export function writeLogAgain(path: string): void {
   if (!existsSync(`${path}-wal`)) return;
   try {
@@ -71,15 +71,17 @@ function writeAgain(path: string): void {
 }
 
 function identityIn(state: StateRow): number | undefined {
-  // Manifests of before openings had identities have no such column.
+  // Older manifests have no such column.
   return 'openings' in state ? openingsOfRow(state).at(-1)?.identity : undefined;
 }
 
-/** The row of state that these pages hold; `undefined` where they hold none, or a crash left them in disorder. */
+/**
+ * Reads the state row from these pages. Returns `undefined` if there is none, or a crash left the pages inconsistent.
+ */
 function stateIn(pages: Buffer): StateRow | undefined {
   const image = Buffer.from(pages);
   try {
-    // As of a database without a write-ahead log, whose size is that of the file.
+    // Patch the header: no write-ahead log, and the size of the database is that of the file.
     image.fill(1, 18, 20).fill(0, 28, 32);
     const database = new Database(image);
     try {

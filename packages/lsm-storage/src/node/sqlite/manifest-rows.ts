@@ -1,4 +1,4 @@
-/** The words of the manifest as rows of its tables, and back; what comes back is checked. */
+/** Converts between the manifest's types and its table rows, and checks the rows that it reads. */
 
 import { ByteReader } from '../../core/base/byte-reader.ts';
 import { ByteWriter } from '../../core/base/byte-writer.ts';
@@ -41,7 +41,7 @@ export function rowOfRun({ run, pages }: AddedRun): RunRow {
   };
 }
 
-/** `references`: the rows of this run, ascending by file. */
+/** `references` are the rows of this run, by ascending file number. */
 export function runOfRow(row: RunRow, references: readonly ReferenceRow[]): RunDescription {
   const { smallest_key: smallest, largest_key: largest, ...numbers } = row;
   assertNumbers('run', numbers);
@@ -78,7 +78,7 @@ export function valueFileOfRow(row: ValueFileRow): ValueFileDescription {
   throw corrupt(`value file ${number} does not match its checksum`);
 }
 
-/** Of each opening its first segment and its identity; last a checksum of that. */
+/** Encodes the first segment and identity of each opening, followed by a checksum. */
 export function openingsInRow(openings: readonly Opening[]): Uint8Array {
   if (openings.length === 0) return new Uint8Array(0);
   const writer = new ByteWriter();
@@ -114,14 +114,14 @@ export function pageKeysOfRows(run: RunRow, rows: readonly Pick<PageRow, 'first_
   throw corrupt(`the pages of run ${run.number} do not match their checksum`);
 }
 
-/** Where the schema is damaged, a column may go by another name, or hold what it should not. */
+/** A damaged schema can give a column another name or the wrong type. */
 function assertNumbers(what: string, row: object): void {
   for (const [column, value] of Object.entries(row)) {
     if (typeof value !== 'number') throw corrupt(`column ${column} of a ${what} holds no number`);
   }
 }
 
-/** SQLite hands out a `Buffer` of its own memory; a plain view of it keeps readers monomorphic. */
+/** SQLite returns a `Buffer` with its own memory. A plain view of it keeps readers monomorphic. */
 function plain(bytes: Uint8Array): Uint8Array {
   if (!(bytes instanceof Uint8Array)) throw corrupt('a row lacks bytes');
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);

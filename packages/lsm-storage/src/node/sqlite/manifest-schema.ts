@@ -1,14 +1,14 @@
-/** The tables of the manifest, drawn in docs/formats/manifest.md. */
+/** The tables of the manifest. See docs/formats/manifest.md. */
 
 export const MANIFEST_VERSION = 3;
 
-/** Brings a manifest of the version before to this one. What SQLite makes of its text is the text of {@link MANIFEST_SCHEMA}. */
+/** Migrates a manifest from the previous version. The schema text that results must equal {@link MANIFEST_SCHEMA}. */
 export const MIGRATION: { readonly from: number; readonly sql: string } = {
   from: 2,
   sql: `ALTER TABLE state ADD COLUMN openings BLOB NOT NULL DEFAULT x''; PRAGMA user_version = ${MANIFEST_VERSION};`,
 };
 
-/** "kvlm": says of a SQLite file whose it is. */
+/** "kvlm": marks a SQLite file as a manifest of this engine. */
 const APPLICATION_ID = 0x6b766c6d;
 
 export const MANIFEST_SCHEMA: string = `
@@ -62,7 +62,6 @@ export const MANIFEST_SCHEMA: string = `
   ) STRICT;
 `;
 
-/** How many tables that makes. */
 export const MANIFEST_TABLES: number = MANIFEST_SCHEMA.split('CREATE TABLE').length - 1;
 
 export interface StateRow {

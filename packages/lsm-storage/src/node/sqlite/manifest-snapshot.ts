@@ -1,7 +1,7 @@
 /**
- * The manifest of a store that another engine may be writing, as of one commit. SQLite's own locks keep readers out for as
- * long as the writer lives, so what is read is a private copy: of the database, and of the write-ahead log beside it, out
- * of which SQLite takes what is committed and not yet in the database.
+ * Reads the manifest of a store that another engine may be writing, as of one commit. SQLite's locks exclude readers
+ * while the writer runs. So this reads a private copy of the database and of its write-ahead log, which holds the
+ * latest commits.
  */
 
 import { chmod, copyFile, mkdtemp, readdir, readFile, rm, stat } from 'node:fs/promises';
@@ -18,12 +18,12 @@ import { SqliteManifest } from './sqlite-manifest.ts';
 
 const LOG_FILE = `${MANIFEST_FILE}-wal`;
 
-/** Copies that are thrown away because the database changed meanwhile, which it does once in some hundred commits. */
+/** A copy is retried if the database changed meanwhile, which happens once in a few hundred commits. */
 const MOST_COPIES = 10;
 
 /**
- * `NOT_FOUND` if there is no manifest. The copy lies in the system's directory for temporary files, or in memory if
- * there is no room for it. No file is left when the copy is closed, or when the process ends before that.
+ * Fails with `NOT_FOUND` if there is no manifest. The copy goes to the system's temporary directory, or to memory if
+ * that has no room. No file remains after the copy is closed or the process ends.
  */
 export async function openManifestSnapshot(directory: string): Promise<Manifest> {
   try {
@@ -60,7 +60,9 @@ async function openCopyInMemory(directory: string): Promise<Manifest> {
   return new SqliteManifest(new Database(image), copiesIn(directory));
 }
 
-/** The database must not change while both are copied; its log may: what was appended meanwhile is there or not. */
+/**
+ * Retries until the database did not change during the copy. Its log may grow: new commits are then included or not.
+ */
 async function whileUnchanged<T>(directory: string, copy: () => Promise<T>): Promise<T> {
   const path = join(directory, MANIFEST_FILE);
   for (let attempt = 1; attempt <= MOST_COPIES; attempt++) {

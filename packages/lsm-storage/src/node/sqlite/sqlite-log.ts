@@ -1,12 +1,12 @@
 /**
- * SQLite's write-ahead log, for where SQLite cannot read it: a database in memory has none. Its format is part of the
- * database's and stable: https://www.sqlite.org/fileformat2.html#the_write_ahead_log
+ * Reads SQLite's write-ahead log for an in-memory database, which SQLite cannot do. The format is stable:
+ * https://www.sqlite.org/fileformat2.html#the_write_ahead_log
  */
 
 const LOG_HEADER_BYTES = 32;
 const FRAME_HEADER_BYTES = 24;
 const LOG_MAGIC = 0x377f0682;
-/** Where a database says with two bytes that it has a log; 1: it has none. */
+/** The offset of the two header bytes that select the journal mode. 1 means no write-ahead log. */
 const VERSIONS_AT = 18;
 
 /** A frame: a page as a transaction left it. */
@@ -15,7 +15,7 @@ export interface Page {
   readonly bytes: Buffer;
 }
 
-/** The file of a database with all that its log says was committed, as a database without a log. */
+/** Applies the committed frames of the log to a database image, and marks the result as having no log. */
 export function withLog(database: Buffer, log: Buffer): Buffer {
   const { pages, size } = committedPages(log);
   const whole = Buffer.alloc(size ?? database.length);
@@ -25,7 +25,7 @@ export function withLog(database: Buffer, log: Buffer): Buffer {
   return whole;
 }
 
-/** Up to the last frame that ends a transaction; those behind the first one that is not of this log are left over. */
+/** Returns the frames up to the last commit. The first frame with a wrong salt or checksum ends the log. */
 export function committedPages(log: Buffer): { readonly pages: readonly Page[]; readonly size: number | undefined } {
   if (log.length < LOG_HEADER_BYTES) return { pages: [], size: undefined };
   const magic = log.readUInt32BE(0);
@@ -54,7 +54,7 @@ export function committedPages(log: Buffer): { readonly pages: readonly Page[]; 
   return { pages: pages.slice(0, committed), size };
 }
 
-/** Over all that was added, in words of the byte order of the machine that wrote them. */
+/** SQLite's cumulative checksum, over words in the byte order of the machine that wrote the log. */
 class RunningSum {
   readonly #littleEndian: boolean;
   #first = 0;

@@ -1,6 +1,6 @@
 /**
- * The manifest as rows of a SQLite database: one transaction per edit, and checksums over all that is read back.
- * The same SQL wherever the database lives: in a file, or in memory with every commit copied out by `afterCommit`.
+ * Stores the manifest in a SQLite database, with one transaction per edit and checksums over everything that it reads.
+ * The same SQL serves a file, and an in-memory database that `afterCommit` writes out.
  */
 
 import { isShortage, StorageError } from '../../core/base/errors.ts';
@@ -40,7 +40,7 @@ import {
   type ValueFileRow,
 } from './manifest-schema.ts';
 
-/** What the manifest uses of a database of better-sqlite3. */
+/** The part of better-sqlite3's database that the manifest uses. */
 export interface SqliteDatabase {
   prepare(sql: string): SqliteStatement;
   exec(sql: string): unknown;
@@ -60,16 +60,13 @@ export interface SqliteStatement {
 }
 
 export interface SqliteManifestOptions {
-  /** Runs before anything is read: the place to set durability. */
+  /** Runs before anything is read. Set the durability here. */
   readonly beforeLoad?: (database: SqliteDatabase) => void;
   /** An edit counts as durable when this has resolved. Default: when the transaction has been committed. */
   readonly afterCommit?: (database: SqliteDatabase) => Promise<void>;
-  /** The database as of the last edit that is durable: beside `afterCommit`, for when that finds no space. */
+  /** Returns the database as of the last durable edit. It rolls back an edit whose `afterCommit` ran out of space. */
   readonly reopen?: () => Promise<SqliteDatabase>;
-  /**
-   * Makes a durable copy under the path of a file that does not exist yet, and has `finish` done to it before it is. No
-   * commit happens meanwhile.
-   */
+  /** Makes a durable copy at a new path, and runs `finish` on it before the sync. No commit happens meanwhile. */
   readonly copyTo: (database: SqliteDatabase, path: string, finish: (copy: SqliteDatabase) => void) => Promise<void>;
   /** Opens such a copy for reading. */
   readonly openCopy: (path: string) => Promise<SqliteManifest>;
@@ -85,7 +82,7 @@ export class SqliteManifest implements Manifest {
   /** Never rejects. */
   #copying: Promise<void> = Promise.resolve();
 
-  /** Takes the database over: `close` closes it. Given a function, `load` opens it: by then the store is locked. */
+  /** Takes ownership of the database: `close` closes it. A function is called by `load`, when the store is locked. */
   constructor(database: SqliteDatabase | (() => SqliteDatabase), options: SqliteManifestOptions) {
     this.#source = database;
     this.#options = options;
@@ -119,7 +116,7 @@ export class SqliteManifest implements Manifest {
     });
   }
 
-  /** Waits for a copy under way, so that the copy is of one state. */
+  /** Waits for a copy in progress, so that the copy is consistent. */
   async commit(edit: ManifestEdit): Promise<void> {
     await this.#copying;
     guarded(() => this.#database.transaction(() => this.#write(edit)).immediate());
@@ -140,7 +137,7 @@ export class SqliteManifest implements Manifest {
     await copied;
   }
 
-  /** The whole of it as of the last commit, as the bytes of a file. */
+  /** Returns the database as of the last commit, as the bytes of a file. */
   image(): Uint8Array {
     return guarded(() => this.#database.serialize());
   }
@@ -160,7 +157,7 @@ export class SqliteManifest implements Manifest {
     return this.#source;
   }
 
-  /** To the database before the edit for which there was no space. */
+  /** Rolls back an edit that could not be made durable for lack of space or descriptors. */
   async #takeBack(): Promise<void> {
     const { reopen } = this.#options;
     if (reopen === undefined) return;
@@ -185,7 +182,7 @@ export class SqliteManifest implements Manifest {
     this.#checkSchema();
   }
 
-  /** SQLite keeps the text of each table as it was made, so that any change of it shows. */
+  /** SQLite stores the text of each table's definition, so any change of the schema is detected. */
   #checkSchema(): void {
     const tables = this.#all<{ readonly sql: unknown }>('SELECT sql FROM sqlite_schema WHERE sql IS NOT NULL');
     const changed = tables.find(({ sql }) => typeof sql !== 'string' || !MANIFEST_SCHEMA.includes(`${sql};`));
@@ -220,7 +217,7 @@ export class SqliteManifest implements Manifest {
     return { ...position, runs, valueFiles: valueFileRows.map(valueFileOfRow), openings: openingsOfRow(state) };
   }
 
-  /** Nobody has a run open that was removed before this opening. */
+  /** No reader can still use a run that was removed before this opening. */
   #forgetRemovedRuns(): void {
     const removed = this.#all('SELECT DISTINCT run FROM page WHERE run NOT IN (SELECT number FROM run)');
     if (removed.length > 0) this.#run('DELETE FROM page WHERE run NOT IN (SELECT number FROM run)');
@@ -260,7 +257,7 @@ export class SqliteManifest implements Manifest {
     this.#run(sql, flushedSequence, oldestSegment, nextFileNumber, checksum, openingsInRow(edit.openings ?? []));
   }
 
-  /** Before the first edit: what earlier lives of the store removed, nobody reads any more. */
+  /** Before the first edit, deletes the pages of runs that earlier openings removed. */
   #sweepPages(): void {
     if (this.#swept) return;
     this.#run('DELETE FROM page WHERE run NOT IN (SELECT number FROM run)');
@@ -306,7 +303,7 @@ function checksumsOf(rows: readonly { readonly checksum: number }[]): number[] {
   return rows.map((row) => row.checksum);
 }
 
-/** SQLite's errors in the engine's words; the rest as they are. */
+/** Converts SQLite's errors to the engine's. */
 function guarded<T>(work: () => T): T {
   try {
     return work();
@@ -317,12 +314,12 @@ function guarded<T>(work: () => T): T {
 
 const damaged: ReadonlySet<string> = new Set(['SQLITE_NOTADB', 'SQLITE_ERROR', 'SQLITE_FORMAT']);
 
-/** An error of SQLite in the engine's words; any other as it is. */
+/** Converts an error of SQLite to the engine's. Returns other errors as they are. */
 export function manifestError(cause: unknown): unknown {
   const code = errnoOf(cause);
   if (!code.startsWith('SQLITE_')) return cause;
   const { message } = cause as Error;
-  // What is asked is always the same, so an error in it is one of the schema that it is asked of.
+  // The queries are fixed, so an SQL error means that the schema is damaged.
   if (code.startsWith('SQLITE_CORRUPT') || damaged.has(code)) return corrupt(message, cause);
   const busy = code.startsWith('SQLITE_BUSY');
   if (busy) return new StorageError('LOCKED', `${MANIFEST_FILE} is locked by another process`, { cause });

@@ -15,7 +15,10 @@ export function diskSpaceOf(
   return { free: stats.bavail * blockBytes, total: stats.blocks * blockBytes };
 }
 
-/** Linux counts blocks in units of `frsize`, which older releases of Node.js do not tell. On virtiofs `bsize` is 256 times as large. */
+/**
+ * Linux counts blocks in units of `frsize`, which older releases of Node.js do not report. On virtiofs `bsize` is 256
+ * times as large.
+ */
 function blockBytesOf(folder: string, { bsize, frsize = 0 }: StatsFs & { readonly frsize?: number }): number {
   if (frsize > 0) return frsize;
   if (bsize <= usualBlockBytes || process.platform !== 'linux') return bsize;

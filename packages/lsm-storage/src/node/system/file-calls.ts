@@ -1,7 +1,6 @@
 /**
- * The operating system's file calls, in two ways: through the thread pool, so that the calling thread goes on
- * meanwhile, or on the calling thread itself, for threads that have nothing else to do and should leave the pool to
- * those that have.
+ * The file system calls in two forms: through the thread pool, which keeps the calling thread free, or blocking.
+ * Threads with nothing else to do use the blocking form and leave the pool to others.
  */
 
 import * as fs from 'node:fs';
@@ -9,25 +8,25 @@ import * as promises from 'node:fs/promises';
 import { promisify } from 'node:util';
 
 export interface FileCalls {
-  /** Whether a call comes back only when it is done. */
+  /** True if calls block the calling thread. */
   readonly blocking: boolean;
   open(path: string, flags: string): Promise<number>;
   close(descriptor: number): Promise<void>;
   size(descriptor: number): Promise<number>;
   truncate(descriptor: number, size: number): Promise<void>;
-  /** With the bytes alone, and the size where it changed (fdatasync). */
+  /** Syncs the data, and the size if it changed (fdatasync). */
   syncData(descriptor: number): Promise<void>;
   sync(descriptor: number): Promise<void>;
-  /** Fills `bytes` from `offset` on, as far as one call does; returns how many bytes that was. */
+  /** Makes one read into `bytes` from `offset` on, and returns the number of bytes read. */
   read(descriptor: number, bytes: Uint8Array, offset: number, position: number): Promise<number>;
-  /** Writes as much as one call does; returns how many bytes that was. */
+  /** Makes one write, and returns the number of bytes written. */
   write(descriptor: number, chunks: readonly Uint8Array[], position: number): Promise<number>;
   list(path: string): Promise<string[]>;
   createDirectory(path: string): Promise<void>;
   rename(from: string, to: string): Promise<void>;
   remove(path: string): Promise<void>;
   removeDirectory(path: string): Promise<void>;
-  /** Fails unless there is something under the path. */
+  /** Fails if the path does not exist. */
   access(path: string): Promise<void>;
 }
 

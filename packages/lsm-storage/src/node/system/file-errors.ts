@@ -1,4 +1,4 @@
-/** Turns what Node throws about files into the engine's own errors. */
+/** Converts Node's file errors to the engine's errors. */
 
 import { constants } from 'node:os';
 import { StorageError } from '../../core/base/errors.ts';
@@ -15,14 +15,17 @@ const CODES: Readonly<Record<string, StorageErrorCode>> = {
   ENFILE: 'TOO_MANY_FILES',
 };
 
-/** Errors of the system, or of SQLite, by their `code`. `what` says what was being done, as in "writing 0000000001.log". */
+/** Maps an error of the system or SQLite by its `code`. `what` describes the action, as in "writing 0000000001.log". */
 export function fileError(cause: unknown, what: string): StorageError {
   const errno = errnoOf(cause);
   if (UNLOADABLE.test(errno)) return notCompiled(cause);
   return new StorageError(CODES[errno] ?? 'IO_ERROR', `${what} failed: ${errno}`, { cause });
 }
 
-/** SQLite is there, but not compiled for this Node: the file that was to be opened has nothing to do with it. */
+/**
+ * Matches the errors of a better-sqlite3 that was not compiled for this Node. They are unrelated to the file being
+ * opened.
+ */
 const UNLOADABLE = /^(ERR_DLOPEN_FAILED$|Could not locate the bindings file)/;
 
 function notCompiled(cause: unknown): StorageError {
@@ -37,7 +40,7 @@ function notCompiled(cause: unknown): StorageError {
  */
 export function errnoOf(cause: unknown): string {
   const { code, errno, message } = (cause ?? {}) as Partial<NodeJS.ErrnoException>;
-  // Node has no name for it, and says UNKNOWN.
+  // Node has no name for this error, and reports UNKNOWN.
   if (errno === -constants.errno.EDQUOT) return 'EDQUOT';
   return typeof code === 'string' ? code : (message ?? String(cause));
 }
@@ -51,7 +54,7 @@ export function ignoreUnsupported(cause: unknown): void {
   if (!['EINVAL', 'ENOTSUP'].includes(errnoOf(cause))) throw cause;
 }
 
-/** Whether the process, or the whole system, has as many files open as it may. */
+/** True if the process or the system has run out of file descriptors. */
 export function isOutOfDescriptors(cause: unknown): boolean {
   return CODES[errnoOf(cause)] === 'TOO_MANY_FILES';
 }

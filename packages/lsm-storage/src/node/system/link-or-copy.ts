@@ -1,6 +1,6 @@
 /**
- * Gives a file that is not written any more a second name. Where the file system has no hard links (exFAT, many network
- * mounts), or no more of them for this file, a durable copy takes the name, which costs its space and time.
+ * Hard-links an immutable file. If the file system has no hard links (exFAT, many network mounts), or none left for
+ * this file, it makes a durable copy instead, which costs space and time.
  */
 
 import { constants, copyFile, link, open, unlink } from 'node:fs/promises';
@@ -9,13 +9,13 @@ export async function linkOrCopy(from: string, to: string, makeLink: typeof link
   try {
     await makeLink(from, to);
   } catch {
-    // Systems give many reasons for having no links; whatever else is in the way is in the way of a copy, too.
+    // Systems report missing link support with many codes. Any other obstacle makes the copy fail too.
     await copyFile(from, to, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
     try {
       const copy = await open(to, 'r+');
       await copy.sync().finally(() => copy.close());
     } catch (error) {
-      // It would be in the way of the next attempt.
+      // A leftover file would make the next attempt fail.
       await unlink(to).catch(() => undefined);
       throw error;
     }

@@ -1,7 +1,6 @@
 /**
- * Makes a directory that a power loss does not take back: every new name on its path is synced into its parent. It goes
- * step by step, since Node's own recursive `mkdir` never returns where the system says that a name does not exist though
- * its parent does, as under `/proc`.
+ * Creates a directory durably, by syncing the parent of every new directory on its path. It avoids Node's recursive
+ * `mkdir`, which hangs if the system reports `ENOENT` although the parent exists, as under `/proc`.
  */
 
 import { mkdir, open, stat } from 'node:fs/promises';
@@ -23,7 +22,7 @@ async function makeStep(path: string): Promise<void> {
   try {
     await mkdir(path);
   } catch (error) {
-    // Somebody else may have made it at the same moment.
+    // Another process may have created it at the same moment.
     if (!(await isDirectory(path))) throw error;
   }
   await syncDirectory(parent);

@@ -1,4 +1,4 @@
-/** An open file of Node: positional reads and writes. */
+/** The `StorageFile` port for a real file. */
 
 import { readSync } from 'node:fs';
 import { viewOf } from '../../core/base/bytes.ts';
@@ -14,9 +14,9 @@ import { nextTurn } from './timers.ts';
 /** Buffers handed to one call: the kernel takes at most 1024 (IOV_MAX). */
 const BUFFERS_PER_WRITE = 512;
 
-/** Of all files of this thread. */
+/** Shared by all files of this thread. */
 const quickReads = new QuickReads(() => performance.now());
-/** Whether the next read was asked about by {@link NodeFile.isQuick}: only of those it matters how long they take. */
+/** True if {@link NodeFile.isQuick} approved the next read. Only such reads are timed. */
 let isTried = false;
 
 export class NodeFile implements StorageFile {
@@ -72,12 +72,12 @@ export class NodeFile implements StorageFile {
   }
 
   isQuick(): boolean {
-    // Without a descriptor the read may have to wait for other reads, which it can do only outside the call.
+    // Without a descriptor, the read may have to wait for other reads, which it can do only asynchronously.
     isTried = this.#descriptor.isOpen && quickReads.mayTry();
     return isTried;
   }
 
-  /** Small writes are done when this returns; their promise still settles a turn later, as that of any other. */
+  /** A small write is synchronous, but its promise still settles in a later turn of the event loop, like any other. */
   async write(position: number, chunks: readonly Uint8Array[]): Promise<void> {
     this.#assertWritable();
     let bytes = 0;
@@ -117,7 +117,7 @@ export class NodeFile implements StorageFile {
     }
   }
 
-  /** The kernel may write less than it was asked to; the rest follows. Returns the position behind the last byte. */
+  /** Continues after short writes. Returns the position after the last byte. */
   async #writeAll(position: number, chunks: Uint8Array[]): Promise<number> {
     let at = position;
     let left = chunks.filter((chunk) => chunk.length > 0);
@@ -150,12 +150,12 @@ export class NodeFile implements StorageFile {
   }
 }
 
-/** Memory of its own, not zeroed: what is not filled is never shown. */
+/** Allocates uninitialised memory. Callers return only the part that they filled. */
 function unwritten(length: number): Uint8Array {
   return new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
 }
 
-/** What is left of chunks when their first bytes are gone. */
+/** Returns the chunks without their first `bytes`. */
 function behind(chunks: readonly Uint8Array[], bytes: number): Uint8Array[] {
   let gone = bytes;
   const left: Uint8Array[] = [];

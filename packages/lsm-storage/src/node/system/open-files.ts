@@ -1,24 +1,25 @@
 /**
- * The files that are open for reading. A store has one for each flush whose values still count, but a process may have only
- * so many descriptors: of the files that were not read lately they are closed, and the next read opens them again.
+ * Caches the descriptors of the files that are open for reading, like LevelDB's `TableCache`. A store has a value file
+ * for each flush with live values, but descriptors are limited. So files that were not read recently are closed, and
+ * the next read reopens them.
  */
 
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import type { FileCalls } from './file-calls.ts';
 import { isOutOfDescriptors } from './file-errors.ts';
 
-/** What an open file reads and writes through. */
+/** Provides the descriptor of an open file. */
 export interface Descriptor {
-  /** Whether the descriptor is open already, so that `now` need not open it. */
+  /** True if the descriptor is open, so that `now` need not open it. */
   readonly isOpen: boolean;
-  /** For a call that is over when it returns. */
+  /** The descriptor, for a synchronous call. */
   readonly now: number;
-  /** For a call that takes longer: the descriptor stays the file's own until it has ended. */
+  /** Pins the descriptor for an asynchronous call. */
   during<T>(call: (descriptor: number) => Promise<T>): Promise<T>;
   close(): Promise<void>;
 }
 
-/** One that is kept from the opening of the file to its closing. */
+/** A descriptor that stays open as long as its file. */
 export class KeptDescriptor implements Descriptor {
   readonly isOpen: boolean = true;
   readonly now: number;
@@ -38,20 +39,20 @@ export class KeptDescriptor implements Descriptor {
   }
 }
 
-/** So many descriptors are taken without asking how many the process may have. */
+/** This many descriptors are used without checking the limit of the process. */
 const LEAST_FILES = 32;
-/** Of what the process may have, each thread takes one part: the others are for its connections. */
+/** Each thread may use one of this many parts of the process's limit. The rest is for connections. */
 const PARTS_OF_LIMIT = 8;
-/** Where the system does not tell. */
+/** The assumed limit if the system does not report one. */
 const USUAL_LIMIT = 1024;
 
-/** In place of a descriptor: the file is not open at the moment. */
+/** Marks a file that has no descriptor at the moment. */
 const NONE = -1;
 
 export class OpenFiles {
   readonly #most: number;
   #limit: number | undefined;
-  /** The files whose descriptor may be closed. A file goes to the end when it is opened or spared. */
+  /** The files whose descriptors may be closed. A file moves to the end when it is opened or gets a second chance. */
   readonly #open: Set<ReadableFile> = new Set();
   /** The files that the next read must open. */
   readonly #closed: Set<ReadableFile> = new Set();
@@ -60,7 +61,7 @@ export class OpenFiles {
   /** Reads that wait until others have ended. */
   readonly #waiting: (() => void)[] = [];
 
-  /** `most`: of the descriptors that are kept; fewer where the process may have few. */
+  /** `max` limits the cached descriptors. A low limit of the process reduces it. */
   constructor(most: number) {
     this.#most = most;
   }
@@ -76,7 +77,7 @@ export class OpenFiles {
     }
   }
 
-  /** Carries out a call that takes a descriptor. If the process has none left, those of idle files are given up for it. */
+  /** Runs a call that needs a descriptor. If the process has none left, closes the idle files and retries. */
   async makingWay<T>(call: () => Promise<T>): Promise<T> {
     try {
       return await call();
@@ -86,14 +87,16 @@ export class OpenFiles {
     }
   }
 
-  /** To be called before a name goes: files that are open under it stay open, since no read could open them again. */
+  /**
+   * Pins the files at a path open. Call it before removing or renaming the path, because they could not be reopened.
+   */
   async keep(path: string): Promise<void> {
     for (const file of [...this.#open, ...this.#closed]) {
       if (file.path === path) await file.during(async () => void this.#open.delete(file));
     }
   }
 
-  /** Opens a file within the call, one too many if all others are being read. */
+  /** Opens a file synchronously. Exceeds the limit if all other files are being read. */
   openNow(file: ReadableFile): void {
     this.#makeRoom();
     try {
@@ -110,7 +113,7 @@ export class OpenFiles {
     this.#opening++;
     try {
       const descriptor = await this.makingWay(() => file.calls.open(file.path, 'r'));
-      // A read within a call may have been quicker.
+      // A synchronous read may have opened the file meanwhile.
       if (file.descriptor === NONE) this.#opened(file, descriptor);
       else closeSync(descriptor);
     } finally {
@@ -118,7 +121,7 @@ export class OpenFiles {
     }
   }
 
-  /** A read has ended: one that waits may look for room again. */
+  /** Called when a read ends. Wakes one read that waits for a descriptor. */
   ended(): void {
     this.#waiting.shift()?.();
   }
@@ -134,11 +137,11 @@ export class OpenFiles {
     this.#open.add(file);
   }
 
-  /** Closes files until there is room for one more; false: too many are being read. */
+  /** Closes files until there is room for one more. Returns false if too many are being read. */
   #makeRoom(): boolean {
     if (this.#open.size + this.#opening < Math.min(this.#most, LEAST_FILES)) return true;
     this.#limit ??= Math.min(this.#most, Math.max(LEAST_FILES, Math.floor(processLimit() / PARTS_OF_LIMIT)));
-    // A file that was read since it was looked at last is spared once, so all may have to be looked at twice.
+    // The CLOCK algorithm: a recently read file gets a second chance, so two passes may be needed.
     let looks = 2 * this.#open.size;
     for (const file of this.#open) {
       if (this.#open.size + this.#opening < this.#limit || looks-- === 0) break;
@@ -148,14 +151,14 @@ export class OpenFiles {
     return this.#open.size + this.#opening < this.#limit;
   }
 
-  /** The iteration of a set comes to what is added meanwhile, so also to this one again. */
+  /** Moves a file to the end of the set, so that the running iteration reaches it again. */
   #spare(file: ReadableFile): void {
     file.wasRead = false;
     this.#open.delete(file);
     this.#open.add(file);
   }
 
-  /** False: there was none. */
+  /** Closes all idle files. Returns false if there were none. */
   #closeIdle(): boolean {
     const idle = [...this.#open].filter(({ readers }) => readers === 0);
     for (const file of idle) this.#close(file);
@@ -170,12 +173,12 @@ export class OpenFiles {
   }
 }
 
-/** An open file whose descriptor comes and goes. */
+/** An open file whose descriptor may be closed and reopened. */
 class ReadableFile implements Descriptor {
   readonly path: string;
   readonly calls: FileCalls;
   descriptor: number = NONE;
-  /** Reads that have begun and not ended. */
+  /** The number of reads in progress. */
   readers = 0;
   wasRead = false;
   readonly #files: OpenFiles;
@@ -223,7 +226,7 @@ class ReadableFile implements Descriptor {
   }
 }
 
-/** How many descriptors the process may have. */
+/** Returns the descriptor limit of the process. */
 function processLimit(): number {
   try {
     return Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1] ?? USUAL_LIMIT);

@@ -1,10 +1,10 @@
 /**
- * Decides whether a read is tried within the call. One from the page cache takes a few microseconds, the way through the
- * thread pool 30 to 50; one from a disk stops the thread for far longer. Nobody says in advance which it will be. So slow
- * reads are paid from a budget, which quick reads and the passing of time fill. While it is overdrawn, all reads go to the pool.
+ * Decides whether to try a read synchronously. A read from the page cache takes a few microseconds, and a trip through
+ * the thread pool 30 to 50. But a read from disk blocks the thread far longer, and the kind is not known in advance. So
+ * slow reads spend a budget, which quick reads and elapsed time refill. While it is negative, all reads go to the pool.
  */
 
-/** A slower read came from a disk, or the thread was not given a processor. */
+/** A slower read went to the disk, or the thread was descheduled. */
 const SLOW_MS = 0.05;
 /** A quick read earns a part of the time that it saves. */
 const EARNED_MS = 0.01;
@@ -32,7 +32,7 @@ export class QuickReads {
     return this.#budgetMs >= 0;
   }
 
-  /** A read within a call took so long. */
+  /** Records the duration of a synchronous read. */
   took(milliseconds: number): void {
     if (milliseconds < SLOW_MS) this.#earn(EARNED_MS);
     else this.#budgetMs = Math.max(-MAX_DEBT_MS, this.#budgetMs - milliseconds);

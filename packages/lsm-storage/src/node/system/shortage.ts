@@ -1,7 +1,7 @@
 /**
- * Finds out whether a call of SQLite failed because space or file descriptors were missing. SQLite recognises a full disk, but
- * not a quota that is used up. If it cannot open or create a file, it does not say why. So the same is tried here, at that
- * moment.
+ * Finds out whether a SQLite call failed for lack of space or file descriptors. SQLite recognises a full disk but not
+ * an exhausted quota, and gives no reason if it cannot open a file. So this repeats a similar operation at once, to get
+ * the system's error.
  */
 
 import { closeSync, openSync, unlinkSync, writeSync } from 'node:fs';
@@ -10,12 +10,12 @@ import { isShortage, type StorageError } from '../../core/base/errors.ts';
 import { MANIFEST_FILE, NEW_MANIFEST_FILE, temporaryFileName } from '../../core/io/file-names.ts';
 import { errnoOf, fileError } from './file-errors.ts';
 
-/** More than most edits of a manifest take. */
+/** Larger than most manifest edits. */
 const PROBED_BYTES = 1024 * 1024;
-/** What SQLite opens at once: a database, its log, its directory. */
+/** SQLite opens three files at once: a database, its log and its directory. */
 const PROBED_FILES = 3;
 
-/** `cause`: what SQLite threw in this directory. `undefined`: it had another reason. */
+/** Returns the shortage behind SQLite's error `cause` in this directory, or `undefined` if it had another reason. */
 export function shortageBehind(cause: unknown, directory: string): StorageError | undefined {
   const code = errnoOf(cause);
   try {

@@ -1,6 +1,6 @@
 /**
- * Node's timers, as they are when the engine is loaded. Some tools for tests put fake timers into Node's modules, and so into
- * every module that imports them. With these the engine would wait until the test advances the clock.
+ * Captures Node's timers when the engine is loaded. Some test tools put fake timers into Node's modules, and the engine
+ * would then wait until the test advances the clock.
  */
 
 import * as timers from 'node:timers';
