@@ -1,7 +1,7 @@
 /** The tests that every codec must pass. */
 
 import type { Codec } from '../core/index.ts';
-import { withSubject, type SubjectFactory, type TestPrimitives } from './primitives.ts';
+import { type SubjectFactory, type TestPrimitives, withSubject } from './primitives.ts';
 import { seededRandom } from './random.ts';
 
 export function codecContract(primitives: TestPrimitives, factory: SubjectFactory<Codec>): void {
@@ -10,7 +10,7 @@ export function codecContract(primitives: TestPrimitives, factory: SubjectFactor
     it(name, () => withSubject(factory, body));
 
   describe('codec', () => {
-    test('gives back what it was given, compressible or not, and changes nothing of it', async (codec) => {
+    test('round-trips compressible and incompressible bytes without changing its input', async (codec) => {
       const random = seededRandom(1);
       for (const length of [0, 1, 100, 4096, 100_000]) {
         const noise = Uint8Array.from({ length }, () => Math.floor(random() * 256));
@@ -27,7 +27,7 @@ export function codecContract(primitives: TestPrimitives, factory: SubjectFactor
       }
     });
 
-    test('answers with bytes that hold until it compresses again', async (codec) => {
+    test('returns bytes that stay valid until it compresses again', async (codec) => {
       const other = new Uint8Array(codec.compress(new Uint8Array(1000).fill(2)));
       const compressed = codec.compress(new Uint8Array(1000).fill(1));
       codec.decompress(other, new Uint8Array(1000));

@@ -6,7 +6,7 @@
  * Every call first passes an observer, which may watch it, fail it, or cut the power in the middle of it.
  */
 
-import { StorageError, type FileLock, type FileSystem, type OpenMode, type StorageFile } from '../core/index.ts';
+import { type FileLock, type FileSystem, type OpenMode, StorageError, type StorageFile } from '../core/index.ts';
 import { DiskDirectory } from './disk-directory.ts';
 import { DiskFile } from './disk-file.ts';
 import type { Random } from './random.ts';

@@ -106,13 +106,13 @@ export class DiskFile {
    * Picks the old size, the new one, or any between: a file system may persist the length before or after the pages.
    */
   #survivingSize(random: Random): number {
-    const least = Math.min(this.#size, this.#durableSize);
-    const most = Math.max(this.#size, this.#durableSize);
-    if (least === most) return least;
+    const min = Math.min(this.#size, this.#durableSize);
+    const max = Math.max(this.#size, this.#durableSize);
+    if (min === max) return min;
     const fate = random();
     if (fate < 0.25) return this.#durableSize;
     if (fate < 0.6) return this.#size;
-    return least + Math.floor(random() * (most - least + 1));
+    return min + Math.floor(random() * (max - min + 1));
   }
 
   #markDirty(start: number, end: number): void {

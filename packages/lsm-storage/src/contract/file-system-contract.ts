@@ -1,7 +1,7 @@
 /** The tests that every file system must pass. */
 
 import type { FileSystem, StorageFile } from '../core/index.ts';
-import { codeOf, withSubject, type SubjectFactory, type TestPrimitives } from './primitives.ts';
+import { codeOf, type SubjectFactory, type TestPrimitives, withSubject } from './primitives.ts';
 
 /** The factory must return file systems with an empty root. */
 export function fileSystemContract(primitives: TestPrimitives, factory: SubjectFactory<FileSystem>): void {
@@ -41,7 +41,7 @@ export function fileSystemContract(primitives: TestPrimitives, factory: SubjectF
       await file.close();
     });
 
-    test('gives bytes away: changing them changes no file', async (fileSystem) => {
+    test('returns copies: changing them does not change the file', async (fileSystem) => {
       const file = await created(fileSystem, 'a', [1, 2, 3]);
       file.readSync(0, 3).fill(7);
       (await file.read(0, 3)).fill(7);
@@ -49,7 +49,7 @@ export function fileSystemContract(primitives: TestPrimitives, factory: SubjectF
       await file.close();
     });
 
-    test('writes many chunks one behind the other, empty ones included', async (fileSystem) => {
+    test('writes many chunks consecutively, including empty ones', async (fileSystem) => {
       const file = await created(fileSystem, 'a', []);
       const chunks = Array.from({ length: 3000 }, (_, i) => new Uint8Array(i % 3).fill(i % 251));
       await file.write(10, chunks);
@@ -59,7 +59,7 @@ export function fileSystemContract(primitives: TestPrimitives, factory: SubjectF
       await file.close();
     });
 
-    test('writes much at once as it writes little', async (fileSystem) => {
+    test('handles large writes like small ones', async (fileSystem) => {
       const file = await created(fileSystem, 'a', []);
       for (const length of [65_535, 65_536, 65_537, 200_000]) {
         const bytes = Uint8Array.from({ length }, (_, i) => (i * 31 + length) % 251);
@@ -82,7 +82,7 @@ export function fileSystemContract(primitives: TestPrimitives, factory: SubjectF
       await file.close();
     });
 
-    test('keeps to the mode it was opened in', async (fileSystem) => {
+    test('enforces the open mode', async (fileSystem) => {
       await (await created(fileSystem, 'a', [1])).close();
       expect(await codeOf(() => fileSystem.open('a', 'create'))).toBe('ALREADY_EXISTS');
       expect(await codeOf(() => fileSystem.open('b', 'read'))).toBe('NOT_FOUND');
@@ -114,7 +114,7 @@ export function fileSystemContract(primitives: TestPrimitives, factory: SubjectF
       expect(await fileSystem.list('.')).toEqual(['10', '9', 'Z', 'a', 'b']);
     });
 
-    test('makes directories, and does not mind one that is there', async (fileSystem) => {
+    test('creates directories, and accepts an existing one', async (fileSystem) => {
       await fileSystem.createDirectory('d');
       await fileSystem.createDirectory('d');
       await (await created(fileSystem, 'd/f', [1])).close();
@@ -137,7 +137,7 @@ export function fileSystemContract(primitives: TestPrimitives, factory: SubjectF
       expect(await codeOf(() => fileSystem.removeDirectory('d'))).toBe('NOT_FOUND');
     });
 
-    test('renames over a file that is there', async (fileSystem) => {
+    test('renames over an existing file', async (fileSystem) => {
       await (await created(fileSystem, 'from', [1])).close();
       await (await created(fileSystem, 'to', [2])).close();
       await fileSystem.rename('from', 'to');
@@ -147,7 +147,7 @@ export function fileSystemContract(primitives: TestPrimitives, factory: SubjectF
       await file.close();
     });
 
-    test('links a second name to a file, which stays when the first goes', async (fileSystem) => {
+    test('creates a hard link that survives the removal of the original', async (fileSystem) => {
       const file = await created(fileSystem, 'a', [1, 2]);
       await fileSystem.createDirectory('d');
       await fileSystem.link('a', 'd/b');
@@ -162,7 +162,7 @@ export function fileSystemContract(primitives: TestPrimitives, factory: SubjectF
       await linked.close();
     });
 
-    test('links over nothing', async (fileSystem) => {
+    test('refuses a link to an existing name or from a missing file', async (fileSystem) => {
       await (await created(fileSystem, 'a', [1])).close();
       await (await created(fileSystem, 'b', [2])).close();
       expect(await codeOf(() => fileSystem.link('a', 'b'))).toBe('ALREADY_EXISTS');
@@ -171,7 +171,7 @@ export function fileSystemContract(primitives: TestPrimitives, factory: SubjectF
       expect(await fileSystem.list('')).toEqual(['a', 'b']);
     });
 
-    test('removes a name; who has the file open reads on', async (fileSystem) => {
+    test('keeps a removed file readable while it is open', async (fileSystem) => {
       const file = await created(fileSystem, 'a', [1, 2]);
       await fileSystem.remove('a');
       expect(await fileSystem.exists('a')).toBe(false);
@@ -181,7 +181,7 @@ export function fileSystemContract(primitives: TestPrimitives, factory: SubjectF
       await file.close();
     });
 
-    test('says of what is missing that it is', async (fileSystem) => {
+    test('reports NOT_FOUND for missing paths', async (fileSystem) => {
       expect(await fileSystem.exists('a')).toBe(false);
       expect(await codeOf(() => fileSystem.remove('a'))).toBe('NOT_FOUND');
       expect(await codeOf(() => fileSystem.rename('a', 'b'))).toBe('NOT_FOUND');

@@ -43,7 +43,7 @@ export function jobsContract(primitives: TestPrimitives, factory: SubjectFactory
   const test = (name: string, body: (jobs: Jobs) => Promise<void>): void => it(name, () => withSubject(factory, body));
 
   describe('jobs', () => {
-    test('carries each job out, at most once here, and hands on what comes of it', async (jobs) => {
+    test('runs each job, at most once on the calling thread, and returns its result', async (jobs) => {
       for (const job of [flush(SUCCEED), compaction(SUCCEED), flush(SUCCEED), cuttingOut]) {
         let runs = 0;
         const here = (): Promise<JobResult> => {
@@ -55,7 +55,7 @@ export function jobsContract(primitives: TestPrimitives, factory: SubjectFactory
       }
     });
 
-    test('hands on a failure with all that it says, and runs the next job', async (jobs) => {
+    test('propagates a failure with all its fields, and runs the next job', async (jobs) => {
       const job = flush(FAIL);
       const failure = await jobs.run(job, wanted, () => rehearse(job, wanted)).catch((error: unknown) => error);
       const { code, message, file, offset, cause } = failure as CorruptionError;
@@ -70,7 +70,7 @@ export function jobsContract(primitives: TestPrimitives, factory: SubjectFactory
       expect((await jobs.run(next, wanted, () => rehearse(next, wanted))).added?.run.number).toBe(SUCCEED);
     });
 
-    test('lets a flush run while a compaction lasts, which ends when it is cancelled', async (jobs) => {
+    test('runs a flush during a compaction, and ends the compaction when it is cancelled', async (jobs) => {
       const lasting = new LastingJob();
       const ended = codeOf(() => jobs.run(compaction(LAST_UNTIL_CANCELLED), lasting, () => lasting.here()));
       const job = flush(SUCCEED);

@@ -1,8 +1,13 @@
 /** The tests that every manifest must pass. */
 
-import { emptyManifestState } from '../core/index.ts';
-import type { AddedRun, Manifest, ManifestEdit, ManifestState } from '../core/index.ts';
-import { codeOf, withSubject, type SubjectFactory, type TestPrimitives } from './primitives.ts';
+import {
+  type AddedRun,
+  emptyManifestState,
+  type Manifest,
+  type ManifestEdit,
+  type ManifestState,
+} from '../core/index.ts';
+import { codeOf, type SubjectFactory, type TestPrimitives, withSubject } from './primitives.ts';
 
 /** The storage location of a manifest under test. */
 export interface ManifestHome {
@@ -43,7 +48,7 @@ export function manifestContract(primitives: TestPrimitives, factory: SubjectFac
       expect((await open()).state).toEqual(emptyManifestState);
     });
 
-    test('gives back the openings of the last edit, or leaves them out', async (open) => {
+    test('returns the openings of the last edit, or omits them', async (open) => {
       const { manifest } = await open();
       const openings = [
         { firstSegment: 2 ** 40, identity: 2 ** 31 - 1 },
@@ -68,7 +73,7 @@ export function manifestContract(primitives: TestPrimitives, factory: SubjectFac
       expectPages(again, run(2, 11, 20));
     });
 
-    test('gives back a page of an edit at once, and none that is not there', async (open) => {
+    test('returns a page right after its edit, and refuses a missing one', async (open) => {
       const { manifest } = await open();
       await manifest.commit(edit({ addedRuns: [run(1, 1, 10)] }));
       expect(manifest.page(1, 1)).toEqual(run(1, 1, 10).pages[1]);
@@ -124,7 +129,7 @@ export function manifestContract(primitives: TestPrimitives, factory: SubjectFac
       expect((await manifest.load()).valueFiles).toEqual([valueFile]);
     });
 
-    test('does an edit as a whole or not at all', async (open) => {
+    test('applies an edit atomically', async (open) => {
       const { manifest } = await open();
       await manifest.commit(edit({ addedRuns: [run(1, 1, 10)], flushedSequence: 10, nextFileNumber: 2 }));
       const before = await manifest.load();
@@ -147,7 +152,7 @@ export function manifestContract(primitives: TestPrimitives, factory: SubjectFac
       await successor.close();
     });
 
-    test('copies itself as it is, and goes on by itself', async (open, home) => {
+    test('makes a consistent copy that later edits do not change', async (open, home) => {
       const { manifest } = await open();
       await manifest.commit(edit({ addedRuns: [run(1, 1, 10)], flushedSequence: 10 }));
       const before = await manifest.load();

@@ -214,7 +214,7 @@ describe('damage', { timeout: soak.timeout }, () => {
     }
   });
 
-  it('of a value shows to whoever reads it, off the calling thread too, and to nobody else', async () => {
+  it('of a value fails only the reads of that value, also asynchronous ones', async () => {
     const store = await makeStore(true);
     const path = (await store.disk.list('')).findLast((name) => name.endsWith('.values'))!;
     const contents = store.disk.contents(path);
@@ -235,7 +235,7 @@ describe('damage', { timeout: soak.timeout }, () => {
     await engine.close();
   });
 
-  it('of the log under a running store is not carried into a run: the flush goes by what is in memory', async () => {
+  it('of the log under a running store is not carried into a run: the flush uses the memtable', async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk, OPTIONS, OVERRIDES);
     for (let i = 0; i < 30; i++) await engine.put(bytes(`key${i}`), bytes(`value ${i}`.repeat(30)));

@@ -73,7 +73,7 @@ describe('space amplification', () => {
 });
 
 describe('stalls', () => {
-  it('are told by the time for which groups were held back', async () => {
+  it('are measured by the time for which groups were held back', async () => {
     const clock = new ManualClock();
     const options = { ...OPTIONS, memtableBytes: 4096, slowdownRuns: 1, scaling: 2, compactionBytesPerSecond: 1000 };
     const engine = await openOn(new CrashableFileSystem(), options, { clock });

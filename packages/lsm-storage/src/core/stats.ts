@@ -129,7 +129,7 @@ export function statsOf(sources: StatsSources): StorageStats {
     durableSequence: commits.acknowledged,
     flushedSequence: store.position.flushedSequence,
     reserveBytes: reserve.bytes,
-    diskFull: reserve.spent || isDiskFull(flusher.diskFull),
+    diskFull: reserve.isReleased || isDiskFull(flusher.diskFull),
     spaceAmplification: spaceAmplification(runs, valueBytes),
     cacheBytes: cache.bytes,
     cacheHits: cache.hits,

@@ -114,7 +114,7 @@ describe('put, get and delete', () => {
     await engine.close();
   });
 
-  it('refuse what is too long or cannot be meant, naming the limit and what was got', async () => {
+  it('refuse oversized and invalid arguments, naming the limit and the given value', async () => {
     const engine = await open();
     const refused = (work: Promise<unknown>): Promise<unknown> => work.catch((error: unknown) => error);
     expect(await refused(engine.put(new Uint8Array(65_536), NONE))).toMatchObject({
@@ -228,7 +228,7 @@ describe('batch', () => {
     await engine.close();
   });
 
-  it('is refused if an operation is of no type there is', async () => {
+  it('is refused if an operation has an unknown type', async () => {
     const engine = await open();
     const unknown = { type: 'del', key: KEY } as unknown as BatchOperation;
     await expect(engine.batch([{ type: 'put', key: KEY, value: NONE }, unknown])).rejects.toMatchObject({
@@ -502,7 +502,7 @@ describe('scan', () => {
     expect(await codeOf(() => left.next())).toBe('CLOSED');
   });
 
-  it('refuses a limit that cannot be meant', async () => {
+  it('refuses an invalid limit', async () => {
     const engine = await filled();
     for (const limit of [-1, 1.5, NaN]) {
       expect(await codeOf(() => engine.iterator({ limit }))).toBe('INVALID_ARGUMENT');
@@ -511,7 +511,7 @@ describe('scan', () => {
     await engine.close();
   });
 
-  it('gives so many entries at a time, or so many bytes', async () => {
+  it('limits a batch by entries or by bytes', async () => {
     const engine = await filled();
     const iterator = engine.iterator();
     expect(iterator.nextv(2).map(({ key }) => text(key))).toEqual(['k10', 'k11']);

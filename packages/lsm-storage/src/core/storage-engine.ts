@@ -211,7 +211,7 @@ export class StorageEngine extends StoreReads {
       await waiting;
       this.#assertWritable();
     }
-    this.#maintenance.setAside();
+    this.#maintenance.switchMemtable();
     await this.#commits.barrier();
     await this.#orPoison(this.#maintenance.flusher.finish());
   }

@@ -77,7 +77,7 @@ describe('opening and closing', () => {
     await again.close();
   });
 
-  it('names the option that is out of range, and what was got', async () => {
+  it('names the option that is out of range, and its value', async () => {
     const opening = (options: object): Promise<unknown> => {
       return openOn(new CrashableFileSystem(), options).catch((error: unknown) => error);
     };
@@ -122,7 +122,7 @@ describe('ranges that lie over each other', () => {
     await engine.close();
   });
 
-  it('are no one group, and so no one memtable, when they come at once', async () => {
+  it('are split over groups and memtables when they come at once', async () => {
     const engine = await openOn(new CrashableFileSystem(), { memtableBytes: LIMIT });
     await engine.put(bytes('cursor 000500'), NONE);
     const writes = ends.map((end) => engine.deleteRange(NONE, end));

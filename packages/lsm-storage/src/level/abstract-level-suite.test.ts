@@ -5,10 +5,10 @@ import { existsSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
-import suite from 'abstract-level/test/index.js';
-import tape from 'tape';
 import type { TapeRow } from 'tape';
 import { expect, it } from 'vitest';
+import suite from 'abstract-level/test/index.js';
+import tape from 'tape';
 import { temporaryDirectory } from '../node/testing/temporary-directory.ts';
 import { LsmLevel } from './lsm-level.ts';
 
@@ -17,7 +17,7 @@ const PARENT = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 
 /** What abstract-level 3.1.1 comes to: fewer would mean that the manifest claims less, so that parts were left out. */
 const TESTS = 1509;
-const LEAST_ASSERTIONS = 5168;
+const MIN_ASSERTIONS = 5168;
 
 function describeFailure({ name = '', operator, expected, actual, error }: TapeRow, test: string): string {
   const compared = operator === 'fail' ? '' : `\n  expected ${inspect(expected)}\n  actual ${inspect(actual)}`;
@@ -44,5 +44,5 @@ it('passes the suite of abstract-level', { timeout: 300_000 }, async () => {
   await once(rows, 'end');
   expect(failures.join('\n\n')).toBe('');
   expect(tests.size).toBeGreaterThanOrEqual(TESTS);
-  expect(assertions).toBeGreaterThanOrEqual(LEAST_ASSERTIONS);
+  expect(assertions).toBeGreaterThanOrEqual(MIN_ASSERTIONS);
 });

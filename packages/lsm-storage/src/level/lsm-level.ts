@@ -4,13 +4,21 @@
  */
 
 import { resolve } from 'node:path';
-import { AbstractIterator, AbstractKeyIterator, AbstractLevel, AbstractValueIterator } from 'abstract-level';
-import type { AbstractDatabaseOptions, AbstractIteratorOptions, AbstractOpenOptions, Transcoder } from 'abstract-level';
+import {
+  type AbstractDatabaseOptions,
+  AbstractIterator,
+  type AbstractIteratorOptions,
+  AbstractKeyIterator,
+  AbstractLevel,
+  type AbstractOpenOptions,
+  AbstractValueIterator,
+  type Transcoder,
+} from 'abstract-level';
 import type { BatchOperation, KeyedEntry, MaybePromise, StorageEngine, StoreReads } from '../core/index.ts';
 import type { Compression } from '../node/compression.ts';
 import { openStorage, type OpenStorageOptions } from '../node/open-storage.ts';
-import { bytesOf, dataOf, keyRangeOf, type Data, type DataFormat } from './data.ts';
-import { ItemReader, readingFrom, type ReaderOptions } from './item-reader.ts';
+import { bytesOf, type Data, type DataFormat, dataOf, keyRangeOf } from './data.ts';
+import { ItemReader, type ReaderOptions, readingFrom } from './item-reader.ts';
 import { LevelError, levelError, throwLevelError } from './level-error.ts';
 import { LevelSnapshot, type SnapshotOwner } from './level-snapshot.ts';
 

@@ -1,17 +1,17 @@
 /** Maps the option `compression` to a codec. */
 
-import { StorageError, noCodec, type Codec } from '../core/index.ts';
+import { type Codec, noCodec, StorageError } from '../core/index.ts';
 import { ZstdCodec } from './zstd-codec.ts';
 
 export type Compression = 'zstd' | 'none' | Codec;
 
-const LEAST_LEVEL = -7;
-const MOST_LEVEL = 22;
+const MIN_LEVEL = -7;
+const MAX_LEVEL = 22;
 
 /** `level` applies to zstd. Throws `INVALID_ARGUMENT` for an invalid compression or level. */
 export function codecOf(compression: Compression, level?: number): Codec {
-  if (level !== undefined && !(Number.isInteger(level) && level >= LEAST_LEVEL && level <= MOST_LEVEL)) {
-    const needed = `an integer from ${LEAST_LEVEL} to ${MOST_LEVEL}`;
+  if (level !== undefined && !(Number.isInteger(level) && level >= MIN_LEVEL && level <= MAX_LEVEL)) {
+    const needed = `an integer from ${MIN_LEVEL} to ${MAX_LEVEL}`;
     throw new StorageError('INVALID_ARGUMENT', `compressionLevel must be ${needed}, got ${String(level)}`);
   }
   if (compression === 'zstd') return new ZstdCodec(level);

@@ -10,7 +10,7 @@ import { openStorage } from './open-storage.ts';
 import { temporaryDirectory } from './testing/temporary-directory.ts';
 
 /** Changes one bit, seen by those too who have the file open. */
-async function rot(path: string, at: number): Promise<void> {
+async function corruptInPlace(path: string, at: number): Promise<void> {
   const [byte = 0] = (await readFile(path)).subarray(at);
   const file = await open(path, 'r+');
   await file.write(Uint8Array.of(byte ^ 4), 0, 1, at);
@@ -37,7 +37,7 @@ describe('cutting damage out on a disk', { timeout: 60_000 }, () => {
       [run, 40],
       [values, valueBytes - 40],
     ] as const) {
-      await rot(join(directory.path, file), at);
+      await corruptInPlace(join(directory.path, file), at);
       const loss = await engine.lossOf(file);
       expect(loss.ranges).toHaveLength(1);
       await engine.cutOut(structuredClone(loss));
@@ -49,10 +49,10 @@ describe('cutting damage out on a disk', { timeout: 60_000 }, () => {
     }
     expect(contentsOf(engine)).toEqual(contents);
 
-    await rot(join(directory.path, oldest), 40);
+    await corruptInPlace(join(directory.path, oldest), 40);
     const loss = await engine.lossOf(oldest);
     const { size } = await stat(join(directory.path, oldest));
-    await rot(join(directory.path, oldest), size >>> 1);
+    await corruptInPlace(join(directory.path, oldest), size >>> 1);
     await expect(engine.cutOut(loss)).rejects.toMatchObject({ code: 'CORRUPTION', file: oldest });
     expect(engine.stats().compactionFailure).toMatchObject({ code: 'CORRUPTION', file: oldest });
     const wider = await engine.lossOf(oldest);

@@ -28,7 +28,7 @@ export const CANCELLED = 1;
 export type JobReply = { readonly result: JobResult } | { readonly error: ThreadError };
 
 /** Returns a result whose byte arrays own their buffers, and those buffers as a transfer list. */
-export function handover({ added }: JobResult): { readonly result: JobResult; readonly memory: ArrayBuffer[] } {
+export function transferable({ added }: JobResult): { readonly result: JobResult; readonly memory: ArrayBuffer[] } {
   if (added === undefined) return { result: { added }, memory: [] };
   const memory = new Set<ArrayBuffer>();
   const own = (bytes: Uint8Array): Uint8Array => {

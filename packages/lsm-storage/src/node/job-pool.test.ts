@@ -2,7 +2,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import type { Job, JobResult } from '../core/ports/job.ts';
 import { codeOf } from '../testing/store.ts';
 import { CANCELLED, type JobRequest } from './job-messages.ts';
-import { JobPool, MOST_OF_A_KIND } from './job-pool.ts';
+import { JobPool, MAX_THREADS_PER_KIND } from './job-pool.ts';
 import { CONFESS, LAST_UNTIL_CANCELLED, rehearsal, SUCCEED } from './testing/rehearsals.ts';
 
 const IDLE_MS = 300;
@@ -58,9 +58,9 @@ describe('the threads that all stores share', () => {
     expect(await codeOf(() => none.run(request(SUCCEED), wanted))).toBe('IO_ERROR');
   });
 
-  it('are bounded: what comes then waits its turn, or until it is not wanted any more', async () => {
+  it('are bounded: further jobs queue until a thread is free or they are cancelled', async () => {
     const lasting: Promise<unknown>[] = [];
-    while (lasting.length < MOST_OF_A_KIND) {
+    while (lasting.length < MAX_THREADS_PER_KIND) {
       lasting.push(codeOf(() => pool.run(request(LAST_UNTIL_CANCELLED), wanted)));
     }
     const ended: string[] = [];

@@ -17,7 +17,7 @@ import { clearTimeout, setTimeout } from './system/timers.ts';
  * The limit of threads for flushes, and separately for compactions, so that no flush waits for a compaction. It may
  * exceed the number of processors, because a rate-limited compaction mostly waits.
  */
-export const MOST_OF_A_KIND: number = Math.max(4, availableParallelism());
+export const MAX_THREADS_PER_KIND: number = Math.max(4, availableParallelism());
 
 /**
  * A flush takes three times as long on a new thread, which must load and compile its code. Under steady load the next
@@ -62,11 +62,11 @@ export class JobPool {
    */
   async run(request: JobRequest, signal: AbortSignal, here: () => Promise<JobResult> = nowhere): Promise<JobResult> {
     const { kind } = request.job;
-    await this.#turn(kind, signal);
+    await this.#acquire(kind, signal);
     try {
       const thread = this.#take(kind);
       if (thread === undefined) return await here();
-      return await thread.carryOut(request).finally(() => this.#giveBack(thread, kind));
+      return await thread.execute(request).finally(() => this.#giveBack(thread, kind));
     } finally {
       const [next] = this.#waiting[kind];
       if (next === undefined) this.#busy[kind]--;
@@ -74,8 +74,8 @@ export class JobPool {
     }
   }
 
-  async #turn(kind: Job['kind'], signal: AbortSignal): Promise<void> {
-    if (this.#busy[kind] < MOST_OF_A_KIND) {
+  async #acquire(kind: Job['kind'], signal: AbortSignal): Promise<void> {
+    if (this.#busy[kind] < MAX_THREADS_PER_KIND) {
       this.#busy[kind]++;
       return;
     }

@@ -35,7 +35,7 @@ export class JobThread {
   }
 
   /** Fails with `IO_ERROR` if the thread crashes. */
-  async carryOut(request: JobRequest): Promise<JobResult> {
+  async execute(request: JobRequest): Promise<JobResult> {
     this.#worker.ref();
     try {
       return await new Promise((resolve, reject) => {

@@ -54,7 +54,7 @@ export class NodeFileSystem implements FileSystem {
 
   async list(directory: string): Promise<readonly string[]> {
     const list = (): Promise<string[]> => this.#calls.list(this.#resolve(directory));
-    return (await this.#call(`listing ${directory}`, () => this.#openFiles.makingWay(list))).sort();
+    return (await this.#call(`listing ${directory}`, () => this.#openFiles.withDescriptor(list))).sort();
   }
 
   async createDirectory(path: string): Promise<void> {
@@ -71,7 +71,7 @@ export class NodeFileSystem implements FileSystem {
 
   async link(from: string, to: string): Promise<void> {
     const link = (): Promise<void> => linkOrCopy(this.#resolve(from), this.#resolve(to));
-    await this.#change(`linking ${from}`, () => this.#openFiles.makingWay(link));
+    await this.#change(`linking ${from}`, () => this.#openFiles.withDescriptor(link));
   }
 
   async remove(path: string): Promise<void> {
@@ -125,7 +125,7 @@ export class NodeFileSystem implements FileSystem {
   }
 
   #open(path: string, flags: string): Promise<number> {
-    return this.#openFiles.makingWay(() => this.#calls.open(path, flags));
+    return this.#openFiles.withDescriptor(() => this.#calls.open(path, flags));
   }
 
   async #change(what: string, work: () => Promise<void>): Promise<void> {

@@ -9,7 +9,7 @@ import { NodeFileSystem } from './node-file-system.ts';
 import { openManifestSnapshot } from './sqlite/manifest-snapshot.ts';
 import { OpenFiles } from './system/open-files.ts';
 
-const MOST_ATTEMPTS = 10;
+const MAX_ATTEMPTS = 10;
 
 /** Keeps as many files open as possible, because a file that the writer removes cannot be opened again. */
 const openFiles = new OpenFiles(Infinity);
@@ -28,7 +28,7 @@ export async function openForReading(
     } catch (error) {
       // The same error twice is real damage, not a race with the writer.
       if (!isOfFiles(error) || error.message === before) throw error;
-      if (attempt === MOST_ATTEMPTS) {
+      if (attempt === MAX_ATTEMPTS) {
         const message = `${directory} is being written, and changed while it was opened; open it again`;
         throw new StorageError('IO_ERROR', message, { cause: error });
       }

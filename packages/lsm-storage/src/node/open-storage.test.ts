@@ -108,7 +108,7 @@ describe('open storage', { timeout: 120_000 }, () => {
     await engine.close();
   });
 
-  it('refuses a compression and a level that there are not, and makes nothing', async () => {
+  it('refuses an invalid compression or level, and creates nothing', async () => {
     await using directory = await temporaryDirectory();
     const path = join(directory.path, 'store');
     for (const compression of ['gzip', true, null, {}]) {

@@ -3,10 +3,10 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'vite';
 import { expect, it } from 'vitest';
-import { VERSION, dependencyDirectory, workerEntry } from './package-files.ts';
+import { dependencyDirectory, VERSION, workerEntry } from './package-files.ts';
 import { temporaryDirectory } from './testing/temporary-directory.ts';
 
-it('finds what no bundle can hold, or says how to mend that it is missing', () => {
+it('finds what no bundle can hold, or says how to install it', () => {
   expect(workerEntry()).toBe(join(import.meta.dirname, 'job-worker.ts'));
   expect(existsSync(join(dependencyDirectory('fs-native-extensions'), 'prebuilds'))).toBe(true);
   expect(() => dependencyDirectory('not-there')).toThrow(

@@ -33,8 +33,8 @@ export function workerEntry(name: 'job-worker' | 'manifest-worker' = 'job-worker
   const installed = resolved(`${PACKAGE}/package.json`);
   const { version } = requireOf(installed)(installed) as { readonly version: string };
   if (version === VERSION) return join(dirname(installed), 'dist', 'node', `${name}.js`);
-  const mend = `run npm install ${PACKAGE}@${VERSION}, or make the bundle again`;
-  throw new StorageError('IO_ERROR', `the bundle has ${PACKAGE} ${VERSION}, and beside it is ${version}: ${mend}`);
+  const advice = `run npm install ${PACKAGE}@${VERSION}, or make the bundle again`;
+  throw new StorageError('IO_ERROR', `the bundle has ${PACKAGE} ${VERSION}, and beside it is ${version}: ${advice}`);
 }
 
 /** The directory of a package that this one depends on. */
@@ -56,8 +56,8 @@ function resolved(name: string): string {
     const found = resolvedFrom(require, name) ?? resolvedThrough(require, name);
     if (found !== undefined) return found;
   }
-  const mend = `install ${PACKAGE} beside the bundle, and leave it out of that (esbuild: --external:${PACKAGE})`;
-  throw new StorageError('IO_ERROR', `${dirname(name)} is missing, which cannot be part of a bundle: ${mend}`);
+  const advice = `install ${PACKAGE} beside the bundle, and leave it out of that (esbuild: --external:${PACKAGE})`;
+  throw new StorageError('IO_ERROR', `${dirname(name)} is missing, which cannot be part of a bundle: ${advice}`);
 }
 
 function resolvedThrough(require: NodeJS.Require, name: string): string | undefined {

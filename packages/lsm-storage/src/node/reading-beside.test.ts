@@ -92,7 +92,7 @@ describe('a store that is open', () => {
     await engine.close();
   });
 
-  it('is read by those who may not write its files', async () => {
+  it('is read by a user without write permission', async () => {
     await using directory = await temporaryDirectory();
     const engine = await openWithThreeKeys(directory.path);
     await engine.close();
@@ -102,7 +102,7 @@ describe('a store that is open', () => {
     await reading.close();
   });
 
-  it('keeps its manifest from those that do not know its lock', async () => {
+  it('locks its manifest against releases that do not know its lock file', async () => {
     await using directory = await temporaryDirectory();
     const engine = await openStorage(directory.path, OPTIONS);
     expect(await askElsewhere(directory.path)).toBe('locked SQLITE_BUSY');

@@ -12,7 +12,7 @@ import { SlabPool } from '../core/memtable/slab-pool.ts';
 import { type Codec, noCodec } from '../core/ports/codec.ts';
 import type { Job, JobResult } from '../core/ports/job.ts';
 import type { JobProgress } from '../core/ports/jobs.ts';
-import { CANCELLED, handover, type JobReply, type JobRequest, type WorkerSettings } from './job-messages.ts';
+import { CANCELLED, type JobReply, type JobRequest, transferable, type WorkerSettings } from './job-messages.ts';
 import { NodeFileSystem } from './node-file-system.ts';
 import { packError } from './thread-errors.ts';
 import { ZstdCodec } from './zstd-codec.ts';
@@ -31,7 +31,7 @@ function codecOf({ compression, level }: WorkerSettings): Codec {
 }
 
 /** A worker's entry point calls this once. */
-export function serveJobs(carryOut: (job: Job, ports: JobPorts) => Promise<JobResult>): void {
+export function serveJobs(execute: (job: Job, ports: JobPorts) => Promise<JobResult>): void {
   const port = parentPort;
   if (port === null) throw new Error('jobs are served by worker threads, this is the main thread');
   // A flush returns its slabs, so the pool grows only to the size of the largest memtable.
@@ -49,8 +49,8 @@ export function serveJobs(carryOut: (job: Job, ports: JobPorts) => Promise<JobRe
     try {
       const fileSystem = new NodeFileSystem(settings.directory, { blocking: true });
       const codec = codecOf(settings);
-      const { result, memory } = handover(
-        await carryOut(job, { fileSystem, codec, control: { cancelled, progressed }, pace, pool }),
+      const { result, memory } = transferable(
+        await execute(job, { fileSystem, codec, control: { cancelled, progressed }, pace, pool }),
       );
       port.postMessage({ result } satisfies JobReply, memory);
     } catch (error) {

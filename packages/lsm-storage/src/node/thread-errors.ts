@@ -16,9 +16,9 @@ export type ThreadError = (
 };
 
 /** The maximum depth of causes that is sent. */
-const MOST_CAUSES = 8;
+const MAX_CAUSES = 8;
 
-export function packError(thrown: unknown, causes: number = MOST_CAUSES): ThreadError {
+export function packError(thrown: unknown, causes: number = MAX_CAUSES): ThreadError {
   const error = thrown instanceof Error ? thrown : new Error(String(thrown));
   const { message, stack } = error;
   const cause = error.cause === undefined || causes === 0 ? undefined : packError(error.cause, causes - 1);

@@ -7,7 +7,7 @@
 import { markAsUntransferable } from 'node:worker_threads';
 
 const SLAB_BYTES = 64 * 1024;
-const MOST_SHARED_BYTES = 16 * 1024;
+const MAX_SHARED_BYTES = 16 * 1024;
 
 type MakeView = new (memory: ArrayBufferLike, start: number, length: number) => Uint8Array;
 
@@ -20,7 +20,7 @@ let used = 0;
 
 /** The memory is not zeroed. */
 export function allocateValue(length: number): Uint8Array {
-  if (length > MOST_SHARED_BYTES) return Buffer.allocUnsafeSlow(length);
+  if (length > MAX_SHARED_BYTES) return Buffer.allocUnsafeSlow(length);
   // The next value begins at a multiple of eight bytes, so a typed array of any kind can use it.
   const taken = (length + 7) & ~7;
   if (size - used < taken) {

@@ -7,8 +7,8 @@ import { describe, expect, it, vi } from 'vitest';
 import { jobsContract } from '../contract/jobs-contract.ts';
 import { codeOf } from '../contract/primitives.ts';
 import type { JobControl } from '../core/ports/jobs.ts';
-import { handover } from './job-messages.ts';
-import { CONFESS, CRASH, EXIT, LAST_UNTIL_CANCELLED, PAUSE, SUCCEED, rehearsal } from './testing/rehearsals.ts';
+import { transferable } from './job-messages.ts';
+import { CONFESS, CRASH, EXIT, LAST_UNTIL_CANCELLED, PAUSE, rehearsal, SUCCEED } from './testing/rehearsals.ts';
 import { temporaryDirectory } from './testing/temporary-directory.ts';
 import { WorkerJobs } from './worker-jobs.ts';
 
@@ -87,13 +87,13 @@ describe('a result that changes threads', () => {
     const { added } = {
       added: runWith({ firstKey: shared.subarray(0, 1), index: own, filter: shared.subarray(5, 9) }),
     };
-    const { result, memory } = handover({ added });
+    const { result, memory } = transferable({ added });
     expect(result).toEqual({ added });
     expect(memory).toContain(own.buffer);
     expect(memory).not.toContain(shared.buffer);
     structuredClone(result, { transfer: [...memory] });
     expect([own.length, shared.length]).toEqual([0, 100]);
-    expect(handover({ added: undefined })).toEqual({ result: { added: undefined }, memory: [] });
+    expect(transferable({ added: undefined })).toEqual({ result: { added: undefined }, memory: [] });
   });
 });
 

@@ -46,7 +46,7 @@ export class WorkerJobs implements Jobs {
    * gets another thread. `CLOSED` after `stop`.
    */
   run(job: Job, control: JobControl, here?: () => Promise<JobResult>): Promise<JobResult> {
-    const outcome = this.#last[job.kind].then(() => this.#carryOut(job, control, here));
+    const outcome = this.#last[job.kind].then(() => this.#execute(job, control, here));
     this.#last[job.kind] = outcome.catch(() => undefined);
     return outcome;
   }
@@ -57,21 +57,21 @@ export class WorkerJobs implements Jobs {
     await Promise.all(Object.values(this.#last));
   }
 
-  async #carryOut(job: Job, control: JobControl, here?: () => Promise<JobResult>): Promise<JobResult> {
+  async #execute(job: Job, control: JobControl, here?: () => Promise<JobResult>): Promise<JobResult> {
     if (this.#stopped) throw new StorageError('CLOSED', `the ${job.kind} comes after the end of its store`);
     const flag = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
     const progress = new BigUint64Array(new SharedArrayBuffer(2 * BigUint64Array.BYTES_PER_ELEMENT));
-    const tell = teller(progress, control);
-    const givenUp = new AbortController();
+    const report = progressReporter(progress, control);
+    const cancellation = new AbortController();
     const poll = setInterval(() => {
       if (control.cancelled()) {
         cancel(flag);
-        givenUp.abort();
+        cancellation.abort();
       }
-      tell();
+      report();
     }, POLL_MS);
     try {
-      return await this.#pool.run({ job, flag, progress, settings: this.#settings }, givenUp.signal, here);
+      return await this.#pool.run({ job, flag, progress, settings: this.#settings }, cancellation.signal, here);
     } finally {
       clearInterval(poll);
     }
@@ -79,12 +79,12 @@ export class WorkerJobs implements Jobs {
 }
 
 /** Returns a function that reports the progress of a job if it has advanced. */
-function teller(progress: BigUint64Array, control: JobControl): () => void {
-  let told = 0;
+function progressReporter(progress: BigUint64Array, control: JobControl): () => void {
+  let reported = 0;
   return () => {
     const bytesRead = Number(Atomics.load(progress, 0));
-    if (bytesRead === told) return;
-    told = bytesRead;
+    if (bytesRead === reported) return;
+    reported = bytesRead;
     control.progressed?.({ bytesRead, bytesWritten: Number(Atomics.load(progress, 1)) });
   };
 }

@@ -20,7 +20,7 @@ manifestContract({ describe, it, expect }, async () => {
 });
 
 describe('a manifest on a worker thread', () => {
-  it('answers a miss of the index by a promise, and within the call to those who ask for that', async () => {
+  it('loads an uncached index page asynchronously, or synchronously on request', async () => {
     await using directory = await temporaryDirectory();
     const manifest = openManifestOnWorker(directory.path);
     const ports = { fileSystem: new NodeFileSystem(directory.path), jobs: inlineJobs, codec: noCodec };

@@ -15,7 +15,7 @@ import { openManifestFile } from './sqlite/manifest-file.ts';
 import { unpackError } from './thread-errors.ts';
 
 /** A blocked caller cannot learn that the thread has crashed, so it times out. */
-const BLOCKS_AT_MOST_MS = 120_000;
+const BLOCKING_TIMEOUT_MS = 120_000;
 
 let shared: Worker | undefined;
 
@@ -125,7 +125,7 @@ class WorkerManifest implements Manifest {
     Atomics.store(this.#replied, 0, 0);
     this.#send(this.#blockingPort, method, given);
     // The notification of the previous reply may come late, and wake this wait too.
-    while (Atomics.wait(this.#replied, 0, 0, BLOCKS_AT_MOST_MS) === 'ok');
+    while (Atomics.wait(this.#replied, 0, 0, BLOCKING_TIMEOUT_MS) === 'ok');
     const reply = receiveMessageOnPort(this.#blockingPort)?.message as ManifestReply | undefined;
     if (reply === undefined)
       throw this.#end(new StorageError('IO_ERROR', 'the thread of the manifest does not answer'));

@@ -24,8 +24,8 @@ export class ZstdCodec implements Codec {
   }
 
   compress(bytes: Uint8Array): Uint8Array {
-    const most = zstd.compressBound(bytes.length);
-    if (this.#scratch.length < most) this.#scratch = new Uint8Array(most);
+    const max = zstd.compressBound(bytes.length);
+    if (this.#scratch.length < max) this.#scratch = new Uint8Array(max);
     return this.#scratch.subarray(0, this.#compressor.compress(this.#scratch, bytes, this.#level));
   }
 

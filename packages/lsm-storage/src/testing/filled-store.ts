@@ -78,7 +78,7 @@ export function damage(disk: CrashableFileSystem, path: string, at?: number): vo
 }
 
 /** As `damage`, seen by those too who have the file open. */
-export async function rot(disk: CrashableFileSystem, path: string, at: number): Promise<void> {
+export async function corruptInPlace(disk: CrashableFileSystem, path: string, at: number): Promise<void> {
   const file = await disk.open(path, 'modify');
   await file.write(at, [Uint8Array.of((disk.contents(path)[at] as number) ^ 1)]);
   await file.sync();

@@ -22,9 +22,9 @@ export function equalBytes(left: Uint8Array, right: Uint8Array): boolean {
 
 /** Counts the leading bytes that two byte strings have in common. */
 export function sharedPrefixLength(left: Uint8Array, right: Uint8Array): number {
-  const most = Math.min(left.length, right.length);
+  const max = Math.min(left.length, right.length);
   let shared = 0;
-  while (shared < most && left[shared] === right[shared]) shared++;
+  while (shared < max && left[shared] === right[shared]) shared++;
   return shared;
 }
 

@@ -1,7 +1,7 @@
 import { crc32 as zlibCrc32 } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import fc from 'fast-check';
-import { checksumAt, checksumBehind, crc32 } from './checksum.ts';
+import { checksumAfterFirstWord, checksumAt, crc32 } from './checksum.ts';
 
 describe('crc32', () => {
   it('gives the check value of the CRC catalogue', () => {
@@ -44,7 +44,7 @@ describe('checksumAt', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 4, maxLength: 200 }), fc.maxSafeNat(), (bytes, position) => {
         const before = bytes.slice();
-        expect(checksumBehind(7, position, bytes)).toBe(checksumAt(7, position, before.subarray(4)));
+        expect(checksumAfterFirstWord(7, position, bytes)).toBe(checksumAt(7, position, before.subarray(4)));
         expect(bytes).toEqual(before);
       }),
     );

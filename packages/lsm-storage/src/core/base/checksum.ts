@@ -83,7 +83,7 @@ export function checksumAt(fileNumber: number, position: number, bytes: Uint8Arr
  * Like {@link checksumAt} for all bytes but the first four, without creating a view. A CRC-32 begins by XORing its seed
  * with the first four bytes, so the right seed replaces them by the last four bytes of the position.
  */
-export function checksumBehind(fileNumber: number, position: number, bytes: Uint8Array): number {
+export function checksumAfterFirstWord(fileNumber: number, position: number, bytes: Uint8Array): number {
   setPlace(fileNumber, position);
   const seed = crc32(placeStart) ^ readU32(placeBytes, placeStart.length) ^ readU32(bytes, 0);
   return crc32(bytes, seed >>> 0);

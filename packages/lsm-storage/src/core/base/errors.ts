@@ -93,7 +93,7 @@ export function isDiskFull(error: unknown): error is StorageError {
  * True if one of two read attempts finds no damage. A disk may misread once without having lost anything. Rethrows
  * errors that do not mean damage.
  */
-export async function readsWell(read: () => Promise<unknown>): Promise<boolean> {
+export async function readsWithoutDamage(read: () => Promise<unknown>): Promise<boolean> {
   return (await attempt(read)) || (await attempt(read));
 }
 

@@ -1,8 +1,8 @@
 /** A reusable buffer for short-lived bytes. Each use overwrites the previous one. */
 
-const LEAST_BYTES = 16 * 1024;
+const MIN_BYTES = 16 * 1024;
 /** Views up to this length are cached. */
-const MOST_KEPT_BYTES = LEAST_BYTES;
+const MAX_KEPT_BYTES = MIN_BYTES;
 
 export class Scratch {
   #memory: Uint8Array = new Uint8Array(0);
@@ -16,21 +16,21 @@ export class Scratch {
 
   #view(length: number, start: number): Uint8Array {
     if (start + length > this.#memory.length) {
-      this.#memory = new Uint8Array(Math.max(LEAST_BYTES, 2 * (start + length)));
+      this.#memory = new Uint8Array(Math.max(MIN_BYTES, 2 * (start + length)));
       this.#views = [];
     }
     const view = this.#memory.subarray(start, start + length);
-    if (length > MOST_KEPT_BYTES) return view;
-    this.#views[start] ??= new Array<undefined>(MOST_KEPT_BYTES + 1).fill(undefined);
+    if (length > MAX_KEPT_BYTES) return view;
+    this.#views[start] ??= new Array<undefined>(MAX_KEPT_BYTES + 1).fill(undefined);
     this.#views[start][length] = view;
     return view;
   }
 }
 
-export const MOST_BLOCK_BYTES: number = 64 * 1024;
+export const MAX_BLOCK_BYTES: number = 64 * 1024;
 const block = new Scratch();
 
 /** Returns a buffer that is valid until this thread reads another block, or `undefined` if the block is too long. */
 export function blockScratch(bytes: number): Uint8Array | undefined {
-  return bytes > MOST_BLOCK_BYTES ? undefined : block.of(bytes);
+  return bytes > MAX_BLOCK_BYTES ? undefined : block.of(bytes);
 }

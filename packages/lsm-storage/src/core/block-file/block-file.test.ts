@@ -141,7 +141,7 @@ describe('block file', () => {
     }
   });
 
-  it('of any other length is refused, whoever asks', async () => {
+  it('is refused if its length has changed', async () => {
     const { disk, recorded } = await write([10, 30]);
     const original = disk.contents('file');
     for (let length = 0; length < original.length; length++) {
@@ -162,7 +162,7 @@ describe('block file', () => {
     await expect(BlockFile.open(disk, { ...NAME, path: 'none' })).rejects.toThrow('it is missing');
   });
 
-  it('reads nothing on the word of a pointer that leads out of it, or to another kind of block', async () => {
+  it('refuses a pointer that leads outside it or to another kind of block', async () => {
     const { disk, pointers, recorded } = await write([10, 20]);
     const file = await BlockFile.open(disk, NAME, recorded);
     const [first] = pointers;

@@ -34,7 +34,7 @@ export class BlockFile {
   readonly path: string;
   readonly number: number;
   readonly bytes: number;
-  /** Where the blocks end and the footer begins. */
+  /** The offset at which the blocks end and the footer begins. */
   readonly end: number;
   readonly footer: readonly number[];
   readonly footerChecksum: number;

@@ -7,7 +7,7 @@ import { blockScratch } from '../base/scratch.ts';
 import { FILE_HEADER_BYTES } from '../io/file-header.ts';
 import type { StorageFile } from '../ports/file-system.ts';
 
-const MOST_BYTES = 64 * 1024;
+const MAX_BYTES = 64 * 1024;
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
 export class BlockWindow {
@@ -30,11 +30,11 @@ export class BlockWindow {
     const isAhead = position >= this.#start && position <= this.#end + near;
     const isBehind = position < this.#start && position + length >= this.#start - near;
     this.#held = NO_BYTES;
-    if (size === 0 || length > MOST_BYTES || !(isAhead || isBehind)) return this.#readAlone(file, position, length);
-    const most = Math.max(length, Math.min(MOST_BYTES, 2 * size));
-    const start = isAhead ? position : Math.max(FILE_HEADER_BYTES, position + length - most);
-    const end = isAhead ? Math.min(fileEnd, position + most) : position + length;
-    if (this.#memory.length < end - start) this.#memory = new Uint8Array(most);
+    if (size === 0 || length > MAX_BYTES || !(isAhead || isBehind)) return this.#readAlone(file, position, length);
+    const max = Math.max(length, Math.min(MAX_BYTES, 2 * size));
+    const start = isAhead ? position : Math.max(FILE_HEADER_BYTES, position + length - max);
+    const end = isAhead ? Math.min(fileEnd, position + max) : position + length;
+    if (this.#memory.length < end - start) this.#memory = new Uint8Array(max);
     this.#held = file.readSync(start, end - start, this.#memory);
     this.#start = start;
     this.#end = end;
@@ -49,7 +49,7 @@ export class BlockWindow {
 }
 
 /** Bounds the memory of a scan, which may touch thousands of files. */
-const MOST_WINDOWS = 128;
+const MAX_WINDOWS = 128;
 
 /** The windows of one scan, by file number. */
 export class BlockWindows {
@@ -58,7 +58,7 @@ export class BlockWindows {
   on(file: number): BlockWindow {
     const known = this.#windows.get(file);
     if (known !== undefined) return known;
-    if (this.#windows.size === MOST_WINDOWS) this.#windows.clear();
+    if (this.#windows.size === MAX_WINDOWS) this.#windows.clear();
     const window = new BlockWindow();
     this.#windows.set(file, window);
     return window;

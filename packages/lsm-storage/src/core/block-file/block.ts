@@ -8,7 +8,7 @@
 
 import { type Place, readU32 } from '../base/byte-reader.ts';
 import { ownedBytes, ownedCopy, viewOf } from '../base/bytes.ts';
-import { checksumAt, checksumBehind, crc32 } from '../base/checksum.ts';
+import { checksumAfterFirstWord, checksumAt, crc32 } from '../base/checksum.ts';
 import { CorruptionError, StorageError } from '../base/errors.ts';
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../entries/entry.ts';
 import type { BlockPointer, StoredBytes } from '../entries/versioned-entry.ts';
@@ -79,7 +79,7 @@ export function checkBlock(block: Uint8Array, pointer: BlockPointer, number: num
   if (block.length !== BLOCK_HEADER_BYTES + storedLength) {
     throw new CorruptionError(file, position, `the file ends within a block of ${storedLength} bytes`);
   }
-  if (readU32(block, AT.checksum) !== checksumBehind(number, position, block)) {
+  if (readU32(block, AT.checksum) !== checksumAfterFirstWord(number, position, block)) {
     throw new CorruptionError(file, position, 'a block does not match its checksum');
   }
   if (storedLengthOf(block) !== storedLength || rawLengthOf(block) > MAX_RAW_BYTES) {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../contract/random.ts';
-import { BlockCache, SLOT_BYTES, type CacheSpace, type Note } from './block-cache.ts';
+import { BlockCache, type CacheSpace, type Note, SLOT_BYTES } from './block-cache.ts';
 
 /** Capacity for so many items of one byte. */
 const room = (items: number): number => items * (1 + SLOT_BYTES);
@@ -139,7 +139,7 @@ describe('block cache', () => {
     expect(asked.map(read)).toEqual([true, true, true]);
   });
 
-  it('exchanges no more of them if they take more than was said when it was asked', () => {
+  it('swaps no more items if they turn out larger than announced', () => {
     const cache = new BlockCache(200 * (600 + SLOT_BYTES) + 600);
     const blocks = cache.space<number>();
     const random = seededRandom(4);
@@ -178,7 +178,7 @@ describe('block cache', () => {
     expect([blocks.getNoted(7, notes, 0), dropped, cache.bytes]).toEqual(['of 2', ['of 1'], 2 + SLOT_BYTES]);
   });
 
-  it('takes a noted slot for what it is only while it is that', () => {
+  it('uses a noted slot only while it holds the same item', () => {
     const cache = new BlockCache(room(16));
     const [blocks, others] = [cache.space<string>(), cache.space<string>()];
     blocks.put(1, 'first', 1);
@@ -193,7 +193,7 @@ describe('block cache', () => {
     expect(blocks.get(1, noted)).toBe('again');
   });
 
-  it('takes what returns soon after its eviction for worth keeping', () => {
+  it('keeps an item that returns soon after its eviction', () => {
     const cache = new BlockCache(room(80));
     const blocks = cache.space<string>();
     const passBy = (from: number): void => {

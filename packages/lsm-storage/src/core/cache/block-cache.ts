@@ -17,8 +17,8 @@ export const SLOT_BYTES = 128;
  */
 export type Note = Slot | number | undefined;
 
-const MOST_HITS = 3;
-const MOST_SPARE_BYTES = 4 * 1024 * 1024;
+const MAX_HITS = 3;
+const MAX_SPARE_BYTES = 4 * 1024 * 1024;
 
 export class BlockCache {
   /** The allocator for cached blocks, which return their memory on eviction. */
@@ -29,7 +29,7 @@ export class BlockCache {
 
   /** The cache never exceeds `capacityBytes`, counting {@link SLOT_BYTES} for each item. 0 disables it. */
   constructor(capacityBytes: number) {
-    this.memory = new BlockMemory(Math.min(capacityBytes / 16, MOST_SPARE_BYTES));
+    this.memory = new BlockMemory(Math.min(capacityBytes / 16, MAX_SPARE_BYTES));
     this.#policy = new S3Fifo(capacityBytes);
   }
 
@@ -104,7 +104,7 @@ export class CacheSpace<T> {
       return undefined;
     }
     this.#counts.hits++;
-    if (slot.hits < MOST_HITS) slot.hits++;
+    if (slot.hits < MAX_HITS) slot.hits++;
     return slot.item;
   }
 

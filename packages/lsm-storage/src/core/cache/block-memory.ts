@@ -5,8 +5,8 @@
 
 /** There are sixteen size classes for each power of two, so at most a sixteenth is wasted. */
 const SIZE_BITS = 4;
-const LEAST_BYTES = 512;
-const MOST_BYTES = 64 * 1024;
+const MIN_BYTES = 512;
+const MAX_BYTES = 64 * 1024;
 
 /**
  * The maximum size of one allocation. Blocks share such pieces, because V8 collects garbage more often if it has many
@@ -29,20 +29,20 @@ interface Spare {
 
 export class BlockMemory {
   readonly #spares: Map<number, Spare> = new Map();
-  readonly #mostSpareBytes: number;
+  readonly #maxSpareBytes: number;
   readonly #pieceBytes: number;
   #spareBytes = 0;
   #taken = 0;
 
   /** Keeps at most `maxSpareBytes` of free memory, preferring recently used size classes. */
-  constructor(mostSpareBytes: number) {
-    this.#mostSpareBytes = mostSpareBytes;
-    this.#pieceBytes = Math.min(PIECE_BYTES, mostSpareBytes / PIECES_KEPT);
+  constructor(maxSpareBytes: number) {
+    this.#maxSpareBytes = maxSpareBytes;
+    this.#pieceBytes = Math.min(PIECE_BYTES, maxSpareBytes / PIECES_KEPT);
   }
 
   /** Returns at least `length` bytes, without clearing them. */
   take(length: number): Uint8Array {
-    if (length > MOST_BYTES) return new Uint8Array(length);
+    if (length > MAX_BYTES) return new Uint8Array(length);
     const size = sizeFor(length);
     const spare = this.#spareOf(size);
     spare.takenAt = ++this.#taken;
@@ -54,16 +54,16 @@ export class BlockMemory {
   /** Returns memory from {@link BlockMemory.take} to the pool. The caller must not use it afterwards. */
   give(memory: Uint8Array): void {
     const size = memory.length;
-    if (size > MOST_BYTES) return;
+    if (size > MAX_BYTES) return;
     const spare = this.#spareOf(size);
-    if (this.#spareBytes + size > this.#mostSpareBytes) this.#letGoBefore(spare);
-    if (this.#spareBytes + size > this.#mostSpareBytes) return;
+    if (this.#spareBytes + size > this.#maxSpareBytes) this.#freeOlderThan(spare);
+    if (this.#spareBytes + size > this.#maxSpareBytes) return;
     spare.blocks.push(memory);
     this.#spareBytes += size;
   }
 
   /** Frees the least recently used size class, if it is older than this one. */
-  #letGoBefore(spare: Spare): void {
+  #freeOlderThan(spare: Spare): void {
     let oldest = spare;
     for (const other of this.#spares.values()) {
       if (other.blocks.length > 0 && other.takenAt < oldest.takenAt) oldest = other;
@@ -90,7 +90,7 @@ export class BlockMemory {
 }
 
 function sizeFor(length: number): number {
-  const least = Math.max(length, LEAST_BYTES);
-  const step = 2 ** (31 - Math.clz32(least - 1) - SIZE_BITS);
-  return Math.ceil(least / step) * step;
+  const min = Math.max(length, MIN_BYTES);
+  const step = 2 ** (31 - Math.clz32(min - 1) - SIZE_BITS);
+  return Math.ceil(min / step) * step;
 }

@@ -12,8 +12,8 @@
  * hit count, and it is evicted at 0. A hit only increments the count; it moves nothing.
  */
 
-import { RememberedNames } from './remembered-names.ts';
-import { Slot, SlotQueue, type SlotHome } from './slot-queue.ts';
+import { GhostQueue } from './ghost-queue.ts';
+import { Slot, type SlotHome, SlotQueue } from './slot-queue.ts';
 
 /** The small queue gets one of this many parts of the capacity, and the main queue the rest. The paper uses a tenth. */
 const PARTS = 8;
@@ -32,7 +32,7 @@ export class S3Fifo {
   readonly #smallShare: number;
   readonly #small: SlotQueue = new SlotQueue();
   readonly #main: SlotQueue = new SlotQueue();
-  readonly #names: RememberedNames;
+  readonly #ghosts: GhostQueue;
   /** Free slots. */
   readonly #slots: Slot[] = [];
   /**
@@ -46,7 +46,7 @@ export class S3Fifo {
   constructor(capacity: number) {
     this.capacity = capacity;
     this.#smallShare = Math.floor(capacity / PARTS);
-    this.#names = new RememberedNames(capacity * REMEMBERED_SHARE);
+    this.#ghosts = new GhostQueue(capacity * REMEMBERED_SHARE);
   }
 
   /** The size of the cached items. Never above the capacity. */
@@ -75,20 +75,20 @@ export class S3Fifo {
    * item to the ghost queue.
    */
   wants(home: SlotHome, at: number, bytes: number): boolean {
-    return this.hasRoom(bytes) || (this.#names.remember(home, at, bytes) && !this.#spares(this.#next()));
+    return this.hasRoom(bytes) || (this.#ghosts.remember(home, at, bytes) && !this.#spares(this.#next()));
   }
 
   /** Like `wants`, for a caller that knows `passed`: the bytes of the items missed since this one was last missed. */
   wantsAfter(passed: number, home: SlotHome, at: number, bytes: number): boolean {
     if (this.hasRoom(bytes)) return true;
     if (passed > this.capacity * REMEMBERED_SHARE || this.#spares(this.#next())) return false;
-    this.#names.remember(home, at, 0);
+    this.#ghosts.remember(home, at, 0);
     return true;
   }
 
   /** Inserts an item that {@link admits} accepted and that is not cached yet. */
   insert<T>(home: SlotHome<T>, at: number, item: T, bytes: number): Slot<T> {
-    const remembered = this.#names.remember(home, at, 0);
+    const remembered = this.#ghosts.remember(home, at, 0);
     while (this.bytes + bytes > this.capacity) {
       this.#evict();
       this.#isFull = true;
@@ -113,7 +113,7 @@ export class S3Fifo {
   #evict(): void {
     const slot = this.#next();
     if (this.#spares(slot)) return;
-    if (slot.queue === this.#small) this.#names.remember(slot.home, slot.at, slot.bytes);
+    if (slot.queue === this.#small) this.#ghosts.remember(slot.home, slot.at, slot.bytes);
     this.#evictions++;
     this.remove(slot);
   }

@@ -113,7 +113,7 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
     await copy.close();
   });
 
-  it('has nothing that is written after it was decided what it has', async () => {
+  it('contains no write made after its contents were fixed', async () => {
     const { disk, engine, contents } = await filledStore();
     const before = new Map(contents);
     let writing: Promise<unknown> | undefined;
@@ -129,7 +129,7 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
     await copy.close();
   });
 
-  it('refuses a name that is taken or is none', async () => {
+  it('refuses a name that is taken or invalid', async () => {
     const { disk, engine } = await filledStore();
     const [first, second] = [engine.checkpoint('same'), engine.checkpoint('same')];
     await first;

@@ -113,13 +113,13 @@ export class Checkpoints {
     if (!isUnfinished((await this.#filesOf(name)) ?? [])) {
       throw new StorageError('ALREADY_EXISTS', `${pathOf(name)} exists already`);
     }
-    this.#assertGoingOn();
+    this.#assertNotStopped();
     await flush();
-    await store.named();
+    await store.recordOpening();
     try {
       await this.#clear(name);
       const home = await this.#makeDirectory(name);
-      this.#assertGoingOn();
+      this.#assertNotStopped();
       const made = await store.frozen((version, position) => {
         options.decided?.();
         return this.#fill(home, name, version, position);
@@ -130,7 +130,7 @@ export class Checkpoints {
       return made;
     } catch (error) {
       await this.#clear(name).catch(() => undefined);
-      throw ofTheStore(error, name);
+      throw withStorePath(error, name);
     }
   }
 
@@ -171,7 +171,7 @@ export class Checkpoints {
     const opened = await openForReading(home, await manifest.openCopy(`${pathOf(name)}/${NEW_MANIFEST_FILE}`));
     this.#checked = opened;
     try {
-      this.#assertGoingOn();
+      this.#assertNotStopped();
       const [damage] = verify ? (await opened.verify(rate)).damage : [];
       if (damage !== undefined) throw damage;
     } finally {
@@ -198,7 +198,7 @@ export class Checkpoints {
     return (await fileSystem.exists(pathOf(name))) ? fileSystem.list(pathOf(name)) : undefined;
   }
 
-  #assertGoingOn(): void {
+  #assertNotStopped(): void {
     if (this.#stopped) throw new StorageError('CLOSED', 'the checkpoint was given up because the engine closes');
   }
 }
@@ -210,7 +210,7 @@ function isUnfinished(files: readonly string[]): boolean {
 }
 
 /** Reports damage under the store's name of the file, because the checkpoint only links to it. */
-function ofTheStore(error: unknown, name: string): unknown {
+function withStorePath(error: unknown, name: string): unknown {
   const prefix = `${pathOf(name)}/`;
   if (!(error instanceof CorruptionError) || !error.file.startsWith(prefix)) return error;
   return new CorruptionError(error.file.slice(prefix.length), error.offset, error.what, { cause: error });

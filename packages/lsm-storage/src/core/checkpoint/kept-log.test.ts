@@ -117,7 +117,7 @@ describe('kept log', () => {
     await engine.close();
   });
 
-  it('goes as a whole when it is too much, and a crash leaves nothing that passes for it', async () => {
+  it('is dropped at its size limit, and a crash leaves no partial archive', async () => {
     const disk = new CrashableFileSystem();
     for (const number of [1, 2, 3]) disk.place(`000000000${number}.log`, new Uint8Array(100));
     const kept = new KeptSegments(disk, 250);
@@ -128,7 +128,7 @@ describe('kept log', () => {
     disk.observe(({ operation, path }) =>
       operation === 'remove' && path.endsWith('1.log') ? 'power-loss' : undefined,
     );
-    await codeOf(() => kept.letGo(3));
+    await codeOf(() => kept.archiveAndRemove(3));
     const after = disk.clone();
     expect(await after.list('kept/a')).toContain('0000000002.log');
     expect(await codeOf(() => new KeptSegments(after).of('a', () => []))).toBe('NOT_FOUND');
@@ -173,7 +173,7 @@ describe('kept log', () => {
     await engine.close();
   });
 
-  it('has no gap where it could neither go on nor be given up for a while', async () => {
+  it('has no gap after a period in which it could be neither extended nor removed', async () => {
     const disk = new CrashableFileSystem();
     const first = await openOn(disk);
     await first.keptLog.begin('a');
@@ -234,7 +234,7 @@ describe('kept log', () => {
     disk.place('0000000001.log', new Uint8Array(100));
     const kept = new KeptSegments(disk);
     for (const name of ['a', 'b']) await kept.begin(name);
-    await kept.letGo(1);
+    await kept.archiveAndRemove(1);
     disk.observe(({ path }) => {
       if (path === 'kept/a/whole') throw new StorageError('IO_ERROR', path);
       return undefined;

@@ -42,11 +42,11 @@ export interface LogWriter {
   /** The identity in its segment headers. */
   readonly identity: number;
   /** Resolves once the manifest has durably recorded this opening. */
-  named(): Promise<void>;
+  recordOpening(): Promise<void>;
 }
 
 /** The writer of a log without a manifest. */
-const NOBODY: LogWriter = { identity: 0, named: () => Promise.resolve() };
+const NO_WRITER: LogWriter = { identity: 0, recordOpening: () => Promise.resolve() };
 
 interface ActiveSegment {
   readonly number: number;
@@ -59,12 +59,12 @@ interface ActiveSegment {
 }
 
 /** Recovery must search this many bytes after the last frame for the remains of a crash. */
-const MOST_EXTENT_BYTES = 8 * 1024 * 1024;
+const MAX_EXTENT_BYTES = 8 * 1024 * 1024;
 
 /** Zeros are written up to the next multiple of this size. More would be a noticeable pause for the waiting writers. */
 const ZEROS: Uint8Array = new Uint8Array(256 * 1024);
 /** Zeros are written only if this many groups fit into them. For larger groups they cost as much as they save. */
-const LEAST_GROUPS_AHEAD = 4;
+const MIN_GROUPS_AHEAD = 4;
 
 export class CommitLog {
   /** The segments archived for backups. */
@@ -94,12 +94,12 @@ export class CommitLog {
     syncsEachGroup: boolean,
     memtableBytes: number,
     recovered: RecoveredSegments,
-    writer: LogWriter = NOBODY,
+    writer: LogWriter = NO_WRITER,
   ) {
     this.kept = new KeptSegments(fileSystem);
     this.#fileSystem = fileSystem;
     this.#writer = writer;
-    this.#extentBytes = Math.min(memtableBytes, MOST_EXTENT_BYTES);
+    this.#extentBytes = Math.min(memtableBytes, MAX_EXTENT_BYTES);
     this.#aheadBytes = Math.min(memtableBytes, ZEROS.length);
     this.#syncsEachGroup = syncsEachGroup;
     this.#older = [...recovered.segments];
@@ -146,7 +146,7 @@ export class CommitLog {
    * Makes sure that a segment follows the segment `number`, which must take no more appends. Returns the number of the
    * newest segment.
    */
-  beginBehind(number: number, nextSequence: number): Promise<number> {
+  ensureSegmentAfter(number: number, nextSequence: number): Promise<number> {
     const begun = this.#beginning.then(() => {
       return this.#nextSegment === number + 1 ? this.#begin(nextSequence) : this.#nextSegment - 1;
     });
@@ -216,7 +216,7 @@ export class CommitLog {
     let removed = false;
     for (let oldest = this.#older[0]; oldest !== undefined && oldest.number < number; oldest = this.#older[0]) {
       try {
-        await this.kept.letGo(oldest.number);
+        await this.kept.archiveAndRemove(oldest.number);
       } catch (error) {
         if (isIoError(error) || isShortage(error)) break;
         throw error;
@@ -228,7 +228,7 @@ export class CommitLog {
   }
 
   async #begin(nextSequence: number): Promise<number> {
-    await this.#writer.named();
+    await this.#writer.recordOpening();
     await this.#retireActive(nextSequence);
     const number = this.#nextSegment;
     const origin = { syncsEachGroup: this.#syncsEachGroup, identity: this.#writer.identity };
@@ -243,7 +243,7 @@ export class CommitLog {
    * group whose frame is complete must not be refused for lack of space for zeros.
    */
   async #makeRoom(active: ActiveSegment, end: number): Promise<void> {
-    const small = (end - active.bytes) * LEAST_GROUPS_AHEAD <= this.#aheadBytes;
+    const small = (end - active.bytes) * MIN_GROUPS_AHEAD <= this.#aheadBytes;
     if (this.#syncsEachGroup && small) await this.#writeZeros(active, end);
     else await this.#lengthen(active, end);
   }

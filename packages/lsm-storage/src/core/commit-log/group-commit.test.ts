@@ -18,7 +18,7 @@ class ManualLog implements GroupCommitTarget {
   readonly commits: GroupCommit;
   current: Memtable = new Memtable(new SlabPool(4096, 0), LAST + 1);
   inFlight = 0;
-  mostInFlight = 0;
+  maxInFlight = 0;
   room: Promise<void> = Promise.resolve();
   /** How often room is found on a full disk. */
   spare = 0;
@@ -39,7 +39,7 @@ class ManualLog implements GroupCommitTarget {
   append({ firstSequence, entries, parts }: ClosedGroup): Promise<void> {
     expect(parts.length).toBeGreaterThan(0);
     this.appended.push([firstSequence, entries]);
-    this.mostInFlight = Math.max(this.mostInFlight, ++this.inFlight);
+    this.maxInFlight = Math.max(this.maxInFlight, ++this.inFlight);
     return new Promise((resolve, reject) => {
       this.#finish = (error) => {
         this.inFlight--;
@@ -108,7 +108,7 @@ describe('group commit', () => {
       [LAST + 2, 2],
       [LAST + 4, 1],
     ]);
-    expect(log.mostInFlight).toBe(1);
+    expect(log.maxInFlight).toBe(1);
     expect(log.published).toEqual([LAST + 1, LAST + 3, LAST + 4]);
   });
 

@@ -14,9 +14,9 @@ import type { FileSystem } from '../ports/file-system.ts';
 import type { Segment } from './commit-log.ts';
 
 /** The size limit for one name. An archive that is never fetched must not fill the disk. */
-const MOST_BYTES = 1024 * 1024 * 1024;
+const MAX_BYTES = 1024 * 1024 * 1024;
 
-interface Keeping {
+interface Archive {
   /** Oldest first. */
   readonly segments: readonly Segment[];
   /** The number of the newest segment ever kept. */
@@ -25,15 +25,15 @@ interface Keeping {
 
 export class KeptSegments {
   readonly #fileSystem: FileSystem;
-  readonly #mostBytes: number;
+  readonly #maxBytes: number;
   /** The archives by name, loaded on first use. */
-  #kept: Map<string, Keeping> | undefined;
+  #kept: Map<string, Archive> | undefined;
   /** Serialises changes. Never rejects. */
   #last: Promise<unknown> = Promise.resolve();
 
-  constructor(fileSystem: FileSystem, mostBytes: number = MOST_BYTES) {
+  constructor(fileSystem: FileSystem, maxBytes: number = MAX_BYTES) {
     this.#fileSystem = fileSystem;
-    this.#mostBytes = mostBytes;
+    this.#maxBytes = maxBytes;
   }
 
   /** True if the archives are loaded and there are none. */
@@ -64,14 +64,14 @@ export class KeptSegments {
   of(name: string, sealed: () => readonly Segment[]): Promise<readonly Segment[]> {
     return this.#next(async (kept) => {
       for (const { number } of sealed()) await this.#keep(kept, name, number);
-      const keeping = kept.get(name);
-      if (keeping !== undefined) return keeping.segments;
+      const archive = kept.get(name);
+      if (archive !== undefined) return archive.segments;
       throw new StorageError('NOT_FOUND', `the log is not kept for ${name}, or was given up to make room`);
     });
   }
 
   /** Links a segment into every archive, then removes it from the log. */
-  letGo(number: number): Promise<void> {
+  archiveAndRemove(number: number): Promise<void> {
     return this.#next(async (kept) => {
       for (const name of [...kept.keys()]) await this.#keep(kept, name, number);
       await this.#fileSystem.remove(segmentFileName(number));
@@ -81,11 +81,11 @@ export class KeptSegments {
   /** Removes segments from an archive after its consumer has copied them. */
   drop(name: string, files: readonly string[]): Promise<void> {
     return this.#next(async (kept) => {
-      const keeping = kept.get(name);
-      for (const segment of keeping?.segments ?? []) {
+      const archive = kept.get(name);
+      for (const segment of archive?.segments ?? []) {
         if (!files.includes(segmentFileName(segment.number))) continue;
         await unlessMissing(this.#fileSystem.remove(`${pathOf(name)}/${segmentFileName(segment.number)}`));
-        const { segments, newest } = kept.get(name) as Keeping;
+        const { segments, newest } = kept.get(name) as Archive;
         kept.set(name, { segments: segments.filter((each) => each !== segment), newest });
       }
     });
@@ -112,7 +112,7 @@ export class KeptSegments {
     }).catch(() => false);
   }
 
-  #next<T>(work: (kept: Map<string, Keeping>) => Promise<T>): Promise<T> {
+  #next<T>(work: (kept: Map<string, Archive>) => Promise<T>): Promise<T> {
     const outcome = this.#last.then(async () => work((this.#kept ??= await this.#read())));
     this.#last = outcome.catch(() => undefined);
     return outcome;
@@ -121,17 +121,17 @@ export class KeptSegments {
   /**
    * Links a segment. A failure or the size limit ends the archive: the store must not stall, and a gap would be worse.
    */
-  async #keep(kept: Map<string, Keeping>, name: string, number: number): Promise<void> {
-    const keeping = kept.get(name);
-    if (keeping === undefined || number <= keeping.newest) return;
+  async #keep(kept: Map<string, Archive>, name: string, number: number): Promise<void> {
+    const archive = kept.get(name);
+    if (archive === undefined || number <= archive.newest) return;
     try {
       const path = `${pathOf(name)}/${segmentFileName(number)}`;
       // A failed attempt may have left this file.
       await unlessMissing(this.#fileSystem.remove(path));
       await this.#fileSystem.link(segmentFileName(number), path);
       await this.#fileSystem.syncDirectory(pathOf(name));
-      const segments = [...keeping.segments, { number, bytes: await sizeOf(this.#fileSystem, path) }];
-      if (segments.reduce((sum, { bytes }) => sum + bytes, 0) <= this.#mostBytes) {
+      const segments = [...archive.segments, { number, bytes: await sizeOf(this.#fileSystem, path) }];
+      if (segments.reduce((sum, { bytes }) => sum + bytes, 0) <= this.#maxBytes) {
         kept.set(name, { segments, newest: number });
         return;
       }
@@ -143,7 +143,7 @@ export class KeptSegments {
   }
 
   /** If this fails, the directory may still be valid, so it keeps receiving segments until the marker is gone. */
-  async #end(kept: Map<string, Keeping>, name: string): Promise<void> {
+  async #end(kept: Map<string, Archive>, name: string): Promise<void> {
     if (!kept.has(name)) return;
     // A directory that was removed from outside counts as ended.
     await unlessMissing(this.#fileSystem.remove(`${pathOf(name)}/${KEPT_FILE}`));
@@ -161,8 +161,8 @@ export class KeptSegments {
   }
 
   /** Loads the archives from disk, and removes the remains of those whose removal a crash interrupted. */
-  async #read(): Promise<Map<string, Keeping>> {
-    const kept = new Map<string, Keeping>();
+  async #read(): Promise<Map<string, Archive>> {
+    const kept = new Map<string, Archive>();
     if (!(await this.#fileSystem.exists(KEPT_DIRECTORY))) return kept;
     const inLog = await this.#fileSystem.list('');
     for (const name of (await this.#namesIn(KEPT_DIRECTORY)).filter(isName)) {

@@ -148,12 +148,12 @@ class SegmentReader {
   }
 
   async #broken(position: number, written: number, what: string): Promise<SegmentEnd> {
-    const laterFrame = this.#unsynced ? undefined : await this.#findFrameBehind(position, written);
+    const laterFrame = this.#unsynced ? undefined : await this.#findFrameAfter(position, written);
     return { kind: 'broken', position, bytes: written, what, laterFrame };
   }
 
   /** Finds the first valid frame between `broken` and `written`. */
-  async #findFrameBehind(broken: number, written: number): Promise<number | undefined> {
+  async #findFrameAfter(broken: number, written: number): Promise<number | undefined> {
     const step = 64 * 1024;
     for (let start = broken + 1; start < written; start += step) {
       const part = await this.#file.read(start, step + FRAME_HEADER_BYTES - 1);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom, type Random } from '../../contract/random.ts';
-import { CompactedStore, runOf, type ModelEntry } from '../../testing/compacted-store.ts';
+import { type Random, seededRandom } from '../../contract/random.ts';
+import { CompactedStore, type ModelEntry, runOf } from '../../testing/compacted-store.ts';
 import type { RunDescription } from '../ports/manifest.ts';
 import { pickCompaction } from './pick-compaction.ts';
 import { isMostlyTombstones } from './plan-tombstones.ts';
@@ -13,14 +13,14 @@ interface Growth {
   /** Bytes that flushes and merges wrote, over bytes that were flushed. */
   readonly writeAmplification: number;
   /** The most runs that were left after all merges were done, and their mean. */
-  readonly mostRuns: number;
+  readonly maxRuns: number;
   readonly meanRuns: number;
 }
 
 /** Flushes runs that nothing replaces, and merges whatever is asked for after each. */
 function grow(scaling: number, flushes: number, sizeOfFlush: () => number): Growth {
   let runs: RunDescription[] = [];
-  let [flushed, written, mostRuns, sumOfRuns] = [0, 0, 0, 0];
+  let [flushed, written, maxRuns, sumOfRuns] = [0, 0, 0, 0];
   for (let number = 1; number <= flushes; number++) {
     const bytes = sizeOfFlush();
     runs = [runOf({ number: number * 1000, bytes }), ...runs];
@@ -34,10 +34,10 @@ function grow(scaling: number, flushes: number, sizeOfFlush: () => number): Grow
       written += merged;
       runs.splice(at, plan.inputs.length, runOf({ number: number * 1000 + merges, bytes: merged }));
     }
-    mostRuns = Math.max(mostRuns, runs.length);
+    maxRuns = Math.max(maxRuns, runs.length);
     sumOfRuns += runs.length;
   }
-  return { writeAmplification: written / flushed, mostRuns, meanRuns: sumOfRuns / flushes };
+  return { writeAmplification: written / flushed, maxRuns, meanRuns: sumOfRuns / flushes };
 }
 
 const FLUSHES = 4096;
@@ -46,8 +46,8 @@ const round = (value: number): number => Math.round(value * 10) / 10;
 describe('the scaling parameter', () => {
   it('trades rewrites for runs, from tiered to leveled (CEP-26)', () => {
     const table = [8, 4, 2, 1, 0, -2, -4, -8].map((scaling) => {
-      const { writeAmplification, mostRuns, meanRuns } = grow(scaling, FLUSHES, () => MIB);
-      return [scaling, round(writeAmplification), mostRuns, round(meanRuns)];
+      const { writeAmplification, maxRuns, meanRuns } = grow(scaling, FLUSHES, () => MIB);
+      return [scaling, round(writeAmplification), maxRuns, round(meanRuns)];
     });
     expect(table).toEqual([
       // w, bytes written per byte flushed, most runs, mean runs; after 4096 flushes of 1 MiB
@@ -66,9 +66,9 @@ describe('the scaling parameter', () => {
     for (const scaling of [6, 2, 0, -2, -6]) {
       const random = seededRandom(scaling + 100);
       const { growth, threshold } = tierShape(scaling);
-      const { writeAmplification, mostRuns } = grow(scaling, FLUSHES, () => Math.ceil(random() ** 3 * 8 * MIB));
+      const { writeAmplification, maxRuns } = grow(scaling, FLUSHES, () => Math.ceil(random() ** 3 * 8 * MIB));
       const tiers = Math.ceil(Math.log((FLUSHES * 8 * MIB) / (64 * 1024)) / Math.log(growth));
-      expect(mostRuns).toBeLessThanOrEqual((threshold - 1) * tiers);
+      expect(maxRuns).toBeLessThanOrEqual((threshold - 1) * tiers);
       expect(writeAmplification).toBeLessThanOrEqual(1 + tiers * (scaling < 0 ? growth : 1));
     }
   });
@@ -113,7 +113,7 @@ function expectSettled(store: CompactedStore, threshold: number): void {
   expect(isDone).toBe(true);
 }
 
-describe('compaction of a store that lives', () => {
+describe('compaction under a continuous workload', () => {
   it('settles after every flush, within its bounds, and loses nothing', () => {
     const amplification: Record<number, readonly [runs: number, values: number]> = {};
     for (const scaling of [4, 2, 0, -2]) {

@@ -52,7 +52,7 @@ export interface CompactionTerms {
   /** True if the store is idle or the disk is full, which lowers the thresholds. Default false. */
   readonly idle?: boolean;
   /** Limits the output of the compaction when disk space is short. Default: no limit. */
-  readonly mostBytes?: number;
+  readonly maxBytes?: number;
 }
 
 /** Returns an upper bound for the bytes that a compaction writes. */

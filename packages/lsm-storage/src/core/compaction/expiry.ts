@@ -12,9 +12,9 @@ export interface ExpiringRun {
 }
 
 /** A run is worth rewriting once this share has expired. */
-const MUCH = 1 / 4;
+const MIN_EXPIRED_SHARE = 1 / 4;
 /** The shortest wait before a sample, so that entries that expire close together are removed together. */
-const LEAST_WAIT_MS = 5000;
+const MIN_WAIT_MS = 5000;
 
 export class Expiry {
   /** The time of the next sample, by run number. */
@@ -32,13 +32,13 @@ export class Expiry {
     for (const run of runs.toReversed()) {
       const { number, earliestDeadline } = run.description;
       if ((next.get(number) as number) > now) continue;
-      next.set(number, now + Math.max(LEAST_WAIT_MS, now - earliestDeadline));
-      if ((await run.expiredShare(now, reader)) >= MUCH) return number;
+      next.set(number, now + Math.max(MIN_WAIT_MS, now - earliestDeadline));
+      if ((await run.expiredShare(now, reader)) >= MIN_EXPIRED_SHARE) return number;
     }
     return undefined;
   }
 
   #nextOf({ number, earliestDeadline }: RunDescription): number {
-    return earliestDeadline === 0 ? Infinity : (this.#next.get(number) ?? earliestDeadline + LEAST_WAIT_MS);
+    return earliestDeadline === 0 ? Infinity : (this.#next.get(number) ?? earliestDeadline + MIN_WAIT_MS);
   }
 }

@@ -20,7 +20,7 @@ const pickTier = (sizes: readonly number[], scaling: number): readonly number[] 
   pickCompaction(ofSizes(...sizes), [], { ...TERMS, scaling })?.inputs;
 
 describe('compaction by tier', () => {
-  it('waits until a tier holds as many runs as it may not', () => {
+  it('waits until a tier reaches its threshold', () => {
     expect(pickTier([], 2)).toBeUndefined();
     expect(pickTier([64, 64, 64], 2)).toBeUndefined();
     expect(pickTier([64, 64, 64, 64], 2)).toEqual([4, 3, 2, 1]);

@@ -26,9 +26,9 @@ export function pickCompaction(
   valueFiles: readonly ValueFileDescription[],
   terms: CompactionTerms,
 ): CompactionPlan | undefined {
-  const { mostBytes = Infinity, idle = false } = terms;
+  const { maxBytes = Infinity, idle = false } = terms;
   const fits = (plan: CompactionPlan | undefined): CompactionPlan | undefined => {
-    return plan === undefined || outputBytes(plan, runs) > mostBytes ? undefined : plan;
+    return plan === undefined || outputBytes(plan, runs) > maxBytes ? undefined : plan;
   };
   const plan =
     fits(planTier(runs, terms.scaling)) ??

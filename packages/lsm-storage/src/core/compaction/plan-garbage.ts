@@ -4,7 +4,7 @@
  */
 
 import type { RunDescription, ValueFileDescription } from '../ports/manifest.ts';
-import { planOf, type CompactionPlan, type CompactionTerms } from './compaction-plan.ts';
+import { type CompactionPlan, type CompactionTerms, planOf } from './compaction-plan.ts';
 
 /** Collects down to this fraction of the ratio, so that a little new garbage does not trigger it again. */
 const MARGIN = 0.8;
@@ -47,7 +47,7 @@ export function shareOf({ bytes, garbage }: FileGarbage): number {
 export function planGarbage(
   runs: readonly RunDescription[],
   valueFiles: readonly ValueFileDescription[],
-  { garbageRatio, mostBytes = Infinity }: CompactionTerms,
+  { garbageRatio, maxBytes = Infinity }: CompactionTerms,
 ): CompactionPlan | undefined {
   const files = garbageOf(runs, valueFiles);
   let bytes = 0;
@@ -64,19 +64,19 @@ export function planGarbage(
     garbage -= file.garbage;
     bytes -= file.garbage;
   }
-  return planMove(runs, upTo(mostBytes - runBytes(runs), emptiest));
+  return planMove(runs, upTo(maxBytes - runBytes(runs), emptiest));
 }
 
 /** Plans one step of garbage collection for an idle store or a full disk. */
 export function planLeftGarbage(
   runs: readonly RunDescription[],
   valueFiles: readonly ValueFileDescription[],
-  { mostBytes = Infinity }: CompactionTerms,
+  { maxBytes = Infinity }: CompactionTerms,
 ): CompactionPlan | undefined {
   const files = garbageOf(runs, valueFiles).filter((file) => shareOf(file) > WORTH_MOVING_IDLY);
   // Each step rewrites the runs too, so it should move at least as many bytes.
   const step = Math.max(IDLE_STEP_BYTES, runBytes(runs));
-  const plan = planMove(runs, upTo(Math.min(step, mostBytes - runBytes(runs)), files));
+  const plan = planMove(runs, upTo(Math.min(step, maxBytes - runBytes(runs)), files));
   return plan && { ...plan, unhurried: true };
 }
 

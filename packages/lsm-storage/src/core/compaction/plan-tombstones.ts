@@ -5,7 +5,7 @@
  */
 
 import type { RunDescription } from '../ports/manifest.ts';
-import { planOf, type CompactionPlan, type CompactionTerms } from './compaction-plan.ts';
+import { type CompactionPlan, type CompactionTerms, planOf } from './compaction-plan.ts';
 
 /** A merge may rewrite this many entries for each tombstone that it moves down. */
 const ENTRIES_PER_TOMBSTONE = 8;
@@ -13,7 +13,7 @@ const ENTRIES_PER_TOMBSTONE = 8;
 /** A merge may rewrite this many bytes for each byte that tombstones delete. */
 const BYTES_PER_DELETED = 8;
 /** Smaller deletions are left to tier merges. */
-const LEAST_DELETED_BYTES = 64 * 1024;
+const MIN_DELETED_BYTES = 64 * 1024;
 
 const DEADLINE_GRACE_MS = 24 * 60 * 60 * 1000;
 
@@ -56,7 +56,7 @@ function planRangeDeleted(
   { rangeDeleted = [], idle = false }: CompactionTerms,
 ): CompactionPlan | undefined {
   for (const [i, deleted] of rangeDeleted.entries()) {
-    if (deleted === undefined || deleted.bytes < LEAST_DELETED_BYTES) continue;
+    if (deleted === undefined || deleted.bytes < MIN_DELETED_BYTES) continue;
     const span = runs.slice(deleted.since, i + 1);
     const rewritten = span.reduce((bytes, run) => bytes + (idle ? run.bytes : storedBytes(run)), 0);
     if (BYTES_PER_DELETED * deleted.bytes >= rewritten) return planOf(runs, deleted.since, i + 1, 'tombstones');
@@ -97,7 +97,7 @@ function planScattered(runs: readonly RunDescription[]): CompactionPlan | undefi
     const freed = bytesFreed(run, tombstones);
     const isWorthIt =
       entries <= ENTRIES_PER_TOMBSTONE * tombstones ||
-      (freed >= LEAST_DELETED_BYTES && rewritten <= BYTES_PER_DELETED * freed);
+      (freed >= MIN_DELETED_BYTES && rewritten <= BYTES_PER_DELETED * freed);
     if (i > start && isWorthIt) return planOf(runs, start, i + 1, 'tombstones');
     if (run.tombstones > 0 && i < start) [start, entries, rewritten] = [i, run.entries, run.bytes];
     tombstones += run.tombstones;

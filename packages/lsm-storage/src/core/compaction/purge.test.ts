@@ -32,7 +32,7 @@ const plainTombstone = entry({ value: undefined });
 const tombstone = (...meta: number[]): VersionedEntry => entry({ meta: Uint8Array.from(meta), value: undefined });
 
 describe('disposal', () => {
-  it('leaves what lives as it is, wherever its value lies', () => {
+  it('keeps a live entry unchanged, wherever its value is stored', () => {
     for (const value of [VALUE, POINTER]) {
       for (const deadline of [0, NOW + 1]) {
         const living = entry({ meta: Uint8Array.of(9, 0, 0), deadline, value });

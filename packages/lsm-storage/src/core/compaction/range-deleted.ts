@@ -22,7 +22,7 @@ export interface RangedRun {
 }
 
 /** An estimate samples at most this many ranges, because each may cost two block reads. */
-const MOST_ASKED = 16;
+const MAX_SAMPLED_RANGES = 16;
 
 /**
  * Returns an estimate for each run, or `undefined` if no newer run has range tombstones. `runs` must be newest first.
@@ -58,7 +58,7 @@ export function whollyDeleted<Run extends RangedRun>(runs: readonly Run[]): Run[
  * compactions to report.
  */
 export async function bytesWithin(run: RangedRun, ranges: readonly KeyRange[], reader: DiskReader): Promise<number> {
-  const step = Math.max(1, ranges.length / MOST_ASKED);
+  const step = Math.max(1, ranges.length / MAX_SAMPLED_RANGES);
   let bytes = 0;
   try {
     for (let at = 0; at < ranges.length; at += step) {

@@ -35,7 +35,7 @@ export function mergeRanges(lists: readonly (readonly KeyRange[])[]): KeyRange[]
 }
 
 /** Returns the immediate successor of a byte string. */
-export function behind(key: Uint8Array): Uint8Array {
+export function successorOf(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);
   next.set(key);
   return next;
@@ -52,7 +52,7 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array | undefined {
 
 /** Returns the next key within the length limit, or `undefined` if there is none. */
 export function keyAfter(key: Uint8Array): Uint8Array | undefined {
-  return key.length < MAX_KEY_BYTES ? behind(key) : prefixEnd(key.subarray(0, MAX_KEY_BYTES));
+  return key.length < MAX_KEY_BYTES ? successorOf(key) : prefixEnd(key.subarray(0, MAX_KEY_BYTES));
 }
 
 /** True if `to` is greater than `other`. `undefined` is greater than every key. */

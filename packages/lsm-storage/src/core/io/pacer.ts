@@ -10,10 +10,10 @@ import type { StorageFile } from '../ports/file-system.ts';
 export type Pace = (bytes: number) => Promise<void>;
 
 /** Shorter pauses are deferred until they add up. */
-const LEAST_PAUSE_MS = 10;
+const MIN_PAUSE_MS = 10;
 
 /** Slow work earns at most this much credit, so that catching up causes no burst. */
-const MOST_CREDIT_MS = 100;
+const MAX_CREDIT_MS = 100;
 
 /** A `bytesPerSecond` of 0 means no limit. A jump of the clock costs or gains at most one pause. */
 export function pacer(bytesPerSecond: number, clock: StorageClock): Pace {
@@ -24,8 +24,8 @@ export function pacer(bytesPerSecond: number, clock: StorageClock): Pace {
     const now = clock.now();
     const workedMs = Math.max(0, now - last);
     last = now;
-    owedMs = Math.max(-MOST_CREDIT_MS, owedMs + (bytes * 1000) / bytesPerSecond - workedMs);
-    if (owedMs < LEAST_PAUSE_MS) return;
+    owedMs = Math.max(-MAX_CREDIT_MS, owedMs + (bytes * 1000) / bytesPerSecond - workedMs);
+    if (owedMs < MIN_PAUSE_MS) return;
     const pausedMs = owedMs;
     await clock.pause(pausedMs);
     const woken = clock.now();

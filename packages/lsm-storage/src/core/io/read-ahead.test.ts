@@ -25,7 +25,7 @@ describe('read-ahead', () => {
     const options = fc.record({
       reverse: fc.boolean(),
       firstBytes: fc.nat(600),
-      mostBytes: fc.nat(2000),
+      maxBytes: fc.nat(2000),
       reusesMemory: fc.boolean(),
     });
     await fc.assert(
@@ -51,7 +51,7 @@ describe('read-ahead', () => {
         return file.read(position, length);
       },
     };
-    const reader = new ReadAhead(failing, 0, 5000, { firstBytes: 500, mostBytes: 500 });
+    const reader = new ReadAhead(failing, 0, 5000, { firstBytes: 500, maxBytes: 500 });
     await reader.read(0, 100);
     fails = true;
     await expect(reader.read(2000, 100)).rejects.toThrow('EIO');
@@ -59,7 +59,7 @@ describe('read-ahead', () => {
     expect(await reader.read(2000, 100)).toEqual(BYTES.subarray(2000, 2100));
   });
 
-  it('reads little within the call from the second time on, where the file says that it is quick', async () => {
+  it('reads little synchronously from the second time on, where the file says that it is quick', async () => {
     const { file } = await open();
     let sync = 0;
     const quick: StorageFile = {
@@ -82,7 +82,7 @@ describe('read-ahead', () => {
 
   it('reads twice as much each time, up to its limit and its bounds', async () => {
     const { file, reads } = await open();
-    const reader = new ReadAhead(file, 0, 4900, { firstBytes: 0, mostBytes: 1600 });
+    const reader = new ReadAhead(file, 0, 4900, { firstBytes: 0, maxBytes: 1600 });
     for (let position = 0; position < 4900; position += 100) reader.readSync(position, 100);
     expect(reads).toEqual([
       [0, 100],
@@ -97,7 +97,7 @@ describe('read-ahead', () => {
 
   it('reads ahead of readers that go backwards', async () => {
     const { file, reads } = await open();
-    const reader = new ReadAhead(file, 1000, 4000, { reverse: true, firstBytes: 400, mostBytes: 2000 });
+    const reader = new ReadAhead(file, 1000, 4000, { reverse: true, firstBytes: 400, maxBytes: 2000 });
     for (let position = 3900; position >= 1000; position -= 100) reader.readSync(position, 100);
     expect(reads).toEqual([
       [3600, 400],

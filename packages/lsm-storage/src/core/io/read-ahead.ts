@@ -7,9 +7,9 @@ import { viewOf } from '../base/bytes.ts';
 import type { StorageFile } from '../ports/file-system.ts';
 import { type DiskReader, unqueued } from './read-queue.ts';
 
-const MOST_BYTES = 512 * 1024;
+const MAX_BYTES = 512 * 1024;
 /** Up to this size, a read from the page cache ends before another thread would start it. */
-const MOST_QUICK_BYTES = 64 * 1024;
+const MAX_QUICK_BYTES = 64 * 1024;
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
 export interface ReadAheadOptions {
@@ -18,7 +18,7 @@ export interface ReadAheadOptions {
   /** The size of the first window; 0 uses the size of the first read. Default: the maximum. */
   readonly firstBytes?: number;
   /** The maximum size of a window. Default 512 KiB. */
-  readonly mostBytes?: number;
+  readonly maxBytes?: number;
   /** True if a read may overwrite the bytes that earlier reads returned, to save memory. Default false. */
   readonly reusesMemory?: boolean;
 }
@@ -28,7 +28,7 @@ export class ReadAhead {
   readonly #begin: number;
   readonly #end: number;
   readonly #reverse: boolean;
-  readonly #mostBytes: number;
+  readonly #maxBytes: number;
   readonly #reusesMemory: boolean;
   #nextBytes: number;
   /** The buffer that all full-size windows share if `reusesMemory` is set. */
@@ -42,9 +42,9 @@ export class ReadAhead {
     this.#begin = begin;
     this.#end = end;
     this.#reverse = options.reverse ?? false;
-    this.#mostBytes = options.mostBytes ?? MOST_BYTES;
+    this.#maxBytes = options.maxBytes ?? MAX_BYTES;
     this.#reusesMemory = options.reusesMemory ?? false;
-    this.#nextBytes = options.firstBytes ?? this.#mostBytes;
+    this.#nextBytes = options.firstBytes ?? this.#maxBytes;
   }
 
   /** Returns a view that stays valid unless memory is reused. It is short only at the end of the bounds or the file. */
@@ -53,7 +53,7 @@ export class ReadAhead {
       // The first read always waits for another thread, so that messages of this turn of the event loop can leave.
       const isFirst = this.#window.length === 0;
       const bytes = this.#move(position, length);
-      const isQuick = !isFirst && bytes <= MOST_QUICK_BYTES && this.#file.isQuick?.() === true;
+      const isQuick = !isFirst && bytes <= MAX_QUICK_BYTES && this.#file.isQuick?.() === true;
       const memory = this.#memoryFor(bytes);
       this.#window = isQuick
         ? this.#file.readSync(this.#start, bytes, memory)
@@ -81,7 +81,7 @@ export class ReadAhead {
     // A failed read must not leave the old window at the new offset.
     this.#window = NO_BYTES;
     const wanted = Math.max(length, this.#nextBytes);
-    this.#nextBytes = Math.min(this.#mostBytes, 2 * wanted);
+    this.#nextBytes = Math.min(this.#maxBytes, 2 * wanted);
     const last = Math.min(position + length, this.#end);
     this.#start = this.#reverse ? Math.max(this.#begin, Math.min(position, last - wanted)) : position;
     return Math.max(0, (this.#reverse ? last : Math.min(position + wanted, this.#end)) - this.#start);
@@ -89,7 +89,7 @@ export class ReadAhead {
 
   /** Returns `undefined` to let the file allocate. */
   #memoryFor(bytes: number): Uint8Array | undefined {
-    if (!this.#reusesMemory || bytes !== this.#mostBytes) return undefined;
+    if (!this.#reusesMemory || bytes !== this.#maxBytes) return undefined;
     return (this.#memory ??= new Uint8Array(bytes));
   }
 

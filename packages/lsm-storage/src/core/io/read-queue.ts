@@ -28,7 +28,7 @@ export type ReadFrom = 'disk' | DiskReader;
 export const unqueued: DiskReader = { read: (file, position, length, memory) => file.read(position, length, memory) };
 
 /** Bounds the memory of requests that arrive faster than the disk serves them. */
-const MOST_WAITING = 4096;
+const MAX_WAITING = 4096;
 /** Background work gets at most this share of the reads in flight. */
 const BACKGROUND_SHARE = 1 / 4;
 
@@ -98,8 +98,8 @@ export class ReadQueue {
   enqueue(begin: () => Promise<Uint8Array>, options: ReadOptions | undefined): Promise<Uint8Array> {
     const lane = options?.background === true ? this.#background : this.#requests;
     const deadlineMs = options?.deadlineMs ?? Infinity;
-    if (deadlineMs < Infinity && lane.waiting >= MOST_WAITING) {
-      return Promise.reject(this.#dropped(`${MOST_WAITING} reads wait for the disk already`));
+    if (deadlineMs < Infinity && lane.waiting >= MAX_WAITING) {
+      return Promise.reject(this.#dropped(`${MAX_WAITING} reads wait for the disk already`));
     }
     return new Promise((resolve, reject) => {
       lane.push({ begin, deadlineMs, resolve, reject, next: undefined });

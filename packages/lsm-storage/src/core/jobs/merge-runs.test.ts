@@ -97,7 +97,7 @@ class Bench {
     const scanner = await RunScanner.open({ fileSystem: this.disk, codec: this.codec }, run.number, run);
     const entries: Record<string, string> = {};
     for (;;) {
-      if (scanner.wanting) await scanner.supply();
+      if (scanner.needsData) await scanner.supply();
       const { current } = scanner;
       if (current === undefined) break;
       const { key, value } = current;

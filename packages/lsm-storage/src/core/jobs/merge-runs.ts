@@ -75,7 +75,7 @@ class RunMerge {
       const entry = (this.#inputs[first] as RunScanner).current as RunEntry;
       const kept = this.#isDropped(entry.key, first) ? undefined : disposed(entry, this.#job.disposal);
       if (kept !== undefined) await this.#write(writer, kept);
-      await this.#passBy(entry.key, first);
+      await this.#advancePast(entry.key, first);
       if (writer.full) await writer.drain();
       // Count the bytes read too, because dropped entries also take time.
       if (this.#bytesRead + writer.bytes - this.#paced >= PACE_BYTES) await this.#pause(writer);
@@ -105,12 +105,12 @@ class RunMerge {
   }
 
   /** Advances every input that is at this key. */
-  async #passBy(key: Uint8Array, first: number): Promise<void> {
+  async #advancePast(key: Uint8Array, first: number): Promise<void> {
     for (let i = first; i < this.#inputs.length; i++) {
       const input = this.#inputs[i] as RunScanner;
       if (input.current === undefined || (i > first && compareBytes(input.current.key, key) !== 0)) continue;
       input.advance();
-      if (input.wanting) await this.#supply(input);
+      if (input.needsData) await this.#supply(input);
     }
   }
 

@@ -46,7 +46,7 @@ function expectOrder(told: readonly CompactionProgress[]): void {
 }
 
 describe('progress of a compaction', () => {
-  it('is told while it runs, in bytes of how many, and seen in the statistics', async () => {
+  it('is reported in bytes read of the total, and appears in the statistics', async () => {
     const told: CompactionProgress[] = [];
     const seen: unknown[] = [];
     const engine = await openTwoRuns({
@@ -79,7 +79,7 @@ describe('progress of a compaction', () => {
     await engine.close();
   });
 
-  it('says of one that failed that it did', async () => {
+  it('reports a failed compaction', async () => {
     const told: CompactionProgress[] = [];
     const disk = new CrashableFileSystem();
     const engine = await openTwoRuns({ onCompaction: (progress) => told.push(progress) }, disk);
@@ -99,7 +99,7 @@ describe('progress of a compaction', () => {
     await engine.close();
   });
 
-  it('does no harm to the compaction when whoever is told throws, and that is told in turn', async () => {
+  it('survives an exception from onCompaction, and reports it', async () => {
     for (const at of ['begun', 'running', 'ended'] as const) {
       const cause = new Error(`not at ${at}`);
       let throws = true;
@@ -124,7 +124,7 @@ describe('progress of a compaction', () => {
     }
   });
 
-  it('goes on, and the brake holds, where all that is read is dropped', async () => {
+  it('advances and obeys the rate limit even if all entries are dropped', async () => {
     const clock = new ManualClock();
     const told: CompactionProgress[] = [];
     const options = { ...OPTIONS, compactionBytesPerSecond: 1024 * 1024, onCompaction: told.push.bind(told) };

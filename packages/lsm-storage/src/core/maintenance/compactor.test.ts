@@ -31,7 +31,7 @@ const shown = (engine: StorageEngine): number[] => {
 
 const upTo = (version: number): PurgeRule => ({ from: bytes(''), to: undefined, upTo: Uint8Array.of(version) });
 
-describe('tombstones that are held for want of a rule', () => {
+describe('tombstones that no purge rule releases', () => {
   it('are not looked at again and again, and go when a rule allows it', async () => {
     let rules: readonly PurgeRule[] = [];
     const { engine, compactions } = await held(() => rules);
@@ -80,7 +80,7 @@ describe('tombstones that are held for want of a rule', () => {
     await engine.close();
   });
 
-  it('stay while the rules throw, which is told, and nothing else stops', async () => {
+  it('stay while the rules throw, which is reported and stops nothing else', async () => {
     const mood = {
       rules: (): readonly PurgeRule[] => {
         throw new Error('no rules today');

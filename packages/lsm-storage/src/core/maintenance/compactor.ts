@@ -44,7 +44,7 @@ export class Compactor {
   #listenerFailure: Error | undefined;
   #stopped = false;
   /** Limits the output of compactions after a larger one ran out of space. */
-  #mostBytes = Infinity;
+  #maxBytes = Infinity;
   readonly #expiry: Expiry = new Expiry();
   #rangeDeleted: { readonly runs: readonly SortedRun[]; readonly deleted: (RangeDeleted | undefined)[] } | undefined;
   /** Oldest runs that keep their tombstones because no purge rule releases them. */
@@ -80,7 +80,7 @@ export class Compactor {
   /** Starts compacting if the runs require it. `idle` includes the compactions that a busy store defers. */
   keepUp(idle = false): void {
     if (this.#stopped || this.#use.store.isBroken || this.#running !== undefined) return;
-    this.#mostBytes = Infinity;
+    this.#maxBytes = Infinity;
     const mayExpire = idle && this.expiresAt <= this.#use.clock.now();
     if (!mayExpire && !this.#lacksEstimate() && this.#deletedRuns().length === 0 && this.#pick(idle) === undefined)
       return;
@@ -140,7 +140,7 @@ export class Compactor {
   }
 
   progressed(progress: JobProgress): void {
-    if (this.#underWay !== undefined) this.#tell({ ...this.#underWay, ...progress, stage: 'running' });
+    if (this.#underWay !== undefined) this.#report({ ...this.#underWay, ...progress, stage: 'running' });
   }
 
   async #manual(planned: () => CompactionPlan | undefined): Promise<void> {
@@ -194,7 +194,7 @@ export class Compactor {
       heldTombstones: this.#heldTombstones,
       rangeDeleted: this.#rangeDeleted?.runs === store.current.runs ? this.#rangeDeleted.deleted : [],
       idle,
-      mostBytes: this.#mostBytes,
+      maxBytes: this.#maxBytes,
     });
   }
 
@@ -208,7 +208,7 @@ export class Compactor {
       const plan = this.#pick(idle) ?? (idle ? await this.#planExpired() : undefined);
       if (plan === undefined && this.#lacksEstimate()) continue;
       if (plan === undefined) return;
-      if (!(await this.#attempt(plan)) && !(await this.#canDoLess(plan))) return;
+      if (!(await this.#attempt(plan)) && !(await this.#prepareRetry(plan))) return;
     }
   }
 
@@ -231,10 +231,10 @@ export class Compactor {
   /**
    * True if a compaction failed on a full disk. Then this frees space, or else halves the size limit for the next one.
    */
-  async #canDoLess(plan: CompactionPlan): Promise<boolean> {
+  async #prepareRetry(plan: CompactionPlan): Promise<boolean> {
     if (this.#stopped || !isDiskFull(this.#failure)) return false;
     const bytes = outputBytes(plan, this.#use.store.runs);
-    if (!(await this.#use.findRoom(bytes))) this.#mostBytes = bytes / 2;
+    if (!(await this.#use.findRoom(bytes))) this.#maxBytes = bytes / 2;
     return true;
   }
 
@@ -258,7 +258,7 @@ export class Compactor {
     try {
       const job = jobs.planCompaction(plan, inputs);
       this.#listenerFailure = undefined;
-      this.#tell({
+      this.#report({
         stage: 'begun',
         reason: plan.reason,
         inputs: inputs.length,
@@ -271,7 +271,7 @@ export class Compactor {
       return true;
     } catch (error) {
       if (!this.#stopped) this.#failure = error instanceof Error ? error : new Error(String(error));
-      if (this.#underWay !== undefined) this.#tell({ ...this.#underWay, stage: 'failed' });
+      if (this.#underWay !== undefined) this.#report({ ...this.#underWay, stage: 'failed' });
       return false;
     }
   }
@@ -285,7 +285,7 @@ export class Compactor {
     this.counts.compactedBytes += bytesWritten;
     const { underWay } = this;
     if (underWay === undefined) return;
-    this.#tell({ ...underWay, stage: 'ended', bytesRead: underWay.bytesTotal, bytesWritten });
+    this.#report({ ...underWay, stage: 'ended', bytesRead: underWay.bytesTotal, bytesWritten });
   }
 
   async #replace(removed: readonly SortedRun[], added: AddedRun | undefined): Promise<void> {
@@ -301,7 +301,7 @@ export class Compactor {
   }
 
   /** An exception from `onCompaction` must not fail the compaction. */
-  #tell(progress: CompactionProgress): void {
+  #report(progress: CompactionProgress): void {
     this.#underWay = progress.stage === 'begun' || progress.stage === 'running' ? progress : undefined;
     try {
       this.#options.onCompaction?.(progress);

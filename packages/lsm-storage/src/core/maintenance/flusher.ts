@@ -204,7 +204,7 @@ export class Flusher {
 
   async #replaceNewest({ segments, lastSequence }: Memtable): Promise<void> {
     const last = segments.at(-1);
-    if (last !== undefined) this.#newestSegment = await this.#use.log.beginBehind(last, lastSequence + 1);
+    if (last !== undefined) this.#newestSegment = await this.#use.log.ensureSegmentAfter(last, lastSequence + 1);
   }
 
   cancelled(): boolean {

@@ -69,9 +69,9 @@ export class JobRunner {
 
   /** Returns 0 for no limit. */
   #rateOf({ unhurried = false }: CompactionPlan): number {
-    const { compactionBytesPerSecond: most } = this.#options;
-    if (!unhurried) return most;
-    return most === 0 ? UNHURRIED_BYTES_PER_SECOND : Math.min(most, UNHURRIED_BYTES_PER_SECOND);
+    const { compactionBytesPerSecond: max } = this.#options;
+    if (!unhurried) return max;
+    return max === 0 ? UNHURRIED_BYTES_PER_SECOND : Math.min(max, UNHURRIED_BYTES_PER_SECOND);
   }
 
   async run(job: Job, control: JobControl): Promise<AddedRun | undefined> {

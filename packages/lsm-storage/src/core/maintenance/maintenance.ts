@@ -57,11 +57,11 @@ export class Maintenance {
     this.compactor = new Compactor({ store, jobs, clock, commits, reader, findRoom, done }, options);
     const { flusher, compactor } = this;
     this.pressure = new BackPressure({ store, clock, flusher, compactor }, options);
-    const setAside = (): void => {
-      this.setAside();
+    const switchMemtable = (): void => {
+      this.switchMemtable();
       this.flusher.keepUp();
     };
-    this.#reclaimer = new Reclaimer({ store, clock, flusher, compactor, reserve, reader, setAside });
+    this.#reclaimer = new Reclaimer({ store, clock, flusher, compactor, reserve, reader, switchMemtable });
   }
 
   /** Starts the work that a newly opened store needs. */
@@ -75,7 +75,7 @@ export class Maintenance {
   acknowledged(): void {
     this.flusher.keepUp();
     this.#reclaimer.written();
-    if (!this.reserve.spent && this.#use.log.bytes >= this.#logBytes + RESERVED_LOG_BYTES) this.#keepReserve();
+    if (!this.reserve.isReleased && this.#use.log.bytes >= this.#logBytes + RESERVED_LOG_BYTES) this.#keepReserve();
   }
 
   /** Called when all entries after this sequence were refused. */
@@ -89,12 +89,12 @@ export class Maintenance {
    * Throws `DISK_FULL` while the reserve is released, unless the write makes room: the space is meant for such writes.
    */
   assertRoom(makesRoom: boolean): void {
-    if (makesRoom || !this.reserve.spent) return;
+    if (makesRoom || !this.reserve.isReleased) return;
     throw new StorageError('DISK_FULL', 'the disk is full: free some space; until then only deletions are accepted');
   }
 
   /** Makes the active memtable immutable and starts a new one, unless it is empty. */
-  setAside(): void {
+  switchMemtable(): void {
     const nextSequence = this.#use.commits().closeOpen();
     if (this.#use.store.current.active.size > 0) this.#use.store.addMemtable(nextSequence);
   }
@@ -140,7 +140,7 @@ export class Maintenance {
 
   /** Called when the size of the store changes. The reserve does not grow while a pending flush needs the space. */
   #changed(): void {
-    const isNeeded = this.flusher.diskFull !== undefined || (this.reserve.spent && this.flusher.isBehind);
+    const isNeeded = this.flusher.diskFull !== undefined || (this.reserve.isReleased && this.flusher.isBehind);
     if (!isNeeded) this.#keepReserve();
     this.#reclaimer.changed();
   }

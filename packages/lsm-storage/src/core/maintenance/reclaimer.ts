@@ -20,22 +20,22 @@ export interface ReclaimerDependencies {
   readonly compactor: Compactor;
   readonly reserve: Reserve;
   /** Makes the active memtable immutable, so that it is flushed. */
-  readonly setAside: () => void;
+  readonly switchMemtable: () => void;
 }
 
 /** The reclaimer waits this long after the last deletion, so that one flush covers many. */
 const DELETIONS_MS = 1000;
 /** While deletions continue, it waits this many more times: ten seconds in all. */
-const MOST_DELAYS = 9;
+const MAX_DELAYS = 9;
 /** After this long without a flush, the store counts as idle and runs the deferred compactions. */
 const IDLE_MS = 5000;
 /** The longest delay that a timer accepts. */
-const MOST_MS = 2 ** 31 - 1;
+const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** Deletions that free less do not trigger a flush. */
-const LEAST_FREED_BYTES = 1024 * 1024;
+const MIN_FREED_BYTES = 1024 * 1024;
 /** Deletions that free this share of the store trigger a flush, whatever else the memtable holds. */
-const MUCH = 1 / 8;
+const LARGE_SHARE = 1 / 8;
 
 export class Reclaimer {
   readonly #use: ReclaimerDependencies;
@@ -44,7 +44,7 @@ export class Reclaimer {
   #stopped = false;
   /** True if the store changed since the last check. */
   #changed = false;
-  #restedAt = -1;
+  #sleptAt = -1;
   /** The number of deletions in the active memtable, and when it last changed. */
   #deletions = 0;
   #deletedAt = -Infinity;
@@ -64,14 +64,14 @@ export class Reclaimer {
     const { deletions, earliestDeadline } = this.#use.store.current.active;
     if (deletions !== this.#deletions) this.#deletedAt = this.#use.clock.now();
     this.#deletions = deletions;
-    if (deletions > 0) this.#comeBack(DELETIONS_MS);
-    else if (earliestDeadline < Infinity) this.#comeBack(IDLE_MS);
+    if (deletions > 0) this.#scheduleCheck(DELETIONS_MS);
+    else if (earliestDeadline < Infinity) this.#scheduleCheck(IDLE_MS);
   }
 
   /** Called when runs were added or removed. */
   changed(): void {
     this.#changed = true;
-    this.#comeBack(this.#use.reserve.spent ? DELETIONS_MS : IDLE_MS);
+    this.#scheduleCheck(this.#use.reserve.isReleased ? DELETIONS_MS : IDLE_MS);
   }
 
   async stop(): Promise<void> {
@@ -79,23 +79,23 @@ export class Reclaimer {
     await this.#estimating;
   }
 
-  #comeBack(pause: number): void {
+  #scheduleCheck(pause: number): void {
     if (pause >= this.#pause || this.#stopped) return;
     this.#pause = pause;
     void this.#use.clock.pause(pause, true).then(() => {
       // An earlier check has replaced this one.
       if (this.#pause !== pause || this.#stopped) return;
       this.#pause = Infinity;
-      this.#look(pause);
+      this.#check(pause);
     });
   }
 
-  #look(pause: number): void {
+  #check(pause: number): void {
     const { store, clock, reserve, reader } = this.#use;
-    const goesOn = clock.now() - this.#deletedAt < DELETIONS_MS && !reserve.spent;
-    if (goesOn && this.#delays < MOST_DELAYS) {
+    const isDeleting = clock.now() - this.#deletedAt < DELETIONS_MS && !reserve.isReleased;
+    if (isDeleting && this.#delays < MAX_DELAYS) {
       this.#delays++;
-      return this.#comeBack(DELETIONS_MS);
+      return this.#scheduleCheck(DELETIONS_MS);
     }
     this.#delays = 0;
     const version = store.current;
@@ -114,20 +114,20 @@ export class Reclaimer {
 
   /** `rangeBytes` estimates the bytes that the memtable's range deletions free in runs. */
   #reclaim(pause: number, rangeBytes: number): void {
-    const { store, flusher, compactor, reserve, setAside } = this.#use;
-    if (this.#freesMuch(store.current.active, rangeBytes)) setAside();
-    const idle = reserve.spent || (pause >= IDLE_MS && flusher.counts.flushes === this.#flushes);
+    const { store, flusher, compactor, reserve, switchMemtable } = this.#use;
+    if (this.#freesMuch(store.current.active, rangeBytes)) switchMemtable();
+    const idle = reserve.isReleased || (pause >= IDLE_MS && flusher.counts.flushes === this.#flushes);
     this.#flushes = flusher.counts.flushes;
     compactor.keepUp(idle);
     if (!flusher.isRunning && compactor.running === undefined) void reserve.keepUp();
     // Check once more for work deferred while the store was busy. After that, only a change can create work.
-    if (reserve.spent) this.#comeBack(DELETIONS_MS);
-    else if (this.#changed && !idle) this.#comeBack(IDLE_MS);
-    else this.#rest();
+    if (reserve.isReleased) this.#scheduleCheck(DELETIONS_MS);
+    else if (this.#changed && !idle) this.#scheduleCheck(IDLE_MS);
+    else this.#sleep();
   }
 
   /** Sleeps until something changes or expires. */
-  #rest(): void {
+  #sleep(): void {
     this.#changed = false;
     const now = this.#use.clock.now();
     const { earliestDeadline } = this.#use.store.current.active;
@@ -135,8 +135,9 @@ export class Reclaimer {
     const memtableAt = earliestDeadline > now ? earliestDeadline : 2 * now - earliestDeadline;
     const expiresIn = Math.min(this.#use.compactor.expiresAt, memtableAt) - now;
     // Do not reschedule if the clock stands still: it would never reach the deadline.
-    if (expiresIn < Infinity && now > this.#restedAt) this.#comeBack(Math.min(MOST_MS, Math.max(IDLE_MS, expiresIn)));
-    this.#restedAt = now;
+    if (expiresIn < Infinity && now > this.#sleptAt)
+      this.#scheduleCheck(Math.min(MAX_TIMER_MS, Math.max(IDLE_MS, expiresIn)));
+    this.#sleptAt = now;
   }
 
   /** True if a flush pays off, by the dead bytes in the log and the bytes that its deletions free in runs. */
@@ -153,6 +154,6 @@ export class Reclaimer {
     }
     // Assume that each deletion frees one average entry. This upper bound needs no lookups.
     if (entries > 0) freed += Math.min(1, memtable.deletions / entries) * stored;
-    return freed >= LEAST_FREED_BYTES && freed >= Math.min(memtable.bytes, MUCH * (stored + memtable.bytes));
+    return freed >= MIN_FREED_BYTES && freed >= Math.min(memtable.bytes, LARGE_SHARE * (stored + memtable.bytes));
   }
 }

@@ -47,21 +47,21 @@ describe('the reserve', () => {
     expect(disk.contents(RESERVE_FILE).length).toBeGreaterThan(2 * MIB);
   });
 
-  it('is spent from when it is given up until it is whole again', async () => {
+  it('counts as released until it is refilled', async () => {
     const disk = new CrashableFileSystem();
     const fault = new Fault({ code: 'DISK_FULL', picks: (call) => call === 'write', from: 1, count: Infinity });
     fault.lift();
     const { reserve } = await openReserve(fault.wrap(disk), 64);
     await reserve.keepUp();
-    expect([reserve.bytes, reserve.spent, disk.contents(RESERVE_FILE).length]).toEqual([4 * MIB, false, 4 * MIB]);
-    expect([await reserve.release(), reserve.bytes, reserve.spent]).toEqual([true, 0, true]);
+    expect([reserve.bytes, reserve.isReleased, disk.contents(RESERVE_FILE).length]).toEqual([4 * MIB, false, 4 * MIB]);
+    expect([await reserve.release(), reserve.bytes, reserve.isReleased]).toEqual([true, 0, true]);
     expect([await disk.exists(RESERVE_FILE), await reserve.release()]).toEqual([false, false]);
     fault.begin();
     await reserve.keepUp();
-    expect(reserve.spent).toBe(true);
+    expect(reserve.isReleased).toBe(true);
     fault.lift();
     await reserve.keepUp();
-    expect([reserve.bytes, reserve.spent]).toEqual([4 * MIB, false]);
+    expect([reserve.bytes, reserve.isReleased]).toEqual([4 * MIB, false]);
   });
 
   it('serves a deletion also if a flush has taken its room: the deletion waits for the flush', async () => {
@@ -96,7 +96,7 @@ describe('the reserve', () => {
       return size;
     };
     const { opened, reserve } = await Reserve.opening(disk, OPTIONS, open);
-    expect([opened, reserve.bytes, reserve.spent]).toEqual([size, 0, true]);
+    expect([opened, reserve.bytes, reserve.isReleased]).toEqual([size, 0, true]);
   });
 
   it('is found under its earlier name too, but a directory of an application keeps that name', async () => {

@@ -18,9 +18,9 @@ import type { Store } from '../store/store.ts';
 
 const MIB = 1024 * 1024;
 /** Smaller stores have no reserve, because a deletion could not free much. */
-const LEAST_STORE_BYTES = 4 * MIB;
+const MIN_STORE_BYTES = 4 * MIB;
 /** Enough for a new log segment and the pages of a manifest edit. */
-const LEAST_BYTES = MIB / 2;
+const MIN_BYTES = MIB / 2;
 /**
  * The larger share applies until a memtable fits. Without a flush, the log cannot shrink and no deletion frees space.
  */
@@ -45,10 +45,10 @@ export class Reserve {
   #last: Promise<unknown> = Promise.resolve();
 
   /** `isReleased` is true if opening the store needed the space. */
-  constructor(dependencies: ReserveDependencies, bytes: number, spent: boolean) {
+  constructor(dependencies: ReserveDependencies, bytes: number, isReleased: boolean) {
     this.#use = dependencies;
     this.#bytes = bytes;
-    this.#missing = spent ? this.#wanted() : 0;
+    this.#missing = isReleased ? this.#wanted() : 0;
   }
 
   /**
@@ -81,7 +81,7 @@ export class Reserve {
   }
 
   /** True from its release until it is refilled. Meanwhile only writes that make room are accepted. */
-  get spent(): boolean {
+  get isReleased(): boolean {
     return this.#missing > 0;
   }
 
@@ -116,9 +116,9 @@ export class Reserve {
     const { store, log, memtableBytes } = this.#use;
     const files = [...store.runs, ...store.valueFiles];
     const bytes = files.reduce((sum, file) => sum + file.bytes, log.bytes);
-    if (bytes < LEAST_STORE_BYTES) return 0;
+    if (bytes < MIN_STORE_BYTES) return 0;
     const first = Math.min(bytes * FIRST_SHARE, memtableBytes);
-    return Math.floor(Math.max(LEAST_BYTES, first, Math.min(bytes * SHARE, 2 * memtableBytes)));
+    return Math.floor(Math.max(MIN_BYTES, first, Math.min(bytes * SHARE, 2 * memtableBytes)));
   }
 
   async #resize(): Promise<void> {

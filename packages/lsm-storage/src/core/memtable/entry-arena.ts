@@ -167,12 +167,12 @@ export class EntryArena {
   }
 
   /** Returns the length of the common prefix of two keys, up to `max`. */
-  sharedKeyPrefix(left: number, right: number, most: number): number {
+  sharedKeyPrefix(left: number, right: number, max: number): number {
     const slab = this.#slabOfEntry(left);
     const other = this.#slabOfEntry(right);
     const start = keyStartAt(slab, this.#at[left] as number);
     const otherStart = keyStartAt(other, this.#at[right] as number);
-    const end = Math.min(most, this.keyLength(right));
+    const end = Math.min(max, this.keyLength(right));
     let length = 0;
     while (length < end && slab[start + length] === other[otherStart + length]) length++;
     return length;

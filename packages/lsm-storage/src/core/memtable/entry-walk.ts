@@ -35,7 +35,7 @@ export class EntryWalk {
   }
 
   /** Restores the position after the current `key`. Call it before a step if keys may have been added or removed. */
-  goOnFrom(key: Uint8Array): void {
+  resumeFrom(key: Uint8Array): void {
     if (this.#order.changes !== this.#changes) this.goTo(key, false);
   }
 

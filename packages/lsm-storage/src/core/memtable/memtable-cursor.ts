@@ -35,7 +35,7 @@ export class MemtableCursor {
 
   advance(): void {
     if (this.#current === undefined) return;
-    this.#walk.goOnFrom(this.#current.key);
+    this.#walk.resumeFrom(this.#current.key);
     if (this.#isDeletedByRange) this.#passDeleted(this.#current.key);
     this.#step();
   }

@@ -5,13 +5,13 @@ const MIB = 1024 * 1024;
 export class SlabPool {
   /** The size of every slab, except those allocated for one large entry. */
   readonly slabBytes: number;
-  readonly #mostSpare: number;
+  readonly #maxSpare: number;
   readonly #spare: Uint8Array[] = [];
 
   /** Keeps at most `spareBytes` for reuse. */
   constructor(slabBytes: number, spareBytes: number) {
     this.slabBytes = slabBytes;
-    this.#mostSpare = Math.floor(spareBytes / slabBytes);
+    this.#maxSpare = Math.floor(spareBytes / slabBytes);
   }
 
   /** Sizes slabs at an eighth of a memtable, from 4 KiB to 1 MiB, and keeps enough of them for one memtable. */
@@ -27,6 +27,6 @@ export class SlabPool {
 
   /** Returns a slab to the pool. The caller must not use it afterwards. */
   give(slab: Uint8Array): void {
-    if (slab.length === this.slabBytes && this.#spare.length < this.#mostSpare) this.#spare.push(slab);
+    if (slab.length === this.slabBytes && this.#spare.length < this.#maxSpare) this.#spare.push(slab);
   }
 }

@@ -10,7 +10,7 @@ import type { EntryArena } from './entry-arena.ts';
 const FEW_ENTRIES = 24;
 
 /** A number holds 53 bits exactly: 32 for the head and 21 for the index. */
-const MOST_PLACES = 2 ** 21;
+const MAX_PLACES = 2 ** 21;
 
 /** Returns the entry numbers in ascending key order. The keys must be distinct. */
 export function sortEntries(entries: EntryArena, numbers: readonly number[]): Uint32Array {
@@ -26,7 +26,7 @@ function sortInPlace(entries: EntryArena, numbers: Uint32Array): void {
     return;
   }
   const unsorted = numbers.slice();
-  const places = Math.max(MOST_PLACES, 2 ** Math.ceil(Math.log2(numbers.length)));
+  const places = Math.max(MAX_PLACES, 2 ** Math.ceil(Math.log2(numbers.length)));
   const heads = sortedHeads(entries, unsorted, places);
   for (let start = 0, end = 0; start < numbers.length; start = end) {
     const head = Math.floor((heads[start] as number) / places);
@@ -42,7 +42,7 @@ function sortInPlace(entries: EntryArena, numbers: Uint32Array): void {
 /** Returns `head * places + index` for each key, in ascending order. */
 function sortedHeads(entries: EntryArena, numbers: Uint32Array, places: number): Float64Array {
   const prefix = commonPrefixLength(entries, numbers);
-  const unit = places / MOST_PLACES;
+  const unit = places / MAX_PLACES;
   const heads = new Float64Array(numbers.length);
   for (let i = 0; i < numbers.length; i++) {
     heads[i] = Math.floor(entries.keyWord(numbers[i] as number, prefix) / unit) * places + i;

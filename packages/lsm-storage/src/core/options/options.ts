@@ -130,14 +130,14 @@ export function resolveOptions(options: StorageOptions): ResolvedOptions {
   };
 }
 
-function integer(name: string, value: number, least: number, most: number): number {
-  if (Number.isInteger(value) && value >= least && value <= most) return value;
-  throw new StorageError('INVALID_ARGUMENT', `${name} must be an integer from ${least} to ${most}, got ${value}`);
+function integer(name: string, value: number, min: number, max: number): number {
+  if (Number.isInteger(value) && value >= min && value <= max) return value;
+  throw new StorageError('INVALID_ARGUMENT', `${name} must be an integer from ${min} to ${max}, got ${value}`);
 }
 
-function between(name: string, value: number, least: number, most: number): number {
-  if (value >= least && value <= most) return value;
-  throw new StorageError('INVALID_ARGUMENT', `${name} must be from ${least} to ${most}, got ${value}`);
+function between(name: string, value: number, min: number, max: number): number {
+  if (value >= min && value <= max) return value;
+  throw new StorageError('INVALID_ARGUMENT', `${name} must be from ${min} to ${max}, got ${value}`);
 }
 
 function oneOf<T extends string>(name: string, value: T, allowed: readonly T[]): T {

@@ -46,8 +46,8 @@ export class MergeCursor {
   }
 
   /** True if blocks must be loaded before the next entry is known. */
-  get wanting(): boolean {
-    for (const cursor of this.#runs) if (cursor.wanting) return true;
+  get needsData(): boolean {
+    for (const cursor of this.#runs) if (cursor.needsData) return true;
     return false;
   }
 
@@ -58,8 +58,8 @@ export class MergeCursor {
 
   /** Loads the needed blocks concurrently. Do not use the cursor until this resolves. */
   async supply(reader: DiskReader): Promise<void> {
-    const wanting = this.#runs.filter((cursor) => cursor.wanting);
-    const outcomes = await Promise.allSettled(wanting.map((cursor) => cursor.supply(reader)));
+    const pending = this.#runs.filter((cursor) => cursor.needsData);
+    const outcomes = await Promise.allSettled(pending.map((cursor) => cursor.supply(reader)));
     for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
   }
 

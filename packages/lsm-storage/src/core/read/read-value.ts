@@ -37,7 +37,7 @@ export function readValue(
   if (value instanceof Uint8Array) return ownedCopy(value);
   if (value instanceof PackedValue) return unpacked(value, version);
   const file = valueFileOf(value, version);
-  return from instanceof BlockWindows ? file.readPassing(value, from.on(value.file)) : file.read(value, from);
+  return from instanceof BlockWindows ? file.readForScan(value, from.on(value.file)) : file.read(value, from);
 }
 
 /** Returns the value file that a pointer refers to. */

@@ -6,7 +6,7 @@ import { boundsOf } from './scan-range.ts';
 /** Few bytes, the extremes among them, so that keys and bounds meet; as Buffers, whose `slice` shares. */
 const bytes = fc.array(fc.constantFrom(0, 1, 0x61, 0xfe, 0xff), { maxLength: 4 }).map((list) => Buffer.from(list));
 
-it('a range is gone through forward where a program without types gives null for `reverse`', () => {
+it('a range is scanned forward if an untyped caller passes null for `reverse`', () => {
   expect(boundsOf({ reverse: null as never }).start.reverse).toBe(false);
 });
 

@@ -82,7 +82,7 @@ describe('an iterator', () => {
 });
 
 describe('an iterator that steps asynchronously', () => {
-  it('gives what one that reads within the call gives, in pieces of any size, from any bounds, after any seek', async () => {
+  it('returns the same as a synchronous one, in batches of any size, from any bounds, after any seek', async () => {
     const { engine, counted } = await cold(0);
     const index = fc.nat(COUNT);
     const ranges = fc.record(
@@ -112,7 +112,7 @@ describe('an iterator that steps asynchronously', () => {
     );
   });
 
-  it('reads nothing within the call, and leaves nothing in the cache', async () => {
+  it('reads nothing synchronously, and leaves nothing in the cache', async () => {
     const { engine, counted } = await cold();
     await engine.settled();
     const expected = shown([...engine.scan()]);
@@ -125,7 +125,7 @@ describe('an iterator that steps asynchronously', () => {
     expect(engine.stats().cacheBytes).toBe(before);
   });
 
-  it('lets others have their turn, however quickly values are read within the call', async () => {
+  it('yields to other work, however quick synchronous reads are', async () => {
     let within = 0;
     let most = 0;
     const wrapQuick = (file: StorageFile): Partial<StorageFile> => ({
@@ -173,7 +173,7 @@ describe('an iterator that steps asynchronously', () => {
     expect(reads).toBe(3);
   });
 
-  it('answers what is in memory within the call', async () => {
+  it('answers what is in memory synchronously', async () => {
     const { engine } = await cold();
     await engine.compact();
     for (let i = 0; i < COUNT; i++) engine.getSync(key(i));
@@ -185,7 +185,7 @@ describe('an iterator that steps asynchronously', () => {
     expect(iterator.take()).toBeUndefined();
   });
 
-  it('keeps what it reads, whatever is compacted and whoever closes it meanwhile', async () => {
+  it('pins what it reads, even during a compaction or a close', async () => {
     const { engine, counted } = await cold(0);
     const expected = shown([...engine.scan()]);
     const whole = engine.iterator();
@@ -222,7 +222,7 @@ describe('an iterator that steps asynchronously', () => {
     expect(counted.held).toMatchObject({ closedUnderRead: [], readsOfClosed: [] });
   });
 
-  it('tells of a read that failed, and goes on where it was once reads succeed', async () => {
+  it('reports a failed read, and resumes once reads succeed', async () => {
     const { engine, counted } = await cold(0);
     const expected = shown([...engine.scan({ values: false })]);
     const iterator = engine.iterator({ values: false });

@@ -19,11 +19,11 @@ import type { DiskReader, ReadOptions } from '../io/read-queue.ts';
 import type { ReadsUnderWay } from '../io/reads-under-way.ts';
 import type { RunDescription } from '../ports/manifest.ts';
 import type { StoreVersion } from '../store/store-version.ts';
-import { EntryPiece, ownedEntry } from './entry-piece.ts';
+import { EntryBatch, ownedEntry } from './entry-batch.ts';
 import { MergeCursor } from './merge-cursor.ts';
-import { Passage } from './passage.ts';
 import { isTombstone, readValue } from './read-value.ts';
 import { boundsOf, type PrefixedRange } from './scan-range.ts';
+import { SkipTracker } from './skip-tracker.ts';
 
 export interface IteratorOptions extends PrefixedRange, ReadOptions {
   /** If false, values are not read, and every entry's value is empty. Default true. */
@@ -56,11 +56,11 @@ export interface IteratorSource {
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
 /** Returned in place of an entry when a block must be loaded first. */
-const WANTING = Symbol('wanting');
+const NEEDS_DATA = Symbol('needs data');
 
 /** The batch size of `for await`. */
-const PIECE_ENTRIES = 256;
-const PIECE_BYTES = 256 * 1024;
+const BATCH_ENTRIES = 256;
+const BATCH_BYTES = 256 * 1024;
 
 export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncIterable<KeyedEntry> {
   readonly #source: IteratorSource;
@@ -71,7 +71,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
   readonly #start: CursorStart;
   readonly #isBeyond: (key: Uint8Array) => boolean;
   /** Set only if the scan hides tombstones. */
-  readonly #passage: Passage | undefined;
+  readonly #skips: SkipTracker | undefined;
   readonly #windows: BlockWindows = new BlockWindows();
   #cursor: MergeCursor | undefined;
   #left: number;
@@ -89,7 +89,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
     this.#start = start;
     this.#isBeyond = isBeyond;
     this.#left = options.limit ?? Infinity;
-    if (!this.#tombstones) this.#passage = new Passage(source.version.emptyStretches, source, this.#start.reverse);
+    if (!this.#tombstones) this.#skips = new SkipTracker(source.version.emptyStretches, source, this.#start.reverse);
     source.version.retain();
   }
 
@@ -126,9 +126,9 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
   takeMany(count: number, bytes: number = Infinity): MaybePromise<KeyedEntry[]> {
     if (this.#closed) return [];
     this.#assertReady();
-    const piece = new EntryPiece(count, bytes, this.#values);
-    if (this.#fill(piece) && piece.isWhole) return this.#done(piece);
-    return this.#source.underWay.during(() => this.#complete(piece));
+    const batch = new EntryBatch(count, bytes, this.#values);
+    if (this.#fill(batch) && batch.isWhole) return this.#done(batch);
+    return this.#source.underWay.during(() => this.#complete(batch));
   }
 
   /** Moves to the first key at or beyond this one in the iterator's direction. The bounds and the limit still apply. */
@@ -162,7 +162,7 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
   async *[Symbol.asyncIterator](): AsyncGenerator<KeyedEntry, undefined, undefined> {
     try {
       for (;;) {
-        const entries = await this.takeMany(PIECE_ENTRIES, PIECE_BYTES);
+        const entries = await this.takeMany(BATCH_ENTRIES, BATCH_BYTES);
         if (entries.length === 0) return undefined;
         yield* entries;
       }
@@ -187,81 +187,81 @@ export class StorageIterator implements IterableIterator<KeyedEntry>, AsyncItera
   #nextSync(): FoundEntry | undefined {
     for (;;) {
       const entry = this.#step();
-      if (entry !== WANTING) return entry;
+      if (entry !== NEEDS_DATA) return entry;
       this.#cursor?.supplySync();
     }
   }
 
   /** Takes the next visible entry. Returns `undefined` at the end. */
-  #step(): FoundEntry | typeof WANTING | undefined {
+  #step(): FoundEntry | typeof NEEDS_DATA | undefined {
     if (this.#left <= 0) return undefined;
     const { now } = this.#source;
     let cursor = (this.#cursor ??= this.#cursorFrom(this.#start));
     for (;;) {
-      if (cursor.wanting) return WANTING;
+      if (cursor.needsData) return NEEDS_DATA;
       const entry = cursor.next();
       const shown = entry === undefined || this.#isBeyond(entry.key) ? undefined : entry;
       if (shown === undefined || !isTombstone(shown, now) || this.#showsDead(shown)) {
-        this.#passage?.end();
+        this.#skips?.end();
         if (shown !== undefined && this.#passes?.(shown.key, shown.meta) === true) continue;
         if (shown !== undefined) this.#left--;
         return shown;
       }
-      const further = this.#passage?.pass(shown.key);
+      const further = this.#skips?.pass(shown.key);
       if (further !== undefined) cursor = this.#cursor = this.#cursorAt(further);
     }
   }
 
   #showsDead({ meta, deadline, value }: FoundEntry): boolean {
     if (meta.length === 0) return false;
-    if (this.#passage === undefined) return true;
+    if (this.#skips === undefined) return true;
     if (this.#landmarks === Infinity) return false;
-    return this.#passage.looked >= this.#landmarks || (value === undefined && deadline > this.#source.now);
+    return this.#skips.looked >= this.#landmarks || (value === undefined && deadline > this.#source.now);
   }
 
   /** Adds entries until the batch is full or the range ends. Returns false if a block must be loaded first. */
-  #fill(piece: EntryPiece): boolean {
+  #fill(batch: EntryBatch): boolean {
     const { version, now } = this.#source;
-    while (!piece.isFull) {
+    while (!batch.isFull) {
       const entry = this.#step();
-      if (entry === WANTING) return false;
+      if (entry === NEEDS_DATA) return false;
       if (entry === undefined) {
-        piece.end();
+        batch.end();
         break;
       }
       const dead = isTombstone(entry, now);
-      piece.add(entry, dead, version);
+      batch.add(entry, dead, version);
       if (dead && !this.#tombstones) break;
     }
     return true;
   }
 
   /** Pins the version until its reads end, even if the iterator is closed earlier. */
-  async #complete(piece: EntryPiece): Promise<KeyedEntry[]> {
+  async #complete(batch: EntryBatch): Promise<KeyedEntry[]> {
     const { version, reader } = this.#source;
     this.#stepping = true;
     version.retain();
     try {
-      while (!this.#fill(piece)) {
+      while (!this.#fill(batch)) {
         await this.#cursor?.supply(reader);
         this.#assertOpen();
       }
-      await piece.readMissing(reader);
+      await batch.readMissing(reader);
       this.#assertOpen();
-      return this.#done(piece);
+      return this.#done(batch);
     } finally {
       this.#stepping = false;
       version.release();
     }
   }
 
-  #done(piece: EntryPiece): KeyedEntry[] {
-    if (piece.isLast) this.close();
-    return piece.entries;
+  #done(batch: EntryBatch): KeyedEntry[] {
+    if (batch.isLast) this.close();
+    return batch.entries;
   }
 
   #cursorFrom(start: CursorStart): MergeCursor {
-    return this.#cursorAt(this.#passage?.begin(start) ?? start);
+    return this.#cursorAt(this.#skips?.begin(start) ?? start);
   }
 
   #cursorAt(start: CursorStart): MergeCursor {

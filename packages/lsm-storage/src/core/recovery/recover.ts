@@ -44,7 +44,7 @@ export async function recover(use: StoreDependencies, options: ResolvedOptions):
     const parts = { memtables: [memtable], codec: use.codec, ...files };
     const store = new Store(use, parts, state, found.nextFileNumber, opening);
     // The manifest must know that the log is shorter now. Otherwise the next opening misses the segments that were set aside.
-    if (replayed.report.stoppedAt !== undefined && !options.readOnly) await store.named();
+    if (replayed.report.stoppedAt !== undefined && !options.readOnly) await store.recordOpening();
     // The log removes segments that are not needed any more, the oldest first. If one cannot be removed, it tries again later.
     const unneeded = options.readOnly ? [] : found.segments.filter((number) => number < state.oldestSegment);
     const segments = [...unneeded.map((number) => ({ number, bytes: 0 })), ...recovered.segments];

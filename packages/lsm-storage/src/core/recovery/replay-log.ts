@@ -26,7 +26,7 @@ import type { ManifestState } from '../ports/manifest.ts';
 import type { FoundFiles } from './find-files.ts';
 import type { RecoveryReport, RecoveryStop } from './recovery-report.ts';
 import { setAside, setFilesAside } from './set-aside.ts';
-import { UnprovenEnd } from './unproven-end.ts';
+import { UnsyncedTail } from './unsynced-tail.ts';
 
 export interface ReplayedLog {
   /** The segments with which the `CommitLog` continues. */
@@ -167,13 +167,13 @@ class LogReplay {
       const reserve = this.#reservation(await file.size());
       const header = await file.read(0, FILE_HEADER_BYTES);
       const { identity, syncsEachGroup } = originOf(header);
-      const unproven = new UnprovenEnd(header, syncsEachGroup);
+      const tail = new UnsyncedTail(header, syncsEachGroup);
       const found = await readSegment(file, number, (frame) => {
         this.#assertNext(frame, file.path);
         // An opening seals a segment before it begins the next one.
         if (identity !== 0 && identity === this.#unsealedBy) throw newerThanCopy(number);
         this.#replayFrame(frame, file.path);
-        unproven.add(frame);
+        tail.add(frame);
         reserve(frame);
       });
       this.#unsealedBy = isSealed(found) ? 0 : identity;
@@ -182,7 +182,7 @@ class LogReplay {
         // The zeros after the last frame are truncated before the next segment begins.
         throw new CorruptionError(file.path, found.bytes, 'it ends in zeros, and later segments follow');
       }
-      if (!this.#readOnly && (newest || !isSealed(found))) await makeFirm(file, found, unproven);
+      if (!this.#readOnly && (newest || !isSealed(found))) await truncateAndSync(file, found, tail);
       return found;
     });
     await this.#finishSegment(number, end, newest);
@@ -284,11 +284,11 @@ class LogReplay {
 }
 
 /** Truncates a torn tail or the trailing zeros, and makes the rest durable. */
-async function makeFirm(file: StorageFile, end: SegmentEnd, unproven: UnprovenEnd): Promise<void> {
+async function truncateAndSync(file: StorageFile, end: SegmentEnd, tail: UnsyncedTail): Promise<void> {
   if (end.kind === 'broken' && end.position === 0) return;
   const bytes = end.kind === 'broken' ? end.position : end.bytes;
   if (bytes < (await file.size())) await file.truncate(bytes);
-  await unproven.writeAgain(file);
+  await tail.writeAgain(file);
 }
 
 function isSealed(end: SegmentEnd): boolean {

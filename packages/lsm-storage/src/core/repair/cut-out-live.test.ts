@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { type CrashableFileSystem, seededRandom } from '../../contract/index.ts';
-import { blocksOf, filesOf, FILLED_OPTIONS, rot } from '../../testing/filled-store.ts';
+import { blocksOf, corruptInPlace, filesOf, FILLED_OPTIONS } from '../../testing/filled-store.ts';
 import { contentsWithout, expectContents, layeredStore, type Layers, openLayers } from '../../testing/layers.ts';
 import { ManualClock } from '../../testing/manual-clock.ts';
 import {
@@ -42,7 +42,7 @@ interface Rotten {
 
 async function openRotten(layers: Layers, path: string, block = 2): Promise<Rotten> {
   const { disk, engine } = await openLayers(layers);
-  await rot(disk, path, (await blocksOf(disk, path))[block]!.at + HEADER);
+  await corruptInPlace(disk, path, (await blocksOf(disk, path))[block]!.at + HEADER);
   return { disk, engine, loss: await engine.lossOf(path) };
 }
 
@@ -128,7 +128,7 @@ describe('while damage is cut out', () => {
     const layers = await layeredStore();
     const clock = new ManualClock();
     const { disk, engine } = await openLayers(layers, { clock, jobs: LASTING });
-    await rot(disk, layers.run, (await blocksOf(disk, layers.run))[2]!.at + HEADER);
+    await corruptInPlace(disk, layers.run, (await blocksOf(disk, layers.run))[2]!.at + HEADER);
     const finding = codeOf(() => engine.lossOf(layers.run, { bytesPerSecond: 1 }));
     await isSettled(finding);
     expect(clock.sleeping).toBe(1);
@@ -173,7 +173,7 @@ describe('cutting out is refused', () => {
     ] as const) {
       const { disk, engine, loss } = await openRotten(layers, path);
       const place = (await blocksOf(layers.disk, path))[beside]!;
-      await rot(disk, path, place.at + HEADER);
+      await corruptInPlace(disk, path, place.at + HEADER);
       const files = await disk.list('');
       await expect(engine.cutOut(loss)).rejects.toMatchObject({ code: 'CORRUPTION', file: path, offset: place.at });
       expect(await disk.list('')).toEqual(files);
@@ -190,7 +190,7 @@ describe('cutting out is refused', () => {
   it('of a store that is opened for reading, which still tells the loss', async () => {
     const layers = await layeredStore();
     const { disk, engine } = await openLayers(layers, {}, { readOnly: true });
-    await rot(disk, layers.run, (await blocksOf(disk, layers.run))[2]!.at + HEADER);
+    await corruptInPlace(disk, layers.run, (await blocksOf(disk, layers.run))[2]!.at + HEADER);
     const loss = await engine.lossOf(layers.run);
     expect(loss.ranges).toHaveLength(1);
     expect(await codeOf(() => engine.cutOut(loss))).toBe('READ_ONLY');

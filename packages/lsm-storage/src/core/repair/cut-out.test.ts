@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { CrashableFileSystem } from '../../contract/index.ts';
-import { blocksOf, FILLED_OPTIONS, rot } from '../../testing/filled-store.ts';
+import { blocksOf, corruptInPlace, FILLED_OPTIONS } from '../../testing/filled-store.ts';
 import { contentsWithout, expectContents, layeredStore, type Layers, openLayers } from '../../testing/layers.ts';
 import { bytes, contentsOf, openOn } from '../../testing/store.ts';
 import { wrapFileSystem } from '../../testing/wrapped-file-system.ts';
@@ -24,7 +24,7 @@ async function openRotten(layers: Layers, path: string, blocks: readonly number[
   const found = await blocksOf(opened.disk, path);
   for (const number of blocks) {
     const { at, bytes: length } = found.at(number)!;
-    await rot(opened.disk, path, at + (byte < 0 ? length + byte : byte));
+    await corruptInPlace(opened.disk, path, at + (byte < 0 ? length + byte : byte));
   }
   return opened;
 }
@@ -114,13 +114,13 @@ describe('the loss of a run', () => {
     }
   });
 
-  it('where it is not of an entry is no key, and its range tombstones stay', async () => {
+  it('outside its entries loses no key, and its range tombstones stay', async () => {
     const layers = await layeredStore();
     const { length } = layers.disk.contents(layers.run);
     const ranges = (await blocksOf(layers.disk, layers.run)).at(-1)!;
     for (const at of [0, 20, ranges.at + HEADER, ranges.at + ranges.bytes - 1, length - 60, length - 1]) {
       const opened = await openLayers(layers);
-      await rot(opened.disk, layers.run, at);
+      await corruptInPlace(opened.disk, layers.run, at);
       const loss = await opened.engine.lossOf(layers.run);
       expect(loss).toMatchObject({ ranges: [], runs: [{ ranges: [], gaps: [], valueFiles: [] }] });
       await expect(opened.engine.compact()).rejects.toMatchObject({ file: layers.run });
@@ -189,7 +189,7 @@ describe('the loss of a run', () => {
           return manifest;
         },
       });
-      if (number !== undefined) await rot(opened.disk, layers.run, blocks[number]!.at + HEADER);
+      if (number !== undefined) await corruptInPlace(opened.disk, layers.run, blocks[number]!.at + HEADER);
       unreadable = true;
       const loss = await opened.engine.lossOf(layers.run);
       const lost = [...layers.middle.keys()].filter((key) => isIn(loss, key));
@@ -231,11 +231,11 @@ describe('the loss of a value file', () => {
     }
   });
 
-  it('where it is of no value is no key, and the file goes all the same', async () => {
+  it('outside its values loses no key, but the file is still removed', async () => {
     const layers = await layeredStore();
     for (const at of [0, 20, layers.disk.contents(layers.values).length - 1]) {
       const opened = await openLayers(layers);
-      await rot(opened.disk, layers.values, at);
+      await corruptInPlace(opened.disk, layers.values, at);
       const loss = await opened.engine.lossOf(layers.values);
       expect(loss).toMatchObject({ ranges: [], runs: [{ ranges: [], gaps: [] }] });
       await expectCut(opened, layers, loss);
@@ -248,7 +248,8 @@ describe('the loss of a value file', () => {
     // The middle layer takes the upper one in; two of its values are garbage then.
     await engine.compactRange(bytes('key04'), bytes('key05'));
     const contents = contentsOf(engine);
-    for (const { at } of (await blocksOf(disk, layers.values)).slice(0, 1)) await rot(disk, layers.values, at + HEADER);
+    for (const { at } of (await blocksOf(disk, layers.values)).slice(0, 1))
+      await corruptInPlace(disk, layers.values, at + HEADER);
     const loss = await engine.lossOf(layers.values);
     expect(loss).toMatchObject({ ranges: [], runs: [{}] });
     await engine.cutOut(loss);
@@ -258,10 +259,10 @@ describe('the loss of a value file', () => {
     await engine.close();
   });
 
-  it('cannot be told while a run that points into it is damaged itself', async () => {
+  it('cannot be determined while a run that points into it is damaged itself', async () => {
     const layers = await layeredStore();
     const { disk, engine } = await openRotten(layers, layers.values, [3], HEADER);
-    await rot(disk, layers.run, (await blocksOf(disk, layers.run))[1]!.at + HEADER);
+    await corruptInPlace(disk, layers.run, (await blocksOf(disk, layers.run))[1]!.at + HEADER);
     await expect(engine.lossOf(layers.values)).rejects.toMatchObject({ code: 'CORRUPTION', file: layers.run });
     const ofRun = await engine.lossOf(layers.run);
     await engine.cutOut(ofRun);

@@ -3,7 +3,7 @@
  * them.
  */
 
-import { readsWell, StorageError, unreadable } from '../base/errors.ts';
+import { readsWithoutDamage, StorageError, unreadable } from '../base/errors.ts';
 import { wholeBytes } from '../block-file/block.ts';
 import { planOf } from '../compaction/compaction-plan.ts';
 import { keyAfter, mergeRanges } from '../entries/key-ranges.ts';
@@ -109,7 +109,7 @@ async function lostIn(run: SortedRun, values: ValueFile, pace: Pace): Promise<Ke
 }
 
 async function isReadable(values: ValueFile, pointer: ValuePointer, pace: Pace): Promise<boolean> {
-  return readsWell(async () => {
+  return readsWithoutDamage(async () => {
     await values.readStored(pointer);
     await pace(wholeBytes(pointer));
   });

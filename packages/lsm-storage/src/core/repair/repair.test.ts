@@ -135,7 +135,7 @@ describe('repair', { timeout: soak.timeout }, () => {
     );
   });
 
-  it('says of damage where it is', async () => {
+  it('reports the location of damage', async () => {
     const { disk } = await closedStore();
     damage(disk, runFileName(3), 6);
     const { reasons } = await repairOn(disk);

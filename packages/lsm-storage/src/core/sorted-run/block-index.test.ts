@@ -88,7 +88,7 @@ describe('block index', () => {
 });
 
 describe('separator', () => {
-  it('is no more of a key than tells it from the one before', () => {
+  it('is the shortest prefix that distinguishes a key from the previous one', () => {
     const key = (last: number): Uint8Array => Uint8Array.from([...new Uint8Array(100).fill(7), last, 1, 2, 3]);
     expect(separatorOf(key(1), key(9))).toEqual(key(9).slice(0, 101));
     expect(separatorOf(undefined, key(9))).toHaveLength(0);

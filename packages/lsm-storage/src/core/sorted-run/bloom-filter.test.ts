@@ -12,14 +12,14 @@ function filterOf(keys: number): BloomFilter {
 }
 
 describe('bloom filter', () => {
-  it('never denies a key that was added, also after a round trip through its bytes', () => {
+  it('never misses a key that was added, also after a round trip through its bytes', () => {
     const filter = new BloomFilter(new Uint8Array(filterOf(KEYS).bytes));
     let denied = 0;
     for (let i = 0; i < KEYS; i++) if (!filter.mayContain(hashOf(`key-${i}`))) denied++;
     expect(denied).toBe(0);
   });
 
-  it('says perhaps to fewer than 2 % of absent keys, at ten bits a key', () => {
+  it('has fewer than 2 % false positives at ten bits per key', () => {
     const filter = filterOf(KEYS);
     expect(filter.bytes.length * 8).toBeLessThan(KEYS * 10 + 512);
     let perhaps = 0;

@@ -9,8 +9,8 @@
  */
 
 /** With fewer entries, a search by heads is as fast. More than the maximum do not fit into 16 bits. */
-const LEAST_ENTRIES = 200;
-const MOST_ENTRIES = 0xffff;
+const MIN_ENTRIES = 200;
+const MAX_ENTRIES = 0xffff;
 
 export class HashIndex {
   readonly #slots: Int32Array;
@@ -21,7 +21,7 @@ export class HashIndex {
   }
 
   static isWorthwhile(count: number): boolean {
-    return count >= LEAST_ENTRIES && count <= MOST_ENTRIES;
+    return count >= MIN_ENTRIES && count <= MAX_ENTRIES;
   }
 
   /** The bytes of memory for an index of this many entries, or 0 if they get none. */

@@ -137,9 +137,9 @@ export class KeySearch {
 
 function sharedByFirstAndLast(bytes: Uint8Array, bounds: Uint32Array): number {
   const last = bounds[bounds.length - 2] as number;
-  const most = Math.min(bounds[1] as number, (bounds.at(-1) as number) - last);
+  const max = Math.min(bounds[1] as number, (bounds.at(-1) as number) - last);
   let shared = 0;
-  while (shared < most && bytes[shared] === bytes[last + shared]) shared++;
+  while (shared < max && bytes[shared] === bytes[last + shared]) shared++;
   return shared;
 }
 

@@ -21,8 +21,8 @@ it('a block that was read through another copy of its page is found in the cache
   const { added, manifest } = await openRun(disk, { entries: [['key', 'value']] });
   const file = await BlockFile.open(disk, runFile(PLAN.run), added.run);
   const blocks = new RunBlocks(added.run, file, manifest, noCodec, new BlockCache(1 << 20));
-  const first = (await blocks.passingPage(0, 'disk')).index;
-  const second = (await blocks.passingPage(0, 'disk')).index;
+  const first = (await blocks.pageForScan(0, 'disk')).index;
+  const second = (await blocks.pageForScan(0, 'disk')).index;
   expect([blocks.block(first, 0, unqueued), blocks.block(second, 0, unqueued)]).toEqual([undefined, undefined]);
   const counts = [second, first].map((index) => blocks.loadBlock(index, 0, unqueued, ({ count }) => count));
   expect(await Promise.all(counts)).toEqual([1, 1]);
@@ -47,7 +47,7 @@ it('a cache holds more of a run than its bytes if the blocks compress, for looku
     // A merge reads an entry after the cursor has gone on, perhaps to the next block.
     expect([text(current!.key), valueOf(withValue(current)!, undefined)]).toEqual([key, value]);
   }
-  expect([cursor.wanting, cursor.current, reads]).toEqual([false, undefined, 0]);
+  expect([cursor.needsData, cursor.current, reads]).toEqual([false, undefined, 0]);
 });
 
 it('a block that a full cache holds as it is stored stays open once it is asked for often', async () => {

@@ -21,8 +21,8 @@ import { ReadAhead } from '../io/read-ahead.ts';
 import type { DiskReader, ReadFrom } from '../io/read-queue.ts';
 import type { Codec } from '../ports/codec.ts';
 import type { Manifest, RunDescription, RunPage } from '../ports/manifest.ts';
+import { BlockBuffers } from './block-buffers.ts';
 import type { BlockIndex } from './block-index.ts';
-import { BlockRoom } from './block-room.ts';
 import { EntriesBlock, OVERHEAD_BYTES } from './entries-block.ts';
 import { KeySearch } from './key-search.ts';
 import { runFooterOf } from './run-footer.ts';
@@ -55,7 +55,7 @@ let lastPosition = 0;
 /** The size of a cursor's first read. Reading this much at once is cheaper than a second read. */
 const FIRST_READ_AHEAD_BYTES = 8 * 1024;
 /** The most bytes that a cursor reads at once. */
-const MOST_READ_AHEAD_BYTES = 256 * 1024;
+const MAX_READ_AHEAD_BYTES = 256 * 1024;
 
 export class RunBlocks {
   readonly pages: number;
@@ -125,7 +125,7 @@ export class RunBlocks {
    */
   bytesBefore(key: Uint8Array, within: boolean, from: ReadFrom): MaybePromise<number> {
     if (this.pages === 0) return 0;
-    return andThen(this.passingPage(this.pageFor(key), from), ({ index }) => {
+    return andThen(this.pageForScan(this.pageFor(key), from), ({ index }) => {
       const number = index.blockFor(key);
       const start = index.position(number) - FILE_HEADER_BYTES;
       if (!within) return start;
@@ -151,7 +151,7 @@ export class RunBlocks {
   }
 
   /** Like `page`, but does not fill the cache. */
-  passingPage(number: number, from: ReadFrom): MaybePromise<OpenPage> {
+  pageForScan(number: number, from: ReadFrom): MaybePromise<OpenPage> {
     return this.#openPages.peek(number) ?? this.#readPage(number, from);
   }
 
@@ -194,7 +194,7 @@ export class RunBlocks {
     const entries =
       slot === undefined
         ? this.#openRead(index, number, block, content)
-        : this.#lookInto(pointer, content, rawLengthOf(block));
+        : this.#openInScratch(pointer, content, rawLengthOf(block));
     this.#memory.give(memory);
     return look(entries);
   }
@@ -204,11 +204,12 @@ export class RunBlocks {
     return this.open(pointer, await this.#file.read('entries', pointer));
   }
 
-  /** Returns a cached block for a cursor, without counting a hit. A compressed block is opened in `room`. */
-  passingBlock(pointer: BlockPointer, room: BlockRoom): EntriesBlock | undefined {
+  /** Returns a cached block for a cursor, without counting a hit. A compressed block is opened in `buffers`. */
+  blockForScan(pointer: BlockPointer, buffers: BlockBuffers): EntriesBlock | undefined {
     const cached = this.#blocks.peek(pointer.position);
     if (cached === undefined) return undefined;
-    if (!(cached instanceof EntriesBlock)) return this.#openIn(room, pointer, viewOf(cached, 0, wholeBytes(pointer)));
+    if (!(cached instanceof EntriesBlock))
+      return this.#openIn(buffers, pointer, viewOf(cached, 0, wholeBytes(pointer)));
     // The cache may evict the block while the cursor reads it, so its memory must not be recycled.
     cached.memory = undefined;
     return cached;
@@ -224,14 +225,14 @@ export class RunBlocks {
     return new ReadAhead(file, FILE_HEADER_BYTES, entriesEnd, {
       reverse,
       firstBytes: FIRST_READ_AHEAD_BYTES,
-      mostBytes: MOST_READ_AHEAD_BYTES,
+      maxBytes: MAX_READ_AHEAD_BYTES,
       reusesMemory: true,
     });
   }
 
   /** Checks the bytes of a whole block, and opens it. */
-  open(pointer: BlockPointer, block: Uint8Array, room: BlockRoom = new BlockRoom()): EntriesBlock {
-    return this.#openIn(room, pointer, this.#file.check('entries', pointer, block));
+  open(pointer: BlockPointer, block: Uint8Array, buffers: BlockBuffers = new BlockBuffers()): EntriesBlock {
+    return this.#openIn(buffers, pointer, this.#file.check('entries', pointer, block));
   }
 
   /** Removes the items of this run from the cache. */
@@ -271,7 +272,7 @@ export class RunBlocks {
     const cost = staysOpen ? length + OVERHEAD_BYTES : block.length + VIEW_BYTES;
     const isWanted = this.#blocks.wantsNoted(pointer.position, cost, index.noted, number);
     if (isWanted && staysOpen) return this.#admit(index, number, content, length);
-    const entries = this.#lookInto(pointer, content, length);
+    const entries = this.#openInScratch(pointer, content, length);
     if (isWanted) this.#admitStored(index, number, block);
     return entries;
   }
@@ -282,8 +283,8 @@ export class RunBlocks {
   }
 
   /** `block` must be checked. */
-  #openIn(room: BlockRoom, pointer: BlockPointer, block: Uint8Array): EntriesBlock {
-    return room.open(block, this.#codec, { file: this.#file.path, offset: pointer.position });
+  #openIn(buffers: BlockBuffers, pointer: BlockPointer, block: Uint8Array): EntriesBlock {
+    return buffers.open(block, this.#codec, { file: this.#file.path, offset: pointer.position });
   }
 
   /**
@@ -295,11 +296,11 @@ export class RunBlocks {
     const content = storedBytesOf(block, viewOf(block, BLOCK_HEADER_BYTES, wholeBytes(pointer)));
     const length = rawLengthOf(block);
     const staysOpen = ++this.#openings % OPENINGS_TO_STAY === 0 || this.#cache.hasRoom(length + OVERHEAD_BYTES);
-    return staysOpen ? this.#admit(index, number, content, length) : this.#lookInto(pointer, content, length);
+    return staysOpen ? this.#admit(index, number, content, length) : this.#openInScratch(pointer, content, length);
   }
 
   /** Opens a checked block in scratch memory, for one lookup. */
-  #lookInto(pointer: BlockPointer, content: StoredBytes, rawLength: number): EntriesBlock {
+  #openInScratch(pointer: BlockPointer, content: StoredBytes, rawLength: number): EntriesBlock {
     lastSpace = undefined;
     const place = { file: this.#file.path, offset: pointer.position };
     const raw = opened.of(rawLength);

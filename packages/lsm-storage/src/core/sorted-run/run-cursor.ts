@@ -9,8 +9,8 @@ import { wholeBytes } from '../block-file/block.ts';
 import type { BlockPointer, CursorStart, FoundEntry } from '../entries/versioned-entry.ts';
 import type { ReadAhead } from '../io/read-ahead.ts';
 import type { DiskReader, ReadFrom } from '../io/read-queue.ts';
+import { BlockBuffers } from './block-buffers.ts';
 import type { BlockIndex } from './block-index.ts';
-import { BlockRoom } from './block-room.ts';
 import type { EntriesBlock } from './entries-block.ts';
 import type { RunBlocks } from './run-blocks.ts';
 import type { OpenPage } from './run-pages.ts';
@@ -28,7 +28,7 @@ export class RunCursor {
   #blockNumber = 0;
   #block: EntriesBlock | undefined;
   /** For blocks that are not open in the cache. */
-  readonly #room: BlockRoom = new BlockRoom();
+  readonly #buffers: BlockBuffers = new BlockBuffers();
   /** The current entry of the block, and the index past its last one in the cursor's direction. */
   #at = 0;
   #end = 0;
@@ -49,33 +49,33 @@ export class RunCursor {
   }
 
   /** True if an index page or a block must be loaded before `current` is known. */
-  get wanting(): boolean {
+  get needsData(): boolean {
     return this.#block === undefined && !this.#hasEnded;
   }
 
   /** Loads the needed data synchronously. */
   supplySync(): void {
-    while (this.wanting) {
+    while (this.needsData) {
       if (this.#index === undefined) {
         this.#enterIndex(this.#wantedPage('disk') as OpenPage);
         continue;
       }
       const pointer = this.#wanted();
       const block = this.#readAhead().readSync(pointer.position, wholeBytes(pointer));
-      this.#enterBlock(this.#run.open(pointer, block, this.#room));
+      this.#enterBlock(this.#run.open(pointer, block, this.#buffers));
     }
   }
 
   /** Loads the needed data. Do not use the cursor until this resolves. */
   async supply(reader: DiskReader): Promise<void> {
-    while (this.wanting) {
+    while (this.needsData) {
       if (this.#index === undefined) {
         this.#enterIndex(await this.#wantedPage(reader));
         continue;
       }
       const pointer = this.#wanted();
       const block = await this.#readAhead().read(pointer.position, wholeBytes(pointer), reader);
-      this.#enterBlock(this.#run.open(pointer, block, this.#room));
+      this.#enterBlock(this.#run.open(pointer, block, this.#buffers));
     }
   }
 
@@ -137,7 +137,7 @@ export class RunCursor {
     if (ahead * this.#step < 0) return;
     this.#blockNumber = number;
     this.#start = start;
-    this.#enterBlock((ahead === 0 ? this.#block : undefined) ?? this.#passingBlock());
+    this.#enterBlock((ahead === 0 ? this.#block : undefined) ?? this.#cachedBlock());
   }
 
   /** Enters the page if it is cached. Otherwise the cursor needs data. */
@@ -151,14 +151,14 @@ export class RunCursor {
 
   /** Caches the page in which a cursor starts, but not the pages that it walks through. */
   #wantedPage(from: ReadFrom): MaybePromise<OpenPage> {
-    return this.#start === undefined ? this.#run.passingPage(this.#page, from) : this.#run.page(this.#page, from);
+    return this.#start === undefined ? this.#run.pageForScan(this.#page, from) : this.#run.page(this.#page, from);
   }
 
   #enterIndex({ index }: OpenPage): void {
     const key = this.#start?.key;
     this.#index = index;
     this.#blockNumber = key !== undefined ? index.blockFor(key) : this.#reverse ? index.blocks - 1 : 0;
-    this.#enterBlock(this.#passingBlock());
+    this.#enterBlock(this.#cachedBlock());
   }
 
   #readAhead(): ReadAhead {
@@ -171,7 +171,7 @@ export class RunCursor {
     this.#start = undefined;
     this.#blockNumber += this.#step;
     if (this.#blockNumber >= 0 && this.#blockNumber < index.blocks) {
-      this.#enterBlock(this.#passingBlock());
+      this.#enterBlock(this.#cachedBlock());
     } else {
       this.#page += this.#step;
       this.#enterPage();
@@ -190,8 +190,8 @@ export class RunCursor {
     if (this.#at === this.#end) this.#leaveBlock();
   }
 
-  #passingBlock(): EntriesBlock | undefined {
-    return this.#run.passingBlock(this.#wanted(), this.#room);
+  #cachedBlock(): EntriesBlock | undefined {
+    return this.#run.blockForScan(this.#wanted(), this.#buffers);
   }
 
   #wanted(): BlockPointer {

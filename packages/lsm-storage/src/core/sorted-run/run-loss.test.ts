@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem } from '../../contract/index.ts';
-import { blocksOf, rot } from '../../testing/filled-store.ts';
+import { blocksOf, corruptInPlace } from '../../testing/filled-store.ts';
 import { openRun, type OpenRun } from '../../testing/runs.ts';
 import { bytes, codeOf, text } from '../../testing/store.ts';
 import { CorruptionError, StorageError } from '../base/errors.ts';
@@ -55,7 +55,7 @@ describe('the loss of a run', { timeout: 60_000 }, () => {
       const end = firstKeys[unread.at(-1)! + 1]!;
       const inside = KEYS.filter((key) => key >= begin && key < end);
       const block = Math.floor((blocks.length * (KEYS.indexOf(inside[0]!) + inside.length / 2)) / KEYS.length);
-      await rot(disk, PATH, blocks[block]!.at + HEADER);
+      await corruptInPlace(disk, PATH, blocks[block]!.at + HEADER);
       const loss = await run.loss(noPause);
       expect(loss?.gaps).toHaveLength(1);
       expect(loss?.gaps[0]?.from).toBe(blocks[block]!.at);
@@ -73,7 +73,8 @@ describe('the loss of a run', { timeout: 60_000 }, () => {
     const blocks = await blocksOf(disk, PATH);
     const perBlock = KEYS.length / blocks.length;
     const near = Math.floor(KEYS.findIndex((key) => key >= bound) / perBlock);
-    for (let number = near - 3; number < near + 4; number++) await rot(disk, PATH, blocks[number]!.at + HEADER);
+    for (let number = near - 3; number < near + 4; number++)
+      await corruptInPlace(disk, PATH, blocks[number]!.at + HEADER);
     const loss = await run.loss(noPause);
     expect(loss?.ranges).toHaveLength(1);
     expect(loss?.gaps).toHaveLength(7);

@@ -3,7 +3,7 @@
  * header is damaged, the start of the next block. The index in the manifest gives both.
  */
 
-import { isDamage, readsWell } from '../base/errors.ts';
+import { isDamage, readsWithoutDamage } from '../base/errors.ts';
 import type { BlockFile } from '../block-file/block-file.ts';
 import { BlockWalk } from '../block-file/block-walk.ts';
 import { openBlock, wholeBytes } from '../block-file/block.ts';
@@ -75,7 +75,7 @@ class LossSearch {
   /** Checks the header, the footer and the range tombstones. */
   async ends(): Promise<void> {
     const { file, codec, number } = this.#run;
-    const whole = await readsWell(async () => {
+    const whole = await readsWithoutDamage(async () => {
       await file.checkEnds(runFile(number));
       await readRanges(file, codec);
     });
@@ -84,7 +84,7 @@ class LossSearch {
 
   async #indexOf(page: number): Promise<BlockIndex | undefined> {
     try {
-      return (await this.#run.blocks.passingPage(page, unqueued)).index;
+      return (await this.#run.blocks.pageForScan(page, unqueued)).index;
     } catch (error) {
       if (!isDamage(error)) throw error;
       this.#damagedElsewhere = true;
@@ -96,7 +96,7 @@ class LossSearch {
     const pointer = index.pointer(block);
     const { position } = pointer;
     const bytes = wholeBytes(pointer);
-    const whole = await readsWell(async () => readEntries(await this.#run.blocks.fromDisk(pointer)));
+    const whole = await readsWithoutDamage(async () => readEntries(await this.#run.blocks.fromDisk(pointer)));
     await this.#pace(bytes);
     if (whole) return;
     const from = block === 0 ? this.#run.blocks.firstKeyOf(page) : index.separator(block);
@@ -110,7 +110,7 @@ class LossSearch {
     const walk = new BlockWalk(file, { start, end, pace: this.#pace });
     let position = start;
     let lastKey: Uint8Array | undefined;
-    const whole = await readsWell(async () => {
+    const whole = await readsWithoutDamage(async () => {
       for (let walked = await walk.next(); walked !== undefined; walked = await walk.next()) {
         const place = { file: file.path, offset: walked.pointer.position };
         lastKey = readEntries(new EntriesBlock(openBlock(walked.block, codec, place), place));

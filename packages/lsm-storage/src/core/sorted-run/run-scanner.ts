@@ -70,7 +70,7 @@ export class RunScanner {
   }
 
   /** True if the next block must be loaded before `current` is known. */
-  get wanting(): boolean {
+  get needsData(): boolean {
     return this.#block === undefined && !this.#ended;
   }
 

@@ -22,7 +22,7 @@ const POINTERS_FACTOR = 2;
 /** The raw size of the shortest block, as a share of the longest. */
 const SHORTEST_SHARE = 1 / 4;
 /** Blocks reach full size if compression saves this many times the bytes that it leaves. */
-const MOST_SAVED = 6;
+const SAVINGS_FOR_FULL_SIZE = 6;
 
 /**
  * Lets `fill` write a run, then syncs it, its value file and the directory, so that the manifest may list them. Returns
@@ -136,6 +136,6 @@ export class RunWriter {
     this.#pagesWriter.addBlock(this.#indexedKey, firstKey, pointer);
     this.#indexedKey = lastKey;
     const saved = raw.length / pointer.storedLength - 1;
-    this.#blockBytes = this.#plan.blockBytes * Math.min(1, Math.max(SHORTEST_SHARE, saved / MOST_SAVED));
+    this.#blockBytes = this.#plan.blockBytes * Math.min(1, Math.max(SHORTEST_SHARE, saved / SAVINGS_FOR_FULL_SIZE));
   }
 }

@@ -59,10 +59,10 @@ async function walk(cursor: RunCursor, most = Infinity, sync = true): Promise<st
   const keys: string[] = [];
   while (keys.length < most) {
     if (sync) cursor.supplySync();
-    else if (cursor.wanting) await cursor.supply(unqueued);
+    else if (cursor.needsData) await cursor.supply(unqueued);
     const { key, current } = cursor;
     if (key === undefined || current === undefined) break;
-    if (current.key !== key || cursor.wanting) throw new Error('a cursor is of two minds');
+    if (current.key !== key || cursor.needsData) throw new Error('a cursor is of two minds');
     keys.push(text(key));
     cursor.advance();
   }
@@ -259,7 +259,7 @@ describe('sorted run', () => {
         const scanner = await RunScanner.open({ fileSystem: disk, codec: new ZstdCodec() }, 1, added.run);
         const found: unknown[] = [];
         for (;;) {
-          while (scanner.wanting) await scanner.supply();
+          while (scanner.needsData) await scanner.supply();
           if (scanner.current === undefined) break;
           const { key, meta, deadline } = scanner.current;
           found.push([text(key), valueOf(scanner.current, values) ?? undefined]);
@@ -419,7 +419,7 @@ describe('a damaged run', () => {
     await expect(opening()).rejects.toThrow('it is missing');
   });
 
-  it('shows every changed bit to whoever verifies, scans or reads it', async () => {
+  it('detects every changed bit when it is verified, scanned or read', async () => {
     const disk = new CrashableFileSystem();
     const { added, run } = await openRun(disk, contents);
     const original = disk.contents(runFileName(1));
@@ -435,7 +435,7 @@ describe('a damaged run', () => {
     await run.verify();
   });
 
-  it('is told from its description in the manifest by verifying', async () => {
+  it('fails verification against another description', async () => {
     for (const change of [{ earliestDeadline: 9 }, { references: [] }, { largestKey: undefined }]) {
       const disk = new CrashableFileSystem();
       const { added, manifest } = await openRun(disk, contents);
@@ -444,7 +444,7 @@ describe('a damaged run', () => {
     }
   });
 
-  it('is told from pages of another run by verifying', async () => {
+  it('fails verification against the pages of another run', async () => {
     const disk = new CrashableFileSystem();
     const { added, manifest } = await openRun(disk, contents);
     const others = [

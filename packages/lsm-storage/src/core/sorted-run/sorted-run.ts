@@ -127,10 +127,10 @@ export class SortedRun {
     let expired = 0;
     for (let sample = 0; sample < SAMPLED_BLOCKS; sample++) {
       const at = ((sample + 0.5) / SAMPLED_BLOCKS) * this.#blocks.pages;
-      const { index } = await this.#blocks.passingPage(Math.floor(at), reader);
+      const { index } = await this.#blocks.pageForScan(Math.floor(at), reader);
       const key = index.separator(Math.floor((at % 1) * index.blocks));
       const cursor = this.cursor({ key, inclusive: true, reverse: false });
-      if (cursor.wanting) await cursor.supply(reader);
+      if (cursor.needsData) await cursor.supply(reader);
       for (let entry = 0; entry < SAMPLED_ENTRIES && cursor.current !== undefined; entry++, seen++) {
         const { deadline, value } = cursor.current;
         if (value !== undefined && deadline !== 0 && deadline <= now) expired++;

@@ -134,7 +134,7 @@ describe('scans behind deletions', () => {
     await engine.close();
   });
 
-  it('show one deleted key in so many as a landmark where they are asked to, and none of them the next time', async () => {
+  it('show every nth deleted key as a landmark on request, and none of them the next time', async () => {
     const engine = await openOn(new CrashableFileSystem());
     const jobs = Array.from({ length: 1000 }, (_each, i) => bytes(`job${String(i).padStart(3, '0')}`));
     await engine.batch(jobs.map((job) => ({ type: 'put', key: job, value: bytes('') })));

@@ -10,7 +10,7 @@
  */
 
 import { compareBytes } from '../base/bytes.ts';
-import { behind } from '../entries/key-ranges.ts';
+import { successorOf } from '../entries/key-ranges.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 
 /** A position between keys: just before this key, or after all keys for `undefined`. */
@@ -37,7 +37,7 @@ export interface ScanMoment {
 }
 
 /** Enough for this many queues in one store. Every scan searches all stretches. */
-const MOST_STRETCHES = 64;
+const MAX_STRETCHES = 64;
 
 export class EmptyStretches {
   /** Most recently used first. */
@@ -64,7 +64,7 @@ export class EmptyStretches {
   }
 
   #keep(...stretches: KnownStretch[]): void {
-    this.#known = [...stretches, ...this.#known].slice(0, MOST_STRETCHES);
+    this.#known = [...stretches, ...this.#known].slice(0, MAX_STRETCHES);
   }
 }
 
@@ -82,7 +82,7 @@ function leftOf(stretch: KnownStretch, { version: { memtables }, upTo }: ScanMom
     const rest = { ...stretch, sequence: put.sequence, passed: Math.ceil(passed / 2) };
     return [
       { ...rest, high: put.key },
-      { ...rest, low: behind(put.key) },
+      { ...rest, low: successorOf(put.key) },
     ];
   }
   return [{ ...stretch, sequence: upTo }];

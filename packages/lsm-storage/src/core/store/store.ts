@@ -87,8 +87,8 @@ export class Store {
   }
 
   /** Resolves once the manifest has recorded this opening. Nothing is written to the log before that. */
-  async named(): Promise<void> {
-    if (this.#loaded !== undefined) await this.#inTurn(() => this.#nameOpening());
+  async recordOpening(): Promise<void> {
+    if (this.#loaded !== undefined) await this.#enqueue(() => this.#recordOpening());
   }
 
   /**
@@ -98,7 +98,7 @@ export class Store {
   async ended(nextSegment: number): Promise<void> {
     if (this.#loaded !== undefined || this.#openings.at(-1)?.firstSegment === nextSegment) return;
     const end = { firstSegment: nextSegment, identity: this.identity };
-    const noted = this.#inTurn(() => this.#noteOpenings(this.#positionNow(), [...this.#openings, end]));
+    const noted = this.#enqueue(() => this.#noteOpenings(this.#positionNow(), [...this.#openings, end]));
     await noted.catch((error: unknown) => {
       if (!isShortage(error)) throw error;
     });
@@ -188,10 +188,10 @@ export class Store {
 
   /** A failure changes nothing, unless it sets {@link Store.isBroken}. */
   #commit(change: Change): Promise<void> {
-    return this.#inTurn(() => this.#carryOut(change));
+    return this.#enqueue(() => this.#apply(change));
   }
 
-  #inTurn(work: () => Promise<void>): Promise<void> {
+  #enqueue(work: () => Promise<void>): Promise<void> {
     const outcome = this.#lastCommit.then(work);
     this.#lastCommit = outcome.catch((error: unknown) => {
       if (this.#isBroken) throw error;
@@ -204,7 +204,7 @@ export class Store {
    * Records the opening in an edit that changes nothing else, so that a half-done one cannot be mistaken for another
    * edit.
    */
-  async #nameOpening(): Promise<void> {
+  async #recordOpening(): Promise<void> {
     if (this.#loaded === undefined) return;
     await this.#noteOpenings(this.#loaded, this.#openings);
     this.#loaded = undefined;
@@ -239,7 +239,7 @@ export class Store {
     return { ...this.#position, nextFileNumber: this.#nextFileNumber };
   }
 
-  async #carryOut(change: Change): Promise<void> {
+  async #apply(change: Change): Promise<void> {
     const { added } = change;
     const position = change.position ?? this.#position;
     const removedValueFiles = this.#unreferenced(this.#runsAfter(change), added);
@@ -256,7 +256,7 @@ export class Store {
     let run: SortedRun | undefined;
     let valueFile: ValueFile | undefined;
     try {
-      await this.#nameOpening();
+      await this.#recordOpening();
       // Open the files before the edit. If that fails, the same entries go to other files later, and the manifest must
       // not list both.
       if (added !== undefined) run = await SortedRun.open(this.#use, added.run, added.pages);
@@ -266,14 +266,14 @@ export class Store {
       await this.#edit(edit);
     } catch (error) {
       for (const file of [run, valueFile]) await file?.close().catch(() => undefined);
-      if (!this.#isBroken) await this.#takeBack(added, forgottenRuns);
+      if (!this.#isBroken) await this.#rollBack(added, forgottenRuns);
       throw error;
     }
     this.#position = position;
-    this.#show(change, removedValueFiles, run, valueFile);
+    this.#install(change, removedValueFiles, run, valueFile);
   }
 
-  #show(
+  #install(
     { removed, flushed = [] }: Change,
     removedValueFiles: readonly number[],
     run: SortedRun | undefined,
@@ -292,7 +292,7 @@ export class Store {
   }
 
   /** Removes the files of a failed edit. */
-  async #takeBack(added: AddedRun | undefined, forgottenRuns: readonly number[]): Promise<void> {
+  async #rollBack(added: AddedRun | undefined, forgottenRuns: readonly number[]): Promise<void> {
     this.#forgotten.unshift(...forgottenRuns);
     if (added === undefined) return;
     const files = [runFileName(added.run.number)];

@@ -42,9 +42,9 @@ describe('value file', () => {
         for (const [i, value] of [...list, zeros(3000)].entries()) {
           const pointer = pointers[i]!;
           const found = [
-            file.readPassing(pointer, window),
+            file.readForScan(pointer, window),
             file.read(pointer, 'disk'),
-            ...(await file.loadPassing([pointer], unqueued)),
+            ...(await file.loadForScan([pointer], unqueued)),
           ];
           for (const each of found) expect(Buffer.compare(each, value)).toBe(0);
         }
@@ -63,7 +63,7 @@ describe('value file', () => {
     const values = lengths.map((length, i) => zeros(length).fill(i + 1));
     const { disk, pointers, description } = await write(values, codec);
     const file = await ValueFile.open({ fileSystem: disk, codec, cache: new BlockCache(0) }, description);
-    const found = pointers.map((pointer) => [file.read(pointer, 'disk'), file.readPassing(pointer, new BlockWindow())]);
+    const found = pointers.map((pointer) => [file.read(pointer, 'disk'), file.readForScan(pointer, new BlockWindow())]);
     for (const [i, value] of values.entries()) {
       for (const each of found[i]!) expect(Buffer.compare(each, value), `value ${i}`).toBe(0);
     }
@@ -127,11 +127,11 @@ describe('value file', () => {
     expect(decompressed - (times === 1 ? 0 : 1)).toBe(times);
   });
 
-  it('leaves nothing in the cache for those who pass by, or once it is closed', async () => {
+  it('leaves nothing in the cache after a scan, or once it is closed', async () => {
     const { disk, pointers, description } = await write([zeros(500)]);
     const cache = new BlockCache(1 << 20);
     const file = await ValueFile.open({ fileSystem: disk, codec: noCodec, cache }, description);
-    file.readPassing(pointers[0]!, new BlockWindow());
+    file.readForScan(pointers[0]!, new BlockWindow());
     expect(cache.bytes).toBe(0);
     file.read(pointers[0]!, 'disk');
     expect(cache.bytes).toBeGreaterThan(500);
@@ -155,7 +155,7 @@ describe('value file', () => {
         const window = new BlockWindow();
         bytesRead.length = 0;
         for (let i = step > 0 ? 0 : 399; i >= 0 && i < 400; i += step * every) {
-          expect(Buffer.compare(file.readPassing(pointers[i]!, window), values[i]!), `value ${i}`).toBe(0);
+          expect(Buffer.compare(file.readForScan(pointers[i]!, window), values[i]!), `value ${i}`).toBe(0);
         }
         return bytesRead.length;
       };

@@ -32,9 +32,9 @@ import type { ValueFileDescription } from '../ports/manifest.ts';
 import type { FilePorts } from '../ports/storage-ports.ts';
 
 /** After scans have read this many bytes synchronously, one read goes to another thread, so that other work can run. */
-const MOST_BYTES_WITHIN = 1024 * 1024;
+const MAX_SYNC_BYTES = 1024 * 1024;
 /** The bytes that this thread's scans have read synchronously since then. */
-let bytesWithin = 0;
+let syncBytes = 0;
 
 /** The block file of values. */
 export function valueFile(number: number): BlockFileName {
@@ -107,7 +107,7 @@ export class ValueFile {
   }
 
   /** Reads synchronously through a scan's window, without filling the cache. */
-  readPassing(pointer: ValuePointer, window: BlockWindow): Uint8Array {
+  readForScan(pointer: ValuePointer, window: BlockWindow): Uint8Array {
     return this.peek(pointer) ?? this.#open(pointer, this.#file.readThrough(window, 'value', pointer));
   }
 
@@ -115,7 +115,7 @@ export class ValueFile {
    * Reads adjacent values in one call, without filling the cache. It reads off the calling thread, or only occasionally
    * so while synchronous reads are quick.
    */
-  async loadPassing(pointers: readonly ValuePointer[], reader: DiskReader): Promise<Uint8Array[]> {
+  async loadForScan(pointers: readonly ValuePointer[], reader: DiskReader): Promise<Uint8Array[]> {
     const blocks = this.#file;
     let start = Infinity;
     let length = 0;
@@ -124,12 +124,12 @@ export class ValueFile {
       length += blocks.bytesOf(pointer);
     }
     let bytes: Uint8Array;
-    if (bytesWithin < MOST_BYTES_WITHIN && blocks.isQuick) {
-      for (const { rawLength } of pointers) bytesWithin += rawLength;
+    if (syncBytes < MAX_SYNC_BYTES && blocks.isQuick) {
+      for (const { rawLength } of pointers) syncBytes += rawLength;
       bytes = blocks.file.readSync(start, length, blockScratch(length));
     } else {
       bytes = await reader.read(blocks.file, start, length);
-      bytesWithin = 0;
+      syncBytes = 0;
     }
     return pointers.map((pointer) => {
       const at = pointer.position - start;

@@ -16,7 +16,7 @@ import {
 } from '../read/present-entry.ts';
 import type { Store } from '../store/store.ts';
 import type { ValuePacker } from './value-packer.ts';
-import { type Turn, WaitingWrites } from './waiting-writes.ts';
+import { type Ticket, WaitingWrites } from './waiting-writes.ts';
 import {
   addTo,
   addVersion,
@@ -120,20 +120,20 @@ export class StoreWriter {
         const { applied, acknowledged } = this.#decide(own, offered, decide, entry);
         acknowledged.then(() => resolve(applied), reject);
       };
-      this.#inTurn(this.#waiting.ofKey(own.hash, isBackground), own, reading, decideOn).catch(reject);
+      this.#decideInOrder(this.#waiting.ofKey(own.hash, isBackground), own, reading, decideOn).catch(reject);
     });
   }
 
   /** Calls `decideOn` with the present entry, once that is read and the earlier writes are sequenced. */
-  async #inTurn(
-    turn: Turn,
+  async #decideInOrder(
+    ticket: Ticket,
     search: EntrySearch,
     reading: Promise<RunsRead> | undefined,
     decideOn: (entry: PresentEntry | undefined) => void,
   ): Promise<void> {
     try {
       // The ticket must not end before the earlier ones, even if the read fails.
-      if (turn.earlier !== undefined) await Promise.allSettled([turn.earlier, reading]);
+      if (ticket.earlier !== undefined) await Promise.allSettled([ticket.earlier, reading]);
       for (let read = await reading; ; ) {
         this.#assertNotPoisoned();
         const entry = presentEntry(this.#use.store.current, search, read);
@@ -141,19 +141,19 @@ export class StoreWriter {
         read = await entry;
       }
     } finally {
-      turn.end();
+      ticket.end();
     }
   }
 
-  async #writeLater(given: readonly BatchOperation[], turn: Turn): Promise<void> {
+  async #writeLater(given: readonly BatchOperation[], ticket: Ticket): Promise<void> {
     const operations = given.map(copyOperation);
     try {
-      await turn.earlier;
+      await ticket.earlier;
       this.#assertNotPoisoned();
       // Not awaited: the ticket ends when the batch is sequenced, long before it is durable.
       return this.#writeBatch(operations, checkBatch(operations));
     } finally {
-      turn.end();
+      ticket.end();
     }
   }
 

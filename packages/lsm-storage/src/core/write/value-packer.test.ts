@@ -86,7 +86,7 @@ describe('a packed value', () => {
     await engine.close();
   });
 
-  it('is told from damage when the codec is missing that packed it', async () => {
+  it('is not reported as damage if its codec is missing', async () => {
     const disk = new CrashableFileSystem();
     const engine = await open(disk, new ZstdCodec());
     await engine.put(bytes('key'), value);

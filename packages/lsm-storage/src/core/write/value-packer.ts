@@ -9,23 +9,23 @@ import { PACKED_HEAD_BYTES, writePackedHead } from '../memtable/log-entry.ts';
 import type { Codec } from '../ports/codec.ts';
 
 /** A flush compresses larger values. Fast levels of zstd take about a microsecond per kilobyte. */
-const MOST_BYTES = 64 * 1024;
+const MAX_BYTES = 64 * 1024;
 
 /** After values that did not become smaller, at most this many are skipped before another one is tried. */
-const MOST_SKIPPED = 16;
+const MAX_SKIPPED = 16;
 
 export class ValuePacker {
   readonly #codec: Codec;
-  readonly #leastBytes: number;
+  readonly #minBytes: number;
   #packed: Uint8Array = new Uint8Array(0);
   /** The number of values still to skip, and the number to skip after the next incompressible one. */
   #skip = 0;
   #nextSkip = 1;
 
   /** Values shorter than `minBytes` are not packed. */
-  constructor(codec: Codec, leastBytes: number) {
+  constructor(codec: Codec, minBytes: number) {
     this.#codec = codec;
-    this.#leastBytes = leastBytes;
+    this.#minBytes = minBytes;
   }
 
   /**
@@ -34,8 +34,7 @@ export class ValuePacker {
    */
   pack(value: Uint8Array): Uint8Array | undefined {
     const { length } = value;
-    if (length < this.#leastBytes || length > MOST_BYTES || this.#codec.id === 0 || isCompressed(value))
-      return undefined;
+    if (length < this.#minBytes || length > MAX_BYTES || this.#codec.id === 0 || isCompressed(value)) return undefined;
     // Incompressible values, such as photographs, tend to come in series.
     if (this.#skip > 0) {
       this.#skip--;
@@ -44,12 +43,12 @@ export class ValuePacker {
     const compressed = this.#codec.compress(value);
     if (!worthStoring(compressed.length, length)) {
       this.#skip = this.#nextSkip;
-      this.#nextSkip = Math.min(2 * this.#nextSkip, MOST_SKIPPED);
+      this.#nextSkip = Math.min(2 * this.#nextSkip, MAX_SKIPPED);
       return undefined;
     }
     this.#nextSkip = 1;
     const packedLength = PACKED_HEAD_BYTES + compressed.length;
-    if (this.#packed.length < packedLength) this.#packed = new Uint8Array(PACKED_HEAD_BYTES + MOST_BYTES);
+    if (this.#packed.length < packedLength) this.#packed = new Uint8Array(PACKED_HEAD_BYTES + MAX_BYTES);
     writePackedHead(this.#packed, this.#codec.id, length);
     this.#packed.set(compressed, PACKED_HEAD_BYTES);
     return this.#packed.subarray(0, packedLength);

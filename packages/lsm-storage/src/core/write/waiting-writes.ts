@@ -5,7 +5,7 @@
  */
 
 /** The position of a waiting write in the queue. */
-export interface Turn {
+export interface Ticket {
   /** Resolves when the earlier writes are sequenced, and never rejects. `undefined` if no write is ahead. */
   readonly earlier: Promise<unknown> | undefined;
   /** Call it once, after `earlier`, when the write is sequenced or has failed. */
@@ -40,7 +40,7 @@ export class WaitingWrites {
     return this.isEmpty ? undefined : Promise.all([this.#fence, ...this.#ofKeys.values()]);
   }
 
-  ofKey(hash: number, isBackground = false): Turn {
+  ofKey(hash: number, isBackground = false): Ticket {
     const earlier = this.#ofKeys.get(hash) ?? this.#fence;
     const { ended, end } = ending(() => {
       if (this.#ofKeys.get(hash) === ended) this.#ofKeys.delete(hash);
@@ -51,7 +51,7 @@ export class WaitingWrites {
     return { earlier, end };
   }
 
-  fence(): Turn {
+  fence(): Ticket {
     const earlier = this.all();
     const { ended, end } = ending(() => {
       if (this.#fence === ended) this.#fence = undefined;

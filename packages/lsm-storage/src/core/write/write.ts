@@ -127,8 +127,8 @@ export function checkEntry(key: Uint8Array, meta: Uint8Array, value: Uint8Array,
   throw new StorageError('INVALID_ARGUMENT', `a deadline is ${range} (milliseconds since 1970), got ${deadline}`);
 }
 
-function checkLength(what: string, bytes: Uint8Array, most: number): void {
+function checkLength(what: string, bytes: Uint8Array, max: number): void {
   checkBytes(what, bytes);
-  if (bytes.length <= most) return;
-  throw new StorageError('INVALID_ARGUMENT', `a ${what} has at most ${most} bytes, got ${bytes.length}`);
+  if (bytes.length <= max) return;
+  throw new StorageError('INVALID_ARGUMENT', `a ${what} has at most ${max} bytes, got ${bytes.length}`);
 }

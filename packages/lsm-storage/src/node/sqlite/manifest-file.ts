@@ -41,7 +41,7 @@ class ManifestFile extends SqliteManifest {
   override commit(edit: ManifestEdit): Promise<void> {
     return this.#findingShortage(() => {
       const identity = edit.openings?.at(-1)?.identity;
-      return identity === this.#identity ? super.commit(edit) : this.#nameOpening(edit, identity);
+      return identity === this.#identity ? super.commit(edit) : this.#recordOpening(edit, identity);
     });
   }
 
@@ -59,7 +59,7 @@ class ManifestFile extends SqliteManifest {
    * says which opening the log belongs to. So the old log must be empty before the identity changes, and the new
    * identity must be in the database before the next edit.
    */
-  async #nameOpening(edit: ManifestEdit, identity: number | undefined): Promise<void> {
+  async #recordOpening(edit: ManifestEdit, identity: number | undefined): Promise<void> {
     this.#database?.pragma('wal_checkpoint(TRUNCATE)');
     await super.commit(edit);
     this.#database?.pragma('wal_checkpoint(TRUNCATE)');

@@ -19,7 +19,7 @@ import { SqliteManifest } from './sqlite-manifest.ts';
 const LOG_FILE = `${MANIFEST_FILE}-wal`;
 
 /** A copy is retried if the database changed meanwhile, which happens once in a few hundred commits. */
-const MOST_COPIES = 10;
+const MAX_COPIES = 10;
 
 /**
  * Fails with `NOT_FOUND` if there is no manifest. The copy goes to the system's temporary directory, or to memory if
@@ -65,7 +65,7 @@ async function openCopyInMemory(directory: string): Promise<Manifest> {
  */
 async function whileUnchanged<T>(directory: string, copy: () => Promise<T>): Promise<T> {
   const path = join(directory, MANIFEST_FILE);
-  for (let attempt = 1; attempt <= MOST_COPIES; attempt++) {
+  for (let attempt = 1; attempt <= MAX_COPIES; attempt++) {
     const before = await stat(path, { bigint: true });
     const copied = await copy();
     const after = await stat(path, { bigint: true });

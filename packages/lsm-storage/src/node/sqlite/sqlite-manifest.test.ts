@@ -224,7 +224,7 @@ describe('manifest image', () => {
     expect([...seen].sort()).toEqual([3, 9]);
   });
 
-  it('refuses an image that is none', async () => {
+  it('refuses an invalid image', async () => {
     const disk = new CrashableFileSystem();
     disk.place('manifest.db', new Uint8Array(5000).fill(3));
     const opening = async (): Promise<unknown> => (await openManifestImage(disk)).load();

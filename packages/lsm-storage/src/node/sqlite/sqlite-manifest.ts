@@ -123,7 +123,7 @@ export class SqliteManifest implements Manifest {
     try {
       await this.#options.afterCommit?.(this.#database);
     } catch (error) {
-      if (isShortage(error)) await this.#takeBack();
+      if (isShortage(error)) await this.#rollBack();
       throw error;
     }
     this.#swept = true;
@@ -158,7 +158,7 @@ export class SqliteManifest implements Manifest {
   }
 
   /** Rolls back an edit that could not be made durable for lack of space or descriptors. */
-  async #takeBack(): Promise<void> {
+  async #rollBack(): Promise<void> {
     const { reopen } = this.#options;
     if (reopen === undefined) return;
     const database = await reopen();

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { manifestError } from '../sqlite/sqlite-manifest.ts';
 import { fileError } from './file-errors.ts';
 
-it('a failed call is told with what it was for, and the code of the system', () => {
+it('a failed call is reported with its action, and the code of the system', () => {
   const cause = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
   expect(fileError(cause, 'writing x')).toMatchObject({
     code: 'DISK_FULL',

@@ -5,7 +5,7 @@ import { temporaryDirectory } from '../testing/temporary-directory.ts';
 import { makeDirectory } from './make-directory.ts';
 
 describe('makeDirectory', () => {
-  it('makes what is missing of a path, and is content with what is there', async () => {
+  it('creates the missing directories of a path, and accepts existing ones', async () => {
     await using directory = await temporaryDirectory();
     const path = join(directory.path, 'a', 'b', 'c');
     await makeDirectory(path);

@@ -125,7 +125,7 @@ export class NodeFile implements StorageFile {
       const written = await this.#calls.write(this.#descriptor.now, left, at);
       if (written === 0) throw new Error('nothing could be written');
       at += written;
-      left = behind(left, written);
+      left = withoutFirst(left, written);
     }
     return at;
   }
@@ -156,7 +156,7 @@ function unwritten(length: number): Uint8Array {
 }
 
 /** Returns the chunks without their first `bytes`. */
-function behind(chunks: readonly Uint8Array[], bytes: number): Uint8Array[] {
+function withoutFirst(chunks: readonly Uint8Array[], bytes: number): Uint8Array[] {
   let gone = bytes;
   const left: Uint8Array[] = [];
   for (const chunk of chunks) {

@@ -40,7 +40,7 @@ export class KeptDescriptor implements Descriptor {
 }
 
 /** This many descriptors are used without checking the limit of the process. */
-const LEAST_FILES = 32;
+const MIN_FILES = 32;
 /** Each thread may use one of this many parts of the process's limit. The rest is for connections. */
 const PARTS_OF_LIMIT = 8;
 /** The assumed limit if the system does not report one. */
@@ -50,7 +50,7 @@ const USUAL_LIMIT = 1024;
 const NONE = -1;
 
 export class OpenFiles {
-  readonly #most: number;
+  readonly #max: number;
   #limit: number | undefined;
   /** The files whose descriptors may be closed. A file moves to the end when it is opened or gets a second chance. */
   readonly #open: Set<ReadableFile> = new Set();
@@ -62,8 +62,8 @@ export class OpenFiles {
   readonly #waiting: (() => void)[] = [];
 
   /** `max` limits the cached descriptors. A low limit of the process reduces it. */
-  constructor(most: number) {
-    this.#most = most;
+  constructor(max: number) {
+    this.#max = max;
   }
 
   async open(path: string, calls: FileCalls): Promise<ReadableFile> {
@@ -78,7 +78,7 @@ export class OpenFiles {
   }
 
   /** Runs a call that needs a descriptor. If the process has none left, closes the idle files and retries. */
-  async makingWay<T>(call: () => Promise<T>): Promise<T> {
+  async withDescriptor<T>(call: () => Promise<T>): Promise<T> {
     try {
       return await call();
     } catch (error) {
@@ -112,7 +112,7 @@ export class OpenFiles {
     while (!this.#makeRoom()) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     this.#opening++;
     try {
-      const descriptor = await this.makingWay(() => file.calls.open(file.path, 'r'));
+      const descriptor = await this.withDescriptor(() => file.calls.open(file.path, 'r'));
       // A synchronous read may have opened the file meanwhile.
       if (file.descriptor === NONE) this.#opened(file, descriptor);
       else closeSync(descriptor);
@@ -139,8 +139,8 @@ export class OpenFiles {
 
   /** Closes files until there is room for one more. Returns false if too many are being read. */
   #makeRoom(): boolean {
-    if (this.#open.size + this.#opening < Math.min(this.#most, LEAST_FILES)) return true;
-    this.#limit ??= Math.min(this.#most, Math.max(LEAST_FILES, Math.floor(processLimit() / PARTS_OF_LIMIT)));
+    if (this.#open.size + this.#opening < Math.min(this.#max, MIN_FILES)) return true;
+    this.#limit ??= Math.min(this.#max, Math.max(MIN_FILES, Math.floor(processLimit() / PARTS_OF_LIMIT)));
     // The CLOCK algorithm: a recently read file gets a second chance, so two passes may be needed.
     let looks = 2 * this.#open.size;
     for (const file of this.#open) {

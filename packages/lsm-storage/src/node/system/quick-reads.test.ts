@@ -20,7 +20,7 @@ function thread() {
   };
 }
 
-describe('reads within the call', () => {
+describe('synchronous reads', () => {
   it('are made while they are quick, seldom on a slow disk, and again once the disk is quick', () => {
     const read = thread();
     expect(read(1000, () => 0.01).tried).toBe(1000);

@@ -4,16 +4,16 @@
  */
 
 import { copyBytes } from '../base/bytes.ts';
-import { behind } from '../entries/key-ranges.ts';
+import { successorOf } from '../entries/key-ranges.ts';
 import type { CursorStart } from '../entries/versioned-entry.ts';
 import type { Boundary, EmptyStretches, ScanMoment } from '../store/empty-stretches.ts';
 
 /** Skipping fewer entries is as fast as looking for a known stretch. */
-const LEAST_PASSED = 32;
+const MIN_SKIPPED = 32;
 
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
-export class Passage {
+export class SkipTracker {
   readonly #stretches: EmptyStretches;
   readonly #moment: ScanMoment;
   readonly #reverse: boolean;
@@ -41,13 +41,13 @@ export class Passage {
   begin(start: CursorStart): CursorStart {
     const { key, inclusive } = start;
     if (key === undefined) this.#beginAt(this.#reverse ? undefined : NO_BYTES);
-    else this.#beginAt(inclusive === this.#reverse ? behind(key) : key);
+    else this.#beginAt(inclusive === this.#reverse ? successorOf(key) : key);
     return this.#leap() ?? start;
   }
 
   /** Records a skipped entry. Returns a position to jump to if a known stretch follows. */
   pass(key: Uint8Array): CursorStart | undefined {
-    if (!this.#isUnderWay) this.#beginAt(this.#reverse ? behind(key) : copyBytes(key));
+    if (!this.#isUnderWay) this.#beginAt(this.#reverse ? successorOf(key) : copyBytes(key));
     this.#lastKey = key;
     this.#passed++;
     this.#looked++;
@@ -58,7 +58,7 @@ export class Passage {
 
   /** Called when the scan returns an entry or ends. */
   end(): void {
-    if (this.#looked > 0 && this.#passed >= LEAST_PASSED) {
+    if (this.#looked > 0 && this.#passed >= MIN_SKIPPED) {
       const [start, place] = [this.#start, this.#catchUp()];
       const [low, high] = this.#reverse ? [place, start] : [start, place];
       this.#stretches.note({ low: low ?? NO_BYTES, high, passed: this.#passed }, this.#moment);
@@ -82,7 +82,8 @@ export class Passage {
   }
 
   #catchUp(): Boundary {
-    if (this.#lastKey !== undefined) this.#place = this.#reverse ? copyBytes(this.#lastKey) : behind(this.#lastKey);
+    if (this.#lastKey !== undefined)
+      this.#place = this.#reverse ? copyBytes(this.#lastKey) : successorOf(this.#lastKey);
     this.#lastKey = undefined;
     return this.#place;
   }

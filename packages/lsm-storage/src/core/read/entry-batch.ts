@@ -4,7 +4,7 @@
  */
 
 import { copyBytes } from '../base/bytes.ts';
-import { MOST_BLOCK_BYTES } from '../base/scratch.ts';
+import { MAX_BLOCK_BYTES } from '../base/scratch.ts';
 import { wholeBytes } from '../block-file/block.ts';
 import type { KeyedEntry } from '../entries/entry.ts';
 import { BytesPart, type FoundEntry, PackedValue, type ValuePointer } from '../entries/versioned-entry.ts';
@@ -24,7 +24,7 @@ interface MissingValues {
   readonly entries: { value: Uint8Array | undefined }[];
 }
 
-export class EntryPiece {
+export class EntryBatch {
   readonly entries: KeyedEntry[] = [];
   readonly #count: number;
   readonly #bytes: number;
@@ -73,14 +73,14 @@ export class EntryPiece {
       const owned = readValue(value, version, 'disk') as Uint8Array;
       this.#taken += owned.length;
       this.entries.push(ownedEntry(found, owned));
-    } else this.#addApart(found, value, version);
+    } else this.#addSeparated(found, value, version);
   }
 
   /** Reads the missing values. The caller must hold the version. */
   async readMissing(reader: DiskReader): Promise<void> {
     for (let start = 0; start < this.#missing.length; start += READS_AT_ONCE) {
       const reads = this.#missing.slice(start, start + READS_AT_ONCE).map(async ({ file, pointers, entries }) => {
-        const values = await file.loadPassing(pointers, reader);
+        const values = await file.loadForScan(pointers, reader);
         entries.forEach((entry, i) => (entry.value = values[i]));
       });
       // Wait for all reads even if one fails, because the files may be closed afterwards.
@@ -89,7 +89,7 @@ export class EntryPiece {
     }
   }
 
-  #addApart(found: FoundEntry, pointer: ValuePointer, version: StoreVersion): void {
+  #addSeparated(found: FoundEntry, pointer: ValuePointer, version: StoreVersion): void {
     this.#taken += pointer.rawLength;
     const file = valueFileOf(pointer, version);
     const entry = ownedEntry(found, file.peek(pointer));
@@ -103,7 +103,7 @@ export class EntryPiece {
   /** Extends the last read of the file by these bytes, or plans another one. */
   #readFor(file: ValueFile, start: number, end: number): MissingValues {
     const last = (this.#lastMissing ??= new Map<ValueFile, MissingValues>()).get(file);
-    if (last !== undefined && last.end - last.start + end - start <= MOST_BLOCK_BYTES) {
+    if (last !== undefined && last.end - last.start + end - start <= MAX_BLOCK_BYTES) {
       if (last.end === start) return Object.assign(last, { end });
       if (last.start === end) return Object.assign(last, { start });
     }

@@ -20,7 +20,7 @@ interface Piece {
   readonly end: number;
 }
 
-export class UnprovenEnd {
+export class UnsyncedTail {
   readonly #syncedEachGroup: boolean;
   #pieces: Piece[];
 

@@ -10,9 +10,9 @@ import type { Codec } from '../ports/codec.ts';
 import { EntriesBlock } from './entries-block.ts';
 
 /** Larger buffers are not reused. */
-const MOST_KEPT_BYTES = 256 * 1024;
+const MAX_KEPT_BYTES = 256 * 1024;
 
-export class BlockRoom {
+export class BlockBuffers {
   #last: EntriesBlock | undefined;
   #lastButOne: EntriesBlock | undefined;
 
@@ -21,7 +21,7 @@ export class BlockRoom {
     const length = rawLengthOf(block);
     const passed = this.#lastButOne;
     const kept = passed?.memory;
-    const isFit = kept !== undefined && kept.length >= length && kept.length <= MOST_KEPT_BYTES;
+    const isFit = kept !== undefined && kept.length >= length && kept.length <= MAX_KEPT_BYTES;
     const memory = isFit ? kept : new Uint8Array(length);
     const raw = viewOf(memory, 0, length);
     openBlockInto(raw, storedBytesOf(block), codec, place);

@@ -10,7 +10,7 @@ import type { SlotHome } from './slot-queue.ts';
 const U32 = 2 ** 32;
 /** The table has one word for this many bytes of cache. */
 const BYTES_PER_WORD = 1024;
-const LEAST_WORDS = 1024;
+const MIN_WORDS = 1024;
 
 /** The low bits of a word hold the time step at which the name was added. The other bits come from its hash. */
 const TIME_BITS = 12;
@@ -18,16 +18,16 @@ const LATEST = 2 ** TIME_BITS - 1;
 /** A name expires after this many steps: a quarter of the range of the time bits. */
 const STEPS = 1024;
 
-export class RememberedNames {
+export class GhostQueue {
   readonly #words: Uint32Array;
   readonly #bytesPerStep: number;
   /** The total size of all items ever added. It serves as the clock. */
   #bytes = 0;
 
   /** A name expires once `maxBytes` of other items have been added. */
-  constructor(mostBytes: number) {
-    this.#words = new Uint32Array(Math.max(LEAST_WORDS, 2 ** Math.ceil(Math.log2(mostBytes / BYTES_PER_WORD + 1))));
-    this.#bytesPerStep = Math.max(1, mostBytes / STEPS);
+  constructor(maxBytes: number) {
+    this.#words = new Uint32Array(Math.max(MIN_WORDS, 2 ** Math.ceil(Math.log2(maxBytes / BYTES_PER_WORD + 1))));
+    this.#bytesPerStep = Math.max(1, maxBytes / STEPS);
   }
 
   /** Adds or refreshes a name. Returns true if it was already present. */
