@@ -52,8 +52,7 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
       case 'fetch-hint':
         return this.ask(effect.from, { type: 'hint-read', partition, key });
       case 'repair':
-        this.dependencies.counters.repairsSent += 1;
-        return this.ask(effect.to, { type: 'replica-write', partition, key, ...effect.value });
+        return this.repair(effect.to, { type: 'replica-write', partition, key, ...effect.value });
       case 'answer':
         countStoredRead(this.dependencies, effect.result, this.requestContext.nowMs, this.tookMs);
         this.done(effect.result);

@@ -18,7 +18,7 @@ describe('a hedged read', () => {
 
   /** A read that asks the given members, and never ends by itself. */
   class Reading extends ReadDriver<string, never, ReadDriverDependencies, ReplicaPlan> {
-    readonly machine = { answered: false, standIn: () => this.others(), late: () => this.tellLate(), expire: () => [] };
+    readonly machine = { answered: false, hedge: () => this.others(), late: () => this.tellLate(), expire: () => [] };
     others = (): string[] => [];
     lates = 0;
 

@@ -4,10 +4,11 @@
  * latencies decide which replicas later reads ask first, and how long they wait.
  */
 import type { ReadResult, ReplicaPlan } from '@kv/quorum';
+import type { ReplicaWrite } from '@kv/wire';
 import type { StoredRecord } from '../../base/record.ts';
 import type { PeerFailure } from '../../cluster/calls/peer-requests.ts';
 import type { CoordinatorDependencies, ReadDriverDependencies } from './dependencies.ts';
-import { type Answer, type Machine, type ReplicaCall, RequestDriver } from './request-driver.ts';
+import { type Answer, type Machine, ReplicaCall, RequestDriver } from './request-driver.ts';
 import { nearestFirst, type RequestPlan } from './request-plan.ts';
 
 /** The result of a read, with the record as replicas store it. */
@@ -18,7 +19,7 @@ const minHedgeDelayMs = 10;
 
 interface ReadMachine<Effect> extends Machine<Effect> {
   /** Hedges: asks one more replica, if there is one. */
-  standIn(): readonly Effect[];
+  hedge(): readonly Effect[];
 }
 
 export abstract class ReadDriver<
@@ -71,6 +72,17 @@ export abstract class ReadDriver<
     super.send(call);
   }
 
+  /**
+   * Sends a read repair. It has the time of a whole request, not only what is left of this read: a replica drops a write
+   * that waits for its disk past the deadline, and the repair is still useful after the read has ended.
+   */
+  protected repair(to: string, write: ReplicaWrite): void {
+    const { counters, options } = this.dependencies;
+    counters.repairsSent += 1;
+    const deadline = Math.max(this.requestContext.deadline, this.now() + options.requestTimeoutMs);
+    this.send(new ReplicaCall(this, to, write, deadline));
+  }
+
   protected override onTimer(now: number): void {
     if (this.#hedgeAt !== undefined && now >= this.#hedgeAt) this.#hedge(now);
     super.onTimer(now);
@@ -102,7 +114,7 @@ export abstract class ReadDriver<
       return;
     }
     const awaited = this.#awaited.length;
-    this.run(this.machine.standIn());
+    this.run(this.machine.hedge());
     if (this.#awaited.length > awaited) {
       counters.standIns += 1;
       this.#exceededBudget ||= !isInBudget;

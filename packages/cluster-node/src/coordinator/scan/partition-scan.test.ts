@@ -25,19 +25,19 @@ describe('the answers of R owners', () => {
     expect(answers.receive('a', reply, 120)).toMatchObject(enough);
     expect(answers.receive('c', reply, 130)).toEqual([]);
     expect(answers.answers).toEqual([other, reply]);
-    expect([answers.standIn(), answers.expire(), answers.fail('b', 'refused', 'X', 1)]).toEqual([[], [], []]);
+    expect([answers.hedge(), answers.expire(), answers.fail('b', 'refused', 'X', 1)]).toEqual([[], [], []]);
   });
 
   it('come from the next owner, with values, when one fails or is slow', () => {
     const { answers } = started();
     expect(answers.fail('a', 'refused', 'NOT_READY', 110)).toEqual([ask('c')]);
-    expect(answers.standIn()).toEqual([]);
+    expect(answers.hedge()).toEqual([]);
     answers.receive('b', reply, 120);
     expect(answers.receive('c', other, 130)).toMatchObject(enough);
     expect(answers.answers).toEqual([reply, other]);
     const slow = started().answers;
-    expect(slow.standIn()).toEqual([ask('c')]);
-    expect(slow.standIn()).toEqual([]);
+    expect(slow.hedge()).toEqual([ask('c')]);
+    expect(slow.hedge()).toEqual([]);
     expect(slow.fail('a', 'unreachable', 'LINK_LOST', 110)).toEqual([]);
   });
 

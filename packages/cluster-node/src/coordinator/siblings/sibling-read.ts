@@ -26,8 +26,7 @@ export class SiblingRead extends ReadDriver<Effect, GetResult> {
       case 'fetch':
         return this.ask(effect.from, { type: 'replica-read', partition, key, want: effect.want });
       case 'repair':
-        this.dependencies.counters.repairsSent += 1;
-        return this.ask(effect.to, { type: 'replica-write', partition, key, ...effect.set.content.record });
+        return this.repair(effect.to, { type: 'replica-write', partition, key, ...effect.set.content.record });
       case 'answer': {
         const result = this.#toGetResult(effect.result);
         countRead(this.dependencies, result.outcome, this.tookMs);
