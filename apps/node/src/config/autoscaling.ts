@@ -17,9 +17,10 @@ export function scalingPorts({
   const outAfterMs = autoscaleOutAfter ?? Math.min(60_000, autoscaleInAfter ?? Number.POSITIVE_INFINITY);
   const inAfterMs = autoscaleInAfter ?? Math.max(300_000, outAfterMs);
   const targets = { ...(operations !== undefined && { operations }), ...(latencyMs !== undefined && { latencyMs }) };
+  const { least: minMembers, most: maxMembers } = autoscale ?? anyNumber;
   let last = performance.eventLoopUtilization();
   return {
-    policy: new Autoscaler({ ...(autoscale ?? anyNumber), ...targets, outAfterMs, inAfterMs }),
+    policy: new Autoscaler({ minMembers, maxMembers, ...targets, outAfterMs, inAfterMs }),
     acts: autoscale !== undefined,
     loop: () => {
       const before = last;

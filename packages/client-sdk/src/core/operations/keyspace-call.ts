@@ -5,7 +5,7 @@
  *
  * A method may throw at once or reject later, so `await` it inside the `try`.
  */
-import type { AskedQuorum, Version } from '@kv/quorum';
+import type { RequestedQuorum, Version } from '@kv/quorum';
 import type { ChangeCondition, ConflictRule, Message, Scan, ScanReply, TopologyKeyspace } from '@kv/wire';
 import { type CallContext, within } from '../routing/call-context.ts';
 import type { KeyspaceSeeker } from '../routing/keyspace-seeker.ts';
@@ -219,7 +219,7 @@ export class KeyspaceCall {
    * owners count.
    * @throws KvError NOT_SUPPORTED, and as {@link TopologyView.route}
    */
-  #route(key: Uint8Array, quorum: AskedQuorum, { sloppy }: CallOptions): Route {
+  #route(key: Uint8Array, quorum: RequestedQuorum, { sloppy }: CallOptions): Route {
     const route = this.#dependencies.topology().route(this.keyspace, key, quorum);
     const { mode, conflict } = route;
     if (sloppy !== true || (mode === 'eventual' && conflict !== 'siblings')) return route;

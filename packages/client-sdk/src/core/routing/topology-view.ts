@@ -1,6 +1,6 @@
 /** One version of the topology. It maps a key to the addresses of its owners, with the same ring that the nodes use. */
 import { type Ring, ringOf, tokenOf } from '@kv/hash-ring';
-import { answersNeeded, type AskedQuorum, QuorumError } from '@kv/quorum';
+import { answersNeeded, QuorumError, type RequestedQuorum } from '@kv/quorum';
 import { type ConflictRule, type KeyspaceMode, packQuorum, type TopologyKeyspace, type TopologyState } from '@kv/wire';
 import { KvError } from '../values/errors.ts';
 import type { NameOf } from '../values/receipt.ts';
@@ -114,7 +114,7 @@ export class TopologyView {
   }
 
   /** @throws KvError UNKNOWN_KEYSPACE, INVALID_QUORUM, NOT_SUPPORTED */
-  route(name: string, key: Uint8Array, quorum: AskedQuorum): Route {
+  route(name: string, key: Uint8Array, quorum: RequestedQuorum): Route {
     return this.routeToPartition(name, this.partitionOf(key), quorum);
   }
 
@@ -126,7 +126,7 @@ export class TopologyView {
    * Routes to the owners of a partition. A number beyond the last partition counts as 0.
    * @throws KvError UNKNOWN_KEYSPACE, INVALID_QUORUM
    */
-  routeToPartition(name: string, partition: number, quorum: AskedQuorum): Route {
+  routeToPartition(name: string, partition: number, quorum: RequestedQuorum): Route {
     const keyspace = this.keyspace(name);
     const needed = checkQuorum(quorum, keyspace);
     const { id, mode, conflict, ttlMs = 0 } = keyspace;
@@ -182,7 +182,10 @@ export class TopologyView {
 }
 
 /** Uses the keyspace's level if the request gives no quorum. */
-function checkQuorum(asked: AskedQuorum, { name, mode, replicas, readLevel, writeLevel }: TopologyKeyspace): number {
+function checkQuorum(
+  asked: RequestedQuorum,
+  { name, mode, replicas, readLevel, writeLevel }: TopologyKeyspace,
+): number {
   const isExplicit = asked.number !== undefined || asked.level !== undefined;
   if (isExplicit && mode === 'strong') {
     const said = asked.number === undefined ? `level ${asked.level}` : `${asked.name} = ${asked.number}`;

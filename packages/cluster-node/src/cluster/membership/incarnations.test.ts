@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { decodeLivesRecord } from '@kv/wire';
+import { decodeIncarnationsRecord } from '@kv/wire';
 import { expect, it } from 'vitest';
 import { createCounters } from '../../base/counters.ts';
 import type { Parts } from '../../node/parts.ts';
@@ -41,5 +41,5 @@ it('a member remembers the current members, not all former ones', async () => {
     lives.tick();
     await setImmediate();
   }
-  expect(decodeLivesRecord(stored.at(-1)!).others).toEqual([{ id: idOf(newest), ...sender }]);
+  expect(decodeIncarnationsRecord(stored.at(-1)!).others).toEqual([{ id: idOf(newest), ...sender }]);
 });

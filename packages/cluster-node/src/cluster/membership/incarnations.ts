@@ -11,12 +11,12 @@
  */
 import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
 import {
-  decodeLivesRecord,
-  encodeLivesRecord,
+  decodeIncarnationsRecord,
+  encodeIncarnationsRecord,
   features,
-  type Life,
-  type Lives,
-  type LivesRecord,
+  type Incarnation,
+  type IncarnationReport,
+  type IncarnationsRecord,
   systemKey,
 } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
@@ -36,14 +36,14 @@ interface IncarnationsParts extends Uses<'clock' | 'counters' | 'engine' | 'fail
 }
 
 /** Reads the record that earlier incarnations of this member stored. */
-export function readIncarnations(engine: Pick<StorageEngine, 'getSync'>): LivesRecord {
+export function readIncarnations(engine: Pick<StorageEngine, 'getSync'>): IncarnationsRecord {
   const stored = engine.getSync(incarnationsKey);
-  return stored === undefined ? { writeMark: 0, others: [] } : decodeLivesRecord(stored);
+  return stored === undefined ? { writeMark: 0, others: [] } : decodeIncarnationsRecord(stored);
 }
 
 /** Forgets the other members' numbers. This member's own mark stays, because it must never fall. */
 export async function forgetOthers(engine: StorageEngine): Promise<void> {
-  await engine.put(incarnationsKey, encodeLivesRecord({ ...readIncarnations(engine), others: [] }));
+  await engine.put(incarnationsKey, encodeIncarnationsRecord({ ...readIncarnations(engine), others: [] }));
 }
 
 export class Incarnations {
@@ -55,7 +55,7 @@ export class Incarnations {
   #writeMark: number;
   /** The highest mark of any write, durable or not. */
   #written: number;
-  readonly #others: Map<string, Life>;
+  readonly #others: Map<string, Incarnation>;
   /** The members that have reported, in this incarnation, their numbers for this member. */
   readonly #checkers = new Set<string>();
   /** The generations of the others that are durable here. */
@@ -129,7 +129,7 @@ export class Incarnations {
   }
 
   /** Processes a member's numbers. Returns false if they prove that this member's folder is outdated. */
-  receive(from: string, { sender, receiver }: Lives): boolean {
+  receive(from: string, { sender, receiver }: IncarnationReport): boolean {
     const isFirst = !this.#checkers.has(from);
     if (isFirst && receiver !== undefined && isAhead(receiver, this.#unheard.since(from))) return false;
     this.#checkers.add(from);
@@ -170,7 +170,7 @@ export class Incarnations {
   }
 
   /** Frames may arrive late, so neither number is ever lowered. */
-  #remember(member: string, { generation, writeMark }: Life): void {
+  #remember(member: string, { generation, writeMark }: Incarnation): void {
     if (!this.#others.has(member)) this.#forgetFormer();
     const known = this.#others.get(member) ?? { generation: 0, writeMark: 0 };
     if (generation <= known.generation && writeMark <= known.writeMark) return;
@@ -229,7 +229,7 @@ export class Incarnations {
 
   #encoded(): Uint8Array {
     const others = [...this.#others].map(([id, incarnation]) => ({ id, ...incarnation }));
-    return encodeLivesRecord({ writeMark: this.#written, others });
+    return encodeIncarnationsRecord({ writeMark: this.#written, others });
   }
 
   /** Rises with everything that this member must not forget: writes, votes, hints, purges and epochs. */
@@ -244,6 +244,6 @@ export class Incarnations {
  * True if a member that was sent nothing since `start` remembers that generation or a later mark. Only another folder
  * can have sent it.
  */
-function isAhead(remembered: Life, start: Life): boolean {
+function isAhead(remembered: Incarnation, start: Incarnation): boolean {
   return remembered.generation >= start.generation || remembered.writeMark > start.writeMark;
 }

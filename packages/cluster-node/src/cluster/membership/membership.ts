@@ -8,7 +8,7 @@
  * Peers reply to the address that they know, so a member that has moved announces its address unasked.
  */
 import { type GossipEffect, Gossiper, type GossipMessage, type MemberView } from '@kv/gossip';
-import type { GossipAck, GossipAck2, GossipState, GossipSyn, Lives } from '@kv/wire';
+import type { GossipAck, GossipAck2, GossipState, GossipSyn, IncarnationReport } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { ClusterNodeError } from '../../base/errors.ts';
 import type { MemberState } from '../../base/member-state.ts';
@@ -140,7 +140,7 @@ export class Membership {
     if (this.#check.hasStarted) incarnations.sendTo(member);
   }
 
-  receiveIncarnations(from: string, message: Lives): void {
+  receiveIncarnations(from: string, message: IncarnationReport): void {
     const { incarnations, fatal, self } = this.#parts;
     if (incarnations.receive(from, message)) return this.#check.advance();
     fatal(folderBehind(`others have heard of later writes of member ${self} than its data folder holds`));

@@ -1,7 +1,7 @@
 /** After all members were down, one whose folder is older than what it acknowledged does not serve; any other does. */
 import { setImmediate } from 'node:timers/promises';
 import { CrashableFileSystem, MemoryManifest, seededRandom } from '@kv/lsm-storage/contract';
-import { decodeFrame, encodeFrame, type Lives } from '@kv/wire';
+import { decodeFrame, encodeFrame, type IncarnationReport } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
@@ -328,7 +328,7 @@ describe('a member that crashed', () => {
 });
 
 describe('the write mark that members exchange', () => {
-  let told: Lives[];
+  let told: IncarnationReport[];
   const marks = (): number[] => told.flatMap(({ sender }) => sender?.writeMark ?? []);
   beforeEach(() => {
     told = [];

@@ -5,23 +5,23 @@
  * was away must be compared with the numbers that the folder had at the first start that this member missed.
  */
 import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
-import { decodeLivesRecord, encodeLivesRecord, type Life, systemKey } from '@kv/wire';
+import { decodeIncarnationsRecord, encodeIncarnationsRecord, type Incarnation, systemKey } from '@kv/wire';
 
 const unheardKey = systemKey('unheard');
 
 export class UnheardMembers {
   /** The generation of this start, and the write mark that it found. */
-  readonly #start: Life;
+  readonly #start: Incarnation;
   /** For each member, the first start that it has not checked. */
-  readonly #since = new Map<string, Life>();
+  readonly #since = new Map<string, Incarnation>();
   /** Members that the record on the disk may list. */
   #listed: ReadonlySet<string>;
   #hasChanged: boolean;
 
-  constructor(engine: Pick<StorageEngine, 'getSync'>, start: Life) {
+  constructor(engine: Pick<StorageEngine, 'getSync'>, start: Incarnation) {
     const stored = engine.getSync(unheardKey);
     const { writeMark: writtenIn, others } =
-      stored === undefined ? { writeMark: 0, others: [] } : decodeLivesRecord(stored);
+      stored === undefined ? { writeMark: 0, others: [] } : decodeIncarnationsRecord(stored);
     // Release 0.2.0 does not keep this record. If it may have run in between, the listed members may know later numbers.
     if (writtenIn === start.generation - 1) for (const { id, ...life } of others) this.#since.set(id, life);
     this.#start = start;
@@ -35,7 +35,7 @@ export class UnheardMembers {
   }
 
   /** The first start that the member has not checked. */
-  since(member: string): Life {
+  since(member: string): Incarnation {
     return this.#since.get(member) ?? this.#start;
   }
 
@@ -74,6 +74,6 @@ export class UnheardMembers {
 
   #encoded(): Uint8Array {
     const others = Array.from(this.#since, ([id, incarnation]) => ({ id, ...incarnation }));
-    return encodeLivesRecord({ writeMark: this.#start.generation, others });
+    return encodeIncarnationsRecord({ writeMark: this.#start.generation, others });
   }
 }

@@ -1,5 +1,5 @@
 /** Validates a request before anything is sent. Each error names the limit and the actual value. */
-import { answersNeeded, type AskedQuorum, isVersion, type Version } from '@kv/quorum';
+import { answersNeeded, isVersion, type RequestedQuorum, type Version } from '@kv/quorum';
 import type { KeyspaceMode, TopologyKeyspace } from '@kv/wire';
 import { asRequestError, RequestError } from '../../base/errors.ts';
 import type { GetRequest } from '../../base/requests.ts';
@@ -32,7 +32,7 @@ export function checkContentType(contentType: string): void {
 }
 
 /** @throws RequestError INVALID_QUORUM */
-export function checkQuorum(requested: AskedQuorum, replicas: number): number {
+export function checkQuorum(requested: RequestedQuorum, replicas: number): number {
   try {
     return answersNeeded(requested, replicas);
   } catch (error) {

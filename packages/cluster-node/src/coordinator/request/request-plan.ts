@@ -3,7 +3,7 @@
  * which lasts until the topology or the state of a member changes. A request's own plan adds the key and the quorum to
  * it.
  */
-import { type AskedQuorum, majority, reachableServers, type ReplicaPlan } from '@kv/quorum';
+import { majority, reachableServers, type ReplicaPlan, type RequestedQuorum } from '@kv/quorum';
 import { isCentreLevel, type KeyspaceMode, type TopologyKeyspace } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
@@ -83,7 +83,7 @@ export class PartitionPlans {
    * @param keyspaceId set when replanning: the keyspace may have been renamed, and another one may have the old name
    * @throws RequestError if the key, the keyspace or the quorum is invalid
    */
-  ofRequest(request: RequestOptions, quorum: AskedQuorum, mode: KeyspaceMode, keyspaceId?: number): RequestPlan {
+  ofRequest(request: RequestOptions, quorum: RequestedQuorum, mode: KeyspaceMode, keyspaceId?: number): RequestPlan {
     const topology = this.#parts.topology();
     checkKey(request.key);
     const keyspace = knownKeyspace(topology, keyspaceId ?? request.keyspace);
@@ -126,7 +126,7 @@ export class PartitionPlans {
    * @param keyspace a keyspace of the current topology
    * @throws RequestError INVALID_QUORUM
    */
-  count(keyspace: TopologyKeyspace, partition: number, quorum: AskedQuorum): QuorumOwners {
+  count(keyspace: TopologyKeyspace, partition: number, quorum: RequestedQuorum): QuorumOwners {
     const { name, number } = quorum;
     const usual = name === 'r' ? keyspace.readLevel : keyspace.writeLevel;
     const level = quorum.level ?? (number === undefined ? usual : undefined);
@@ -224,7 +224,7 @@ function spareOwners({ replicas }: PartitionPlan): number {
  * @param copies the partition's number of copies. It may differ from the keyspace's while that number changes
  * @throws RequestError if the quorum is invalid
  */
-function neededAnswers(quorum: AskedQuorum, { replicas }: TopologyKeyspace, copies: number): number {
+function neededAnswers(quorum: RequestedQuorum, { replicas }: TopologyKeyspace, copies: number): number {
   const needed = checkQuorum(quorum, replicas);
   if (copies === replicas) return needed;
   // Read and write quorums that overlap among all replicas must also overlap among these copies.

@@ -8,7 +8,7 @@
  *
  * If a page fails after it has made progress, it ends there, and the next page continues from that point.
  */
-import { type AskedQuorum, LatencyTracker, noRepairs, type ReplicaPlan } from '@kv/quorum';
+import { LatencyTracker, noRepairs, type ReplicaPlan, type RequestedQuorum } from '@kv/quorum';
 import { encodeScanCursor, type FramePool, maxScanEntries, type ReplicaScan } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { countRequest } from '../../base/count-requests.ts';
@@ -90,7 +90,7 @@ interface PageRequest
   extends ScanPlan,
     EntryOptions,
     Pick<RequestContext<ReplicaPlan>, 'startedAt' | 'deadline' | 'traceparent'> {
-  readonly quorum: AskedQuorum;
+  readonly quorum: RequestedQuorum;
   /** No new stretch starts after this time. */
   readonly until: number;
 }

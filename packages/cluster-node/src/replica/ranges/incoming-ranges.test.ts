@@ -1,9 +1,9 @@
-import { encodeTakingKey, encodeTakingRecord } from '@kv/wire';
+import { encodeIncomingRangeKey, encodeIncomingRangeRecord } from '@kv/wire';
 import { expect, it } from 'vitest';
 import { IncomingRanges } from './incoming-ranges.ts';
 
 const range = { partition: 1, keyspaceId: 1 };
-const stored = { key: encodeTakingKey(1, 1), value: encodeTakingRecord({ since: 5, state: 'copied' }) };
+const stored = { key: encodeIncomingRangeKey(1, 1), value: encodeIncomingRangeRecord({ since: 5, state: 'copied' }) };
 
 it('only callers that still wait are notified of a completed handover', async () => {
   const engine = { scan: () => [stored], batch: () => Promise.resolve() };

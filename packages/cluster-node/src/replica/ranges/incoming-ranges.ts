@@ -6,12 +6,12 @@
 import type { BatchOperation, StorageEngine } from '@kv/lsm-storage/core';
 import {
   copyRanges,
-  decodeTakingKey,
-  decodeTakingRecord,
-  encodeTakingKey,
-  encodeTakingRecord,
-  type TakingRecord,
-  takingRecords,
+  decodeIncomingRangeKey,
+  decodeIncomingRangeRecord,
+  encodeIncomingRangeKey,
+  encodeIncomingRangeRecord,
+  type IncomingRangeRecord,
+  incomingRangeRecords,
 } from '@kv/wire';
 import { deleteRanges, numberOfRange, type Range, rangeNumbered } from '../../base/range.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
@@ -19,7 +19,7 @@ import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 export class IncomingRanges {
   readonly #engine: StorageEngine;
   readonly #self: string;
-  readonly #records = new Map<number, TakingRecord>();
+  readonly #records = new Map<number, IncomingRangeRecord>();
   /** The ranges whose record is being written. */
   readonly #noting = new Set<number>();
   /** Callbacks that wait until the handover of a range is complete. */
@@ -29,13 +29,14 @@ export class IncomingRanges {
   constructor(engine: StorageEngine, self: string) {
     this.#engine = engine;
     this.#self = self;
-    for (const { key, value } of engine.scan(takingRecords)) {
-      if (value !== undefined) this.#records.set(numberOfRange(decodeTakingKey(key)), decodeTakingRecord(value));
+    for (const { key, value } of engine.scan(incomingRangeRecords)) {
+      if (value !== undefined)
+        this.#records.set(numberOfRange(decodeIncomingRangeKey(key)), decodeIncomingRangeRecord(value));
     }
   }
 
   /** Returns `undefined` if this member has had the range since the cluster was created, or does not have it. */
-  of(range: Range): TakingRecord | undefined {
+  of(range: Range): IncomingRangeRecord | undefined {
     return this.#records.size === 0 ? undefined : this.#records.get(numberOfRange(range));
   }
 
@@ -75,7 +76,7 @@ export class IncomingRanges {
    * present copy.
    */
   begin(range: Range, since: number): BatchOperation[] {
-    const record: TakingRecord = { since, state: 'copying' };
+    const record: IncomingRangeRecord = { since, state: 'copying' };
     this.#records.set(numberOfRange(range), record);
     return [...deleteRanges(copyRanges(range.partition, range.keyspaceId)), putRecord(range, record)];
   }
@@ -84,7 +85,7 @@ export class IncomingRanges {
    * Stores the progress of the step `record.since`. Resolves when it is durable, to false if the step has ended or
    * restarted.
    */
-  async note(range: Range, record: TakingRecord): Promise<boolean> {
+  async note(range: Range, record: IncomingRangeRecord): Promise<boolean> {
     const number = numberOfRange(range);
     const before = this.#records.get(number);
     if (before?.since !== record.since) return false;
@@ -122,11 +123,11 @@ export class IncomingRanges {
   }
 }
 
-function putRecord({ partition, keyspaceId }: Range, record: TakingRecord): BatchOperation {
+function putRecord({ partition, keyspaceId }: Range, record: IncomingRangeRecord): BatchOperation {
   return {
     type: 'put',
-    key: encodeTakingKey(partition, keyspaceId),
-    value: encodeTakingRecord(record),
+    key: encodeIncomingRangeKey(partition, keyspaceId),
+    value: encodeIncomingRangeRecord(record),
     makesRoom: true,
   };
 }

@@ -1,4 +1,4 @@
-import { dataRange, takingRecords, type TopologyState } from '@kv/wire';
+import { dataRange, incomingRangeRecords, type TopologyState } from '@kv/wire';
 import { describe, expect, it } from 'vitest';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
 import { emptyElastic } from '../../cluster/topology/next-ring.ts';
@@ -34,7 +34,7 @@ describe('lost storage keys', () => {
   });
 
   it('count as local state if they hold the records of incoming ranges', () => {
-    const lost = { from: takingRecords.gte, to: takingRecords.lt };
+    const lost = { from: incomingRangeRecords.gte, to: incomingRangeRecords.lt };
     expect(lostRecordsIn([lost], idOf(1), new RingTopology(first))).toMatchObject({ records: [], own: true });
   });
 });

@@ -16,13 +16,13 @@ import {
   encodeLossRecord,
   hintsOfAll,
   hintsOfRange,
+  incomingRangeRecords,
   type KeyRange,
   lossRecords,
   maxLostRanges,
   purgeRecords,
   type Refusal,
   systemRecords,
-  takingRecords,
 } from '@kv/wire';
 import { nameOfRange, type Range, rangeNamed, type RecordKey } from '../../base/range.ts';
 import { rangesIn } from '../../cluster/topology/ranges.ts';
@@ -141,7 +141,7 @@ export function lostRecordsIn(lost: readonly EngineRange[], self: string, topolo
   });
   const meets = (stored: KeyRange): boolean => lostOf(stored).length > 0;
   const hints = meets(hintsOfAll) ? rangesIn(topology, ({ id }, partition) => meets(hintsOfRange(partition, id))) : [];
-  return { records, hints, own: [systemRecords, purgeRecords, lossRecords, takingRecords].some(meets) };
+  return { records, hints, own: [systemRecords, purgeRecords, lossRecords, incomingRangeRecords].some(meets) };
 }
 
 function intersection({ from, to }: EngineRange, { gte, lt }: KeyRange): KeyRange | undefined {

@@ -1,4 +1,4 @@
-import { encodeTakingKey, encodeTakingRecord, type MovingRange, type TopologyState } from '@kv/wire';
+import { encodeIncomingRangeKey, encodeIncomingRangeRecord, type MovingRange, type TopologyState } from '@kv/wire';
 import { expect, it } from 'vitest';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
 import { emptyElastic } from '../../cluster/topology/next-ring.ts';
@@ -21,7 +21,10 @@ const state: TopologyState = { ...first, epoch: 9, elastic: { ...emptyElastic, m
 const topology = new RingTopology(state);
 
 function standingOf(member: number): RangeOwnership {
-  const taking = { key: encodeTakingKey(5, keyspaceId), value: encodeTakingRecord({ since: 8, state: 'copied' }) };
+  const taking = {
+    key: encodeIncomingRangeKey(5, keyspaceId),
+    value: encodeIncomingRangeRecord({ since: 8, state: 'copied' }),
+  };
   const engine = { scan: () => (member === 4 ? [taking] : []) };
   return new RangeOwnership(engine as never, idOf(member), () => topology);
 }

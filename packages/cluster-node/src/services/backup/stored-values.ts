@@ -8,13 +8,13 @@ import { mergeSiblings } from '@kv/quorum';
 import {
   copyBytes,
   decodeHintKey,
+  decodeIncomingRangeRecord,
   decodeRegisterValue,
   decodeSiblings,
-  decodeTakingRecord,
   decodeTopologyRecord,
   encodeDataKey,
+  encodeIncomingRangeKey,
   encodeSiblings,
-  encodeTakingKey,
   hintRange,
   hintsOfRange,
   isSiblingSetMeta,
@@ -116,8 +116,8 @@ function sourcesOf({ stores, keyspace, unreadable }: StoredKeyspace, partition: 
  * owners may have purged the tombstones. The owners have all its other records.
  */
 function isCopying(store: Store, partition: number, keyspaceId: number): boolean {
-  const record = store.getSync(encodeTakingKey(partition, keyspaceId));
-  return record !== undefined && decodeTakingRecord(record).state === 'copying';
+  const record = store.getSync(encodeIncomingRangeKey(partition, keyspaceId));
+  return record !== undefined && decodeIncomingRangeRecord(record).state === 'copying';
 }
 
 /** Expired records are read too: they may be newer than another copy's records. */

@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import { CrashableFileSystem, MemoryManifest } from '@kv/lsm-storage/contract';
 import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
 import { zeroStamp } from '@kv/quorum';
-import { type CopiedRange, encodeRecordMeta, type Message, type TakingRecord } from '@kv/wire';
+import { type CopiedRange, encodeRecordMeta, type IncomingRangeRecord, type Message } from '@kv/wire';
 import { expect, it, vi } from 'vitest';
 import { createCounters } from '../../base/counters.ts';
 import type { Range } from '../../base/range.ts';
@@ -49,7 +49,7 @@ function receiverFrom(
 }
 
 it('a page that comes when the step is over is not written: the range is erased already', async () => {
-  let record: TakingRecord | undefined = { since: 5, state: 'copying' };
+  let record: IncomingRangeRecord | undefined = { since: 5, state: 'copying' };
   let answer: ((page: CopiedRange) => void) | undefined;
   const batch = vi.fn(() => Promise.resolve());
   const receiver = receiverFrom('a', ({ answered }) => (answer = answered), {
@@ -125,8 +125,8 @@ async function partsWithDisk(partitions = 2) {
   const strategies = { rangeTree: (levels: number) => new RangeTree(levels) };
   const parts = { self: 'self', engine, strategies, topology: () => topology, options: { repairTreeLevels: 2 } };
   const trees = new RangeTrees({ ...parts, ...unsliced } as unknown as ConstructorParameters<typeof RangeTrees>[0]);
-  let record: TakingRecord = { since: 5, state: 'copying' };
-  const note = (_: Range, next: TakingRecord): Promise<void> => {
+  let record: IncomingRangeRecord = { since: 5, state: 'copying' };
+  const note = (_: Range, next: IncomingRangeRecord): Promise<void> => {
     record = next;
     return Promise.resolve();
   };

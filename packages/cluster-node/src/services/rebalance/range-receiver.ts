@@ -10,7 +10,7 @@
  * In a `drop` step, each remaining owner fetches what only the dropped copy has, and keeps serving meanwhile.
  */
 import { majority } from '@kv/quorum';
-import type { MoveStep, TakingRecord } from '@kv/wire';
+import type { IncomingRangeRecord, MoveStep } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import { isVacant } from '../../cluster/topology/places.ts';
@@ -85,7 +85,7 @@ export class RangeReceiver {
   }
 
   /** The stored state of this step, or undefined if the step is over. */
-  get state(): TakingRecord['state'] | undefined {
+  get state(): IncomingRangeRecord['state'] | undefined {
     const { range, since, stays } = this.job;
     if (stays === true) return this.#hasFetchedAll ? 'taken' : 'copied';
     const record = this.#dependencies.incomingRanges.of(range);
@@ -205,7 +205,7 @@ export class RangeReceiver {
     return ownersIn(this.#dependencies.topology(), this.job.range);
   }
 
-  async #storeState(state: TakingRecord['state']): Promise<void> {
+  async #storeState(state: IncomingRangeRecord['state']): Promise<void> {
     const { range, since } = this.job;
     if (this.copy.isStopped) throw new Interrupted();
     await this.#dependencies.incomingRanges.note(range, { since, state });

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { encodeTakingKey, encodeTakingRecord } from '@kv/wire';
+import { encodeIncomingRangeKey, encodeIncomingRangeRecord } from '@kv/wire';
 import { expect, it, vi } from 'vitest';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Parts } from '../../node/parts.ts';
@@ -18,7 +18,7 @@ function topologyWith(from: string | undefined, owners: readonly string[]): Plac
 }
 
 function partsWith(current: PlacedTopology, batch: () => Promise<void>) {
-  const stored = { key: encodeTakingKey(1, 1), value: encodeTakingRecord({ since: 5, state: 'copied' }) };
+  const stored = { key: encodeIncomingRangeKey(1, 1), value: encodeIncomingRangeRecord({ since: 5, state: 'copied' }) };
   const engine = { scan: () => [stored], batch };
   const tick = vi.fn();
   return {
