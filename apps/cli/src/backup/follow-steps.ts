@@ -1,7 +1,7 @@
 /** The steps of `kv backup --follow` against a real cluster and target. */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Endpoint } from '../admin/endpoint.ts';
-import { CommandError } from '../terminal/command-error.ts';
+import type { CommandError } from '../terminal/command-error.ts';
 import { say, warn } from '../terminal/say.ts';
 import { removeLog } from './backup-log.ts';
 import { describeBackup, nameOf, warnWaiting } from './backup-report.ts';

@@ -1,7 +1,7 @@
 /** The state of one member of a test cluster, which survives its restarts. */
 import { CrashableFileSystem, MemoryManifest } from '@kv/lsm-storage/contract';
 import type { TopologyState } from '@kv/wire';
-import { ClusterNode } from '../node/cluster-node.ts';
+import type { ClusterNode } from '../node/cluster-node.ts';
 
 export interface TestMember {
   readonly id: string;
