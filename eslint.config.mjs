@@ -207,7 +207,8 @@ export default tseslint.config(
         {
           enforceBuildableLibDependency: true,
           banTransitiveDependencies: true,
-          allow: [],
+          // The command finds its package.json by this name, in a checkout and in the installed package.
+          allow: ['#manifest'],
           depConstraints,
           // The command loads the node's program lazily, and imports the package's small entries statically.
           checkDynamicDependenciesExceptions: ['^@kv/node'],
