@@ -71,6 +71,17 @@ const layersOf = {
   'packages/gossip': ['messages', 'api', 'detection', 'members'],
   'packages/hash-ring': ['ring', 'allocation'],
   'packages/quorum': ['base', 'versions', 'operations', 'register', 'siblings'],
+  'packages/simulation': [
+    'world',
+    'options',
+    'history',
+    'checkers',
+    'cluster',
+    'keyspaces',
+    'scenario',
+    'planted-bugs',
+    'cli',
+  ],
   'packages/wire': ['bytes', 'layout', 'ids', 'messages', 'records', 'frames', 'connection'],
 };
 

@@ -15,9 +15,9 @@ export type {
   Violation,
   WriteCondition,
   WriteRecord,
-} from './history.ts';
+} from './history/history.ts';
 export { plantedBugs } from './planted-bugs/all-planted-bugs.ts';
-export type { PlantedBug } from './planted-bugs/planted-bug.ts';
+export type { PlantedBug } from './scenario/planted-bug.ts';
 export { runSeed, type SeedResult } from './run-seed.ts';
 export { type FaultEpisode, type PlannedKind, plannedKinds } from './scenario/fault-plan.ts';
 export type { ScenarioOptions } from './scenario/options.ts';
@@ -25,8 +25,8 @@ export { type ScenarioName, scenarioNames } from './scenario/scenarios.ts';
 export type { SeedSettings } from './scenario/simulation.ts';
 export { type CrashLosses, type CrashOutcome, processCrash, totalPowerLoss } from './world/disk/crash.ts';
 export { type DiskOptions, defaultDiskOptions } from './world/disk/disk-options.ts';
-export { type FaultCount, type FaultKind, FaultLog, faultKinds } from './world/fault-log.ts';
-export { Incarnation } from './world/incarnation.ts';
+export { type FaultCount, type FaultKind, FaultLog, faultKinds } from './world/kernel/fault-log.ts';
+export { Incarnation } from './world/kernel/incarnation.ts';
 export { Machine, type MachineOptions } from './world/machine.ts';
 export { Endpoint, type EndpointHandlers } from './world/network/endpoint.ts';
 export type { Block } from './world/network/link.ts';
@@ -37,9 +37,9 @@ export {
   type NetworkOptions,
   quietNetwork,
 } from './world/network/network-options.ts';
-export { Scheduler } from './world/scheduler.ts';
-export { SeededRandom } from './world/seeded-random.ts';
+export { Scheduler } from './world/kernel/scheduler.ts';
+export { SeededRandom } from './world/kernel/seeded-random.ts';
 export { VirtualTimers, type VirtualTimer } from './world/timers.ts';
-export { Trace } from './world/trace.ts';
-export { startOfTimeMs, WallClock } from './world/wall-clock.ts';
+export { Trace } from './world/kernel/trace.ts';
+export { startOfTimeMs, WallClock } from './world/kernel/wall-clock.ts';
 export { World, type WorldOptions } from './world/world.ts';

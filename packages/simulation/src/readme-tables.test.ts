@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { plantedBugs } from './planted-bugs/all-planted-bugs.ts';
-import { faultKinds } from './world/fault-log.ts';
+import { faultKinds } from './world/kernel/fault-log.ts';
 
 const source = new URL('.', import.meta.url);
 const files = readdirSync(source, { recursive: true, encoding: 'utf8' }).filter((path) =>

@@ -1,9 +1,9 @@
 /** What a campaign of many seeds adds up to: the figures that say whether "no violation" means anything. */
 import { addAvailability, type Availability } from './checkers/availability.ts';
-import type { Violation } from './history.ts';
+import type { Violation } from './history/history.ts';
 import type { SeedResult } from './run-seed.ts';
 import type { PlannedKind } from './scenario/fault-plan.ts';
-import { type FaultKind, faultKinds } from './world/fault-log.ts';
+import { type FaultKind, faultKinds } from './world/kernel/fault-log.ts';
 
 /** How the search for one planted bug ended. */
 export interface BugSearch {

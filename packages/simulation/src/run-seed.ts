@@ -1,12 +1,12 @@
 /** One seed, from nothing to a verdict. */
 import type { Availability } from './checkers/availability.ts';
-import type { Violation } from './history.ts';
+import type { Violation } from './history/history.ts';
 import type { FaultEpisode } from './scenario/fault-plan.ts';
 import type { ScenarioOptions } from './scenario/options.ts';
 import type { OperationCounts } from './scenario/recorder.ts';
 import { checkKeyspaces, type ScenarioName } from './scenario/scenarios.ts';
 import { type SeedSettings, Simulation } from './scenario/simulation.ts';
-import type { FaultCount, FaultKind } from './world/fault-log.ts';
+import type { FaultCount, FaultKind } from './world/kernel/fault-log.ts';
 
 export interface SeedResult {
   readonly scenario: ScenarioName;

@@ -4,7 +4,7 @@
  * simulation runs.
  */
 import { type Ballot, compareBallots } from '@kv/quorum';
-import type { Violation } from '../history.ts';
+import type { Violation } from '../history/history.ts';
 
 /** What an acceptor told a proposer about a key. */
 export interface AcceptorClaim {

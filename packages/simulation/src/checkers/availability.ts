@@ -1,5 +1,5 @@
 /** While at most one node is down, no key is unavailable for long. */
-import type { Violation } from '../history.ts';
+import type { Violation } from '../history/history.ts';
 
 const limitMs = 5000;
 

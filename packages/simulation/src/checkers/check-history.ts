@@ -1,5 +1,5 @@
 /** Every promise that a finished history can be held to. */
-import type { History, StoredCopy, Violation } from '../history.ts';
+import type { History, StoredCopy, Violation } from '../history/history.ts';
 import { convergence } from './convergence.ts';
 import { rememberingDeletions } from './forgotten-deletions.ts';
 import { honestOutcomes } from './honest-outcomes.ts';

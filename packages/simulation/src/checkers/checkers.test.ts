@@ -3,9 +3,10 @@
  * that was made illegal in the way it looks for.
  */
 import type { Version } from '@kv/quorum';
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { History, ReadRecord, StoredCopy, WriteRecord } from '../history.ts';
+import fc from 'fast-check';
+import type { History, ReadRecord, StoredCopy, WriteRecord } from '../history/history.ts';
+import { AcceptorMemory } from './acceptor-memory.ts';
 import { checkHistory } from './check-history.ts';
 import { ClockHears } from './clock-hears.ts';
 import { convergence } from './convergence.ts';
@@ -14,7 +15,6 @@ import { monotoneReads } from './monotone-reads.ts';
 import { noLostWrite } from './no-lost-write.ts';
 import { ownWritesWin } from './own-writes-win.ts';
 import { readAfterWrite } from './read-after-write.ts';
-import { AcceptorMemory } from './acceptor-memory.ts';
 import { ReplicaMemory } from './replica-memory.ts';
 import { timeToLive } from './time-to-live.ts';
 

@@ -4,7 +4,7 @@
  * order follow what happened (Kulkarni et al. 2014). Checked while the simulation runs.
  */
 import { compareStamps, type Stamp, type Version } from '@kv/quorum';
-import { shortVersion, type Violation } from '../history.ts';
+import { shortVersion, type Violation } from '../history/history.ts';
 
 /** What one frame of a node says. */
 export interface StampedVersions {

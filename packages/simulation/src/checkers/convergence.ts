@@ -4,7 +4,14 @@
  * version, but never other bytes under the same one.
  */
 import { sameVersion } from '@kv/quorum';
-import { answered, type History, type ReadRecord, shortVersion, type StoredCopy, type Violation } from '../history.ts';
+import {
+  answered,
+  type History,
+  type ReadRecord,
+  shortVersion,
+  type StoredCopy,
+  type Violation,
+} from '../history/history.ts';
 import { byKey } from './by-key.ts';
 
 export function convergence(history: History, copies: readonly StoredCopy[]): Violation[] {

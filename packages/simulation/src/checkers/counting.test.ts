@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { StrongRecord } from '../history.ts';
+import type { StrongRecord } from '../history/history.ts';
 import { counting } from './counting.ts';
 
 type Told = Partial<StrongRecord> & { readonly at: readonly [number, number] };

@@ -3,7 +3,7 @@
  * additions that had ended before it began, and at most those that had begun by its answer; and never fewer than an earlier read. Each
  * value that a read finds is a number. Each addition is told the sum that it made, so no two are told the same one.
  */
-import { describe, type StrongRecord, type Violation } from '../history.ts';
+import { describe, type StrongRecord, type Violation } from '../history/history.ts';
 import { byKey } from './by-key.ts';
 
 export function counting(records: readonly StrongRecord[]): Violation[] {

@@ -1,6 +1,6 @@
 import type { Version } from '@kv/quorum';
 import { describe, expect, it } from 'vitest';
-import type { ReadRecord, WriteRecord } from '../history.ts';
+import type { ReadRecord, WriteRecord } from '../history/history.ts';
 import { checkHistory } from './check-history.ts';
 import { rememberingDeletions } from './forgotten-deletions.ts';
 

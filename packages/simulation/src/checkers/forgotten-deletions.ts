@@ -5,7 +5,7 @@
  * A value that came back to life has a version of its own, which is lower.
  */
 import { compareVersions, maxStampCounter, type Version } from '@kv/quorum';
-import { answered, type History, type ReadRecord, type WriteRecord } from '../history.ts';
+import { answered, type History, type ReadRecord, type WriteRecord } from '../history/history.ts';
 
 /** The history as if no deletion had been forgotten. */
 export function rememberingDeletions(history: History, forgetsAfterMs: number): History {

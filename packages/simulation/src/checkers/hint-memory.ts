@@ -3,7 +3,7 @@
  * is left of the write, whether that was acknowledged or not.
  */
 import { compareVersions, type Version } from '@kv/quorum';
-import { answered, type ReadRecord, shortVersion, type Violation } from '../history.ts';
+import { answered, type ReadRecord, shortVersion, type Violation } from '../history/history.ts';
 
 export interface KeptHint {
   readonly keeper: string;

@@ -3,7 +3,14 @@
  * version of a write, what that write wrote: never a value that nobody wrote, another key's, or one not yet written.
  */
 import { formatVersion, sameVersion } from '@kv/quorum';
-import { answered, describe, type History, type ReadRecord, type Violation, type WriteRecord } from '../history.ts';
+import {
+  answered,
+  describe,
+  type History,
+  type ReadRecord,
+  type Violation,
+  type WriteRecord,
+} from '../history/history.ts';
 
 export function honestOutcomes(history: History): Violation[] {
   const byValue = new Map(history.writes.flatMap((write) => (write.value === undefined ? [] : [[write.value, write]])));

@@ -4,8 +4,8 @@
  */
 import { compareVersions, type Version } from '@kv/quorum';
 import type { Frame } from '@kv/wire';
-import { textOf } from '../cluster/fingerprint.ts';
-import { shortVersion, type Violation } from '../history.ts';
+import { textOf } from '../history/fingerprint.ts';
+import { shortVersion, type Violation } from '../history/history.ts';
 
 /** A member that keeps hints, as it is now. */
 export interface Keeper {

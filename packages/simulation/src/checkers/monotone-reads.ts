@@ -5,7 +5,7 @@
  * counted fallbacks is promised nothing.
  */
 import { compareVersions } from '@kv/quorum';
-import { answered, describe, type History, isAfter, type ReadRecord, type Violation } from '../history.ts';
+import { answered, describe, type History, isAfter, type ReadRecord, type Violation } from '../history/history.ts';
 import { byKey } from './by-key.ts';
 
 export function monotoneReads(history: History): Violation[] {

@@ -12,7 +12,7 @@ import {
   shortVersion,
   type Violation,
   type WriteRecord,
-} from '../history.ts';
+} from '../history/history.ts';
 
 export function noLostWrite(history: History): Violation[] {
   const finals = answered(history.reads).filter(({ final }) => final);

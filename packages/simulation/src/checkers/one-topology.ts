@@ -5,7 +5,7 @@
  * of those before where it changes them. Checked while the simulation runs.
  */
 import { encodeTopologyRecord, type TopologyState } from '@kv/wire';
-import type { Violation } from '../history.ts';
+import type { Violation } from '../history/history.ts';
 
 export type ChangeOutcome = 'changed' | 'refused' | 'unavailable' | 'unknown';
 

@@ -3,7 +3,7 @@
  * of all that, whichever coordinators told it.
  */
 import { compareVersions } from '@kv/quorum';
-import { describe, type History, shortVersion, type Violation } from '../history.ts';
+import { describe, type History, shortVersion, type Violation } from '../history/history.ts';
 
 export function ownWritesWin(history: History): Violation[] {
   return history.writes.flatMap((write) => {

@@ -12,7 +12,7 @@ import {
   type ReadRecord,
   type Violation,
   type WriteRecord,
-} from '../history.ts';
+} from '../history/history.ts';
 import { byKey } from './by-key.ts';
 
 export function readAfterWrite(history: History): Violation[] {

@@ -1,8 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { ScanRecord } from '../history.ts';
-import { strong } from '../scenario/keyspaces/strong.ts';
-import { SeededRandom } from '../world/seeded-random.ts';
-import type { KeyspaceHistory } from '../scenario/recorder.ts';
+import type { KeyspaceHistory, ScanRecord } from '../history/history.ts';
+import { strong } from '../keyspaces/strong.ts';
+import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { readsOfScans } from './reads-of-scans.ts';
 
 const version = { ms: 1, counter: 0, actor: 'a'.repeat(32) };

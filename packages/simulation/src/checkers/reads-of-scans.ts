@@ -2,8 +2,8 @@
  * Scans as what they are in a strong keyspace and in one with siblings: reads of all keys within their bounds. Of a key that came, while
  * its page was asked for; of any other, at some time between the beginning and the end. One that came twice is two reads.
  */
-import { isWithin, type ScanRecord } from '../history.ts';
-import { type KeyspaceOptions, keysOf } from '../scenario/keyspaces/keyspace-options.ts';
+import { isWithin, type ScanRecord } from '../history/history.ts';
+import { keysOf, type KeyspaceOptions } from '../options/keyspace-options.ts';
 
 interface ScannedRead {
   readonly id: string;

@@ -4,7 +4,7 @@
  * takes its copy over. Of two deadlines that it was told for one version it keeps the earlier. Checked while the simulation runs.
  */
 import { compareVersions, sameVersion, type Version } from '@kv/quorum';
-import { shortVersion, type Violation } from '../history.ts';
+import { shortVersion, type Violation } from '../history/history.ts';
 
 /** What a replica told another member about a key. */
 export interface ReplicaClaim {

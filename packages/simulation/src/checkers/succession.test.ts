@@ -1,6 +1,6 @@
 import type { Version } from '@kv/quorum';
 import { describe, expect, it } from 'vitest';
-import type { ReadRecord } from '../history.ts';
+import type { ReadRecord } from '../history/history.ts';
 import { HintMemory } from './hint-memory.ts';
 import { ReplicaMemory } from './replica-memory.ts';
 import { Succession } from './succession.ts';

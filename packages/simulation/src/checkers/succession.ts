@@ -3,7 +3,7 @@
  * stopped for good, and nothing that it told may be forgotten. So what replicas and acceptors told is held against each copy, whichever
  * member has it.
  */
-import type { Violation } from '../history.ts';
+import type { Violation } from '../history/history.ts';
 
 export interface Taking {
   /** Address of the member that takes over. */

@@ -12,7 +12,7 @@ import {
   type ReadRecord,
   type Violation,
   type WriteRecord,
-} from '../history.ts';
+} from '../history/history.ts';
 
 interface MortalWrite extends WriteRecord {
   readonly version: Version;

@@ -3,7 +3,7 @@
  * deleted is back. Nor does a member that takes a copy over, which is where it could get lost. Checked while the simulation runs.
  */
 import { compareStamps, type Stamp } from '@kv/quorum';
-import type { Violation } from '../history.ts';
+import type { Violation } from '../history/history.ts';
 
 /** An owner told another one its watermark. */
 export interface WatermarkClaim {

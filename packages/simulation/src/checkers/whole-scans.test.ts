@@ -1,6 +1,6 @@
 import type { Version } from '@kv/quorum';
 import { describe, expect, it } from 'vitest';
-import type { History, ScannedRecord, ScanRecord, WriteRecord } from '../history.ts';
+import type { History, ScannedRecord, ScanRecord, WriteRecord } from '../history/history.ts';
 import { wholeScans } from './whole-scans.ts';
 
 const versionAt = (ms: number): Version => ({ ms, counter: 0, actor: 'a'.repeat(32) });

@@ -14,7 +14,7 @@ import {
   shortVersion,
   type Violation,
   type WriteRecord,
-} from '../history.ts';
+} from '../history/history.ts';
 
 export function wholeScans(history: History, scans: readonly ScanRecord[]): Violation[] {
   return scans.flatMap((scan) => [

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { type Direction, drawFaultPlan } from '../scenario/fault-plan.ts';
-import { SeededRandom } from '../world/seeded-random.ts';
+import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { describeDirections, describeFault } from './describe-fault.ts';
 
 const machines = ['node-1', 'node-2', 'node-3', 'client-1', 'client-2', 'client-3'];

@@ -1,7 +1,7 @@
 /** A report for people. */
-import type { Violation } from '../history.ts';
+import type { Violation } from '../history/history.ts';
 import type { FailedSeed, Report } from '../report.ts';
-import { type FaultKind, faultKinds } from '../world/fault-log.ts';
+import { type FaultKind, faultKinds } from '../world/kernel/fault-log.ts';
 import { describeFault } from './describe-fault.ts';
 
 /** Violations of one seed that are printed; the rest are counted. */

@@ -1,6 +1,6 @@
 /** A worker process: runs one seed after the other, as it is told. */
 import { setImmediate } from 'node:timers/promises';
-import type { Violation } from '../history.ts';
+import type { Violation } from '../history/history.ts';
 import { plantedBug } from '../planted-bugs/all-planted-bugs.ts';
 import { runSeed, type SeedResult } from '../run-seed.ts';
 import type { SeedTask } from './seed-task.ts';

@@ -1,6 +1,6 @@
 /** What a client says first to each node. */
 import { anyClusterId, features, type Hello, highestProtocol, lowestProtocol } from '@kv/wire';
-import type { SeededRandom } from '../world/seeded-random.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { drawUuid } from './draw-uuid.ts';
 
 export function clientHello(random: SeededRandom): Hello {

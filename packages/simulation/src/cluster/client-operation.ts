@@ -1,7 +1,7 @@
 /** One operation of a simulated client, from its first try to its end. */
 import { formatVersion, type Version } from '@kv/quorum';
 import { copyBytes, type Message } from '@kv/wire';
-import { fingerprint } from './fingerprint.ts';
+import { fingerprint } from '../history/fingerprint.ts';
 
 export interface OperationIntent {
   readonly kind: 'get' | 'put' | 'delete';

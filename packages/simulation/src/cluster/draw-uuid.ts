@@ -1,5 +1,5 @@
 /** Identities from a random stream. */
-import type { SeededRandom } from '../world/seeded-random.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 
 /** A version 4 UUID of the stream's digits. */
 export function drawUuid(random: SeededRandom): string {

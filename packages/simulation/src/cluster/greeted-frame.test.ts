@@ -1,7 +1,7 @@
 import { anyClusterId, encodeFrame, type Hello } from '@kv/wire';
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { fingerprint, uniqueValue } from './fingerprint.ts';
+import fc from 'fast-check';
+import { fingerprint, uniqueValue } from '../history/fingerprint.ts';
 import { decodeGreeting, encodeGreeting, frameIn } from './greeted-frame.ts';
 
 const hello: Hello = {

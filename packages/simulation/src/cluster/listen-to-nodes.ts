@@ -24,8 +24,8 @@ import {
 import type { AcceptorClaim } from '../checkers/acceptor-memory.ts';
 import type { StampedVersions } from '../checkers/clock-hears.ts';
 import type { ReplicaClaim } from '../checkers/replica-memory.ts';
+import { textOf } from '../history/fingerprint.ts';
 import type { World } from '../world/world.ts';
-import { textOf } from './fingerprint.ts';
 import { endOfGreeting, frameIn } from './greeted-frame.ts';
 
 export interface NodeListener {

@@ -1,7 +1,7 @@
 /** What may end a node's process, and what is done then. */
 import { StorageError } from '@kv/lsm-storage/core';
 import { describe, expect, it } from 'vitest';
-import { SeededRandom } from '../world/seeded-random.ts';
+import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { World } from '../world/world.ts';
 import { Operator } from './operator.ts';
 import { SimulatedNode } from './simulated-node.ts';

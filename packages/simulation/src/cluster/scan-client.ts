@@ -11,14 +11,14 @@ import {
   type ScanReply,
   versionOfMeta,
 } from '@kv/wire';
-import type { KeyBounds, ScannedRecord, ScanRecord } from '../history.ts';
+import { fingerprint, textOf } from '../history/fingerprint.ts';
+import type { KeyBounds, ScannedRecord, ScanRecord } from '../history/history.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Endpoint } from '../world/network/endpoint.ts';
-import type { SeededRandom } from '../world/seeded-random.ts';
 import type { VirtualTimer, VirtualTimers } from '../world/timers.ts';
 import type { World } from '../world/world.ts';
 import { clientHello } from './client-hello.ts';
-import { fingerprint, textOf } from './fingerprint.ts';
 import { encodeGreeting, frameIn } from './greeted-frame.ts';
 
 export interface ScanClientConfig {

@@ -14,9 +14,9 @@ import {
   type SiblingExpiry,
   versionOfMeta,
 } from '@kv/wire';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Endpoint } from '../world/network/endpoint.ts';
-import type { SeededRandom } from '../world/seeded-random.ts';
 import type { VirtualTimer, VirtualTimers } from '../world/timers.ts';
 import type { World } from '../world/world.ts';
 import { clientHello } from './client-hello.ts';

@@ -2,10 +2,10 @@
 import type { MemberConfig, Topology, TopologyConfig } from '@kv/cluster-node';
 import { ZstdCodec } from '@kv/lsm-storage';
 import { noCodec } from '@kv/lsm-storage/core';
-import { centreOf, homeOf } from '../scenario/data-centres.ts';
-import type { ClusterOptions } from '../scenario/options.ts';
+import type { ClusterOptions } from '../options/cluster-options.ts';
+import { centreOf, homeOf } from '../options/data-centres.ts';
 import type { DiskOptions } from '../world/disk/disk-options.ts';
-import type { SeededRandom } from '../world/seeded-random.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
 import { drawUuid } from './draw-uuid.ts';
 import { Operator } from './operator.ts';

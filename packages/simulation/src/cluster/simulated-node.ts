@@ -18,7 +18,7 @@ import { openManifestImage } from '@kv/lsm-storage';
 import type { Codec, FileSystem, Manifest, RunPage } from '@kv/lsm-storage/core';
 import { decodeFrame, type TopologyState } from '@kv/wire';
 import { type CrashLosses, type CrashOutcome, processCrash } from '../world/disk/crash.ts';
-import type { Incarnation } from '../world/incarnation.ts';
+import type { Incarnation } from '../world/kernel/incarnation.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Endpoint } from '../world/network/endpoint.ts';
 import type { World } from '../world/world.ts';

@@ -5,7 +5,7 @@ import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
 import { encodeDataKey, encodeRecordMeta } from '@kv/wire';
 import { expect, it } from 'vitest';
 import { processCrash } from '../world/disk/crash.ts';
-import { SeededRandom } from '../world/seeded-random.ts';
+import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { World } from '../world/world.ts';
 import type { SimulatedNode } from './simulated-node.ts';
 import { readStoredCopies } from './stored-copies.ts';

@@ -14,8 +14,8 @@ import {
   storageKinds,
   versionOfMeta,
 } from '@kv/wire';
-import type { StoredCopy } from '../history.ts';
-import { hashBytes, textOf } from './fingerprint.ts';
+import { hashBytes, textOf } from '../history/fingerprint.ts';
+import type { StoredCopy } from '../history/history.ts';
 import { findWrongTrees } from './saved-trees.ts';
 import type { SimulatedNode } from './simulated-node.ts';
 import { VirtualJobs } from './virtual-jobs.ts';

@@ -1,7 +1,7 @@
 /** The storage engine's background work in virtual time: it begins a while later and runs among everything else. */
 import type { Job, JobControl, JobResult, Jobs } from '@kv/lsm-storage/core';
-import type { Incarnation } from '../world/incarnation.ts';
-import type { SeededRandom } from '../world/seeded-random.ts';
+import type { Incarnation } from '../world/kernel/incarnation.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 
 export class VirtualJobs implements Jobs {
   readonly #incarnation: Incarnation;

@@ -1,8 +1,8 @@
 /** Every bug that can be planted, by name. */
-import { type ScenarioName, scenarios } from '../scenario/scenarios.ts';
 import * as eventual from './eventual-bugs.ts';
 import * as membership from './membership-bugs.ts';
-import type { PlantedBug } from './planted-bug.ts';
+import type { PlantedBug } from '../scenario/planted-bug.ts';
+import { type ScenarioName, scenarios } from '../scenario/scenarios.ts';
 import * as siblings from './sibling-bugs.ts';
 import * as slowReads from './slow-read-bugs.ts';
 import * as storage from './storage-bugs.ts';

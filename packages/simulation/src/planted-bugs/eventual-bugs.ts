@@ -19,7 +19,7 @@ import {
   WriteOperation,
 } from '@kv/quorum';
 import { compareMetaVersions } from '@kv/wire';
-import type { PlantedBug } from './planted-bug.ts';
+import type { PlantedBug } from '../scenario/planted-bug.ts';
 
 /** A read sends its repairs and answers at once, as if they had arrived: the next read may ask others. */
 export const noRepairBeforeAnswer: PlantedBug = {

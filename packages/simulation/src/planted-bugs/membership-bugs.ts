@@ -9,7 +9,7 @@ import {
 } from '@kv/cluster-node';
 import { zeroStamp } from '@kv/quorum';
 import type { Message } from '@kv/wire';
-import type { PlantedBug } from './planted-bug.ts';
+import type { PlantedBug } from '../scenario/planted-bug.ts';
 
 /** A member answers for a range from the moment that the topology names it as an owner, though it may lack the last writes. */
 export const answersBeforeTaken: PlantedBug = {

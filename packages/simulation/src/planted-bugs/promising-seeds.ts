@@ -2,9 +2,9 @@
  * Selects the seeds in which a planted bug is sought. Some bugs show only under rare settings or faults. A seed draws these before it
  * runs, so the search skips seeds that lack them. The selection does not depend on the code under test.
  */
+import type { KeyspaceOptions } from '../options/keyspace-options.ts';
+import { forgets } from '../options/purge-options.ts';
 import type { FaultEpisode } from '../scenario/fault-plan.ts';
-import type { KeyspaceOptions } from '../scenario/keyspaces/keyspace-options.ts';
-import { forgets } from '../scenario/purge-options.ts';
 import type { ScenarioName } from '../scenario/scenarios.ts';
 import { Simulation } from '../scenario/simulation.ts';
 

@@ -1,6 +1,6 @@
 /** Bugs that show in keyspaces with siblings. */
 import { compareVersions, type SiblingSet, zeroStamp } from '@kv/quorum';
-import type { PlantedBug } from './planted-bug.ts';
+import type { PlantedBug } from '../scenario/planted-bug.ts';
 
 /** Of two sets of siblings a replica keeps the one with the newer write, as if there were nothing in the other. */
 export const mergeDropsSiblings: PlantedBug = {

@@ -1,6 +1,6 @@
 /** Bugs that show when a read of the disk ends after a write of its key. */
 import type { StorageEngine } from '@kv/lsm-storage/core';
-import type { PlantedBug } from './planted-bug.ts';
+import type { PlantedBug } from '../scenario/planted-bug.ts';
 
 /** The replica reads the present record, and decides on it although another write has replaced it since. */
 export const decidesOnStaleRead: PlantedBug = {

@@ -1,7 +1,7 @@
 /** Bugs of how a node keeps its folder. They show in keyspaces of any kind. */
 import { defaultStrategies } from '@kv/cluster-node';
-import { type FileSystem, type StorageFile, StorageError } from '@kv/lsm-storage/core';
-import type { PlantedBug } from './planted-bug.ts';
+import { type FileSystem, StorageError, type StorageFile } from '@kv/lsm-storage/core';
+import type { PlantedBug } from '../scenario/planted-bug.ts';
 
 /** The durability that every acknowledgement stands for is left out: the log's sync returns without having synced. */
 export const noSyncBeforeAck: PlantedBug = {

@@ -14,7 +14,7 @@ import {
   zeroStamp,
 } from '@kv/quorum';
 import { decodeRegisterMeta } from '@kv/wire';
-import type { PlantedBug } from './planted-bug.ts';
+import type { PlantedBug } from '../scenario/planted-bug.ts';
 
 /** An acceptor keeps its promises in memory alone: it answers before anything of them is written. */
 export const forgetsPromises: PlantedBug = {

@@ -7,7 +7,7 @@ import { type ClusterNode, rememberedId } from '@kv/cluster-node';
 import { changeIdAt, type KeyspaceChange } from '@kv/wire';
 import type { OneTopology } from '../checkers/one-topology.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
-import type { SeededRandom } from '../world/seeded-random.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
 
 export interface AdministratorDependencies {

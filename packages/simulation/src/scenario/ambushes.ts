@@ -1,6 +1,6 @@
 /** Faults that wait for a message by which copies move, so that each step of that meets some. */
 import type { Message } from '@kv/wire';
-import type { SeededRandom } from '../world/seeded-random.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import {
   type AmbushEpisode,
   type CrashEpisode,

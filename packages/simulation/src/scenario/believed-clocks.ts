@@ -3,7 +3,7 @@
  * right ones, and by its own until then: so a wrong clock counts only while its node may not know better.
  */
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
-import type { WallClock } from '../world/wall-clock.ts';
+import type { WallClock } from '../world/kernel/wall-clock.ts';
 import type { World } from '../world/world.ts';
 
 const lookEveryMs = 200;

@@ -1,11 +1,11 @@
 /** Carries out the faults of disks: they fill up, bits in them turn over, and one may be emptied while its node is down. */
 import type { Counters } from '@kv/cluster-node';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
-import { processCrash, totalPowerLoss } from '../world/disk/crash.ts';
 import type { RotRules } from '../world/disk/bit-rot.ts';
-import type { SeededRandom } from '../world/seeded-random.ts';
-import type { World } from '../world/world.ts';
+import { processCrash, totalPowerLoss } from '../world/disk/crash.ts';
 import type { Directory } from '../world/disk/directory.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
+import type { World } from '../world/world.ts';
 import type { DiskFullEpisode, RotEpisode, SetBackEpisode, WipeEpisode } from './fault-plan.ts';
 
 /** A segment of the commit log ends where the last crash tore it. */

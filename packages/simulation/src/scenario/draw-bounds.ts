@@ -1,6 +1,6 @@
 /** Which keys a scan looks for: all, those with a prefix, those of a range, or both. */
-import type { KeyBounds } from '../history.ts';
-import type { SeededRandom } from '../world/seeded-random.ts';
+import type { KeyBounds } from '../history/history.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 
 /** Made of the keys that there are, so that some meet the bounds and some do not. */
 export function drawBounds(random: SeededRandom, keys: readonly string[]): KeyBounds {

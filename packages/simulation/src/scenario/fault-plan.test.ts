@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { SeededRandom } from '../world/seeded-random.ts';
+import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { drawFaultPlan, type FaultEpisode, type PlannedKind, plannedKinds } from './fault-plan.ts';
 
 const nodes = ['node-1', 'node-2', 'node-3', 'node-4'];

@@ -1,10 +1,10 @@
 /** The faults of one run as a list of timed decisions, drawn from the seed before it begins. */
-import { processCrash, type CrashOutcome, totalPowerLoss } from '../world/disk/crash.ts';
+import { centreOf } from '../options/data-centres.ts';
+import { type CrashOutcome, processCrash, totalPowerLoss } from '../world/disk/crash.ts';
 import type { DiskCallKind } from '../world/disk/disk-calls.ts';
-import type { FaultKind } from '../world/fault-log.ts';
-import type { SeededRandom } from '../world/seeded-random.ts';
+import type { FaultKind } from '../world/kernel/fault-log.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { type CleanStopEpisode, drawCleanStop } from './clean-stops.ts';
-import { centreOf } from './data-centres.ts';
 
 export type Direction = readonly [from: string, to: string];
 

@@ -1,9 +1,9 @@
 /** Of how many replicas a key is read in the end, where reads fail. */
 import { describe, expect, it } from 'vitest';
 import type { OperationIntent, OperationResult } from '../cluster/client-operation.ts';
+import type { KeyspaceOptions } from '../options/keyspace-options.ts';
 import { World } from '../world/world.ts';
 import { FinalReads } from './final-reads.ts';
-import type { KeyspaceOptions } from './keyspaces/keyspace-options.ts';
 
 const keyspace = { id: 1, name: 'siblings', mode: 'eventual', conflict: 'siblings', replicas: 3, keys: 1 };
 

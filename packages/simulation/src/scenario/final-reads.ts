@@ -4,8 +4,8 @@
  */
 import { describeAnswer } from '../cluster/client-operation.ts';
 import type { SimulatedClient } from '../cluster/simulated-client.ts';
+import { keysOf, type KeyspaceOptions } from '../options/keyspace-options.ts';
 import type { World } from '../world/world.ts';
-import { type KeyspaceOptions, keysOf } from './keyspaces/keyspace-options.ts';
 import type { Recorder } from './recorder.ts';
 import { kindOf } from './scenarios.ts';
 

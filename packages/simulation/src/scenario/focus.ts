@@ -3,8 +3,8 @@
  * have a focus, and get the settings that it needs.
  */
 import { majority } from '@kv/quorum';
-import type { SeededRandom } from '../world/seeded-random.ts';
-import type { KeyspaceOptions } from './keyspaces/keyspace-options.ts';
+import type { KeyspaceOptions } from '../options/keyspace-options.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { calmed, type ScenarioOptions } from './options.ts';
 
 /**

@@ -4,8 +4,8 @@
  */
 import { encodeFrame, type Frame, highestOperationId } from '@kv/wire';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
+import { keysOf, type KeyspaceOptions } from '../options/keyspace-options.ts';
 import type { World } from '../world/world.ts';
-import { type KeyspaceOptions, keysOf } from './keyspaces/keyspace-options.ts';
 
 export interface LateRequestsDependencies {
   readonly world: World;

@@ -4,7 +4,7 @@
  */
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
-import type { SeededRandom } from '../world/seeded-random.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
 
 export interface LeavesDependencies {

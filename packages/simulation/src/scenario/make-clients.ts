@@ -3,10 +3,10 @@ import { majority } from '@kv/quorum';
 import { ScanClient } from '../cluster/scan-client.ts';
 import { SimulatedClient } from '../cluster/simulated-client.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
-import type { SeededRandom } from '../world/seeded-random.ts';
+import { keysOf } from '../options/keyspace-options.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
 import { drawBounds } from './draw-bounds.ts';
-import { keysOf } from './keyspaces/keyspace-options.ts';
 import type { ScenarioOptions } from './options.ts';
 
 export interface ClientsDependencies {

@@ -1,9 +1,9 @@
 import { checkTopologyConfig } from '@kv/cluster-node';
 import { describe, expect, it } from 'vitest';
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
-import { SeededRandom } from '../world/seeded-random.ts';
+import { configOf } from '../options/keyspace-options.ts';
+import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { World } from '../world/world.ts';
-import { configOf } from './keyspaces/keyspace-options.ts';
 import { drawOptions, toleratesLoss } from './options.ts';
 import { scenarioNames } from './scenarios.ts';
 

@@ -3,48 +3,13 @@
  * et al. 2012: runs that each leave much out find more than runs that all contain everything). Printed when a run
  * fails.
  */
+import type { ClusterOptions } from '../options/cluster-options.ts';
+import type { KeyspaceOptions } from '../options/keyspace-options.ts';
+import { drawHintMaxAgeMs, drawLeaps, drawPurge, type Leap, never } from '../options/purge-options.ts';
 import type { DiskOptions } from '../world/disk/disk-options.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { NetworkOptions } from '../world/network/network-options.ts';
-import type { SeededRandom } from '../world/seeded-random.ts';
-import type { KeyspaceOptions } from './keyspaces/keyspace-options.ts';
-import { drawHintMaxAgeMs, drawLeaps, drawPurge, type Leap, never, type PurgeOptions } from './purge-options.ts';
 import { drawKeyspaces, kindOf, type ScenarioName } from './scenarios.ts';
-
-export interface ClusterOptions {
-  readonly nodes: number;
-  readonly partitions: number;
-  /** Whether values and blocks are compressed. */
-  readonly compress: boolean;
-  readonly requestTimeoutMs: number;
-  readonly standInAfterMs: number;
-  readonly hintAfterMs: number;
-  /** Since its write, after which a hint is not kept any more. */
-  readonly hintMaxAgeMs: number;
-  /** Small enough that flushes, compactions and several log segments happen within a run. */
-  readonly memtableBytes: number;
-  readonly blockBytes: number;
-  readonly scaling: number;
-  /** Values of so many bytes are kept apart. */
-  readonly separateBytes: number;
-  readonly garbageRatio: number;
-  readonly cacheBytes: number;
-  /** Default: that of the storage engine. */
-  readonly readsInFlight?: number;
-  /** Mean time until a flush or a compaction begins. */
-  readonly jobWaitMs: number;
-  /**
-   * In which each range is compared once with each other owner of it. In half of the seeds longer than the run: what reads
-   * must repair by themselves must not be repaired before them.
-   */
-  readonly repairIntervalMs: number;
-  /** How long the bytes of expired values stay; with 0 a node whose clock is ahead drops what still lives for others. */
-  readonly expiredKeptMs: number;
-  /** Bytes that the requests at one node may hold: with a few thousand it refuses some where operations meet. */
-  readonly requestBytes: number;
-  /** Bytes that may wait for one node before it is asked for nothing more: with a few hundred a blocked link is full at once. */
-  readonly peerQueueBytes: number;
-  readonly purge: PurgeOptions;
-}
 
 export interface WorkloadOptions {
   readonly operations: number;

@@ -3,7 +3,7 @@
  * that joined since they began leave again.
  */
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
-import type { SeededRandom } from '../world/seeded-random.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
 
 export interface PlanChangesDependencies {

@@ -1,7 +1,6 @@
 /** Keeps the history while it happens: what each client began, what it was told, and what it knew before. */
 import { clockSampleKeptMs } from '@kv/cluster-node';
-import type { Version } from '@kv/quorum';
-import { newerOf } from '@kv/quorum';
+import { newerOf, type Version } from '@kv/quorum';
 import {
   type IntentCondition,
   type KnownSiblings,
@@ -9,21 +8,21 @@ import {
   type OperationIntent,
   type OperationResult,
 } from '../cluster/client-operation.ts';
-import { fingerprint, textOf } from '../cluster/fingerprint.ts';
+import { fingerprint, textOf } from '../history/fingerprint.ts';
 import type {
   ClockBounds,
   History,
+  KeyspaceHistory,
   ReadRecord,
-  ScanRecord,
   SiblingRecord,
   StrongRecord,
   WriteCondition,
   WriteRecord,
   WriteRecordOutcome,
-} from '../history.ts';
-import { startOfTimeMs, type WallClock } from '../world/wall-clock.ts';
+} from '../history/history.ts';
+import type { KeyspaceOptions } from '../options/keyspace-options.ts';
+import { startOfTimeMs, type WallClock } from '../world/kernel/wall-clock.ts';
 import { clockErrorMs } from './believed-clocks.ts';
-import type { KeyspaceOptions } from './keyspaces/keyspace-options.ts';
 
 /** An operation that has begun. */
 export interface BegunOperation {
@@ -47,16 +46,6 @@ export interface OperationCounts {
   readonly succeeded: number;
   readonly begunDuringFaults: number;
   readonly succeededDuringFaults: number;
-}
-
-/**
- * Of one keyspace: `writes` and `reads` of an eventual one, `besides` of one with siblings, `operations` of a strong one.
- */
-export interface KeyspaceHistory extends History {
-  readonly keyspace: KeyspaceOptions;
-  readonly operations: readonly StrongRecord[];
-  readonly besides: readonly SiblingRecord[];
-  readonly scans: readonly ScanRecord[];
 }
 
 interface Records extends KeyspaceHistory {

@@ -5,7 +5,7 @@
 import { nameOf, type Recruit, type SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
 import { processCrash } from '../world/disk/crash.ts';
-import type { SeededRandom } from '../world/seeded-random.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
 
 export interface RecruiterDependencies {

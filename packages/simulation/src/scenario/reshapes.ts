@@ -3,7 +3,7 @@
  * keyspaces keep theirs, because their checks depend on the quorums that were drawn for it.
  */
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
-import type { SeededRandom } from '../world/seeded-random.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
 
 export interface ReshapesDependencies {

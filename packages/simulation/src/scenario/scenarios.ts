@@ -1,13 +1,12 @@
 /** What can be simulated: which keyspaces there are in the cluster, and whether anything goes wrong. */
-import type { StoredCopy, Violation } from '../history.ts';
-import type { SeededRandom } from '../world/seeded-random.ts';
-import { eventual } from './keyspaces/eventual.ts';
-import { centres } from './keyspaces/centres.ts';
-import type { KeyspaceKind } from './keyspaces/keyspace-kind.ts';
-import { strong } from './keyspaces/strong.ts';
-import type { KeyspaceOptions, Surroundings } from './keyspaces/keyspace-options.ts';
-import { siblings } from './keyspaces/siblings.ts';
-import type { KeyspaceHistory } from './recorder.ts';
+import type { KeyspaceHistory, StoredCopy, Violation } from '../history/history.ts';
+import { centres } from '../keyspaces/centres.ts';
+import { eventual } from '../keyspaces/eventual.ts';
+import type { KeyspaceKind } from '../keyspaces/keyspace-kind.ts';
+import { siblings } from '../keyspaces/siblings.ts';
+import { strong } from '../keyspaces/strong.ts';
+import type { KeyspaceOptions, Surroundings } from '../options/keyspace-options.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 
 export type KeyspaceKindName = 'eventual' | 'strong' | 'siblings' | 'centres';
 const keyspaceKinds: Readonly<Record<KeyspaceKindName, KeyspaceKind>> = { eventual, strong, siblings, centres };

@@ -1,10 +1,10 @@
 /** All that moves copies: servers that join, leave or die, other weights and numbers of copies, and moves that are paused or called off. */
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
-import type { SeededRandom } from '../world/seeded-random.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
-import { Burials } from './burials.ts';
 import type { Focus } from './focus.ts';
 import { Leaves } from './leaves.ts';
+import { Burials } from './permanent-failures.ts';
 import { PlanChanges } from './plan-changes.ts';
 import { Recruiter } from './recruiter.ts';
 import { Reshapes } from './reshapes.ts';

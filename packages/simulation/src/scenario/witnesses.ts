@@ -13,14 +13,13 @@ import { OneTopology } from '../checkers/one-topology.ts';
 import { type ReplicaClaim, ReplicaMemory } from '../checkers/replica-memory.ts';
 import { Succession } from '../checkers/succession.ts';
 import { WatermarkMemory } from '../checkers/watermark-memory.ts';
-import { textOf } from '../cluster/fingerprint.ts';
 import { listenToNodes } from '../cluster/listen-to-nodes.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
-import type { Violation } from '../history.ts';
+import { textOf } from '../history/fingerprint.ts';
+import type { KeyspaceHistory, Violation } from '../history/history.ts';
+import { forgets, type PurgeOptions } from '../options/purge-options.ts';
 import type { World } from '../world/world.ts';
-import { forgets, type PurgeOptions } from './purge-options.ts';
-import type { KeyspaceHistory } from './recorder.ts';
 
 export interface WitnessesDependencies {
   readonly world: World;

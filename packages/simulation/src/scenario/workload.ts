@@ -10,10 +10,10 @@ import {
   type OperationResult,
 } from '../cluster/client-operation.ts';
 import type { SimulatedClient } from '../cluster/simulated-client.ts';
-import type { SeededRandom } from '../world/seeded-random.ts';
+import type { PlannedIntent } from '../keyspaces/keyspace-kind.ts';
+import { keysOf, type KeyspaceOptions } from '../options/keyspace-options.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
-import type { PlannedIntent } from './keyspaces/keyspace-kind.ts';
-import { type KeyspaceOptions, keysOf } from './keyspaces/keyspace-options.ts';
 import type { WorkloadOptions } from './options.ts';
 import type { Recorder } from './recorder.ts';
 import { kindOf } from './scenarios.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { SeededRandom } from '../world/seeded-random.ts';
+import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { drawFaultPlan, type RestartEpisode } from './fault-plan.ts';
 import { drawWrongClocks, withWrongClocks } from './wrong-clocks.ts';
 

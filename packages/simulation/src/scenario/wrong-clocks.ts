@@ -2,7 +2,7 @@
  * Where values have a time to live, some clocks are always wrong, by up to ten days: of a minority of the nodes, for else nobody
  * could say what time it is. They are set before, during and after restarts.
  */
-import type { SeededRandom } from '../world/seeded-random.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { FaultEpisode, RestartEpisode } from './fault-plan.ts';
 
 const mostMs = 10 * 86_400_000;

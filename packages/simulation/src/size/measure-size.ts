@@ -10,7 +10,7 @@ import { frameIn } from '../cluster/greeted-frame.ts';
 import { addressOfNode, nameOf } from '../cluster/simulated-cluster.ts';
 import { SimulatedNode } from '../cluster/simulated-node.ts';
 import { totalPowerLoss } from '../world/disk/crash.ts';
-import { SeededRandom } from '../world/seeded-random.ts';
+import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { World } from '../world/world.ts';
 
 export interface SizeFigures {

@@ -4,15 +4,15 @@
  */
 import type { FileSystem } from '@kv/lsm-storage/core';
 import type { CrashLosses, CrashOutcome } from './disk/crash.ts';
-import { DiskCalls, type DiskCallListener } from './disk/disk-calls.ts';
+import { type DiskCallListener, DiskCalls } from './disk/disk-calls.ts';
 import type { DiskOptions } from './disk/disk-options.ts';
 import { SimulatedDisk } from './disk/simulated-disk.ts';
 import { SimulatedFileSystem } from './disk/simulated-file-system.ts';
-import { Incarnation } from './incarnation.ts';
+import { Incarnation } from './kernel/incarnation.ts';
+import type { SeededRandom } from './kernel/seeded-random.ts';
+import { WallClock } from './kernel/wall-clock.ts';
 import type { Endpoint, EndpointHandlers } from './network/endpoint.ts';
-import type { SeededRandom } from './seeded-random.ts';
 import { VirtualTimers } from './timers.ts';
-import { WallClock } from './wall-clock.ts';
 import type { World } from './world.ts';
 
 export interface MachineOptions {

@@ -1,5 +1,5 @@
 /** Timers of one incarnation: they fire in virtual time, wait while it is paused and die with it. */
-import type { Incarnation } from './incarnation.ts';
+import type { Incarnation } from './kernel/incarnation.ts';
 import type { World } from './world.ts';
 
 export interface VirtualTimer {

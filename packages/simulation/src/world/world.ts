@@ -2,13 +2,13 @@
  * A world made from a seed: virtual time, a network and machines. Whatever runs in it and takes time, randomness,
  * network and disk from it alone runs the same way every time.
  */
-import { FaultLog } from './fault-log.ts';
+import { FaultLog } from './kernel/fault-log.ts';
+import { Scheduler } from './kernel/scheduler.ts';
+import { SeededRandom } from './kernel/seeded-random.ts';
+import { Trace } from './kernel/trace.ts';
 import { Machine, type MachineOptions } from './machine.ts';
-import { Network } from './network/network.ts';
 import type { NetworkOptions } from './network/network-options.ts';
-import { Scheduler } from './scheduler.ts';
-import { SeededRandom } from './seeded-random.ts';
-import { Trace } from './trace.ts';
+import { Network } from './network/network.ts';
 
 export interface WorldOptions {
   readonly seed: number | string;

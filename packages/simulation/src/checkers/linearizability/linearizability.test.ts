@@ -1,7 +1,7 @@
 /** What the answers of clients mean for the order of operations. */
 import type { Version } from '@kv/quorum';
 import { describe, expect, it } from 'vitest';
-import type { StrongRecord } from '../../history.ts';
+import type { StrongRecord } from '../../history/history.ts';
 import { linearizability } from './linearizability.ts';
 
 const versionAt = (ms: number): Version => ({ ms, counter: 0, actor: 'a'.repeat(32) });

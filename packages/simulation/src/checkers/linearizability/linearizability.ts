@@ -7,7 +7,7 @@
  * and Wing 1990).
  */
 import { formatVersion, type Version } from '@kv/quorum';
-import { describe, type StrongRecord, type Violation, type WriteCondition } from '../../history.ts';
+import { describe, type StrongRecord, type Violation, type WriteCondition } from '../../history/history.ts';
 import { byKey } from '../by-key.ts';
 import { defaultMost, findOrder } from './find-order.ts';
 import { type RegisterAction, type RegisterCondition, registerModel, type RegisterState } from './register-model.ts';

@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { SiblingRecord, StoredCopy } from '../../history.ts';
-import type { KeyspaceHistory } from '../../scenario/recorder.ts';
+import type { KeyspaceHistory, SiblingRecord, StoredCopy } from '../../history/history.ts';
 import { siblingPromises } from './sibling-promises.ts';
 
 let count = 0;

@@ -6,13 +6,13 @@
 import {
   describe,
   isAfter,
+  type KeyspaceHistory,
   type ReadRecord,
   type SiblingRecord,
   type StoredCopy,
   type Violation,
   type WriteRecord,
-} from '../../history.ts';
-import type { KeyspaceHistory } from '../../scenario/recorder.ts';
+} from '../../history/history.ts';
 import { byKey } from '../by-key.ts';
 import { timeToLive } from '../time-to-live.ts';
 

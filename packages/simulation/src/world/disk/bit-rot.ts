@@ -5,7 +5,7 @@
  * Of a file that is written by appending, the last synced write is spared where the rules say so: a log that ends in
  * the middle of a record is no damage to anybody, only a write that a crash cut off.
  */
-import type { SeededRandom } from '../seeded-random.ts';
+import type { SeededRandom } from '../kernel/seeded-random.ts';
 import type { CachedFile } from './cached-file.ts';
 
 export interface RotRules {

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { SeededRandom } from '../seeded-random.ts';
+import { SeededRandom } from '../kernel/seeded-random.ts';
 import { CachedFile } from './cached-file.ts';
 import { type CrashLosses, type CrashOutcome, processCrash, totalPowerLoss } from './crash.ts';
 

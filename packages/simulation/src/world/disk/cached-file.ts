@@ -2,7 +2,7 @@
  * The bytes of one file, twice: as programs see them (the page cache) and as they are on the medium. A sync copies what
  * was written before it; a crash decides page by page what of the rest had reached the medium by itself.
  */
-import type { SeededRandom } from '../seeded-random.ts';
+import type { SeededRandom } from '../kernel/seeded-random.ts';
 import { turn } from './bit-rot.ts';
 import type { CrashLosses, CrashOutcome } from './crash.ts';
 import { DiskSpace } from './disk-space.ts';

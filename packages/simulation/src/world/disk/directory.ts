@@ -3,7 +3,7 @@
  * the directory is synced; a crash keeps some of the changes and undoes the others. A rename is one change: it is
  * never seen half done.
  */
-import type { SeededRandom } from '../seeded-random.ts';
+import type { SeededRandom } from '../kernel/seeded-random.ts';
 import { CachedFile } from './cached-file.ts';
 import type { CrashLosses, CrashOutcome } from './crash.ts';
 

@@ -3,10 +3,10 @@
  * the disk's latency. When the incarnation dies meanwhile, the answer never comes, and what the call did is for the
  * crash to keep or to undo.
  */
-import type { Incarnation } from '../incarnation.ts';
-import type { Scheduler } from '../scheduler.ts';
-import type { SeededRandom } from '../seeded-random.ts';
-import type { Trace } from '../trace.ts';
+import type { Incarnation } from '../kernel/incarnation.ts';
+import type { Scheduler } from '../kernel/scheduler.ts';
+import type { SeededRandom } from '../kernel/seeded-random.ts';
+import type { Trace } from '../kernel/trace.ts';
 import type { DiskOptions } from './disk-options.ts';
 
 export type DiskCallKind =

@@ -1,8 +1,8 @@
 /** A disk that is full takes nothing and loses nothing; one that rots gives wrong bytes and no error. */
 import type { FileSystem } from '@kv/lsm-storage/core';
 import { describe, expect, it } from 'vitest';
+import { SeededRandom } from '../kernel/seeded-random.ts';
 import type { Machine } from '../machine.ts';
-import { SeededRandom } from '../seeded-random.ts';
 import { World } from '../world.ts';
 import type { RotRules } from './bit-rot.ts';
 import { processCrash } from './crash.ts';

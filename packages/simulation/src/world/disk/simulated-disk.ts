@@ -3,7 +3,7 @@
  * the next incarnation finds the rest.
  */
 import { StorageError } from '@kv/lsm-storage/core';
-import type { SeededRandom } from '../seeded-random.ts';
+import type { SeededRandom } from '../kernel/seeded-random.ts';
 import { BitRot } from './bit-rot.ts';
 import { CachedFile } from './cached-file.ts';
 import type { CrashLosses, CrashOutcome } from './crash.ts';

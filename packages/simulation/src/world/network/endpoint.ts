@@ -1,5 +1,5 @@
 /** Where frames arrive: an address as one incarnation of a machine holds it. */
-import type { Incarnation } from '../incarnation.ts';
+import type { Incarnation } from '../kernel/incarnation.ts';
 
 export interface EndpointHandlers {
   /** The bytes are the receiver's own. */

@@ -1,6 +1,6 @@
 /** One direction between two addresses: its own random stream, its order, and what blocks it. */
-import type { FaultKind } from '../fault-log.ts';
-import type { SeededRandom } from '../seeded-random.ts';
+import type { FaultKind } from '../kernel/fault-log.ts';
+import type { SeededRandom } from '../kernel/seeded-random.ts';
 import type { NetworkNoise, NetworkOptions } from './network-options.ts';
 
 /** What keeps frames from passing a link; two blocks may cover the same link, each is lifted by itself. */

@@ -3,11 +3,11 @@
  * reorders and blocks frames. Frames are bytes and are copied on the way, so nobody shares memory through it; they arrive as the
  * bytes of a socket do.
  */
-import type { FaultLog } from '../fault-log.ts';
-import type { Incarnation } from '../incarnation.ts';
-import type { Scheduler } from '../scheduler.ts';
-import type { SeededRandom } from '../seeded-random.ts';
-import type { Trace } from '../trace.ts';
+import type { FaultLog } from '../kernel/fault-log.ts';
+import type { Incarnation } from '../kernel/incarnation.ts';
+import type { Scheduler } from '../kernel/scheduler.ts';
+import type { SeededRandom } from '../kernel/seeded-random.ts';
+import type { Trace } from '../kernel/trace.ts';
 import { type Connection, Connections } from './connections.ts';
 import { Endpoint, type EndpointHandlers } from './endpoint.ts';
 import { type Block, type Fate, Link } from './link.ts';

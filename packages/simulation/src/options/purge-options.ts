@@ -2,7 +2,7 @@
  * When deletions are forgotten in a run: not at all, within seconds, so that it meets what is under way, or as in production,
  * where weeks pass.
  */
-import type { SeededRandom } from '../world/seeded-random.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 
 export interface PurgeOptions {
   /** How old deletions are at least that are forgotten. */

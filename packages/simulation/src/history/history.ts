@@ -1,5 +1,6 @@
 /** What clients did and were told, in virtual time: the only thing that the checkers look at. */
 import type { Version } from '@kv/quorum';
+import type { KeyspaceOptions } from '../options/keyspace-options.ts';
 
 interface OperationRecord {
   /** `<client>-<number>`, unique in the run. */
@@ -227,4 +228,14 @@ function describeTerms(operation: DescribedRecord): string {
 /** Enough of a version to tell two apart. */
 export function shortVersion({ ms, counter, actor }: Version): string {
   return `${ms}.${counter}@${actor.slice(0, 6)}`;
+}
+
+/**
+ * Of one keyspace: `writes` and `reads` of an eventual one, `besides` of one with siblings, `operations` of a strong one.
+ */
+export interface KeyspaceHistory extends History {
+  readonly keyspace: KeyspaceOptions;
+  readonly operations: readonly StrongRecord[];
+  readonly besides: readonly SiblingRecord[];
+  readonly scans: readonly ScanRecord[];
 }

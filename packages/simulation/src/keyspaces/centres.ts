@@ -3,14 +3,13 @@
  * a keyspace of its own would be.
  */
 import { majority } from '@kv/quorum';
-import { checkHistory } from '../../checkers/check-history.ts';
-import { rememberingDeletions } from '../../checkers/forgotten-deletions.ts';
-import { monotoneReads } from '../../checkers/monotone-reads.ts';
-import { readAfterWrite } from '../../checkers/read-after-write.ts';
-import { wholeScans } from '../../checkers/whole-scans.ts';
-import type { Violation } from '../../history.ts';
-import { centreOf, type DataCentre, dataCentres, homeOf } from '../data-centres.ts';
-import type { KeyspaceHistory } from '../recorder.ts';
+import { checkHistory } from '../checkers/check-history.ts';
+import { rememberingDeletions } from '../checkers/forgotten-deletions.ts';
+import { monotoneReads } from '../checkers/monotone-reads.ts';
+import { readAfterWrite } from '../checkers/read-after-write.ts';
+import { wholeScans } from '../checkers/whole-scans.ts';
+import type { KeyspaceHistory, Violation } from '../history/history.ts';
+import { centreOf, type DataCentre, dataCentres, homeOf } from '../options/data-centres.ts';
 import { eventual } from './eventual.ts';
 import type { KeyspaceKind } from './keyspace-kind.ts';
 

@@ -1,11 +1,11 @@
 /** Every operation as if they came one at a time, with compare-and-set: on few keys, so that operations meet. */
-import { counting } from '../../checkers/counting.ts';
-import { linearizability } from '../../checkers/linearizability/linearizability.ts';
-import { readsOfScans } from '../../checkers/reads-of-scans.ts';
-import type { StrongRecord } from '../../history.ts';
+import { counting } from '../checkers/counting.ts';
+import { linearizability } from '../checkers/linearizability/linearizability.ts';
+import { readsOfScans } from '../checkers/reads-of-scans.ts';
+import type { StrongRecord } from '../history/history.ts';
+import { keysOf, type KeyspaceOptions } from '../options/keyspace-options.ts';
 import { drawValue } from './draw-value.ts';
 import type { KeyspaceKind } from './keyspace-kind.ts';
-import { type KeyspaceOptions, keysOf } from './keyspace-options.ts';
 
 export const strong: KeyspaceKind = {
   draw: (random, { nodes, links }) => ({

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
-import { SeededRandom } from '../world/seeded-random.ts';
+import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
-import { Burials } from './burials.ts';
+import { Burials } from './permanent-failures.ts';
 
 it('nobody dies where all members are to leave', () => {
   const world = { scheduler: { after: (_: number, run: () => void) => run() } } as unknown as World;

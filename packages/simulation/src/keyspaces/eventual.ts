@@ -1,11 +1,11 @@
 /** Versions from hybrid logical clocks, last write wins, any quorums: always writable, and converging. */
 import { majority } from '@kv/quorum';
-import { checkHistory } from '../../checkers/check-history.ts';
-import { wholeScans } from '../../checkers/whole-scans.ts';
-import type { SeededRandom } from '../../world/seeded-random.ts';
+import { checkHistory } from '../checkers/check-history.ts';
+import { wholeScans } from '../checkers/whole-scans.ts';
+import type { QuorumChoice } from '../options/keyspace-options.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { drawExpiry, drawValue } from './draw-value.ts';
 import type { KeyspaceKind } from './keyspace-kind.ts';
-import type { QuorumChoice } from './keyspace-options.ts';
 
 export const eventual: KeyspaceKind = {
   draw: (random, { nodes, links }) => {

@@ -1,7 +1,7 @@
 /** One keyspace of a run and what clients do in it, drawn from the seed before it begins. */
 import type { TopologyConfig } from '@kv/cluster-node';
 import type { ConflictRule, KeyspaceMode } from '@kv/wire';
-import type { LinkMode } from '../../world/network/network-options.ts';
+import type { LinkMode } from '../world/network/network-options.ts';
 
 type KeyspaceConfig = TopologyConfig['keyspaces'][number];
 

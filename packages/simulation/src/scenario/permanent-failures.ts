@@ -5,7 +5,7 @@
 import type { ClusterNode } from '@kv/cluster-node';
 import type { Recruit, SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
-import type { SeededRandom } from '../world/seeded-random.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
 
 export interface BurialsDependencies {

@@ -1,6 +1,6 @@
-import { uniqueValue } from '../../cluster/fingerprint.ts';
-import type { SeededRandom } from '../../world/seeded-random.ts';
-import type { KeyspaceOptions } from './keyspace-options.ts';
+import { uniqueValue } from '../history/fingerprint.ts';
+import type { KeyspaceOptions } from '../options/keyspace-options.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 
 /** The value of one write alone, of up to `most` bytes, that can be compressed or not. */
 export function drawValue(random: SeededRandom, writeId: string, most: number): Uint8Array {

@@ -1,12 +1,12 @@
 /** Writes that know nothing of each other stand beside each other, until one that had read them replaces them. */
 import { majority } from '@kv/quorum';
-import { nothingKnown } from '../../cluster/client-operation.ts';
-import { readsOfScans } from '../../checkers/reads-of-scans.ts';
-import { siblingPromises } from '../../checkers/siblings/sibling-promises.ts';
-import type { SiblingRecord } from '../../history.ts';
+import { readsOfScans } from '../checkers/reads-of-scans.ts';
+import { siblingPromises } from '../checkers/siblings/sibling-promises.ts';
+import { nothingKnown } from '../cluster/client-operation.ts';
+import type { SiblingRecord } from '../history/history.ts';
+import type { QuorumChoice } from '../options/keyspace-options.ts';
 import { drawExpiry, drawValue } from './draw-value.ts';
 import type { KeyspaceKind } from './keyspace-kind.ts';
-import type { QuorumChoice } from './keyspace-options.ts';
 
 /** Of the writes: made by clients that pass on no context. Few, or keys would soon have as many siblings as they may. */
 const blindShare = 0.1;

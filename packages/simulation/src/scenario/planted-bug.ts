@@ -1,6 +1,6 @@
 /** A bug that is put into every node from outside, to prove that the checkers would find it. */
 import type { Replacements } from '../cluster/simulated-node.ts';
-import type { KeyspaceKindName } from '../scenario/scenarios.ts';
+import type { KeyspaceKindName } from './scenarios.ts';
 
 export interface PlantedBug extends Replacements {
   /** In kebab case, for the command line. */

@@ -1,6 +1,6 @@
 /** Virtual time: it stands still while an event runs and then jumps to the next one. Times are milliseconds from 0. */
-import { EventQueue } from './event-queue.ts';
 import { runSteps } from './event-loop.ts';
+import { EventQueue } from './event-queue.ts';
 
 export class Scheduler {
   readonly #queue = new EventQueue();

@@ -1,9 +1,8 @@
 /** What keyspaces of one kind are made of, what clients do in them, and what must hold of it. */
-import type { OperationIntent } from '../../cluster/client-operation.ts';
-import type { StoredCopy, Violation } from '../../history.ts';
-import type { SeededRandom } from '../../world/seeded-random.ts';
-import type { KeyspaceHistory } from '../recorder.ts';
-import type { KeyspaceOptions, Surroundings } from './keyspace-options.ts';
+import type { OperationIntent } from '../cluster/client-operation.ts';
+import type { KeyspaceHistory, StoredCopy, Violation } from '../history/history.ts';
+import type { KeyspaceOptions, Surroundings } from '../options/keyspace-options.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 
 /** An operation as it is planned: on what condition it is done depends on what its client will have seen by then. */
 export interface PlannedIntent extends Omit<OperationIntent, 'condition' | 'siblings'> {

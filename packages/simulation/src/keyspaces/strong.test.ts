@@ -2,10 +2,10 @@
 import { checkTopologyConfig } from '@kv/cluster-node';
 import type { Version } from '@kv/quorum';
 import { describe, expect, it } from 'vitest';
-import type { OperationIntent, OperationResult } from '../../cluster/client-operation.ts';
-import { SeededRandom } from '../../world/seeded-random.ts';
-import { Recorder } from '../recorder.ts';
-import { configOf, type KeyspaceOptions, keysOf } from './keyspace-options.ts';
+import type { OperationIntent, OperationResult } from '../cluster/client-operation.ts';
+import { configOf, keysOf, type KeyspaceOptions } from '../options/keyspace-options.ts';
+import { Recorder } from '../scenario/recorder.ts';
+import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { strong } from './strong.ts';
 
 const draw = (seed: number): KeyspaceOptions => {
