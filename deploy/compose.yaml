@@ -1,5 +1,5 @@
 # A cluster of three nodes on this machine: docker compose -f deploy/compose.yaml up
-# The ports are for curl. Applications with the client run in the network kv_default: docs/operations.md#containers
+# The ports are for curl. Applications with the client run in the network kv_default: docs/operations/containers.md
 name: kv
 
 x-container: &container

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Replaces the pods whose StatefulSet has changed: docs/operations.md#changing-the-pods
+# Replaces the pods whose StatefulSet has changed: docs/operations/kubernetes.md#change-the-pods
 # Kubernetes refuses an eviction while another pod is not ready, so the cluster keeps its majority. You can interrupt this and run it again.
 set -eu
 

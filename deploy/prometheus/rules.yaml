@@ -1,4 +1,4 @@
-# Alerts for a cluster whose nodes Prometheus scrapes as the job "kv". docs/metrics.md explains the metrics.
+# Alerts for a cluster whose nodes Prometheus scrapes as the job "kv". docs/reference/metrics.md explains the metrics.
 groups:
   - name: kv
     rules:
@@ -8,35 +8,35 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} does not answer'
-          runbook: docs/failure-modes.md#one-owner-of-a-key-is-down
+          runbook: docs/operations/failure-modes.md#one-owner-of-a-key-is-down
       - alert: KvNodesDown
         expr: count by (job) (up{job="kv"} == 0) > 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: '{{ $value }} nodes do not answer: keys that two of them own may be unavailable'
-          runbook: docs/failure-modes.md#two-owners-of-a-key-are-down
+          runbook: docs/operations/failure-modes.md#two-owners-of-a-key-are-down
       - alert: KvNotReady
         expr: kv_ready == 0
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} runs, but does not serve requests'
-          runbook: docs/failure-modes.md#power-is-lost-everywhere
+          runbook: docs/operations/failure-modes.md#power-is-lost-everywhere
       - alert: KvMemberUnheard
         expr: kv_members{state="down"} > 0
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} hears nothing from {{ $value }} members'
-          runbook: docs/failure-modes.md#the-network-loses-or-delays-messages
+          runbook: docs/operations/failure-modes.md#the-network-loses-or-delays-messages
       - alert: KvMoveHangs
         expr: min by (job) (kv_members_wanted{rule="waits"}) > 0
         for: 1d
         labels: { severity: warning }
         annotations:
           summary: 'the cluster has been waiting for a day: GET /v1/cluster/autoscaler says for what, and kv status says how many copies still move'
-          runbook: docs/operations.md#adding-a-server
+          runbook: docs/operations/add-server.md#add-a-server
 
       - alert: KvReadsFail
         expr: >-
@@ -46,7 +46,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $value | humanizePercentage }} of the reads fail'
-          runbook: docs/failure-modes.md#two-owners-of-a-key-are-down
+          runbook: docs/operations/failure-modes.md#two-owners-of-a-key-are-down
       - alert: KvWritesFail
         expr: >-
           (sum by (job) (rate(kv_writes_total{outcome=~"rejected|unknown"}[5m]))
@@ -56,7 +56,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $value | humanizePercentage }} of the writes fail'
-          runbook: docs/failure-modes.md#two-owners-of-a-key-are-down
+          runbook: docs/operations/failure-modes.md#two-owners-of-a-key-are-down
       - alert: KvStrongChangesFail
         expr: >-
           sum by (job) (rate(kv_changes_total{outcome=~"unavailable|unknown"}[5m]))
@@ -65,7 +65,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $value | humanizePercentage }} of the changes in strong keyspaces fail'
-          runbook: docs/failure-modes.md#a-majority-of-the-owners-of-a-strong-key-cannot-be-reached
+          runbook: docs/operations/failure-modes.md#a-majority-of-the-owners-of-a-strong-key-cannot-be-reached
       - alert: KvRequestsSlow
         expr: >-
           histogram_quantile(0.99, sum by (job, operation, le)
@@ -74,62 +74,62 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'one of a hundred operations of the kind {{ $labels.operation }} takes longer than {{ $value | humanizeDuration }}'
-          runbook: docs/failure-modes.md#a-node-its-disk-or-its-link-is-slow
+          runbook: docs/operations/failure-modes.md#a-node-its-disk-or-its-link-is-slow
       - alert: KvOverloaded
         expr: rate(kv_busy_refusals_total[5m]) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} refuses requests because it has too much to do'
-          runbook: docs/failure-modes.md#a-node-is-overloaded
+          runbook: docs/operations/failure-modes.md#a-node-is-overloaded
       - alert: KvEventLoopLate
         expr: nodejs_eventloop_lag_p99_seconds{job="kv"} > 0.2
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: 'every hundredth turn of {{ $labels.instance }} is {{ $value | humanizeDuration }} late'
-          runbook: docs/failure-modes.md#a-node-is-overloaded
+          runbook: docs/operations/failure-modes.md#a-node-is-overloaded
 
       - alert: KvDiskFull
         expr: kv_disk_full == 1
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} refuses writes because its disk is full'
-          runbook: docs/failure-modes.md#a-disk-is-full
+          runbook: docs/operations/failure-modes.md#a-disk-is-full
       - alert: KvDiskNearlyFull
         expr: kv_disk_bytes{kind="free"} / ignoring (kind) kv_disk_bytes{kind="total"} < 0.1
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: 'only {{ $value | humanizePercentage }} of the disk of {{ $labels.instance }} is free'
-          runbook: docs/failure-modes.md#a-disk-is-full
+          runbook: docs/operations/failure-modes.md#a-disk-is-full
       - alert: KvDiskSlow
         expr: rate(kv_storage_stalled_ms_total[5m]) > 100
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: 'the disk of {{ $labels.instance }} is too slow for its writes'
-          runbook: docs/failure-modes.md#a-node-its-disk-or-its-link-is-slow
+          runbook: docs/operations/failure-modes.md#a-node-its-disk-or-its-link-is-slow
       - alert: KvDiskDamaged
         expr: increase(kv_damaged_reads_total[1h]) > 0
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} cannot read a part of its data'
-          runbook: docs/failure-modes.md#data-on-a-disk-is-damaged
+          runbook: docs/operations/failure-modes.md#data-on-a-disk-is-damaged
       - alert: KvRangesLost
         expr: kv_lost_ranges > 0
         for: 15m
         labels: { severity: critical }
         annotations:
           summary: '{{ $value }} damaged ranges of {{ $labels.instance }} do not come back from their other owners'
-          runbook: docs/failure-modes.md#data-on-a-disk-is-damaged
+          runbook: docs/operations/failure-modes.md#data-on-a-disk-is-damaged
 
       - alert: KvHintsOld
         expr: kv_hints_oldest_seconds > 7200
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} soon drops writes that it keeps for {{ $labels.owner }}: start {{ $labels.owner }}'
-          runbook: docs/failure-modes.md#an-owner-is-down-for-hours
+          runbook: docs/operations/failure-modes.md#an-owner-is-down-for-hours
       - alert: KvRepairBehind
         expr: kv_repair_debt_seconds > 3600
         for: 10m
@@ -137,13 +137,13 @@ groups:
         annotations:
           summary: >-
             {{ $labels.instance }} and {{ $labels.member }} have not compared their copies for {{ $value | humanizeDuration }}
-          runbook: docs/failure-modes.md#an-owner-is-down-for-hours
+          runbook: docs/operations/failure-modes.md#an-owner-is-down-for-hours
       - alert: KvDeletionsKept
         expr: kv_purge_debt_seconds > 86400
         labels: { severity: warning }
         annotations:
           summary: 'deletions fill the disk of {{ $labels.instance }}, because of {{ $labels.member }}'
-          runbook: docs/failure-modes.md#a-member-is-down-for-weeks
+          runbook: docs/operations/failure-modes.md#a-member-is-down-for-weeks
 
       - alert: KvClockOff
         expr: abs(kv_clock_correction_seconds) > 0.5
@@ -151,7 +151,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'the clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}'
-          runbook: docs/failure-modes.md#a-wall-clock-is-wrong
+          runbook: docs/operations/failure-modes.md#a-wall-clock-is-wrong
       # For daily backups. With `kv backup --follow` the age stays below a minute, so you can lower the limit.
       - alert: KvBackupOld
         expr: min by (job) (kv_backup_age_seconds) > 26 * 3600
@@ -159,31 +159,31 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'the last good backup is {{ $value | humanizeDuration }} old'
-          runbook: docs/operations.md#verify-backups
+          runbook: docs/operations/backup.md#verify-backups
       - alert: KvNoBackup
         expr: count by (job) (kv_ready) unless count by (job) (kv_backup_age_seconds)
         for: 26h
         labels: { severity: warning }
         annotations:
           summary: 'no backup of this cluster has succeeded yet'
-          runbook: docs/operations.md#verify-backups
+          runbook: docs/operations/backup.md#verify-backups
       - alert: KvCertificateExpires
         expr: kv_certificate_expires_seconds < 30 * 86400
         labels: { severity: warning }
         annotations:
           summary: 'the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
-          runbook: docs/operations.md#renew-a-servers-certificate
+          runbook: docs/operations/renew-certificates.md#renew-certificates
       - alert: KvAccessRefused
         expr: sum by (job, instance, reason) (rate(kv_access_refused_total[5m])) > 1
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} refuses many connections or requests: {{ $labels.reason }}'
-          runbook: docs/operations.md#when-somebody-is-refused
+          runbook: docs/operations/tls.md#when-access-is-refused
       - alert: KvFewFilesLeft
         expr: process_open_fds{job="kv"} / process_max_fds{job="kv"} > 0.9
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} may soon open no more files and connections'
-          runbook: docs/failure-modes.md#more-clients-connect-than-a-node-may-have-files-open
+          runbook: docs/operations/failure-modes.md#more-clients-connect-than-a-node-may-have-files-open

@@ -1,6 +1,8 @@
 /** The examples of the documents that need a cluster, run against one. */
-import { fileURLToPath } from 'node:url';
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe } from 'vitest';
+import { workspace } from '../bundled-command.ts';
 import { type RunningCluster, startCluster } from '../running-cluster.ts';
 
 let running: RunningCluster;
@@ -11,8 +13,10 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => running[Symbol.asyncDispose]());
 
-for (const document of ['README.md', 'packages/client-sdk/README.md']) {
+const guides = readdirSync(join(workspace, 'docs/guides')).map((name) => `docs/guides/${name}`);
+
+for (const document of ['README.md', 'packages/client-sdk/README.md', ...guides]) {
   describe(document, async () => {
-    await import(fileURLToPath(new URL(`../../../${document}`, import.meta.url)));
+    await import(join(workspace, document));
   });
 }

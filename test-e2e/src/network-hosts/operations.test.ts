@@ -1,6 +1,6 @@
 /**
- * What docs/operations.md tells to type, typed by a new user who has nothing but the package: on three servers, and on a machine of his
- * own.
+ * Types the commands of docs/operations as a new user would, with nothing but the package: on three servers, and on
+ * the user's own machine.
  */
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -40,17 +40,19 @@ interface Targets {
   readonly data: { readonly activeTargets: readonly { readonly health: string; readonly lastError: string }[] };
 }
 
-/** What a section has in its blocks, each without what indents it. */
-async function blocksOf(section: string): Promise<string[]> {
-  const document = await readFile(join(workspace, 'docs/operations.md'), 'utf8');
-  const [, text = ''] = document.split(new RegExp(`^#+ ${section}$`, 'm'));
-  const [before = ''] = text.split(/^## /m);
-  return [...before.matchAll(/^( *)```(?:sh|js)\n([^]*?)^\1```$/gm)].map(([, indent = '', block = '']) =>
+function readPage(page: string): Promise<string> {
+  return readFile(join(workspace, `docs/operations/${page}.md`), 'utf8');
+}
+
+/** Returns the code blocks of a page, without their indentation. */
+async function blocksOf(page: string): Promise<string[]> {
+  const text = await readPage(page);
+  return [...text.matchAll(/^( *)```(?:sh|js)\n([^]*?)^\1```$/gm)].map(([, indent = '', block = '']) =>
     block.replaceAll(new RegExp(`^${indent}`, 'gm'), '').trim(),
   );
 }
 
-describe.skipIf(whyNot !== undefined)(`docs/operations.md ${whyNot ?? ''}`.trim(), () => {
+describe.skipIf(whyNot !== undefined)(`docs/operations ${whyNot ?? ''}`.trim(), () => {
   let folder: TemporaryFolder;
   let hosts: NetworkHosts;
   let printed: string;
@@ -113,9 +115,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations.md ${whyNot ?? ''}`.trim(
   }
 
   it('sets up three servers, and a program writes and reads', { timeout: 180_000 }, async () => {
-    const [init = '', again = '', status = '', typed = '', curl = '', create = ''] = await blocksOf(
-      'A cluster on several machines',
-    );
+    const [init = '', again = '', status = '', typed = '', curl = '', create = ''] = await blocksOf('set-up');
     program = typed;
     printed = await type(ownMachine, init);
     const joining = [...printed.matchAll(/^on (\S+):7400:\n(echo kvi1\.\S+ \| npx kv join -)$/gm)];
@@ -136,8 +136,8 @@ describe.skipIf(whyNot !== undefined)(`docs/operations.md ${whyNot ?? ''}`.trim(
   });
 
   it('adds a server, and removes it', { timeout: 180_000 }, async () => {
-    const [invite = '', status = ''] = await blocksOf('Adding a server');
-    const [leave = ''] = await blocksOf('Removing a server');
+    const [invite = '', status = ''] = await blocksOf('add-server');
+    const [leave = ''] = await blocksOf('remove-server');
     const joining = await start(newServer, (await type(ownMachine, invite)).trim());
     expect((await type(servers[1], status)).match(/ alive /g)).toHaveLength(4);
     const variables = /^export .*$/m.exec(printed)?.[0] ?? '';
@@ -151,7 +151,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations.md ${whyNot ?? ''}`.trim(
   });
 
   it('lowers and raises the number of copies', { timeout: 120_000 }, async () => {
-    const [copies = ''] = await blocksOf('Changing the number of copies');
+    const [copies = ''] = await blocksOf('copies');
     const withTls = copies.replace('curl', asAdmin).replace('http://127.0.0.1', `https://${servers[0]}`);
     const ask = async (path: string): Promise<unknown> =>
       JSON.parse(await type(ownMachine, `${asAdmin} https://${servers[0]}:7400/v1/${path}`));
@@ -164,12 +164,12 @@ describe.skipIf(whyNot !== undefined)(`docs/operations.md ${whyNot ?? ''}`.trim(
       expect(new Set(partitions.map(({ owners }) => owners.length))).toEqual(new Set([replicas]));
     }
     const variables = /^export .*$/m.exec(printed)?.[0] ?? '';
-    const [, , , , curl = ''] = await blocksOf('A cluster on several machines');
+    const [, , , , curl = ''] = await blocksOf('set-up');
     expect(await type(ownMachine, `${variables}; ${curl}`)).toBe('hello');
   });
 
   it('weighs a larger server more', { timeout: 60_000 }, async () => {
-    const [weigh = ''] = await blocksOf('Servers of different sizes');
+    const [weigh = ''] = await blocksOf('weights');
     expect(await type(ownMachine, weigh)).toBe('');
     const weightOf = async (name: string): Promise<unknown> => {
       const status = await type(ownMachine, `${asAdmin} https://${servers[1]}:7400/v1/cluster/status`);
@@ -181,8 +181,8 @@ describe.skipIf(whyNot !== undefined)(`docs/operations.md ${whyNot ?? ''}`.trim(
   });
 
   it('lets the cluster choose its size', { timeout: 180_000 }, async () => {
-    const [, allow = '', ask = ''] = await blocksOf('Letting the cluster choose its size');
-    const [, again = ''] = await blocksOf('A cluster on several machines');
+    const [, allow = '', ask = ''] = await blocksOf('autoscaling');
+    const [, again = ''] = await blocksOf('set-up');
     for (const [index, host] of servers.entries()) {
       await type(host, allow);
       await stop(runningOn[index]!);
@@ -197,7 +197,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations.md ${whyNot ?? ''}`.trim(
   });
 
   it('lets a client in, as far as its token allows', { timeout: 60_000 }, async () => {
-    const [create = '', list = ''] = await blocksOf('Let a client in');
+    const [create = '', list = ''] = await blocksOf('tokens');
     const variables = (await type(ownMachine, create)).trim();
     expect(await type(ownMachine, `${variables}; node program.mjs`)).toBe('hello\n');
     const [, id = ''] = /KV_TOKEN=kv_(\w{8})_/.exec(variables) ?? [];
@@ -212,7 +212,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations.md ${whyNot ?? ''}`.trim(
 
   const watches = `has Prometheus watch the nodes${whyNoPrometheus}`;
   it.skipIf(whyNoPrometheus !== '')(watches, { timeout: 60_000 }, async () => {
-    const document = await readFile(join(workspace, 'docs/operations.md'), 'utf8');
+    const document = await readPage('monitoring');
     const [, create = ''] = /`(npx kv token create prometheus [^`]*)`/.exec(document) ?? [];
     await type(ownMachine, create);
     await type(ownMachine, 'cp kv-cluster/ca.pem node_modules/kv/deploy/prometheus/*.yaml .');
@@ -230,7 +230,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations.md ${whyNot ?? ''}`.trim(
   });
 
   it("renews a server's certificate while it runs", { timeout: 60_000 }, async () => {
-    const [invite = '', join = ''] = await blocksOf("Renew a server's certificate");
+    const [invite = '', join = ''] = await blocksOf('renew-certificates');
     const show = `const socket = require('tls').connect({ host: '${servers[0]}', port: 7400, rejectUnauthorized: false }, () => {
       console.log(socket.getPeerCertificate().serialNumber);
       socket.destroy();
@@ -259,7 +259,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations.md ${whyNot ?? ''}`.trim(
   });
 
   itIfLong('has a new server take the place of one that is gone', { timeout: 180_000 }, async () => {
-    const [invite = '', status = ''] = await blocksOf('Adding a server');
+    const [invite = '', status = ''] = await blocksOf('add-server');
     await stop(runningOn[2]!);
     const isDown = async (): Promise<void> => expect(await type(servers[0], status)).toMatch(/ down /);
     await vi.waitFor(isDown, { timeout: 90_000, interval: 1000 });
@@ -278,7 +278,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations.md ${whyNot ?? ''}`.trim(
   });
 
   it('backs up three servers, and restores everything into two others', { timeout: 180_000 }, async () => {
-    const [backup = '', init = '', restore = '', replace = ''] = await blocksOf('Back up and restore');
+    const [backup = '', init = '', restore = '', replace = ''] = await blocksOf('backup');
     expect(await type(ownMachine, backup)).toContain('of 3 members is in backups');
     await Promise.all(nodes.map(stop));
     for (const host of servers) await rm(homeOf(host, '.data'), { recursive: true });
@@ -295,7 +295,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations.md ${whyNot ?? ''}`.trim(
   });
 
   it('continues without the lost servers', { timeout: 180_000 }, async () => {
-    const [recover = ''] = await blocksOf('When most servers are lost');
+    const [recover = ''] = await blocksOf('recover');
     await stop(runningOn[1]!);
     // There are only two.
     const typed = recover.replace(' node-3', '');
@@ -306,7 +306,7 @@ describe.skipIf(whyNot !== undefined)(`docs/operations.md ${whyNot ?? ''}`.trim(
   });
 
   itIfLong('has copies in two data centres', { timeout: 180_000 }, async () => {
-    const [create = ''] = await blocksOf('Data centres');
+    const [create = ''] = await blocksOf('data-centres');
     await Promise.all(nodes.map(stop));
     const places = ['berlin/a', 'berlin/b', 'berlin/c', 'paris/a', 'paris/b'];
     const five = [...servers, newServer, ownMachine];
@@ -330,8 +330,8 @@ describe.skipIf(whyNot !== undefined)(`docs/operations.md ${whyNot ?? ''}`.trim(
       timeout: 300_000,
     },
     async () => {
-      const [, status = '', join = ''] = await blocksOf('Adding a server');
-      const [replace = '', remove = ''] = await blocksOf('Replacing a server that is gone');
+      const [, status = '', join = ''] = await blocksOf('add-server');
+      const [replace = '', remove = ''] = await blocksOf('replace-server');
       const key = 'http://127.0.0.1:7400/v1/keyspaces/default/keys/greeting';
       const until = (isSo: (told: string) => void): Promise<void> =>
         vi.waitFor(async () => isSo(await type(singleMachine, status)), { timeout: 90_000, interval: 1000 });

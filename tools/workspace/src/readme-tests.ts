@@ -1,5 +1,5 @@
 /**
- * Makes a README a test file: each fenced `ts` or `js` block runs as a module of its own, and what it logs must be what its
+ * Makes a Markdown page a test file: each fenced `ts` or `js` block runs as a module of its own, and what it logs must be what its
  * `// →` comments say, in order. A vite plugin, so that packages need no code for it and import nothing.
  */
 import { readFileSync } from 'node:fs';
@@ -10,9 +10,11 @@ const expectation = /\/\/ → (.*)$/gm;
 /** The cluster of `npm start`; where `KV_URL` names another one, the blocks use that. */
 const clusterOfStart = /'kv:\/\/127\.0\.0\.1:7400[^']*'/g;
 /** The entry points of the package `kv` are bundles, which may not be built. Examples get the packages that they come from. */
-const sourcesOfKv = new Map([
+export const sourcesOfKv = new Map([
   ['kv', '@kv/client-sdk'],
   ['kv/embedded', '@kv/embedded'],
+  ['kv/keyv', '@kv/client-sdk/keyv'],
+  ['kv/unstorage', '@kv/client-sdk/unstorage'],
 ]);
 
 export function readmeTests(): Plugin {
@@ -25,7 +27,7 @@ export function readmeTests(): Plugin {
     },
     load(id) {
       const [path = '', query] = id.split('?', 2);
-      if (!path.endsWith('README.md')) return undefined;
+      if (!path.endsWith('.md')) return undefined;
       const blocks = [...readFileSync(path, 'utf8').matchAll(fencedBlock)].map(([, code = '']) => code);
       const number = /^block=(\d+)/.exec(query ?? '')?.[1];
       if (number === undefined) return testModule(path, blocks);
@@ -39,7 +41,7 @@ function testModule(path: string, blocks: readonly string[]): string {
   const tests = blocks.map((code, number) => {
     const expected = [...code.matchAll(expectation)].map(([, text = '']) => text.trim());
     const url = JSON.stringify(`${path}?block=${number}&lang.ts`);
-    return `test('README example ${number + 1}', { timeout: 60_000 }, async () => {
+    return `test('example ${number + 1}', { timeout: 60_000 }, async () => {
       const logged = [];
       const log = vi.spyOn(console, 'log').mockImplementation((...values) => void logged.push(format(...values)));
       try { await import(${url}); } finally { log.mockRestore(); }

@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import ts from 'typescript';
 import { expect, it } from 'vitest';
+import { sourcesOfKv } from './readme-tests.ts';
 import { listFiles, root } from './repository.ts';
 
 const options: ts.CompilerOptions = {
@@ -15,6 +16,10 @@ const options: ts.CompilerOptions = {
   skipLibCheck: true,
 };
 
+function importSources(code: string): string {
+  return code.replace(/(?<=from ')[^']+/g, (name) => sourcesOfKv.get(name) ?? name);
+}
+
 /** The blocks of the documents that are labelled `ts`, each as a file beside its document. */
 function examples(): Map<string, string> {
   const documents = listFiles().filter((path) => path.endsWith('.md'));
@@ -22,7 +27,7 @@ function examples(): Map<string, string> {
     documents.flatMap((document) => {
       const blocks = [...readFileSync(join(root, document), 'utf8').matchAll(/^```ts\n([\s\S]*?)^```$/gm)];
       return blocks.map(
-        ([, code = ''], index) => [join(root, dirname(document), `example-${index + 1}.ts`), code] as const,
+        ([, code = ''], index) => [join(root, `${document}-example-${index + 1}.ts`), importSources(code)] as const,
       );
     }),
   );

@@ -13,7 +13,7 @@ const usages: Readonly<Record<string, string>> = {
   'npm run simulate': 'packages/simulation/src/cli/arguments.ts',
   'npm run bench': 'tools/bench/src/storage/storage-arguments.ts',
   'npm run e2e': 'test-e2e/src/cli.ts',
-  'node apps/node/dist/main.js': 'apps/node/README.md',
+  'node apps/node/dist/main.js': 'docs/reference/options.md',
 };
 
 function commands(): Names {

@@ -1,4 +1,4 @@
-/** A node that has run without TLS starts with certificates, and these are made as docs/operations.md says. */
+/** A node that has run without TLS starts with certificates, made as docs/operations/tls.md says. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,7 +7,7 @@ import { type ClientTls, eventually, send, TestCluster } from '@kv/node/testing'
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { init as runInit, join as runJoin } from '../testing/commands.ts';
 
-const document = readFileSync(new URL('../../../../docs/operations.md', import.meta.url), 'utf8');
+const document = readFileSync(new URL('../../../../docs/operations/tls.md', import.meta.url), 'utf8');
 const path = '/v1/keyspaces/default/keys/kept';
 
 let cluster: TestCluster;

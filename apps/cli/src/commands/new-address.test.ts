@@ -103,12 +103,11 @@ it('two nodes exchange their addresses, but one does not get the address of the 
   await allFound([cluster.node(0), b, c], [first, third, second]);
 }, 60_000);
 
-it('a server with a certificate moves by the steps in docs/operations.md', async () => {
-  const document = readFileSync(new URL('../../../../docs/operations.md', import.meta.url), 'utf8');
-  const section = document.slice(document.indexOf('## Moving a server to another address'));
+it('a server with a certificate moves by the steps in docs/operations/move-server.md', async () => {
+  const document = readFileSync(new URL('../../../../docs/operations/move-server.md', import.meta.url), 'utf8');
   const [first = '', second = '', free = ''] = await freeAddresses(3);
   const moved = free.replace('127.0.0.1', 'localhost');
-  const [invite = '', line = ''] = [...section.matchAll(/```\w+\n *(.*)\n/g)].map(([, text = '']) =>
+  const [invite = '', line = ''] = [...document.matchAll(/```\w+\n *(.*)\n/g)].map(([, text = '']) =>
     text.replace(/10\.0\.0\.5(:7400)?/, moved),
   );
   const made = join(folder, 'kv-cluster');

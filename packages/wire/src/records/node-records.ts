@@ -22,7 +22,7 @@ export interface KnownIncarnation extends Incarnation {
 }
 
 /**
- * The node's write mark and the incarnations of the other members, which it remembers across restarts. See lives.md.
+ * The node's write mark and the incarnations of the other members, kept across restarts. See incarnations.md.
  */
 export interface IncarnationsRecord {
   /** The node's own write mark. */
@@ -100,7 +100,7 @@ export const decodeLossRecord: Decode<LossRecord> = loss.decode;
 
 /**
  * The progress of a range that a node receives in a rebalance. Afterwards it records the step that brought the range.
- * See taking.md.
+ * See incoming-range.md.
  */
 export interface IncomingRangeRecord {
   /** The epoch in which the step began. */

@@ -8,7 +8,7 @@ import { describeDurations } from './collectors.ts';
 import { NodeMetrics } from './metrics.ts';
 
 const read = (path: string): string => readFileSync(new URL(`../../../../../../${path}`, import.meta.url), 'utf8');
-const document = read('docs/metrics.md');
+const document = read('docs/reference/metrics.md');
 const own = /^kv_/;
 
 let cluster: TestCluster;
@@ -40,14 +40,17 @@ function labelsOf(name: string): string[] {
   return [...labels.matchAll(/(\w+)="/g)].map(([, label = '']) => label);
 }
 
-it.skipIf(process.platform !== 'linux')('docs/metrics.md has every metric, its labels and its meaning', () => {
-  const rows = [...document.matchAll(/^\| `(\w+)(?:\{([\w,]+)\})?` \| [^|]+ \| ([^|]+) \|.*\|$/gm)];
-  const documented = rows.map(([, name = '', labels = '', meaning]) => [name, labels, meaning]);
-  const expected = [...exported.matchAll(/^# HELP (\w+) (.*)$/gm)].map(([, name = '', meaning]) => {
-    return [name, own.test(name) ? labelsOf(name).join(',') : '', meaning];
-  });
-  expect(documented.sort()).toEqual(expected.sort());
-});
+it.skipIf(process.platform !== 'linux')(
+  'docs/reference/metrics.md has every metric, its labels and its meaning',
+  () => {
+    const rows = [...document.matchAll(/^\| `(\w+)(?:\{([\w,]+)\})?` \| [^|]+ \| ([^|]+) \|.*\|$/gm)];
+    const documented = rows.map(([, name = '', labels = '', meaning]) => [name, labels, meaning]);
+    const expected = [...exported.matchAll(/^# HELP (\w+) (.*)$/gm)].map(([, name = '', meaning]) => {
+      return [name, own.test(name) ? labelsOf(name).join(',') : '', meaning];
+    });
+    expect(documented.sort()).toEqual(expected.sort());
+  },
+);
 
 it('the buckets of a histogram have what lasted so long or shorter', () => {
   const [counters, durations] = [createCounters(), createDurations()];

@@ -3,11 +3,9 @@ import { describe, expect, it } from 'vitest';
 import { problemTypes } from './base/problem-details.ts';
 import { optionRows } from './config/config.ts';
 
-const readme = readFileSync(new URL('../README.md', import.meta.url), 'utf8');
-
-/** The cells of the table whose header row has these cells. */
-function tableWith(...header: readonly string[]): string[][] {
-  const lines = readme.split('\n');
+/** The cells of the table in this page of docs/reference whose header row has these cells. */
+function tableWith(page: string, header: readonly string[]): string[][] {
+  const lines = readFileSync(new URL(`../../../docs/reference/${page}`, import.meta.url), 'utf8').split('\n');
   const start = lines.findIndex((line) => JSON.stringify(cellsOf(line)) === JSON.stringify(header));
   const end = lines.findIndex((line, index) => index > start && !line.startsWith('|'));
   return lines.slice(start + 2, end).map(cellsOf);
@@ -21,7 +19,7 @@ function cellsOf(line: string): string[] {
     .map((cell) => cell.trim().replaceAll('\\|', '|'));
 }
 
-describe('the README', () => {
+describe('the reference', () => {
   it('lists every option as the schema has it', () => {
     const rows = optionRows().map(({ flag, variable, value, fallback, description }) => [
       `\`${value === undefined ? flag : `${flag} ${value}`}\``,
@@ -29,7 +27,7 @@ describe('the README', () => {
       fallback === undefined ? '' : `\`${fallback}\``,
       description,
     ]);
-    expect(tableWith('flag', 'variable', 'default', 'meaning')).toEqual(rows);
+    expect(tableWith('options.md', ['flag', 'variable', 'default', 'meaning'])).toEqual(rows);
   });
 
   it('lists every code of a problem under its status', () => {
@@ -39,6 +37,6 @@ describe('the README', () => {
       const names = codes.filter(([, type]) => type.status === status).map(([code]) => `\`${code}\``);
       return [String(status), names.join(' ')];
     });
-    expect(tableWith('status', 'codes')).toEqual(rows);
+    expect(tableWith('http-api.md', ['status', 'codes'])).toEqual(rows);
   });
 });
