@@ -1,8 +1,7 @@
 /**
- * A deterministic simulator: a virtual clock, network and disk in which any code can run that takes time, randomness,
- * network and disk from outside; a cluster of real `@kv/cluster-node`s in it, under faults; and checkers of what
- * clients saw.
- * @packageDocumentation
+ * A deterministic simulator. It provides a virtual clock, network and disk for any code that takes time, randomness,
+ * network and disk from outside. It also runs a cluster of real `@kv/cluster-node`s under faults, and checks the
+ * clients' history.
  */
 export { checkHistory } from './checkers/check-history.ts';
 export { linearizability } from './checkers/linearizability/linearizability.ts';

@@ -1,4 +1,4 @@
-/** What a campaign of many seeds adds up to: the figures that say whether "no violation" means anything. */
+/** The totals of a campaign. They show if a run without violations has tested anything. */
 import { addAvailability, type Availability } from './checkers/availability.ts';
 import type { Violation } from './history/history.ts';
 import type { SeedResult } from './run-seed.ts';
@@ -8,18 +8,18 @@ import { type FaultKind, faultKinds } from './world/kernel/fault-log.ts';
 /** How the search for one planted bug ended. */
 export interface BugSearch {
   readonly name: string;
-  /** Seeds run until it was found, `null` when it was not. */
+  /** The number of seeds run until the bug was found, or `null` if it was not found. */
   readonly seeds: number | null;
-  /** The seed that found it, which is clean without the bug, and the check that did. */
+  /** The seed and the check that found the bug. The seed is clean without the bug. */
   readonly seed?: number;
   readonly check?: string;
 }
 
-/** A seed that broke a promise, with all that is needed to see it again. */
+/** A seed that broke a promise, with everything needed to reproduce it. */
 export interface FailedSeed {
   readonly seed: number;
   readonly replay: string;
-  /** Replays it with no more faults than it needs; only for the first failing seeds. */
+  /** The command that replays it with only the faults that it needs. Set for the first few failing seeds. */
   readonly reduced?: string;
   readonly violations: readonly Violation[];
   readonly options: SeedResult['options'];
@@ -36,15 +36,15 @@ export interface Report {
   readonly plantedBugs: {
     readonly planted: number;
     readonly found: number;
-    /** Of those found. */
+    /** The median over the bugs that were found. */
     readonly medianSeeds: number | null;
     readonly each: readonly BugSearch[];
   };
-  /** `fired`: how often it took effect. `seeds`: in how many seeds it did while operations were under way. */
+  /** `fired` counts how often a fault took effect. `seeds` counts the seeds in which it hit pending operations. */
   readonly faults: Readonly<Record<FaultKind, { readonly fired: number; readonly seeds: number }>>;
-  /** How often an ambush killed a node, by the part that the node had and the message that it sent or was to get. */
+  /** Counts the nodes that ambushes killed, by their role and the message that they sent or were about to receive. */
   readonly kills: Readonly<Record<string, number>>;
-  /** Of the seeds whose only faults are kills of one node at a time. */
+  /** Covers only the seeds whose faults are kills of one node at a time. */
   readonly availability: Availability;
   readonly operations: number;
   readonly succeeded: number;
@@ -56,14 +56,14 @@ export interface Report {
 
 export interface CampaignResults {
   readonly scenario: string;
-  /** What every run left out, and the bug that was planted into it. */
+  /** The faults that every run left out, and the bug that was planted into it. */
   readonly without: readonly PlannedKind[];
   readonly bug?: string | undefined;
   /** One result of each seed. */
   readonly results: readonly SeedResult[];
   /** Seeds whose two runs had different hashes. */
   readonly mismatches: readonly number[];
-  /** Of failing seeds, the kinds of faults that they fail without. */
+  /** For each reduced seed, the kinds of faults that it does not need in order to fail. */
   readonly reductions: ReadonlyMap<number, readonly PlannedKind[]>;
   readonly bugs: readonly BugSearch[];
 }
@@ -114,7 +114,7 @@ export function isClean({ violations, hashMismatches, plantedBugs }: Report): bo
   return violations === 0 && hashMismatches === 0 && plantedBugs.found === plantedBugs.planted;
 }
 
-/** The middle one; of two middle ones the mean. */
+/** For an even count, returns the mean of the two middle values. */
 export function median(values: readonly number[]): number | null {
   if (values.length === 0) return null;
   const sorted = [...values].sort((a, b) => a - b);

@@ -7,7 +7,7 @@ import type { ScenarioName } from './scenario/scenarios.ts';
 import { Simulation } from './scenario/simulation.ts';
 
 /** Runs within which each planted bug must be found; most take a few. */
-const mostRuns = 150;
+const maxRuns = 150;
 
 /** With small clusters; those of the seeds before it take three times as long. */
 const firstSeed = 6;
@@ -85,7 +85,7 @@ describe('runSeed', () => {
     }
   });
 
-  it('is the same again from the same seed, and not from another', async () => {
+  it('repeats a run for the same seed, and differs for another', async () => {
     const lines: string[][] = [[], []];
     const [first, again] = [
       await runSeed({ scenario: 'mixed', seed: 17, onTrace: (line) => lines[0]!.push(line) }),
@@ -102,7 +102,7 @@ describe('runSeed', () => {
     expect((await runSeed({ scenario: 'mixed', seed: 16 })).hash).not.toBe(first.hash);
   });
 
-  it('lets every operation succeed in the calm', async () => {
+  it('lets every operation succeed without faults', async () => {
     for (let seed = firstSeed; seed < firstSeed + 3; seed += 1) {
       const { violations, counts, faults } = await runSeed({ scenario: 'calm', seed });
       expect(violations, `seed ${seed}`).toEqual([]);
@@ -122,7 +122,7 @@ describe('runSeed', () => {
         return;
       }
       runs += 1;
-      if (runs === mostRuns) break;
+      if (runs === maxRuns) break;
     }
     expect.fail(`${bug.name} was not found in ${runs} runs`);
   });

@@ -1,4 +1,4 @@
-/** One seed, from nothing to a verdict. */
+/** Runs one seed and checks the result. */
 import type { Availability } from './checkers/availability.ts';
 import type { Violation } from './history/history.ts';
 import type { FaultEpisode } from './scenario/fault-plan.ts';
@@ -11,16 +11,16 @@ import type { FaultCount, FaultKind } from './world/kernel/fault-log.ts';
 export interface SeedResult {
   readonly scenario: ScenarioName;
   readonly seed: number;
-  /** Of everything that happened. Two runs of a seed have the same one. */
+  /** The hash of the trace. Two runs of a seed have the same one. */
   readonly hash: string;
   readonly violations: readonly Violation[];
   readonly faults: Readonly<Record<FaultKind, FaultCount>>;
   /** See `FaultLog.kills`. */
   readonly kills: Readonly<Record<string, number>>;
-  /** Only of a seed in which every key must stay available. */
+  /** Set only for a seed in which every key must stay available. */
   readonly availability?: Availability | undefined;
   readonly counts: OperationCounts;
-  /** Events of virtual time, and their last moment in milliseconds. */
+  /** The number of events that ran, and the virtual time at the end, in milliseconds. */
   readonly events: number;
   readonly virtualMs: number;
   readonly options: ScenarioOptions;

@@ -1,20 +1,22 @@
 /**
- * An acceptor never breaks its promise: once it has told a proposer that it takes nothing from lower ballots of a key, it
- * takes nothing from them, through every crash, as long as its disk lives. Nor does a member that takes its copy over. Checked while the
- * simulation runs.
+ * Checks that an acceptor never breaks its promise. Once it has promised a ballot for a key, it accepts no lower
+ * ballot, across crashes, as long as its disk is intact. The promise also binds a member that receives its copy. Runs
+ * during the simulation.
  */
 import { type Ballot, compareBallots } from '@kv/quorum';
 import type { Violation } from '../history/history.ts';
 
-/** What an acceptor told a proposer about a key. */
+/** An acceptor's reply to a proposer about one key. */
 export interface AcceptorClaim {
   readonly acceptor: string;
-  /** Which copy it has, see {@link Succession}. Default: its own. */
+  /** The copy that the acceptor holds, see {@link Succession}. Default: its own. */
   readonly copy?: string;
-  /** It has given its copy up, and says yet what it decided before. */
+  /** True if the acceptor has handed its copy over, and the reply was decided before that. */
   readonly isLate?: boolean;
   readonly key: string;
-  /** It `promised`, or `accepted` something, under this ballot, or told that it is the highest that it knows of. */
+  /**
+   * The acceptor `promised` or `accepted` this ballot, or `told` the proposer that it is the highest one that it knows.
+   */
   readonly what: 'promised' | 'accepted' | 'told';
   readonly ballot: Ballot | undefined;
   /** Virtual milliseconds. */
@@ -33,7 +35,7 @@ export class AcceptorMemory {
     const before = this.#highest.get(`${copy} ${key}`);
     const isLower = before !== undefined && (ballot === undefined || compareBallots(ballot, before.ballot) < 0);
     if (isLower) {
-      // What became durable together may be told in any order.
+      // Replies that became durable together may be sent in any order.
       if (before.at === at || isLate) return;
       const now = ballot === undefined ? 'nothing' : shortBallot(ballot);
       const who = before.acceptor === acceptor ? '' : `${before.acceptor}, whose copy it took over, `;

@@ -3,7 +3,10 @@ import type { Violation } from '../history/history.ts';
 
 const limitMs = 5000;
 
-/** The time between two operations on a key that succeeded, in virtual milliseconds. The key may have been unavailable for all of it. */
+/**
+ * The time between two successful operations on a key, in virtual milliseconds. The key may have been unavailable for
+ * all of it.
+ */
 export interface Wait {
   readonly key: string;
   readonly from: number;
@@ -19,7 +22,7 @@ export interface Kill {
 
 export interface RoleFigures {
   readonly kills: number;
-  /** Between one of these kills and the next kill. */
+  /** The longest wait between one of these kills and the next kill. */
   readonly longestWaitMs: number;
 }
 
@@ -37,7 +40,10 @@ export function checkAvailability(waits: readonly Wait[]): Violation[] {
     });
 }
 
-/** The figures of one seed. @param kills in the order of time */
+/**
+ * Computes the figures of one seed.
+ * @param kills sorted by time
+ */
 export function availabilityOf(kills: readonly Kill[], waits: readonly Wait[]): Availability {
   const longest = (after: number, before = Infinity): number => {
     const meant = waits.filter(({ from, until }) => until > after && from < before);

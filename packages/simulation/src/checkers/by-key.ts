@@ -1,4 +1,4 @@
-/** Records in groups of one key each, every group in the order of the list. */
+/** Groups records by key. Each group keeps the order of the list. */
 export function byKey<Record extends { readonly key: string }>(records: readonly Record[]): Map<string, Record[]> {
   const groups = new Map<string, Record[]>();
   for (const record of records) {

@@ -170,7 +170,7 @@ describe('monotoneReads (2R > N)', () => {
   const [older, newer] = [write('w1', versionAt(10)), write('w2', versionAt(20), { outcome: 'unknown' })];
   const writes = [older, newer];
 
-  it('finds a read that goes back behind another that had ended, whoever reads', () => {
+  it('finds a read that is older than an earlier one, across clients', () => {
     expect(monotoneReads(history(writes, [read('r1', newer, 30), read('r2', older, 40)]))).toHaveLength(1);
     expect(monotoneReads(history(writes, [read('r1', older, 30), read('r2', undefined, 40)]))).toHaveLength(1);
   });
@@ -226,31 +226,31 @@ describe('honestOutcomes', () => {
 
 describe('timeToLive', () => {
   // Whatever its version says.
-  const mortal = write('w', versionAt(90_000), { ttlMs: 500, deadline: { lowestMs: 1480, highestMs: 1500 } });
+  const expiring = write('w', versionAt(90_000), { ttlMs: 500, deadline: { lowestMs: 1480, highestMs: 1500 } });
   const time = (lowestMs: number, highestMs: number) => ({ time: { lowestMs, highestMs } });
-  const found = (lowestMs: number, highestMs: number) => read('r', mortal, 20, time(lowestMs, highestMs));
+  const found = (lowestMs: number, highestMs: number) => read('r', expiring, 20, time(lowestMs, highestMs));
   const expired = { outcome: 'absent', value: undefined } as const;
 
   it('finds a read of a value whose time was surely over, and one that missed a value whose time was not', () => {
-    expect(timeToLive(history([mortal], [found(1500, 1600)]))).toHaveLength(1);
-    expect(timeToLive(history([mortal], [{ ...found(1400, 1479), ...expired }]))).toHaveLength(1);
-    expect(honestOutcomes(history([mortal], [{ ...found(1400, 1479), ...expired }]))).toEqual([]);
+    expect(timeToLive(history([expiring], [found(1500, 1600)]))).toHaveLength(1);
+    expect(timeToLive(history([expiring], [{ ...found(1400, 1479), ...expired }]))).toHaveLength(1);
+    expect(honestOutcomes(history([expiring], [{ ...found(1400, 1479), ...expired }]))).toEqual([]);
   });
 
   it('allows either where the time may have come and may not', () => {
     for (const change of [{}, expired]) {
-      expect(timeToLive(history([mortal], [{ ...found(1499, 1500), ...change }]))).toEqual([]);
-      expect(timeToLive(history([mortal], [{ ...found(-Infinity, 9999), ...change }]))).toEqual([]);
+      expect(timeToLive(history([expiring], [{ ...found(1499, 1500), ...change }]))).toEqual([]);
+      expect(timeToLive(history([expiring], [{ ...found(-Infinity, 9999), ...change }]))).toEqual([]);
     }
     expect(timeToLive(history([write('w', versionAt(1000))], [found(5000, 5000)]))).toEqual([]);
-    expect(timeToLive(history([{ ...mortal, version: undefined }], [found(5000, 5000)]))).toEqual([]);
+    expect(timeToLive(history([{ ...expiring, version: undefined }], [found(5000, 5000)]))).toEqual([]);
   });
 
   it('finds a value that comes back after it had expired for a majority, unless a clock may be to blame', () => {
-    const later = { ...mortal, deadline: { lowestMs: 1480, highestMs: 9000 } };
-    const first = { ...read('a', mortal, 20, { ...time(1490, 1500), r: 2 }), ...expired };
+    const later = { ...expiring, deadline: { lowestMs: 1480, highestMs: 9000 } };
+    const first = { ...read('a', expiring, 20, { ...time(1490, 1500), r: 2 }), ...expired };
     const second = (lowestMs: number, change = {}) =>
-      read('b', mortal, 40, { ...time(lowestMs, lowestMs + 10), r: 2, ...change });
+      read('b', expiring, 40, { ...time(lowestMs, lowestMs + 10), r: 2, ...change });
     expect(timeToLive(history([later], [first, second(1501)]))).toHaveLength(1);
     expect(timeToLive(history([later], [first, second(1500)]))).toEqual([]);
     expect(timeToLive(history([later], [first, second(1501, { r: 1 })]))).toEqual([]);
@@ -283,18 +283,18 @@ describe('convergence', () => {
     expect(convergence(legal, [damaged(versionAt(10), 'y'), ...whole])).toHaveLength(1);
   });
 
-  it('is content when all hold what was read, or nobody holds anything', () => {
+  it('accepts replicas that all hold what was read, or all hold nothing', () => {
     expect(convergence(legal, [copy('n1', versionAt(10)), copy('n2', versionAt(10))])).toEqual([]);
     const nothing = history([], [read('f', undefined, 100, { r: 3, final: true })]);
     expect(convergence(nothing, [copy('n1', undefined, 'none'), copy('n2', undefined, 'none')])).toEqual([]);
   });
 
-  it('lets a value with a time to live be found and then forgotten, where anything is forgotten, and no other', () => {
-    const mortal = write('w', versionAt(10), { ttlMs: 500 });
+  it('lets only a value with a time to live be found and then purged, if the run purges', () => {
+    const expiring = write('w', versionAt(10), { ttlMs: 500 });
     const gone = [copy('n1', undefined, 'none'), copy('n2', undefined, 'none')];
-    const mortals = history([mortal], [read('f', mortal, 100, { r: 3, final: true })]);
-    expect(convergence({ ...mortals, forgetsAfterMs: 20 }, gone)).toEqual([]);
-    expect(convergence(mortals, gone)).toHaveLength(1);
+    const expiringWrites = history([expiring], [read('f', expiring, 100, { r: 3, final: true })]);
+    expect(convergence({ ...expiringWrites, forgetsAfterMs: 20 }, gone)).toEqual([]);
+    expect(convergence(expiringWrites, gone)).toHaveLength(1);
     expect(convergence({ ...legal, forgetsAfterMs: 20 }, gone)).toHaveLength(1);
   });
 });

@@ -1,12 +1,12 @@
 /**
- * A node's clock has heard of every version that the node names: the stamp of a frame is at least as high as each
- * version in it. Whoever merges that stamp therefore writes after everything it was told, the rule that makes stamp
- * order follow what happened (Kulkarni et al. 2014). Checked while the simulation runs.
+ * Checks that the stamp of a node's frame is at least as high as each version in the frame. A receiver that merges the
+ * stamp therefore writes after every version that it has seen, so stamp order follows causality (Kulkarni et al. 2014).
+ * Runs during the simulation.
  */
 import { compareStamps, type Stamp, type Version } from '@kv/quorum';
 import { shortVersion, type Violation } from '../history/history.ts';
 
-/** What one frame of a node says. */
+/** The stamp and the versions of one frame. */
 export interface StampedVersions {
   readonly node: string;
   /** Virtual milliseconds. */

@@ -1,7 +1,7 @@
 /**
- * Replicas agree in the end: once the faults are over and every key was read at R = N, all replicas of a key hold the
- * same version and the same bytes, and that version is the one which was read. One whose disk was damaged may hold another
- * version, but never other bytes under the same one.
+ * Checks that replicas converge. After the faults have ended and every key was read at R = N, all replicas of a key
+ * hold the version that was read, with the same bytes. A replica with a damaged disk may hold another version, but
+ * never other bytes under the same version.
  */
 import { sameVersion } from '@kv/quorum';
 import {
@@ -23,15 +23,15 @@ export function convergence(history: History, copies: readonly StoredCopy[]): Vi
     const agree = held.every((copy) => {
       return sameVersion(copy.version, first.version) ? copy.bytes === first.bytes : copy.damaged === true;
     });
-    const isNothing = first.version === undefined && read !== undefined && mayBeForgotten(read, history);
+    const isNothing = first.version === undefined && read !== undefined && mayBePurged(read, history);
     const asRead = read === undefined || isNothing || sameVersion(read.version, first.version);
     if (agree && asRead) return [];
     return [{ check: 'convergence', key, operations: read === undefined ? [] : [read.id], message: differing(held) }];
   });
 }
 
-/** A value with a time to live may have been found a moment before it was over, and forgotten then. */
-function mayBeForgotten({ outcome, value }: ReadRecord, { forgetsAfterMs, writes }: History): boolean {
+/** A read may find a value just before it expires, and the value may be purged afterwards. */
+function mayBePurged({ outcome, value }: ReadRecord, { forgetsAfterMs, writes }: History): boolean {
   if (forgetsAfterMs === undefined) return false;
   return outcome === 'absent' || writes.some((write) => write.ttlMs !== undefined && write.value === value);
 }

@@ -1,6 +1,6 @@
 /**
- * What a member keeps for an owner that is away comes to the owners in the end, also where others own the key by then: it may be all that
- * is left of the write, whether that was acknowledged or not.
+ * Checks that every hint eventually reaches the owners of its key, even if the owners have changed. The hint may be the
+ * only copy of the write, acknowledged or not.
  */
 import { compareVersions, type Version } from '@kv/quorum';
 import { answered, type ReadRecord, shortVersion, type Violation } from '../history/history.ts';
@@ -14,7 +14,7 @@ export interface KeptHint {
 }
 
 export class HintMemory {
-  /** Of each key the newest. */
+  /** The newest hint of each key. */
   readonly #kept = new Map<string, KeptHint>();
   readonly #violations: Violation[] = [];
 
@@ -22,13 +22,13 @@ export class HintMemory {
     return this.#violations;
   }
 
-  /** A member says that it keeps the version. */
+  /** Records that a member has acknowledged a hint. */
   kept(hint: KeptHint): void {
     const before = this.#kept.get(hint.key);
     if (before === undefined || compareVersions(hint.version, before.version) > 0) this.#kept.set(hint.key, hint);
   }
 
-  /** @param mayBeGone whether of a key nothing need be left */
+  /** @param mayBeGone returns true if the key may have been purged */
   settled(reads: readonly ReadRecord[], mayBeGone: (key: string) => boolean): void {
     for (const { id, key, version } of answered(reads).filter(({ final }) => final)) {
       const hint = this.#kept.get(key);

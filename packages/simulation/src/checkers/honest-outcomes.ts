@@ -1,6 +1,6 @@
 /**
- * What a client is told is true: the value of a write that was rejected is never read, and a read returns, under the
- * version of a write, what that write wrote: never a value that nobody wrote, another key's, or one not yet written.
+ * Checks that outcomes are true. The value of a rejected write is never read. A read returns each version with the
+ * value that was written under it: never an unknown value, another key's value, or a value that is not written yet.
  */
 import { formatVersion, sameVersion } from '@kv/quorum';
 import {
@@ -35,8 +35,8 @@ function foundFaults(read: ReadRecord, byValue: ReadonlyMap<string, WriteRecord>
 }
 
 /**
- * The tombstone that a read met is that of a delete that was not rejected, as far as the deletes' versions are known, or
- * of a value that may have expired; when it may, `time-to-live` knows.
+ * A tombstone must belong to a delete that was not rejected, as far as the versions of deletes are known, or to a value
+ * with a time to live. The `time-to-live` check decides if that value may have expired.
  */
 function tombstoneFaults(read: ReadRecord, byVersion: ReadonlyMap<string, WriteRecord>): Violation[] {
   if (read.version === undefined) return [];

@@ -10,7 +10,7 @@ let hints: KeptHints;
 let operationId: number;
 
 beforeEach(() => {
-  keeper = { life: {}, agedUpToMs: 0, hintsFor: () => 0 };
+  keeper = { incarnation: {}, agedUpToMs: 0, hintsFor: () => 0 };
   hints = new KeptHints(
     () => keeper,
     (id) => `at ${id}`,
@@ -53,7 +53,7 @@ describe('KeptHints', () => {
     expect(hints.violations).toMatchObject([{ check: 'kept-hints', key: 'a' }]);
   });
 
-  it('owes nothing that was acknowledged, is too old or was promised in another life', () => {
+  it('owes nothing that was acknowledged, is too old or was promised by another incarnation', () => {
     keep('a', 5);
     keep('b', 6);
     keeper.hintsFor = () => 1;
@@ -64,7 +64,7 @@ describe('KeptHints', () => {
     keeper.agedUpToMs = 5;
     write('keeper', 'at o', 'a', 5);
     keep('c', 8);
-    keeper.life = {};
+    keeper.incarnation = {};
     write('keeper', 'at o', 'c', 8);
     expect(hints.violations).toEqual([]);
   });

@@ -1,39 +1,40 @@
 /**
- * A member that says that it keeps a hint keeps it until the intended owner has acknowledged that write, or a newer one. So whoever hands
- * one over has at least as many hints for that owner as are still owed to it. Checked while the simulation runs.
+ * Checks that a member keeps an acknowledged hint until the intended owner has acknowledged that write or a newer one.
+ * So a member that delivers a hint must hold at least as many hints for that owner as it still owes. Runs during the
+ * simulation.
  */
 import { compareVersions, type Version } from '@kv/quorum';
 import type { Frame } from '@kv/wire';
 import { textOf } from '../history/fingerprint.ts';
 import { shortVersion, type Violation } from '../history/history.ts';
 
-/** A member that keeps hints, as it is now. */
+/** The current state of a member that keeps hints. */
 export interface Keeper {
-  /** Another object after each start: what it counts begins anew. */
-  readonly life: object;
-  /** It may have given up hints for writes before this, in milliseconds since 1970, for their age. */
+  /** A new object after each start, because the member's counters restart. */
+  readonly incarnation: object;
+  /** The member may have dropped hints for writes before this time as too old. Milliseconds since 1970. */
   readonly agedUpToMs: number;
-  /** Hints for the owner at this address that it keeps, or has told that it gave up. */
+  /** Counts the hints for the owner at this address that the member keeps or has reported as dropped. */
   hintsFor(owner: string): number;
 }
 
 interface Owed {
   readonly version: Version;
-  readonly life: object;
+  readonly incarnation: object;
 }
 
 export class KeptHints {
   readonly #keeperAt: (address: string) => Keeper | undefined;
   readonly #addressOf: (id: string) => string;
-  /** What each request to write is about; `owner`: the id of whom a hint is for. */
+  /** The key of each write request. `owner` is the id of a hint's intended owner. */
   readonly #asked = new Map<string, { readonly key: string; readonly owner?: string }>();
-  /** By keeper and owner: of each key the newest version that is kept. */
+  /** By keeper and owner: the newest hinted version of each key. */
   readonly #owed = new Map<string, Map<string, Owed>>();
-  /** By owner and key: the newest version that it acknowledged. */
+  /** By owner and key: the newest version that the owner has acknowledged. */
   readonly #acknowledged = new Map<string, Version>();
   readonly #violations: Violation[] = [];
 
-  /** @param keeperAt `undefined`: it is down, or its disk is damaged */
+  /** @param keeperAt returns `undefined` if the member is down or its disk is damaged */
   constructor(keeperAt: (address: string) => Keeper | undefined, addressOf: (id: string) => string) {
     this.#keeperAt = keeperAt;
     this.#addressOf = addressOf;
@@ -43,7 +44,7 @@ export class KeptHints {
     return this.#violations;
   }
 
-  /** To be told of each frame between members, when it is sent. */
+  /** Call this with each frame between members, when it is sent. */
   hear(from: string, to: string, { header, message }: Frame, at: number): void {
     const { operationId } = header;
     if (message.type === 'hint-write' || message.type === 'replica-write') {
@@ -65,21 +66,21 @@ export class KeptHints {
   }
 
   #keeps(keeper: string, owner: string, key: string, version: Version): void {
-    const life = this.#keeperAt(keeper)?.life;
-    if (life === undefined) return;
+    const incarnation = this.#keeperAt(keeper)?.incarnation;
+    if (incarnation === undefined) return;
     const name = `${keeper} ${owner}`;
     const owed = this.#owed.get(name) ?? new Map<string, Owed>();
-    this.#owed.set(name, owed.set(key, { version, life }));
+    this.#owed.set(name, owed.set(key, { version, incarnation }));
   }
 
   #handsOver(from: string, to: string, key: string, at: number): void {
     const owed = this.#owed.get(`${from} ${to}`);
     if (owed?.has(key) !== true) return;
     const keeper = this.#keeperAt(from);
-    for (const [each, { version, life }] of owed) {
+    for (const [each, { version, incarnation }] of owed) {
       const acknowledged = this.#acknowledged.get(`${to} ${each}`);
       const isDone = acknowledged !== undefined && compareVersions(acknowledged, version) >= 0;
-      if (isDone || life !== keeper?.life || version.ms <= keeper.agedUpToMs) owed.delete(each);
+      if (isDone || incarnation !== keeper?.incarnation || version.ms <= keeper.agedUpToMs) owed.delete(each);
     }
     const version = owed.get(key)?.version;
     if (keeper === undefined || version === undefined) return;

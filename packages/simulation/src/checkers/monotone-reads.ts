@@ -1,8 +1,8 @@
 /**
- * Strict reads never go backwards, whoever reads: when 2R > N a read answers only once N − R + 1 owners hold what it
- * returns, so every later read of as many replicas meets one of them (the write-back of Attiya, Bar-Noy and Dolev
- * 1995). A read whose receipt says that too few owners hold its answer promises nothing to later ones, and one that
- * counted fallbacks is promised nothing.
+ * Checks that strict reads never go backwards, across all clients. When 2R > N, a read answers only after N − R + 1
+ * owners hold its result, so every later read of as many replicas reaches one of them (the write-back of Attiya,
+ * Bar-Noy and Dolev 1995). Exempt are an earlier read whose receipt says that too few owners hold its result, and any
+ * read that counted fallbacks.
  */
 import { compareVersions } from '@kv/quorum';
 import { answered, describe, type History, isAfter, type ReadRecord, type Violation } from '../history/history.ts';

@@ -1,6 +1,6 @@
 /**
- * An acknowledged write is never lost: once the faults are over and everything is read at R = N, each key has a version
- * at least as high as every one that was acknowledged for it.
+ * Checks that no acknowledged write is lost. After the faults, the final read of each key at R = N returns a version at
+ * least as high as every acknowledged one.
  */
 import { compareVersions } from '@kv/quorum';
 import {

@@ -35,7 +35,7 @@ describe('one topology of each epoch', () => {
     expect(messages()).toEqual([]);
   });
 
-  it('finds an epoch that is told before a majority of its voters has accepted it, or of those before', () => {
+  it('finds an epoch that is announced before a majority of its voters, or of the previous ones, has accepted it', () => {
     const [voters, votersBefore] = [
       [id(1), id(2), id(3)],
       [id(1), id(4), id(5)],
@@ -68,7 +68,7 @@ describe('one topology of each epoch', () => {
     expect(messages()).toEqual(['a in its life 1 went back from epoch 2 to 1']);
   });
 
-  it('finds who does not go by a change when it is told', () => {
+  it('finds a node that does not use a change when it is reported as made', () => {
     topologies.toldAs(topology(2), [
       { node: 'a', epoch: 2 },
       { node: 'b', epoch: 1 },
@@ -77,7 +77,7 @@ describe('one topology of each epoch', () => {
     expect(messages()).toEqual(['epoch 2 was told as made while b, not named as behind, went by epoch 1']);
   });
 
-  it('finds changes that were promised and lost, or denied and made, and who stays behind', () => {
+  it('finds changes that were promised and lost, or denied and made, and nodes that stay behind', () => {
     topologies.told(id(7), 'changed');
     topologies.told(id(8), 'unavailable');
     topologies.told(id(9), 'refused');

@@ -1,8 +1,10 @@
 /**
- * There is one topology of each epoch: every node that goes by an epoch goes by the same, none goes back to an earlier one
- * while it lives, and a change is in it if and only if that is what its asker may have been told, at once at every node that
- * the asked one does not believe down and did not name. Nobody is told an epoch before a majority of its voters have accepted it, and
- * of those before where it changes them. Checked while the simulation runs.
+ * Checks during the simulation that each epoch has one topology:
+ * - All nodes that use an epoch use the same topology, and a running node never returns to an earlier epoch.
+ * - A change is in the topology if it was reported as made, and is not if it was reported as refused or unavailable.
+ * - When a change is reported as made, every node uses it, except those that the coordinator lists as down or behind.
+ * - An epoch is announced only after a majority of its voters has accepted it, and, if the voters change, a majority of
+ *   the previous voters too.
  */
 import { encodeTopologyRecord, type TopologyState } from '@kv/wire';
 import type { Violation } from '../history/history.ts';
@@ -11,13 +13,13 @@ export type ChangeOutcome = 'changed' | 'refused' | 'unavailable' | 'unknown';
 
 export class OneTopology {
   readonly #violations: Violation[] = [];
-  /** Of each epoch that a node went by, what it was. */
+  /** The topology of each epoch that a node has used. */
   readonly #known = new Map<number, string>();
-  /** The topology that each life of a node went by last. */
+  /** The latest topology of each incarnation of a node. */
   readonly #lastOf = new Map<string, TopologyState>();
   readonly #decided = new Set<string>();
   readonly #told = new Map<string, ChangeOutcome>();
-  /** Of each epoch. */
+  /** The voters that have accepted each epoch. */
   readonly #voters = new Map<number, Set<string>>();
   readonly #spread = new Set<number>([1]);
 
@@ -25,7 +27,10 @@ export class OneTopology {
     return this.#violations;
   }
 
-  /** A node goes by this topology. @param node its name and generation */
+  /**
+   * Records that a node uses this topology.
+   * @param node its name and generation
+   */
   seen(node: string, state: TopologyState): void {
     const before = this.#lastOf.get(node);
     if (state === before) return;
@@ -34,16 +39,16 @@ export class OneTopology {
     }
     this.#lastOf.set(node, state);
     for (const id of state.changes) this.#decided.add(id);
-    this.#compare(`${node} goes by`, state);
+    this.#compare(`${node} uses`, state);
   }
 
-  /** A voter says that it accepted the epoch. */
+  /** Records that a voter has accepted the epoch. */
   accepted(epoch: number, voter: string): void {
     const voters = this.#voters.get(epoch) ?? new Set();
     this.#voters.set(epoch, voters.add(voter));
   }
 
-  /** A member tells others of the epoch, which it may have proposed itself. */
+  /** Records that a member announces the epoch. The member may have proposed it itself. */
   spread(by: string, { epoch, voters, elastic }: TopologyState): void {
     if (this.#spread.has(epoch)) return;
     this.#spread.add(epoch);
@@ -56,13 +61,13 @@ export class OneTopology {
     }
   }
 
-  /** A change ended; `state`: the topology that it was told to have led to. */
+  /** Records the outcome of a change. `state` is the topology in the answer. */
   told(id: string, outcome: ChangeOutcome, state?: TopologyState): void {
     this.#told.set(id, outcome);
     if (state !== undefined) this.#compare(`the change ${id} led to`, state);
   }
 
-  /** At the moment in which a change was told as made. `bound`: those who must go by it from now on. */
+  /** Call this when a change is reported as made. `bound` lists the nodes that must use it from now on. */
   toldAs(made: TopologyState, bound: readonly { readonly node: string; readonly epoch: number }[]): void {
     for (const { node, epoch } of bound) {
       if (epoch >= made.epoch) continue;
@@ -70,7 +75,10 @@ export class OneTopology {
     }
   }
 
-  /** All is healed and told: who runs goes by the same epoch, and every change that was promised is in some epoch. */
+  /**
+   * Call this after the faults. All running nodes must use the same epoch, and each change must match its reported
+   * outcome.
+   */
   settled(running: readonly { readonly node: string; readonly epoch: number }[]): void {
     const epochs = new Set(running.map(({ epoch }) => epoch));
     if (epochs.size > 1) {
@@ -96,7 +104,7 @@ export class OneTopology {
   }
 }
 
-/** Addresses are each member's own to say. */
+/** Each member announces its own address, so addresses may differ within an epoch. */
 function withoutAddresses(state: TopologyState): string {
   const members = state.members.map((member) => ({ ...member, address: '' }));
   return encodeTopologyRecord({ ...state, members }).join();

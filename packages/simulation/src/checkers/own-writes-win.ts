@@ -1,6 +1,6 @@
 /**
- * A write wins over everything that its own client had been told of before it began: the clock that stamps it has heard
- * of all that, whichever coordinators told it.
+ * Checks that a write is newer than every version that its client saw before it began. The clock that stamps the write
+ * has merged all those versions, from any coordinator.
  */
 import { compareVersions } from '@kv/quorum';
 import { describe, type History, shortVersion, type Violation } from '../history/history.ts';

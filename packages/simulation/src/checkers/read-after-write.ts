@@ -1,6 +1,6 @@
 /**
- * Where R + W > N and both receipts are strict, a read that began after a write was acknowledged gives a version at least as
- * high, in stamp order: the replicas asked and the replicas that had acknowledged share one.
+ * Checks that a read which starts after a write was acknowledged returns that version or a higher one, if R + W > N and
+ * both receipts are strict. The two quorums then share a replica.
  */
 import { compareVersions } from '@kv/quorum';
 import {

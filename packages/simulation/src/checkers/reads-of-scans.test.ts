@@ -12,7 +12,7 @@ const scan: ScanRecord = {
 };
 
 describe('a scan', () => {
-  it('is a read of each key within its bounds: of one that came with its page, of any other at some time', () => {
+  it('reads each returned key during its page, and any other key in its bounds at some time', () => {
     const reads = readsOfScans({ keyspace, scans: [scan] });
     expect(reads).toMatchObject([
       { key: 'strong-0', outcome: 'found', values: ['v'], version, startedAt: 20, endedAt: 30, r: 2 },

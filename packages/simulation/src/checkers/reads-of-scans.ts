@@ -1,6 +1,7 @@
 /**
- * Scans as what they are in a strong keyspace and in one with siblings: reads of all keys within their bounds. Of a key that came, while
- * its page was asked for; of any other, at some time between the beginning and the end. One that came twice is two reads.
+ * Turns each scan of a strong or siblings keyspace into reads of all keys within its bounds. A returned key was read
+ * during the request for its page. Any other key was read as absent at some time during the scan. A key that was
+ * returned twice counts as two reads.
  */
 import { isWithin, type ScanRecord } from '../history/history.ts';
 import { keysOf, type KeyspaceOptions } from '../options/keyspace-options.ts';

@@ -1,20 +1,20 @@
 /**
- * A replica never forgets: whatever version of a key it has told anyone that it holds, or a receipt told of it, it says
- * later that it holds that one or a newer one, through every crash, as long as its disk lives. So does a member that
- * takes its copy over. Of two deadlines that it was told for one version it keeps the earlier. Checked while the simulation runs.
+ * Checks that a replica never loses a version. Once a reply or a receipt has said that it holds a version, it reports
+ * that version or a newer one, across crashes, as long as its disk is intact. The same holds for a member that receives
+ * its copy. If it got two deadlines for one version, it keeps the earlier one. Runs during the simulation.
  */
 import { compareVersions, sameVersion, type Version } from '@kv/quorum';
 import { shortVersion, type Violation } from '../history/history.ts';
 
-/** What a replica told another member about a key. */
+/** A replica's reply to another member about one key. */
 export interface ReplicaClaim {
   readonly replica: string;
-  /** Which copy it has, see {@link Succession}. Default: its own. */
+  /** The copy that the replica holds, see {@link Succession}. Default: its own. */
   readonly copy?: string;
   readonly key: string;
   /** `undefined`: it said that it holds nothing. */
   readonly version: Version | undefined;
-  /** When the value expires, as the replica says. */
+  /** The deadline that the replica reports. */
   readonly expiresAt?: number;
   /** The deadline of a write that the replica acknowledged: the value expires then at the latest. */
   readonly expiresBy?: number;
@@ -32,18 +32,20 @@ interface Held {
 export class ReplicaMemory {
   readonly #highest = new Map<string, Held>();
   readonly #violations: Violation[] = [];
-  readonly #mayBeForgotten: (key: string, version: Version) => boolean;
+  readonly #mayBePurged: (key: string, version: Version) => boolean;
 
-  /** @param mayBeForgotten whether it, or what may have replaced it, is a deletion of which nothing need be left in the end */
-  constructor(mayBeForgotten: (key: string, version: Version) => boolean = () => false) {
-    this.#mayBeForgotten = mayBeForgotten;
+  /** @param mayBePurged returns true if the version, or one that may have replaced it, is a purgeable tombstone */
+  constructor(mayBePurged: (key: string, version: Version) => boolean = () => false) {
+    this.#mayBePurged = mayBePurged;
   }
 
   get violations(): readonly Violation[] {
     return this.#violations;
   }
 
-  /** Somebody else was told that the replica holds the version, or something newer: then it does from now on. */
+  /**
+   * Records an indirect report that the replica holds this version or a newer one. Later claims are checked against it.
+   */
   reported({ replica, copy = replica, key, version, at }: ReplicaClaim): void {
     const before = this.#highest.get(`${copy} ${key}`)?.version;
     if (version !== undefined && (before === undefined || compareVersions(version, before) > 0)) {
@@ -54,7 +56,7 @@ export class ReplicaMemory {
   claim(claim: ReplicaClaim): void {
     const { replica, copy = replica, key, version, at, expiresAt = 0, expiresBy = Number.POSITIVE_INFINITY } = claim;
     const before = this.#highest.get(`${copy} ${key}`);
-    if (before !== undefined && version === undefined && this.#mayBeForgotten(key, before.version)) {
+    if (before !== undefined && version === undefined && this.#mayBePurged(key, before.version)) {
       this.#highest.delete(`${copy} ${key}`);
       return;
     }

@@ -7,12 +7,12 @@ import { Succession } from './succession.ts';
 import { WatermarkMemory } from './watermark-memory.ts';
 
 const versionAt = (ms: number): Version => ({ ms, counter: 0, actor: 'a'.repeat(32) });
-const taking = { member: 'n4', from: 'n1', range: 'r', since: 5, at: 10 };
+const incoming = { member: 'n4', from: 'n1', range: 'r', since: 5, at: 10 };
 
-describe('a member that takes a copy over', () => {
-  it('speaks for that copy, and the one that it relieved only of the time before', () => {
+describe('the receiver of a copy', () => {
+  it('answers for that copy, and the sender only for the time before', () => {
     const succession = new Succession();
-    succession.takes(taking);
+    succession.takes(incoming);
     expect([succession.copyOf('n4', 'r'), succession.copyOf('n4', 'other')]).toEqual(['n1', 'n4']);
     expect(succession.hasGiven('n1', 'r')).toBe(false);
     succession.relieves('n1', 'r');
@@ -26,20 +26,20 @@ describe('a member that takes a copy over', () => {
     expect(succession.violations).toMatchObject([{ check: 'given-up' }]);
   });
 
-  it('hands on what it was given, and may come to another copy later', () => {
+  it('can hand the copy over again, and receive another one later', () => {
     const succession = new Succession();
-    succession.takes(taking);
+    succession.takes(incoming);
     succession.relieves('n1', 'r');
-    succession.takes({ ...taking, member: 'n5', from: 'n4', since: 7 });
-    succession.takes({ ...taking, member: 'n1', from: 'n2', since: 9 });
+    succession.takes({ ...incoming, member: 'n5', from: 'n4', since: 7 });
+    succession.takes({ ...incoming, member: 'n1', from: 'n2', since: 9 });
     expect(['n1', 'n2', 'n4', 'n5'].map((member) => succession.copyOf(member, 'r'))).toEqual(['n2', 'n2', 'n1', 'n1']);
     expect(succession.hasGiven('n1', 'r')).toBe(false);
   });
 
   it('gets a copy with a name of its own if it fills a vacant place', () => {
     const succession = new Succession();
-    succession.takes({ ...taking, from: undefined });
-    succession.takes({ ...taking, member: 'n5', from: 'n4', since: 7 });
+    succession.takes({ ...incoming, from: undefined });
+    succession.takes({ ...incoming, member: 'n5', from: 'n4', since: 7 });
     expect(['n1', 'n4', 'n5'].map((member) => succession.copyOf(member, 'r'))).toEqual([
       'n1',
       'n4 since 5',
@@ -47,20 +47,20 @@ describe('a member that takes a copy over', () => {
     ]);
   });
 
-  it('gets a copy with a name of its own if the giver dies, and the same step fills its place', () => {
+  it('gets a copy with a name of its own if the sender dies, and the same step fills its place', () => {
     const succession = new Succession();
-    succession.takes(taking);
-    succession.takes({ ...taking, from: undefined, at: 20 });
+    succession.takes(incoming);
+    succession.takes({ ...incoming, from: undefined, at: 20 });
     expect(succession.copyOf('n4', 'r')).toBe('n4 since 5');
   });
 
-  it('keeps to the first message of a step: who was asked may have moved on since', () => {
+  it('keeps to the first message of a step, because the sender may have another copy by now', () => {
     const succession = new Succession();
-    succession.takes(taking);
-    succession.takes({ ...taking, member: 'n1', from: 'n2', since: 9 });
-    succession.takes({ ...taking, at: 20 });
+    succession.takes(incoming);
+    succession.takes({ ...incoming, member: 'n1', from: 'n2', since: 9 });
+    succession.takes({ ...incoming, at: 20 });
     expect(succession.copyOf('n4', 'r')).toBe('n1');
-    expect(succession.takingOf('n4', 'r')?.at).toBe(10);
+    expect(succession.incomingCopyOf('n4', 'r')?.at).toBe(10);
   });
 
   it('may hold no less than the member before it', () => {
@@ -76,7 +76,7 @@ describe('a member that takes a copy over', () => {
 });
 
 describe('HintMemory', () => {
-  it('finds what was kept for another one and did not come to the owners', () => {
+  it('finds a hint that never reached the owners', () => {
     const read = (key: string, version: Version | undefined): ReadRecord => ({
       ...{ id: `of ${key}`, client: 'c', key, startedAt: 1, endedAt: 2, kind: 'get', r: 3, strict: true },
       ...{ outcome: version === undefined ? 'absent' : 'found', version, value: 'v', lasting: true, final: true },

@@ -1,25 +1,25 @@
 /**
- * Who speaks for which copy. A member that takes a range over from another one is, from then on, that one's replica: the other has
- * stopped for good, and nothing that it told may be forgotten. So what replicas and acceptors told is held against each copy, whichever
- * member has it.
+ * Tracks which member holds which copy of a range. After a handover the receiver continues the sender's replica: the
+ * sender stops answering, and the receiver must keep all that the sender has reported. So the claims of replicas and
+ * acceptors are checked per copy, not per member.
  */
 import type { Violation } from '../history/history.ts';
 
-export interface Taking {
-  /** Address of the member that takes over. */
+export interface IncomingCopy {
+  /** Address of the receiver. */
   readonly member: string;
-  /** Address of the member whose copy it gets; `undefined`: it makes an additional copy from those of the owners. */
+  /** Address of the sender. `undefined`: the receiver builds an additional copy from those of the owners. */
   readonly from: string | undefined;
   readonly range: string;
-  /** The epoch in which the step began: it names the step. */
+  /** The epoch in which the step began. It identifies the step. */
   readonly since: number;
   /** Virtual milliseconds. */
   readonly at: number;
 }
 
 export class Succession {
-  readonly #takings = new Map<string, Taking & { readonly copy: string }>();
-  /** When members said that they decide nothing more for a range; infinite as long as they were only asked to. */
+  readonly #incomingCopies = new Map<string, IncomingCopy & { readonly copy: string }>();
+  /** The time when each member confirmed the handover of a range. Infinite while the handover is only requested. */
   readonly #given = new Map<string, number>();
   readonly #violations: Violation[] = [];
 
@@ -27,24 +27,26 @@ export class Succession {
     return this.#violations;
   }
 
-  /** To be told with each message by which a member takes over: the first one of a step counts, unless the giver has died since. */
-  takes(taking: Taking): void {
-    const { member, from, range, since } = taking;
+  /**
+   * Call this with each message of a receiver. Only the first one of a step counts, unless the sender has died since.
+   */
+  takes(incoming: IncomingCopy): void {
+    const { member, from, range, since } = incoming;
     const name = nameOf(member, range);
-    const known = this.#takings.get(name);
+    const known = this.#incomingCopies.get(name);
     if (known?.since === since && known.from === from) return;
     const copy = from === undefined ? `${member} since ${since}` : this.copyOf(from, range);
-    this.#takings.set(name, { ...taking, copy });
+    this.#incomingCopies.set(name, { ...incoming, copy });
     this.#given.delete(name);
   }
 
-  /** The member is asked to decide nothing more for the range. */
+  /** Records that the member is asked to hand the range over. */
   relieves(member: string, range: string): void {
     const name = nameOf(member, range);
     if (!this.#given.has(name)) this.#given.set(name, Number.POSITIVE_INFINITY);
   }
 
-  /** It says that it does not. Returns whether it says so for the first time. */
+  /** Records that the member confirms the handover. Returns true the first time. */
   gave(member: string, range: string, at: number): boolean {
     const name = nameOf(member, range);
     if (Number.isFinite(this.#given.get(name))) return false;
@@ -52,7 +54,7 @@ export class Succession {
     return true;
   }
 
-  /** It answers as an owner of the range what it was asked at some moment. */
+  /** Records that the member answers a request as an owner of the range. `askedAt` is the time of the request. */
   answers(member: string, range: string, askedAt: number): void {
     const gaveAt = this.#given.get(nameOf(member, range)) ?? Number.POSITIVE_INFINITY;
     if (askedAt <= gaveAt) return;
@@ -61,19 +63,19 @@ export class Succession {
     this.#violations.push({ check: 'given-up', operations: [], message });
   }
 
-  /** Whether the member gave its copy up: what it says yet is of the time before, and may be less than others know by now. */
+  /** True if the member was asked to hand its copy over. Its later replies may be out of date. */
   hasGiven(member: string, range: string): boolean {
     return this.#given.has(nameOf(member, range));
   }
 
-  /** By which step the member came to the copy that it has; `undefined`: it had it from the beginning. */
-  takingOf(member: string, range: string): Taking | undefined {
-    return this.#takings.get(nameOf(member, range));
+  /** Returns the step by which the member got its copy, or `undefined` if it had the copy from the start. */
+  incomingCopyOf(member: string, range: string): IncomingCopy | undefined {
+    return this.#incomingCopies.get(nameOf(member, range));
   }
 
   /** A copy has the name of the member that had it first. The name of an additional copy also has the epoch of its step. */
   copyOf(member: string, range: string): string {
-    return this.#takings.get(nameOf(member, range))?.copy ?? member;
+    return this.#incomingCopies.get(nameOf(member, range))?.copy ?? member;
   }
 }
 

@@ -1,7 +1,7 @@
 /**
- * A value lives for as long as its writer said, counted from the write, and no longer: no read finds it that began when its time was
- * surely over, none calls it expired before that could be, and none finds again what an earlier one called expired. Whose stamp it has
- * is beside the point.
+ * Checks that a value lives for its time to live, counted from the write and regardless of its stamp. No read finds a
+ * value that had surely expired, reports one as expired too early, or finds one that an earlier read reported as
+ * expired.
  */
 import { sameVersion, type Version } from '@kv/quorum';
 import {
@@ -14,24 +14,24 @@ import {
   type WriteRecord,
 } from '../history/history.ts';
 
-interface MortalWrite extends WriteRecord {
+interface ExpiringWrite extends WriteRecord {
   readonly version: Version;
   readonly deadline: ClockBounds;
 }
 
 export function timeToLive(history: History): Violation[] {
   const reads = answered(history.reads);
-  return history.writes.filter(isMortal).flatMap((write) => {
+  return history.writes.filter(hasTtl).flatMap((write) => {
     const ofIt = reads.filter(({ version, supposed }) => supposed !== true && sameVersion(version, write.version));
     return [...ofIt.flatMap((read) => untimely(read, write)), ...comeBack(ofIt, write, history.replicas)];
   });
 }
 
-function isMortal(write: WriteRecord): write is MortalWrite {
+function hasTtl(write: WriteRecord): write is ExpiringWrite {
   return write.deadline !== undefined && write.version !== undefined;
 }
 
-function untimely(read: ReadRecord, write: MortalWrite): Violation[] {
+function untimely(read: ReadRecord, write: ExpiringWrite): Violation[] {
   const { outcome, time } = read;
   if (time === undefined) return [];
   const { lowestMs, highestMs } = write.deadline;
@@ -44,8 +44,8 @@ function untimely(read: ReadRecord, write: MortalWrite): Violation[] {
   ];
 }
 
-/** Between two reads of majorities whose clocks cannot be to blame. */
-function comeBack(reads: readonly ReadRecord[], write: MortalWrite, replicas: number): Violation[] {
+/** Finds values that return after they expired. Compares only majority reads whose order no clock error can explain. */
+function comeBack(reads: readonly ReadRecord[], write: ExpiringWrite, replicas: number): Violation[] {
   const expired = reads.filter(({ outcome, strict, lasting, r }) => {
     return outcome === 'absent' && strict && lasting && 2 * r > replicas;
   });

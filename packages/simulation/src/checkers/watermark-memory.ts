@@ -1,14 +1,14 @@
 /**
- * How far deletions were forgotten in a range, its owners never forget: else a write from before one of them comes in, and what was
- * deleted is back. Nor does a member that takes a copy over, which is where it could get lost. Checked while the simulation runs.
+ * Checks that the purge watermark of a range never goes back on an owner, or on the receiver of its copy. Otherwise a
+ * write from before a purged tombstone could resurrect the value. Runs during the simulation.
  */
 import { compareStamps, type Stamp } from '@kv/quorum';
 import type { Violation } from '../history/history.ts';
 
-/** An owner told another one its watermark. */
+/** The watermark that one owner sent to another. */
 export interface WatermarkClaim {
   readonly member: string;
-  /** Which copy of the range it has, see {@link Succession}. */
+  /** The copy of the range that the member holds, see {@link Succession}. */
   readonly copy: string;
   readonly range: string;
   readonly watermark: Stamp;

@@ -1,7 +1,7 @@
 /**
- * A scan is whole: with R + W > N each key within its bounds comes in it exactly once that was acknowledged before it began and that
- * nobody may have deleted until it ended, and in a version at least as high. What comes is within its bounds, and was written by
- * somebody, under that version.
+ * Checks that scans are complete. With R + W > N, a scan returns each key within its bounds exactly once if the key was
+ * acknowledged before the scan began and cannot have been deleted before it ended. The version is at least as high as
+ * the acknowledged one. Every entry is within the bounds, and was written under that version.
  */
 import { compareVersions, sameVersion } from '@kv/quorum';
 import {
@@ -37,7 +37,7 @@ function beyondBoundsIn(scan: ScanRecord): Violation[] {
   return beyond.map(({ key }) => violation(scan, `${key} is not within ${JSON.stringify(scan.bounds)}`));
 }
 
-/** Writes whose version nobody told may be the one. */
+/** Finds an entry that no write explains. A write of unknown version matches any version. */
 function foreignIn({ key, version, value }: ScannedRecord, scan: ScanRecord, { writes }: History): Violation[] {
   const writers = writes.filter(
     (write) => write.key === key && write.kind === 'put' && write.startedAt <= scan.endedAt,

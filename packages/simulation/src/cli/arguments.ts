@@ -1,4 +1,4 @@
-/** The command line: what may be asked, and one sentence for everything that may not. */
+/** Parses the command line. Each usage error is one sentence. */
 import { randomInt } from 'node:crypto';
 import { parseArgs } from 'node:util';
 import { plantedBug, plantedBugs } from '../planted-bugs/all-planted-bugs.ts';
@@ -13,12 +13,12 @@ export interface SimulateArguments {
   readonly json: boolean;
   /** Worker processes. */
   readonly jobs: number;
-  /** Plants this bug into every run and expects nothing. */
+  /** A bug to plant into every run. */
   readonly bug: string | undefined;
   readonly without: readonly PlannedKind[];
   /** File for the trace of a single seed. */
   readonly trace: string | undefined;
-  /** Measures idle clusters of so many members, and runs no seeds. */
+  /** Cluster sizes to measure while idle. If any are given, no seeds run. */
   readonly members: readonly number[];
 }
 
@@ -32,7 +32,7 @@ export const usage: string = `npm run simulate -- [options]
   --without KINDS   leave faults out, for example loss,crash
   --bug NAME        run with this bug planted: ${plantedBugs.map(({ name }) => name).join(', ')}
   --trace FILE      write down everything that happens in a single seed
-  --members N,N     run no seeds, but measure idle clusters of so many members, for example 10,50,200
+  --members N,N     run no seeds, but measure idle clusters of these sizes, for example 10,50,200
   --help
 `;
 
@@ -40,7 +40,10 @@ export class UsageError extends Error {
   override readonly name = 'UsageError';
 }
 
-/** `undefined` when help was asked for. @throws UsageError */
+/**
+ * Returns `undefined` for `--help`.
+ * @throws UsageError
+ */
 export function parseArguments(args: readonly string[]): SimulateArguments | undefined {
   const values = parse(args);
   if (values.help === true) return undefined;
@@ -89,8 +92,8 @@ function oneOf<T extends string>(name: string, value: string, allowed: readonly 
   return found;
 }
 
-function integer(name: string, text: string, least: number, most: number): number {
+function integer(name: string, text: string, min: number, max: number): number {
   const value = Number(text);
-  if (/^\d+$/.test(text) && value >= least && value <= most) return value;
-  throw new UsageError(`${name} must be an integer from ${least} to ${most}, got ${text}`);
+  if (/^\d+$/.test(text) && value >= min && value <= max) return value;
+  throw new UsageError(`${name} must be an integer from ${min} to ${max}, got ${text}`);
 }

@@ -110,7 +110,7 @@ describe('runCampaign', () => {
     expect(report.failures.map(({ seed }) => seed)).toEqual([10, 11, 12, 13, 14]);
   });
 
-  it('seeks the bugs of copies that move where members come and go, and only there', async () => {
+  it('searches for rebalance bugs only in the membership scenario', async () => {
     const membership = { ...args, scenario: 'membership' } as const;
     const { bugs } = await campaign(membership, runners(bugsFoundAt(1)).list);
     expect(bugs.length).toBeGreaterThanOrEqual(8);

@@ -1,4 +1,4 @@
-/** Runs every seed twice, in two processes, and then seeks the planted bugs from the same first seed. */
+/** Runs every seed twice, in two processes, and then searches for the planted bugs from the same first seed. */
 import { bugsWithin } from '../planted-bugs/all-planted-bugs.ts';
 import { promisingSeeds } from '../planted-bugs/promising-seeds.ts';
 import type { BugSearch, CampaignResults } from '../report.ts';
@@ -9,13 +9,13 @@ import type { SimulateArguments } from './arguments.ts';
 import { reduceFaults } from './reduce.ts';
 import type { SeedTask } from './seed-task.ts';
 
-/** A bug that was not found in so many runs, or in as many as the campaign has seeds if those are more, is not found. */
+/** The search for a bug gives up after this many runs, or after as many as the campaign has seeds if that is more. */
 export const bugSeedLimit = 200;
 
-/** Failing seeds of which it is found out which faults they need. */
+/** The number of failing seeds that are reduced to the faults that they need. */
 const reducedSeeds = 3;
 
-/** Runs tasks in a process of its own, one after the other. */
+/** Runs tasks one at a time in its own process. */
 export interface TaskRunner {
   run(task: SeedTask): Promise<SeedResult>;
 }
@@ -27,7 +27,7 @@ export interface CampaignEvents {
   bugRunDone(name: string, seedsSoFar: number): void;
 }
 
-/** The seeds, from `first` on, in which a bug is sought. */
+/** Yields the seeds, from `first` on, in which to search for a bug. */
 export type SeedsFor = (bug: string, scenario: ScenarioName, first: number) => Iterator<number, void>;
 
 /** @param runners at least two */
@@ -77,9 +77,9 @@ async function reduceFailures(
 }
 
 /**
- * Seeks one bug after the other, each in ascending seeds until one shows it. A runner takes the next seed, or the next bug, as soon as it
- * is free: some seeds take ten times as long as others. A seed that fails without the bug too says nothing about the bug.
- * @returns also the results of further seeds that failed without a bug
+ * Searches for each bug in ascending seeds until one shows it. A runner takes the next seed or bug as soon as it is
+ * free, because some seeds take ten times as long as others. A seed that also fails without the bug does not count.
+ * @returns the searches, and the results of additional seeds that failed without a bug
  */
 async function seekBugs(
   args: SimulateArguments,

@@ -1,11 +1,8 @@
-/**
- * A planned fault in one line that a person can read at a glance. It rounds and sums up; the JSON report has the plan to
- * the last digit, and the seed has it anyway.
- */
+/** Formats a planned fault as one short line, with rounded numbers. The JSON report has the exact plan. */
 import type { Direction, FaultEpisode } from '../scenario/fault-plan.ts';
 
-/** Directions and machines that are named one by one; of more it is said what they have in common. */
-const namedAtMost = 4;
+/** Longer lists of directions or machines are summarized. */
+const maxListed = 4;
 
 /** `partition, 6399 to 7776 ms: between node-1 and node-2, node-3; strikeAfterMs 19.3`. */
 export function describeFault(episode: FaultEpisode): string {
@@ -14,18 +11,18 @@ export function describeFault(episode: FaultEpisode): string {
   const details = Object.entries(more)
     .filter(([, value]) => value !== undefined)
     .map(([name, value]) => describeDetail(name, value))
-    .sort((a, b) => Number(b.isPlace) - Number(a.isPlace));
+    .sort((a, b) => Number(b.isLocation) - Number(a.isLocation));
   const words = details.map(({ text }) => text).join('; ');
   return `${kind}, ${time}${words === '' ? '' : `: ${words}`}`;
 }
 
-function describeDetail(name: string, value: unknown): { readonly text: string; readonly isPlace: boolean } {
+function describeDetail(name: string, value: unknown): { readonly text: string; readonly isLocation: boolean } {
   if (name === 'pairs' || name === 'links') {
-    return { text: describeDirections(value as readonly Direction[]), isPlace: true };
+    return { text: describeDirections(value as readonly Direction[]), isLocation: true };
   }
-  if (name === 'machine') return { text: String(value), isPlace: true };
-  if (name === 'machines') return { text: listed(value as readonly string[]), isPlace: true };
-  return { text: `${name} ${describeValue(value)}`, isPlace: false };
+  if (name === 'machine') return { text: String(value), isLocation: true };
+  if (name === 'machines') return { text: listed(value as readonly string[]), isLocation: true };
+  return { text: `${name} ${describeValue(value)}`, isLocation: false };
 }
 
 function describeValue(value: unknown): string {
@@ -37,21 +34,21 @@ function describeValue(value: unknown): string {
     .join(' ');
 }
 
-/** Names a few directions one by one, of many what they have in common, else only how many there are. */
+/** Lists a few directions one by one. For many, it says what they have in common, or else only counts them. */
 export function describeDirections(all: readonly Direction[]): string {
   const [first, ...others] = [...new Map(all.map((direction) => [direction.join('>'), direction])).values()];
   if (first === undefined) return 'no direction';
   const directions = [first, ...others];
   const sides = sidesOf(directions, first);
   if (sides !== undefined) return `between ${sides.map(listed).join(' and ')}`;
-  if (directions.length <= namedAtMost) return directions.map(([from, to]) => `${from} → ${to}`).join(', ');
+  if (directions.length <= maxListed) return directions.map(([from, to]) => `${from} → ${to}`).join(', ');
   const count = `${directions.length} directions`;
   if (directions.every(([from]) => from === first[0])) return `all from ${first[0]} (${count})`;
   if (directions.every(([, to]) => to === first[1])) return `all to ${first[1]} (${count})`;
   return count;
 }
 
-/** The two sides, where the directions are all those between two sets of machines, both ways. */
+/** Returns the two sides if the directions are exactly those between two sets of machines, both ways. */
 function sidesOf(directions: readonly Direction[], [one, other]: Direction): [string[], string[]] | undefined {
   const facing = (machine: string): string[] => directions.filter(([from]) => from === machine).map(([, to]) => to);
   const [near, far] = [new Set(facing(other)), new Set(facing(one))];
@@ -61,6 +58,6 @@ function sidesOf(directions: readonly Direction[], [one, other]: Direction): [st
 }
 
 function listed(names: readonly string[]): string {
-  if (names.length <= namedAtMost) return names.join(', ');
-  return `${names.slice(0, namedAtMost - 1).join(', ')} and ${names.length - namedAtMost + 1} more`;
+  if (names.length <= maxListed) return names.join(', ');
+  return `${names.slice(0, maxListed - 1).join(', ')} and ${names.length - maxListed + 1} more`;
 }

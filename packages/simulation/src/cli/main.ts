@@ -1,4 +1,4 @@
-/** `npm run simulate`: runs seeds, prints what came of it, and exits with 1 when a promise was broken. */
+/** `npm run simulate`: runs seeds, prints the report, and exits with 1 if a promise was broken. */
 import { createWriteStream } from 'node:fs';
 import { finished } from 'node:stream/promises';
 import { plantedBug } from '../planted-bugs/all-planted-bugs.ts';

@@ -1,10 +1,10 @@
-/** A report for people. */
+/** Prints a report as text. */
 import type { Violation } from '../history/history.ts';
 import type { FailedSeed, Report } from '../report.ts';
 import { type FaultKind, faultKinds } from '../world/kernel/fault-log.ts';
 import { describeFault } from './describe-fault.ts';
 
-/** Violations of one seed that are printed; the rest are counted. */
+/** The number of violations printed for one seed. The rest are only counted. */
 const violationsShown = 5;
 
 type Print = (line: string) => void;

@@ -1,4 +1,4 @@
-/** The figures of clusters of several sizes, as the rows of a table in Markdown. */
+/** Formats the figures of clusters of several sizes as a Markdown table. */
 import type { SizeFigures } from '../size/measure-size.ts';
 
 export const sizesHead: readonly string[] = [

@@ -3,7 +3,7 @@ import { Progress } from './progress.ts';
 
 const broken = [{ check: 'no-lost-write', operations: [], message: 'a write is gone' }];
 
-it('is a line now and then where lines stay, and tells at once of a broken promise', () => {
+it('is an occasional line in a log, and reports a broken promise at once', () => {
   let now = 0;
   const written: string[] = [];
   const progress = new Progress(3, { write: (text) => written.push(text), isTerminal: false }, () => now);

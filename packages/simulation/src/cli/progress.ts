@@ -1,17 +1,17 @@
 /**
- * How far a campaign is: one line on a terminal, elsewhere a line now and then, for a log that somebody may read. A seed that broke a
- * promise is told at once: the campaign may go on for long.
+ * Shows the progress of a campaign: one updating line on a terminal, and an occasional line in a log. A violation is
+ * printed at once, because the campaign may run for a long time.
  */
 import type { SeedResult } from '../run-seed.ts';
 import type { CampaignEvents } from './campaign.ts';
 
 export interface ProgressOutput {
   readonly write: (text: string) => void;
-  /** Whether a line can be written over. */
+  /** True if a line can be overwritten. */
   readonly isTerminal: boolean;
 }
 
-/** Between two lines where they stay. */
+/** The interval between progress lines in a log. */
 const lineEveryMs = 60_000;
 
 export class Progress implements CampaignEvents {
@@ -24,7 +24,7 @@ export class Progress implements CampaignEvents {
   #violations = 0;
   #bugRuns = 0;
 
-  /** @param now milliseconds since any moment */
+  /** @param now milliseconds since any fixed moment */
   constructor(count: number, output: ProgressOutput, now: () => number = Date.now) {
     this.#count = count;
     this.#output = output;

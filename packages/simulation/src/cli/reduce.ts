@@ -1,13 +1,13 @@
 /**
- * Finds out which faults a failing seed needs: leaves out one kind after the other, and keeps it out as long as a promise
- * is still broken without it.
+ * Finds the faults that a failing seed needs. It leaves out one kind after another, and keeps a kind out if the seed
+ * still fails without it.
  */
-import { type PlannedKind, plannedKindOf } from '../scenario/fault-plan.ts';
 import type { SeedResult } from '../run-seed.ts';
+import { type PlannedKind, plannedKindOf } from '../scenario/fault-plan.ts';
 import type { TaskRunner } from './campaign.ts';
 import type { SeedTask } from './seed-task.ts';
 
-/** Returns the kinds that may be left out together. At most one run for each kind that the seed has. */
+/** Returns the kinds that can be left out together. Takes at most one run for each kind in the seed's plan. */
 export async function reduceFaults(
   task: SeedTask,
   { plan }: Pick<SeedResult, 'plan'>,

@@ -1,4 +1,4 @@
-/** What a worker process is told to run. */
+/** One run for a worker process. */
 import type { PlannedKind } from '../scenario/fault-plan.ts';
 import type { ScenarioName } from '../scenario/scenarios.ts';
 

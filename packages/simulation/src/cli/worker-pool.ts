@@ -10,7 +10,7 @@ interface QueuedTask {
   readonly reject: (error: Error) => void;
 }
 
-/** Runs tasks one after the other in a process of its own. */
+/** Runs tasks one at a time in its own process. */
 export class Worker {
   readonly #process: ChildProcess;
   readonly #queue: QueuedTask[] = [];

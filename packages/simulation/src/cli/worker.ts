@@ -1,11 +1,11 @@
-/** A worker process: runs one seed after the other, as it is told. */
+/** A worker process. It runs the seeds that it is sent, one at a time. */
 import { setImmediate } from 'node:timers/promises';
 import type { Violation } from '../history/history.ts';
 import { plantedBug } from '../planted-bugs/all-planted-bugs.ts';
 import { runSeed, type SeedResult } from '../run-seed.ts';
 import type { SeedTask } from './seed-task.ts';
 
-/** Rejections that nobody handled, in the code under test too: in production each would end the process. */
+/** Unhandled rejections, including those of the code under test. In production each would end the process. */
 const unhandled: Violation[] = [];
 
 process.on('unhandledRejection', (reason) => {
@@ -15,7 +15,7 @@ process.on('unhandledRejection', (reason) => {
 process.on('disconnect', () => process.exit(0));
 process.on('message', (task: SeedTask) => {
   run(task).catch((error: unknown) => {
-    // There is no result to send. The campaign waits for one, and the end of this process tells it that none will come.
+    // There is no result to send. Exit, so that the campaign stops waiting for one.
     console.error(error);
     process.exit(1);
   });

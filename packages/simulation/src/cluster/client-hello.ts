@@ -1,4 +1,4 @@
-/** What a client says first to each node. */
+/** The hello that a client sends to each node. */
 import { anyClusterId, features, type Hello, highestProtocol, lowestProtocol } from '@kv/wire';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { drawUuid } from './draw-uuid.ts';

@@ -9,29 +9,31 @@ export interface OperationIntent {
   readonly key: string;
   /** R of a get, W of a put or delete; `undefined` in a strong keyspace, where it is always a majority. */
   readonly quorum: number | undefined;
-  /** Of which the node that is asked counts only owners in its own data centre. */
+  /** With this level the coordinator counts only owners in its own data centre. */
   readonly level?: 'local-quorum';
   /** The bytes of a put. */
   readonly value?: Uint8Array;
-  /** A put in a strong keyspace that adds one to the number that the key has, in place of writing a value. */
+  /** True for a put in a strong keyspace that increments the key's number instead of writing a value. */
   readonly adds?: boolean;
-  /** Of a put: milliseconds; without it the value lives for ever. */
+  /** The time to live of a put, in milliseconds. Absent: the value never expires. */
   readonly ttlMs?: number;
-  /** Whether the client stamps its write; else its coordinator does, as over HTTP, and nothing is tried again. */
+  /**
+   * True if the client stamps its write. Otherwise the coordinator does, as over HTTP, and the client does not retry.
+   */
   readonly stamped: boolean;
-  /** Of a put or delete in a strong keyspace: it is done only if this holds. */
+  /** The condition of a put or delete in a strong keyspace. */
   readonly condition?: IntentCondition;
-  /** In a keyspace with siblings: what a write passes on of what its client had read. */
+  /** In a keyspace with siblings: the earlier read whose context a write passes on. */
   readonly siblings?: KnownSiblings;
-  /** Whether fallbacks may be counted; as the keyspace says if absent. */
+  /** True if fallbacks may count. Default: the keyspace's setting. */
   readonly sloppy?: boolean;
 }
 
-/** What a client knows of a key that may have several values. */
+/** A client's last read of a key in a keyspace with siblings. */
 export interface KnownSiblings {
-  /** As the read told it; `undefined`: nothing was read. */
+  /** The context that the read returned. `undefined`: the client has not read the key. */
   readonly context: Uint8Array | undefined;
-  /** Fingerprints of the values that the read showed: what a write with the context replaces. */
+  /** Fingerprints of the values that the read returned. A write with the context replaces them. */
   readonly values: readonly string[];
 }
 
@@ -39,40 +41,40 @@ export const nothingKnown: KnownSiblings = { context: undefined, values: [] };
 
 export type IntentCondition =
   | { readonly type: 'absent' }
-  /** The key must have a value, and that under this version. */
+  /** The key must have a value with this version. */
   | { readonly type: 'version'; readonly version: Version };
 
-/** How an operation ended, as the client can tell. */
+/** The result of an operation, as the client sees it. */
 export interface OperationResult {
   readonly outcome: 'applied' | 'superseded' | 'conflict' | 'rejected' | 'unknown' | 'found' | 'absent' | 'failed';
   readonly version: Version | undefined;
   readonly winner?: Version;
   readonly value?: Uint8Array;
-  /** Of an addition: the number with it. */
+  /** The sum after an increment. */
   readonly count?: number;
   /** In a keyspace with siblings: all values that a read found, and the context that replaces them. */
   readonly values?: readonly Uint8Array[];
   readonly context?: Uint8Array;
-  /** What the receipt says; true where there is none. */
+  /** True if the receipt says `strict`. Default: true. */
   readonly strict?: boolean;
-  /** Of a read: whether as many owners hold it as keep later reads from going behind it. True where nothing says so. */
+  /** True if enough owners hold a read's result that no later read returns an older one. Default: true. */
   readonly lasting?: boolean;
 }
 
-/** All of a result but its value, as the trace records it; of several values their fingerprints. */
+/** Formats a result for the trace: everything but its value, and the fingerprints of siblings. */
 export function describeAnswer(id: string, { outcome, version, winner, values = [] }: OperationResult): string {
   const versions = [version, winner].map((named) => (named === undefined ? '-' : formatVersion(named)));
   return [id, outcome, ...versions, ...values.map(fingerprint)].join(' ');
 }
 
-/** What a reply means for the operation: its end, or that this try came to nothing. */
+/** The meaning of a reply: the operation has ended, or this try has failed. */
 export type ReplyMeaning =
   | { readonly type: 'ended'; readonly result: OperationResult }
-  /** The coordinator did not do it and never will, or could not read. */
+  /** The coordinator did not apply the write and never will, or could not read. */
   | { readonly type: 'refused' }
   /** The write may have happened. */
   | { readonly type: 'in-doubt'; readonly version: Version | undefined }
-  /** This try did nothing; whether an earlier one of the same write did, nobody knows any more. */
+  /** This try did nothing, and the cluster no longer knows if an earlier try of the same write was applied. */
   | { readonly type: 'forgotten' };
 
 export function meaningOf(reply: Message, versionOf: (meta: Uint8Array) => Version): ReplyMeaning {

@@ -1,7 +1,7 @@
 /** Identities from a random stream. */
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 
-/** A version 4 UUID of the stream's digits. */
+/** Draws a version 4 UUID. */
 export function drawUuid(random: SeededRandom): string {
   const digits = random.hex(32);
   const parts = [digits.slice(0, 8), digits.slice(8, 12), `4${digits.slice(13, 16)}`, `a${digits.slice(17, 20)}`];

@@ -1,9 +1,9 @@
 /**
- * Listens to the frames that nodes send, for what can be checked at once: what replicas tell the coordinators that
- * ask them, and whether a node's clock has heard of the versions that it names.
+ * Extracts from the nodes' frames what can be checked at once: the replies of replicas to coordinators, and the stamp
+ * and versions of each frame.
  *
- * A replica's reply does not name its key, so it is matched with the request of the same operation id; where that id
- * was used for two keys, as after a restart, the reply is left out.
+ * A replica's reply does not contain its key, so it is matched with the request of the same operation id. If that id
+ * was used for two keys, as can happen after a restart, the reply is ignored.
  */
 import { mayBecomePurgeable } from '@kv/cluster-node';
 import { type Ballot, compareBallots, type Receipt, sameVersion, type Version } from '@kv/quorum';
@@ -29,28 +29,28 @@ import type { World } from '../world/world.ts';
 import { endOfGreeting, frameIn } from './greeted-frame.ts';
 
 export interface NodeListener {
-  /** `askedAt`: when the replica was asked, in virtual time. */
+  /** `askedAt` is the virtual time of the request to the replica. */
   claimed(claim: ReplicaClaim, askedAt: number): void;
-  /** A receipt says that an owner holds something. `askedAt`: when the client asked for the write, in virtual time. */
+  /** A receipt says that an owner holds a version. `askedAt` is the virtual time of the client's request. */
   reported(claim: ReplicaClaim, askedAt: number): void;
   promised(claim: AcceptorClaim): void;
-  /** The version of the key is a deletion or has a time to live: in the end nothing need be left of it. */
-  mortal(key: string, version: Version): void;
+  /** The version is a tombstone or has a time to live, so it may eventually be purged. */
+  purgeable(key: string, version: Version): void;
   stamped(versions: StampedVersions): void;
   /** A node sends another one a frame. Gossip and scans are left out. */
   sent(from: string, to: string, frame: Frame): void;
 }
 
-/** The first type of message that is about a key (docs/formats/frame.md), and where a frame says its type. */
+/** The first message type that concerns a key (docs/formats/frame.md). */
 const firstTypeAboutKeys = 20;
-/** Those of scans, which are many and large, and of which nothing is checked here. */
+/** Scan messages are many and large, and nothing in them is checked here. */
 const scanTypes = { first: 70, last: 73 } as const;
 const typeAt = 4;
 const versionBytes = 24;
 
 const ambiguous = Symbol('more than one key');
 
-/** @param addressOf where each node sends from, by its id in receipts; more may come */
+/** @param addressOf the address of each node, by its id in receipts. The map may grow. */
 export function listenToNodes(world: World, addressOf: ReadonlyMap<string, string>, listener: NodeListener): void {
   const addresses = new Set<string>();
   const claims = new ClaimMatcher(listener, (id) => addressOf.get(id) ?? id);
@@ -76,11 +76,11 @@ class ClaimMatcher {
   readonly #listener: NodeListener;
   readonly #addressOf: (id: string) => string;
   readonly #asked = new Map<string, { readonly key: string; readonly at: number } | typeof ambiguous>();
-  /** What each request to write brings to a replica; where its id was used twice, the one that says less. */
+  /** The meta of each write request to a replica. If its id was used twice, this is the lower version. */
   readonly #brought = new Map<string, Uint8Array>();
   /** Requests of clients for a deletion, or for a value with a time to live. */
-  readonly #mortal = new Set<string>();
-  /** Likewise in a keyspace with siblings, with its key. */
+  readonly #purgeable = new Set<string>();
+  /** The same for keyspaces with siblings, with the key of each request. */
   readonly #deletions = new Map<string, string>();
 
   constructor(listener: NodeListener, addressOf: (id: string) => string) {
@@ -95,7 +95,7 @@ class ClaimMatcher {
     this.#hearDeletionOfSiblings(request, answered, message);
     if (isAboutOneKey(message)) {
       const key = textOf(message.key);
-      this.#hearMortal(request, key, message);
+      this.#hearPurgeable(request, key, message);
       const before = this.#asked.get(request);
       if (before === undefined) this.#asked.set(request, { key, at });
       else if (before !== ambiguous && before.key !== key) this.#asked.set(request, ambiguous);
@@ -107,13 +107,13 @@ class ClaimMatcher {
     const asked = this.#asked.get(answered);
     if (asked === undefined || asked === ambiguous) return;
     const { key } = asked;
-    this.#hearMortal(answered, key, message);
+    this.#hearPurgeable(answered, key, message);
     if (message.type === 'write-reply') this.#report(asked, message.receipt, at);
     const claim = claimIn(message, this.#brought.get(answered));
     if (claim !== undefined) this.#listener.claimed({ replica: from, key, ...claim, at }, asked.at);
   }
 
-  /** Each owner answers its coordinator as if that had asked it. */
+  /** Each owner answers the coordinator directly, so a relayed write counts as one request to each owner. */
   #hearRelayed(to: string, header: Frame['header'], message: RelayedWrite, at: number): void {
     const { coordinator, others, ...write } = message;
     const from = this.#addressOf(coordinator);
@@ -125,21 +125,22 @@ class ClaimMatcher {
 
   #hearDeletionOfSiblings(request: string, answered: string, message: Message): void {
     if (message.type === 'put-sibling' || message.type === 'sibling-write') {
-      const isMortal = 'expiry' in message || 'deadline' in message;
-      if (isMortal || message.content === undefined) this.#deletions.set(request, textOf(message.key));
+      const hasTtl = 'expiry' in message || 'deadline' in message;
+      if (hasTtl || message.content === undefined) this.#deletions.set(request, textOf(message.key));
     } else if (message.type === 'write-reply' || message.type === 'sibling-write-reply') {
       const key = this.#deletions.get(answered);
-      if (key !== undefined) this.#listener.mortal(key, message.version);
+      if (key !== undefined) this.#listener.purgeable(key, message.version);
     }
   }
 
-  #hearMortal(id: string, key: string, message: Message): void {
+  #hearPurgeable(id: string, key: string, message: Message): void {
     if (message.type === 'delete' || (message.type === 'put' && message.ttlMs !== undefined)) {
-      this.#mortal.add(id);
-      if (message.version !== undefined) this.#listener.mortal(key, message.version);
-    } else if (message.type === 'write-reply' && this.#mortal.has(id)) this.#listener.mortal(key, message.version);
+      this.#purgeable.add(id);
+      if (message.version !== undefined) this.#listener.purgeable(key, message.version);
+    } else if (message.type === 'write-reply' && this.#purgeable.has(id))
+      this.#listener.purgeable(key, message.version);
     else if ('meta' in message && message.meta !== undefined && mayBecomePurgeable(message.meta)) {
-      this.#listener.mortal(key, versionOfMeta(message.meta));
+      this.#listener.purgeable(key, versionOfMeta(message.meta));
     }
   }
 
@@ -165,7 +166,7 @@ function isAboutOneKey(message: Message): message is AboutOneKey {
   return typesAboutOneKey.has(message.type);
 }
 
-/** As {@link ClaimMatcher}, for acceptors. */
+/** Matches the replies of acceptors with their requests, like {@link ClaimMatcher}. */
 class PromiseMatcher {
   readonly #listener: NodeListener;
   readonly #asked = new Map<string, AcceptorRequest | typeof ambiguous>();
@@ -194,7 +195,7 @@ const acceptorReplies: ReadonlySet<string> = new Set(['prepare-reply', 'accept-r
 
 interface AcceptorRequest {
   readonly key: string;
-  /** `undefined` of a query. */
+  /** `undefined` for a query. */
   readonly ballot: Ballot | undefined;
 }
 
@@ -232,7 +233,7 @@ function claimIn(message: Message, brought?: Uint8Array): Omit<ReplicaClaim, 're
   return { version: versionOfMeta(message.meta), ...(expiresAt !== undefined && { expiresAt }) };
 }
 
-/** A set of siblings expires with the last of them, so later when one is added. */
+/** A set of siblings has no fixed deadline: it expires with its last sibling, so a new sibling can extend it. */
 function deadlineOf(meta: Uint8Array): number | undefined {
   return isSiblingSetMeta(meta) ? undefined : deadlineOfMeta(meta);
 }
@@ -250,7 +251,7 @@ function versionsIn(message: Message): Version[] {
     case 'replica-read-reply':
       return message.found === 'absent' ? [] : [versionOfMeta(message.meta)];
     case 'tree-list-reply':
-      // Of strong keyspaces trees count ballots.
+      // The hash trees of strong keyspaces hold ballots, not versions.
       return message.entries.flatMap(({ version }) => (version.length === versionBytes ? versionOfBytes(version) : []));
     case 'prepare-reply':
       return message.outcome === 'promised' ? acceptedIn(message.accepted?.value) : [];

@@ -1,4 +1,4 @@
-/** What may end a node's process, and what is done then. */
+/** Tests the valid reasons for a node to stop, and the operator's response. */
 import { StorageError } from '@kv/lsm-storage/core';
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../world/kernel/seeded-random.ts';
@@ -80,7 +80,7 @@ describe('an operator', () => {
     expect(failures).toEqual([]);
   });
 
-  it('does not let a damaged place stop a node that runs, nor damage be met with an error without a code', () => {
+  it('reports a running node that stops for corruption, and an error without a code', () => {
     const { node, attend, failures } = given();
     rot(node);
     attend('stopped by itself', coded('CORRUPTION'));

@@ -1,8 +1,12 @@
 /**
- * Whoever runs the cluster: what is done about a node whose process could not begin or ended by itself. On a disk that
- * is full it is started again and again until there is room; on one whose bits have turned over a few times, and is then
- * left out; on one that was emptied it must say so, and is left out at once; on an earlier copy of its folder it must say so, too,
- * and gets the latest one back. One that was asked to leave ends by itself when it has. Anything else is a mistake of the node.
+ * Does what an operator would do when a node cannot start or stops by itself:
+ * - Full disk: restarts the node until there is room.
+ * - Corrupt disk: restarts it a few times, and then leaves it out.
+ * - Emptied disk: the node must report this, and is left out at once.
+ * - Older copy of the data folder: the node must report this, and gets its latest folder back.
+ * - A node that was asked to leave stops by itself when it has left.
+ *
+ * Anything else is a bug in the node.
  */
 import { processCrash } from '../world/disk/crash.ts';
 import type { World } from '../world/world.ts';
@@ -11,13 +15,13 @@ import type { SimulatedNode } from './simulated-node.ts';
 /** Virtual milliseconds until a process that ended is started again. */
 const restartMs = 1000;
 
-/** Starts on a damaged disk before the node is left out. */
-const patience = 3;
+/** The number of restarts on a damaged disk before the node is left out. */
+const maxRestarts = 3;
 
 export interface OperatorEvents {
-  /** A node did what none may. */
+  /** A node failed without a valid reason. */
   readonly failed: (what: string) => void;
-  /** A node is no member any more, as it was asked to. */
+  /** A node has left the cluster, as requested. */
   readonly left: (node: SimulatedNode) => void;
 }
 
@@ -37,7 +41,7 @@ export class Operator {
     if (node.isToLeave && code === 'LEFT') this.#events.left(node);
     else if (disk.wiped && code === 'IDENTITY_MISSING') node.leaveOut();
     else if (disk.isSetBack && code === 'GENERATION_BEHIND') this.#restoreLatest(node);
-    else if (disk.rot.happened && refusesRot(what, code)) this.#tryAgain(node);
+    else if (disk.rot.happened && isValidRefusal(what, code)) this.#tryAgain(node);
     else if (disk.space.hasRefused && code === 'DISK_FULL' && what !== 'stopped by itself') this.#restart(node);
     else this.#events.failed(`${node.machine.name} ${what}: ${messageOf(error)}`);
   }
@@ -45,7 +49,7 @@ export class Operator {
   #tryAgain(node: SimulatedNode): void {
     const starts = (this.#starts.get(node) ?? 0) + 1;
     this.#starts.set(node, starts);
-    if (starts > patience) node.leaveOut();
+    if (starts > maxRestarts) node.leaveOut();
     else this.#restart(node);
   }
 
@@ -63,14 +67,14 @@ export class Operator {
 }
 
 /**
- * A node may refuse to start on a damaged disk, or stop because it believes what a damaged identity says; but while it
- * runs, one damaged place is no reason to stop serving all others.
+ * A node may refuse to start on a damaged disk, or stop because its identity file is damaged. But a running node must
+ * not stop for one corrupt block.
  */
-function refusesRot(what: string, code: string | undefined): boolean {
+function isValidRefusal(what: string, code: string | undefined): boolean {
   return code !== undefined && (what !== 'stopped by itself' || code !== 'CORRUPTION');
 }
 
-/** Every refusal has one; what has none, such as a `TypeError`, is no refusal. */
+/** Every deliberate refusal has a code. An error without one, such as a `TypeError`, is a bug. */
 function codeOf(error: unknown): string | undefined {
   return error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : undefined;
 }

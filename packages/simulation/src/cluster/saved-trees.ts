@@ -1,4 +1,4 @@
-/** Compares the hash trees that a node saved when it closed with trees that are counted from its disk. */
+/** Compares the hash trees (Merkle trees) that a node saved when it closed with trees rebuilt from its disk. */
 import { RangeTree, type SavedTree, type Topology } from '@kv/cluster-node';
 import type { StorageEngine } from '@kv/lsm-storage/core';
 import {

@@ -1,5 +1,6 @@
 /**
- * A client that scans a keyspace, page after page, each page from another node if need be; again and again, as long as it may. A page that fails is asked for again from where the last one ended.
+ * A client that scans a keyspace repeatedly until it is stopped. Each page may come from another node. A failed page is
+ * requested again with the same cursor.
  */
 import {
   copyBytes,
@@ -22,21 +23,21 @@ import { clientHello } from './client-hello.ts';
 import { encodeGreeting, frameIn } from './greeted-frame.ts';
 
 export interface ScanClientConfig {
-  /** Addresses of the nodes that there are when it is asked for. */
+  /** Addresses of the current nodes. */
   readonly nodes: readonly string[];
   readonly keyspaceId: number;
-  /** Whether it has siblings. */
+  /** True if the keyspace has siblings. */
   readonly siblings: boolean;
   /** Owners of each partition that must answer; `undefined` in a strong keyspace, where it is a majority. */
   readonly r: number | undefined;
-  /** Entries of a page at most. */
+  /** The maximum number of entries in a page. */
   readonly limit: number;
   /** Milliseconds after which it asks another node for the page. */
   readonly tryTimeoutMs: number;
   /** Mean pause between scans, and before a page is asked for again. */
   readonly pauseMs: number;
   readonly random: SeededRandom;
-  /** Of the next scan. */
+  /** Draws the bounds of the next scan. */
   readonly drawBounds: () => KeyBounds;
 }
 
@@ -74,7 +75,7 @@ export class ScanClient {
     this.#scanLater();
   }
 
-  /** The scan under way is not finished. */
+  /** Abandons the current scan. */
   stop(): void {
     this.#running = false;
     this.#timeout?.cancel();

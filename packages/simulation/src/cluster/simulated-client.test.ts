@@ -155,7 +155,7 @@ describe('SimulatedClient', () => {
     expect(refused.results).toMatchObject([{ outcome: 'rejected' }]);
   });
 
-  it('reads what is found, and fails when nobody can tell', async () => {
+  it('returns what a read finds, and fails if no node can answer', async () => {
     const meta = encodeRecordMeta({
       kind: 'value',
       version: coordinatorStamp,

@@ -1,7 +1,8 @@
 /**
- * A client as the SDK is one: it sits at no node, stamps each write once, behind the stamp of every reply that it heard, and tries again
- * through another node with the same version. One operation at a time. It goes by the clock that a node told last, and fixes the
- * deadlines of values by it; or, as one of version 0.1.0, by its own, and leaves the deadlines to whichever node it asks.
+ * A client that behaves like the SDK, with one operation at a time. It runs on its own machine, stamps each write once,
+ * after the stamps of all replies so far, and retries through another node with the same version. It computes the
+ * deadlines of values from the clock that a node last reported. A client of version 0.1.0 uses its own clock instead,
+ * and leaves deadlines to the coordinator.
  */
 import { HybridLogicalClock, type Version } from '@kv/quorum';
 import {
@@ -24,17 +25,17 @@ import { meaningOf, type OperationIntent, type OperationResult, type ReplyMeanin
 import { encodeGreeting, frameIn } from './greeted-frame.ts';
 
 export interface SimulatedClientConfig {
-  /** Addresses of the nodes that there are when it is asked for. */
+  /** Addresses of the current nodes. */
   readonly nodes: readonly string[];
   /** Addresses of the owners of a key, as far as known. */
   readonly ownersOf: (keyspaceId: number, key: string) => readonly string[];
   readonly epoch: number;
   /** Milliseconds after which it tries another node. */
   readonly tryTimeoutMs: number;
-  /** Milliseconds after which an operation ends, whatever is known of it. */
+  /** Milliseconds after which an operation ends, even if its outcome is unknown. */
   readonly timeoutMs: number;
   readonly random: SeededRandom;
-  /** Whether it is of version 0.1.0. */
+  /** True for a client of version 0.1.0. */
   readonly isOld: boolean;
 }
 
@@ -45,13 +46,13 @@ interface Running {
   readonly nodes: readonly string[];
   readonly done: (result: OperationResult) => void;
   tries: number;
-  /** Of each try that was not answered the node, and when it was asked in virtual time, by operation id. */
+  /** The node and the virtual send time of each unanswered try, by operation id. */
   readonly open: Map<number, { readonly node: string; readonly at: number }>;
   /** True once a try ended without a refusal: the write may have happened. */
   inDoubt: boolean;
   /** The node of the last try. */
   asked: string | undefined;
-  /** The only node at which another try is the same write. */
+  /** The only node that would recognize a retry as the same write. */
   mayBeAt: string | undefined;
   coordinatorVersion: Version | undefined;
   ends: VirtualTimer;
@@ -60,17 +61,22 @@ interface Running {
 
 interface HeardClock {
   readonly clockMs: number;
-  /** In virtual time, which is this machine's monotonic clock; and what its wall clock showed then. */
+  /**
+   * The virtual time of the reading, which is this machine's monotonic clock. `wallMs` is its wall clock at that time.
+   */
   readonly at: number;
   readonly wallMs: number;
-  /** When the oldest clock was heard that has a part in it. */
+  /** The time of the oldest reading that contributes to this clock. */
   readonly since: number;
 }
 
-/** By how much the machine's two clocks may have moved apart for it to fix a deadline. */
-const mostApartMs = 1000;
-/** By how much the clock that it goes by may be ahead of what it was told last and still pass for that one: the checkers allow as much. */
-const mostHeldUpMs = 100;
+/** The client sets no deadline if its wall clock and its monotonic clock have diverged by more than this. */
+const maxClockGapMs = 1000;
+/**
+ * The client's clock may be this far ahead of the latest reading and still count as that reading. The checkers allow
+ * this much.
+ */
+const maxLeadMs = 100;
 
 export class SimulatedClient {
   readonly name: string;
@@ -131,19 +137,19 @@ export class SimulatedClient {
     return version;
   }
 
-  /** As the SDK: a write into a set of siblings goes to an owner of the key, where tried again it is the same write. */
+  /** Like the SDK, sends a sibling write to an owner of the key, which recognizes a retry as the same write. */
   #nodesFor({ keyspaceId, key, siblings, kind, stamped }: OperationIntent): readonly string[] {
     if (siblings === undefined || kind === 'get' || !stamped) return this.#config.nodes;
     const owners = this.#config.ownersOf(keyspaceId, key);
     return owners.length === 0 ? this.#config.nodes : owners;
   }
 
-  /** Of the write under way, see {@link BegunOperation}. */
+  /** True if the client has set the deadline of its current write, see {@link BegunOperation}. */
   get fixesDeadline(): boolean {
     return this.#running?.deadline !== undefined;
   }
 
-  /** When it last heard the clock that it goes by, in virtual time; `undefined`: it goes by none that it heard. */
+  /** The virtual time at which the client heard the node clock that it uses, or `undefined` if it uses its own. */
   get clockHeardAt(): number | undefined {
     return this.#heard?.since;
   }
@@ -162,11 +168,11 @@ export class SimulatedClient {
     if (this.#heard === undefined) return undefined;
     const { clockMs, at, wallMs } = this.#heard;
     const passedMs = this.#world.now - at;
-    const areApart = Math.abs(this.#machine.wallClock.wallMs() - wallMs - passedMs) > mostApartMs;
+    const areApart = Math.abs(this.#machine.wallClock.wallMs() - wallMs - passedMs) > maxClockGapMs;
     return areApart ? undefined : clockMs + passedMs;
   }
 
-  /** Its wall clock counts the time that its machine slept. */
+  /** Only the wall clock includes the time that the machine slept. */
   #nodeMs({ clockMs, at, wallMs }: HeardClock): number {
     return clockMs + Math.max(this.#world.now - at, this.#machine.wallClock.wallMs() - wallMs);
   }
@@ -210,12 +216,15 @@ export class SimulatedClient {
     this.#answered(running, meaningOf(message, versionOfMeta));
   }
 
-  /** As the SDK: an answer that may have been held up does not set its clock back. @param askedAt absent: nobody knows any more */
+  /**
+   * Like the SDK, does not let a delayed reply set the clock back.
+   * @param askedAt absent if the time of the request is no longer known
+   */
   #hear(toldMs: number, askedAt = Number.NEGATIVE_INFINITY): void {
     const at = this.#world.now;
     const known = this.#knownMs();
     const clockMs = Math.min(Math.max(toldMs, known ?? toldMs), toldMs + at - askedAt);
-    const since = clockMs > toldMs + mostHeldUpMs ? (this.#heard?.since ?? at) : at;
+    const since = clockMs > toldMs + maxLeadMs ? (this.#heard?.since ?? at) : at;
     this.#heard = { clockMs, at, wallMs: this.#machine.wallClock.wallMs(), since };
   }
 
@@ -229,7 +238,7 @@ export class SimulatedClient {
     this.#tryFailed(running, meaning.type === 'in-doubt' ? 'in-doubt' : 'refused', this.#pauseMs());
   }
 
-  /** Only if no other try can have been made: then it is the same write under another stamp. */
+  /** Stamps the write again, but only if no earlier try can have been applied. */
   #stampAnew(running: Running): void {
     if (!running.inDoubt && running.open.size === 0) running.version = this.#stamp();
   }
@@ -242,7 +251,7 @@ export class SimulatedClient {
     if (lost.length > 0) this.#tryFailed(running, 'in-doubt', this.#pauseMs());
   }
 
-  /** A write that its coordinator stamps is another write when it is tried again, so it is not. */
+  /** A write that the coordinator stamps is not retried, because the retry would be a second write. */
   #tryFailed(running: Running, how: 'refused' | 'in-doubt', pauseMs: number): void {
     if (running !== this.#running) return;
     if (how === 'in-doubt') {
@@ -283,7 +292,7 @@ function requestOf(intent: OperationIntent, version: Version | undefined, deadli
   const quorum = intent.quorum && packQuorum(intent.quorum, level);
   const key = new TextEncoder().encode(intent.key);
   const expiry = { ...(ttlMs !== undefined && { ttlMs }), ...(deadline !== undefined && { deadline }) };
-  if (siblings !== undefined && quorum !== undefined) return besideOthers(intent, key, quorum, version, expiry);
+  if (siblings !== undefined && quorum !== undefined) return siblingRequest(intent, key, quorum, version, expiry);
   const asked = sloppy === undefined ? {} : { sloppy };
   if (kind === 'get') return { type: 'get', key, ...(quorum !== undefined && { r: quorum }), want: 'value', ...asked };
   if (quorum === undefined) return changeOf(intent, key, version);
@@ -292,7 +301,7 @@ function requestOf(intent: OperationIntent, version: Version | undefined, deadli
   return { type: 'put', ...common, ...plainValue(intent), ...expiry };
 }
 
-/** In a strong keyspace. */
+/** Builds a write request for a strong keyspace. */
 function changeOf(intent: OperationIntent, key: Uint8Array, operation: Version | undefined): Message {
   const { condition = { type: 'none' } } = intent;
   const to = changeTo(intent);
@@ -308,7 +317,7 @@ function plainValue({ value = new Uint8Array(0) }: OperationIntent) {
   return { contentType: 'application/octet-stream', codec: 0, rawLength: value.length, value };
 }
 
-function besideOthers(
+function siblingRequest(
   { kind, value, siblings }: OperationIntent,
   key: Uint8Array,
   quorum: number,
@@ -321,6 +330,6 @@ function besideOthers(
   if (kind === 'delete') return { type: 'put-sibling', key, w: quorum, ...optional };
   const bytes = value ?? new Uint8Array(0);
   const content = { contentType: 'application/octet-stream', codec: 0, rawLength: bytes.length, value: bytes };
-  const mortal = expiry.ttlMs === undefined ? {} : { expiry };
-  return { type: 'put-sibling', key, w: quorum, ...optional, content, ...mortal };
+  const expiring = expiry.ttlMs === undefined ? {} : { expiry };
+  return { type: 'put-sibling', key, w: quorum, ...optional, content, ...expiring };
 }

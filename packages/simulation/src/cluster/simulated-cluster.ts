@@ -1,4 +1,4 @@
-/** The nodes of one simulated cluster, and what is to be said about all of them. */
+/** The nodes of one simulated cluster. */
 import type { MemberConfig, Topology, TopologyConfig } from '@kv/cluster-node';
 import { ZstdCodec } from '@kv/lsm-storage';
 import { noCodec } from '@kv/lsm-storage/core';
@@ -29,7 +29,7 @@ export class SimulatedCluster {
   readonly #config: SimulatedClusterConfig;
   readonly #operator: Operator;
   readonly #nodes = new Map<string, SimulatedNode>();
-  readonly #everybody = new Map<string, SimulatedNode>();
+  readonly #allNodes = new Map<string, SimulatedNode>();
   readonly #addresses = new Map<string, string>();
   readonly #ranges = new Map<string, string>();
   readonly #clocks: SeededRandom;
@@ -50,29 +50,29 @@ export class SimulatedCluster {
     for (const member of this.topology.members) this.recruit(member);
   }
 
-  /** The members by the name of their machine: who joins later as soon as it does, and who has left not any more. */
+  /** The current members, by the name of their machine. */
   get nodes(): ReadonlyMap<string, SimulatedNode> {
     return this.#nodes;
   }
 
-  /** Also those who have left. */
-  get everybody(): ReadonlyMap<string, SimulatedNode> {
-    return this.#everybody;
+  /** All nodes, including those that have left. */
+  get allNodes(): ReadonlyMap<string, SimulatedNode> {
+    return this.#allNodes;
   }
 
-  /** Of everybody by id. */
+  /** The address of every node, by id. */
   get addressOf(): ReadonlyMap<string, string> {
     return this.#addresses;
   }
 
-  /** Who is to be another member. */
+  /** Draws the identity of a new member. */
   drawMember(): Recruit {
     this.#members += 1;
     const name = nameOf(this.#members);
     return { id: drawUuid(this.#recruits), name, address: addressOfNode(name) };
   }
 
-  /** Makes its node, on a machine of its own. */
+  /** Creates the member's node on a new machine. */
   recruit({ id, name, address }: Recruit): SimulatedNode {
     const { options, disk, clockSpreadMs, replacements } = this.#config;
     const clockAheadMs = this.#clocks.between(-clockSpreadMs, clockSpreadMs);
@@ -87,29 +87,29 @@ export class SimulatedCluster {
       ended: (ending, what, error) => this.#operator.attend(ending, what, error),
     });
     this.#nodes.set(name, node);
-    this.#everybody.set(name, node);
+    this.#allNodes.set(name, node);
     this.#addresses.set(id, address);
     return node;
   }
 
-  /** Ends its process for good: it is no member any more. */
+  /** Stops the node permanently and removes it from the members. */
   dismiss(node: SimulatedNode): void {
     node.leaveOut();
     this.#nodes.delete(node.machine.name);
   }
 
-  /** Of the members. */
+  /** The addresses of the current members. */
   get addresses(): string[] {
     return [...this.nodes.values()].map(({ config }) => config.address);
   }
 
-  /** Whom a client asks: members in its own data centre, if there are several. */
+  /** The addresses that a client uses: those in its own data centre, if there are several. */
   addressesFor(client: string): string[] {
     const here = this.topology.members.filter(({ dataCentre }) => dataCentre === homeOf(client));
     return here.length === 0 ? this.addresses : here.map(({ address }) => address);
   }
 
-  /** The name of the partition and keyspace that a key belongs to. Some node must run when it is asked for first. */
+  /** Names the keyspace and partition of a key. The first call for a key needs a running node. */
   rangeOf(key: string): string {
     const known = this.#ranges.get(key);
     if (known !== undefined) return known;
@@ -136,12 +136,12 @@ export class SimulatedCluster {
     return [...this.nodes.values()].some(({ config, isDamaged }) => isDamaged && owners.includes(config.address));
   }
 
-  /** Whether every node serves that is not left out. */
+  /** True if every node serves, except those that are left out. */
   get ready(): boolean {
     return [...this.nodes.values()].every((node) => node.ready || node.isOut);
   }
 
-  /** Whether every member knows of no copy that is yet to move, and of nobody who is yet to leave. */
+  /** True if no member knows of a pending move or a leaving member. */
   get isStill(): boolean {
     return [...this.nodes.values()].every(({ node, isOut }) => {
       const { moving = [], leaving = [] } = node?.topology.state.elastic ?? {};
@@ -159,7 +159,7 @@ export function nameOf(node: number): string {
   return `node-${node}`;
 }
 
-/** Where a node listens, by the name of its machine, which it need not have yet. */
+/** The address of a node, by the name of its machine. The machine need not exist yet. */
 export function addressOfNode(name: string): string {
   return `${name}:${7399 + Number(name.slice('node-'.length))}`;
 }

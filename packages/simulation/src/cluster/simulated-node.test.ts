@@ -1,4 +1,4 @@
-/** What is asked of a simulated node before each event, held against the status of the real one. */
+/** Compares the polled state of a simulated node with the status of the real one. */
 import { Losses, type TopologyConfig } from '@kv/cluster-node';
 import { noCodec } from '@kv/lsm-storage/core';
 import { expect, it } from 'vitest';

@@ -22,15 +22,15 @@ import type { Incarnation } from '../world/kernel/incarnation.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Endpoint } from '../world/network/endpoint.ts';
 import type { World } from '../world/world.ts';
-import { Doorman } from './doorman.ts';
 import { encodeGreeting, frameIn } from './greeted-frame.ts';
+import { GreetingChecker } from './greeting-checker.ts';
 import { VirtualJobs } from './virtual-jobs.ts';
 
-/** What a bug that is planted from outside may replace. */
+/** The parts of a node that a planted bug may replace. */
 export interface Replacements {
   fileSystem?(fileSystem: FileSystem): FileSystem;
   strategies?(defaults: Strategies): Strategies;
-  /** Each start is as if it were the first. */
+  /** Treats every start as the node's first. */
   readonly alwaysCreates?: boolean;
 }
 
@@ -51,20 +51,20 @@ export interface SimulatedNodeConfig {
 export class SimulatedNode {
   readonly machine: Machine;
   readonly config: SimulatedNodeConfig;
-  /** Whether somebody asked the cluster to do without it. */
+  /** True once the cluster has been asked to remove this member. */
   isToLeave = false;
   readonly #world: World;
   #node: ClusterNode | undefined;
   #isOut = false;
-  /** Whether it ever had its identity on its disk: before that it has none to lose. */
+  /** True once the node has stored its identity. Before that it has none to lose. */
   #hasBegun = false;
-  /** Of a node that joined later: what was agreed on with it. */
+  /** The topology with which the node joined, unless it is a founding member. */
   #joined: TopologyState | undefined;
   #manifest: Manifest | undefined;
   #send: ((address: string, frame: Uint8Array) => void) | undefined;
   #hints: HintStore | undefined;
   #losses: Losses | undefined;
-  /** What each client has asked this node for: operation ids by its address. */
+  /** The operation ids of each client's requests, by the client's address. */
   readonly #requests = new Map<string, Set<number>>();
 
   constructor(world: World, machine: Machine, config: SimulatedNodeConfig) {
@@ -74,7 +74,7 @@ export class SimulatedNode {
     machine.onBlockingRead((path) => this.#blocked(path));
   }
 
-  /** The node that runs; `undefined` while the machine is down or the node is still opening its folder. */
+  /** The running node. `undefined` while the machine is down or the node is still opening its folder. */
   get node(): ClusterNode | undefined {
     return this.#node;
   }
@@ -83,28 +83,33 @@ export class SimulatedNode {
     return this.#node?.ready === true;
   }
 
-  /** Whether it runs and keeps hints for others. It is asked before each event, for which the node's whole status would take too long. */
+  /**
+   * True if the node runs and keeps hints. This is polled before each event, and `status()` would be too slow for that.
+   */
   get keepsHints(): boolean {
     return this.#node !== undefined && this.#hints !== undefined && this.#hints.ledger.owners.length > 0;
   }
 
-  /** Of how many ranges its disk lost something that is not restored yet; 0 while it is down. Asked as often. */
+  /**
+   * The number of ranges with lost data that is not repaired yet, or 0 while the node is down. Also polled before each
+   * event.
+   */
   get lostRanges(): number {
     return this.#node === undefined ? 0 : (this.#losses?.ranges.length ?? 0);
   }
 
-  /** True when nobody will start it any more. */
+  /** True if the node will not be started again. */
   get isOut(): boolean {
     return this.#isOut;
   }
 
-  /** Whether its disk was emptied or has rotted. */
+  /** True if its disk was emptied or corrupted. */
   get isDamaged(): boolean {
     const { disk } = this.machine;
     return disk.wiped || disk.rot.happened;
   }
 
-  /** Whether it may run on an earlier copy of its folder. */
+  /** True if it may run on an older copy of its data folder. */
   get isBehind(): boolean {
     return !this.#isOut && this.machine.disk.isSetBack;
   }
@@ -115,20 +120,23 @@ export class SimulatedNode {
     this.crash(processCrash);
   }
 
-  /** Its first start, as a member of a cluster that there is. */
+  /** Starts the node for the first time, as a new member of an existing cluster. */
   join(topology: TopologyState): void {
     this.#joined = topology;
     this.start();
   }
 
-  /** @param create the machine's first start. Whoever joined may begin anew until it has come so far once. */
+  /**
+   * @param create true for the machine's first start. A joining node may start afresh until it has opened its folder
+   *   once.
+   */
   start(create: boolean = this.#joined !== undefined && !this.#hasBegun): void {
     const incarnation = this.machine.start();
     const { topology, nodeId, options, replacements } = this.config;
     const strategies = this.#watched(replacements.strategies?.(defaultStrategies) ?? defaultStrategies);
-    let line: { readonly endpoint: Endpoint; readonly greeting: Uint8Array } | undefined;
+    let connection: { readonly endpoint: Endpoint; readonly greeting: Uint8Array } | undefined;
     this.#send = (address, frame) => {
-      if (line !== undefined) this.#world.network.send(line.endpoint, address, line.greeting, frame);
+      if (connection !== undefined) this.#world.network.send(connection.endpoint, address, connection.greeting, frame);
     };
     const ports = this.#ports(incarnation, this.#send);
     const isFirst = create || replacements.alwaysCreates === true;
@@ -136,7 +144,7 @@ export class SimulatedNode {
     ClusterNode.open(ports, config, strategies).then(
       (node) => {
         const greeting = encodeGreeting(node.hello('node'));
-        line = { endpoint: this.#listen(node, greeting), greeting };
+        connection = { endpoint: this.#listen(node, greeting), greeting };
         this.#node = node;
         this.#hasBegun = true;
         if (this.machine.disk.wiped) this.config.ended(this, 'started on an emptied folder', undefined);
@@ -155,7 +163,7 @@ export class SimulatedNode {
   crash(outcome: CrashOutcome): CrashLosses {
     this.#node = undefined;
     const losses = this.machine.crash(outcome);
-    // The dead node will not, and its database would stay in memory.
+    // The dead node cannot close its manifest, and the database would stay in memory.
     void this.#manifest?.close();
     this.#manifest = undefined;
     return losses;
@@ -179,14 +187,14 @@ export class SimulatedNode {
 
   #listen(node: ClusterNode, greeting: Uint8Array): Endpoint {
     const { network } = this.#world;
-    const doorman = new Doorman(node);
+    const greetings = new GreetingChecker(node);
     const clients = new Map<string, ClientBudget>();
     const endpoint: Endpoint = this.machine.listen(this.config.address, {
       receive: (from, packed) => {
-        const visitor = doorman.check(from, packed);
+        const hello = greetings.check(from, packed);
         const asked = frameIn(packed);
-        if (visitor?.role === 'node') node.receive(visitor.nodeId, asked);
-        if (visitor?.role === 'client' && this.#comesFirst(from, asked)) {
+        if (hello?.role === 'node') node.receive(hello.nodeId, asked);
+        if (hello?.role === 'client' && this.#comesFirst(from, asked)) {
           const client = clients.get(from) ?? node.admission.client();
           clients.set(from, client);
           const reply: Reply = (frame, left) => {
@@ -205,8 +213,8 @@ export class SimulatedNode {
   }
 
   /**
-   * The connection of a client brings each request once, whatever the network does to frames: the answer to a second copy would
-   * pass for the answer to the first.
+   * A client's connection delivers each request once, whatever the network does. Otherwise the reply to a duplicate
+   * would be taken for the reply to the original.
    */
   #comesFirst(client: string, frame: Uint8Array): boolean {
     const requests = this.#requests.get(client) ?? new Set<number>();
@@ -217,7 +225,7 @@ export class SimulatedNode {
     return isNew;
   }
 
-  /** The same strategies, but this remembers the hint store and the losses that they make. */
+  /** Wraps the strategies to capture the hint store and the losses that they create. */
   #watched(strategies: Strategies): Strategies {
     return {
       ...strategies,
@@ -247,7 +255,7 @@ export class SimulatedNode {
       fileSystem,
       openManifest: async () => {
         const manifest = await openManifestImage(fileSystem);
-        // The image lies in memory. A call to the disk stands in for the way to the manifest's thread.
+        // The image is in memory. A disk call simulates the round trip to the manifest's thread.
         const read = manifest.page.bind(manifest);
         const loadPage = (run: number, number: number): Promise<RunPage> =>
           fileSystem.exists('manifest.db').then(() => read(run, number));

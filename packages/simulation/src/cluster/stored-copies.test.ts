@@ -1,4 +1,4 @@
-/** What is read from a disk in the end. */
+/** Tests the final inspection of a disk. */
 import type { Topology } from '@kv/cluster-node';
 import { openManifestImage } from '@kv/lsm-storage';
 import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
@@ -42,12 +42,12 @@ it('is all that damage has left readable', async () => {
   const runs = machine.disk.files().filter(({ path }) => path.endsWith('.run'));
   const random = new SeededRandom(1);
   // Byte 64 lies in the first block, behind the headers of the file and the block.
-  random.integer = (_, most) => Math.min(most, 64);
+  random.integer = (_, max) => Math.min(max, 64);
   machine.disk.rot.turnOne(runs, random, { mayBeTorn: () => false });
 
   const node = { machine, config: { nodeId: 'id', codec: noCodec } } as unknown as SimulatedNode;
   const topology = { partitionOf: () => 0, keyspaceById: () => ({}), owners: () => ['id'] } as unknown as Topology;
-  const places = keys.map((key) => ({ keyspaceId: 1, key, forgets: false }));
+  const places = keys.map((key) => ({ keyspaceId: 1, key, purgesTombstones: false }));
   const { copies } = await inTime(readStoredCopies(node, topology, places));
   expect(copies).toMatchObject([
     { key: 'b', damaged: true },

@@ -1,6 +1,5 @@
 /**
- * What the replicas hold in the end, read from their disks by a storage engine of its own: past every cache and
- * cover.
+ * Reads the final state of the replicas from their disks. A separate storage engine bypasses the node and its caches.
  */
 import { mayBecomePurgeable, readTreesFile, type Topology } from '@kv/cluster-node';
 import { openManifestImage } from '@kv/lsm-storage';
@@ -21,54 +20,54 @@ import type { SimulatedNode } from './simulated-node.ts';
 import { VirtualJobs } from './virtual-jobs.ts';
 
 /** A key and its keyspace. */
-export interface StoredPlace {
+export interface StoredKey {
   readonly keyspaceId: number;
   readonly key: string;
-  /** Whether deletions may be forgotten: then one that is still there counts as nothing. */
-  readonly forgets: boolean;
+  /** True if tombstones may be purged. A remaining tombstone then counts as nothing. */
+  readonly purgesTombstones: boolean;
 }
 
 export interface DiskContent {
   readonly copies: readonly StoredCopy[];
-  /** Keys that are there though the node does not own them; of a damaged disk none are told. */
+  /** Stored keys that the node does not own. Empty for a damaged disk. */
   readonly strays: readonly string[];
-  /** Ranges whose saved hash tree does not count what is stored; none of a damaged disk. */
+  /** Ranges whose saved hash tree does not match their records. Empty for a damaged disk. */
   readonly wrongTrees: readonly string[];
 }
 
 /**
- * Takes virtual time; the node must be closed and its machine down. Of a damaged disk it tells what can still be read, which may be
- * nothing.
+ * Takes virtual time. The node must be closed and its machine down. For a damaged disk, returns what is still readable,
+ * which may be nothing.
  */
 export async function readStoredCopies(
   node: SimulatedNode,
   topology: Topology,
-  places: readonly StoredPlace[],
+  keys: readonly StoredKey[],
 ): Promise<DiskContent> {
   try {
-    return await readDisk(node, topology, places);
+    return await readDisk(node, topology, keys);
   } catch (error) {
     return ifDamaged(node, error, { copies: [], strays: [], wrongTrees: [] });
   }
 }
 
-async function readDisk(node: SimulatedNode, topology: Topology, places: readonly StoredPlace[]): Promise<DiskContent> {
+async function readDisk(node: SimulatedNode, topology: Topology, keys: readonly StoredKey[]): Promise<DiskContent> {
   const incarnation = node.machine.start();
   const fileSystem = node.machine.fileSystem();
   const saved = node.machine.disk.rot.happened ? undefined : await readTreesFile(fileSystem);
   const manifest = await openManifestImage(fileSystem);
   const jobs = new VirtualJobs(incarnation, node.machine.randomOfLife(), 1);
   const engine = await StorageEngine.open({ fileSystem, manifest, jobs, codec: node.config.codec, clock: stillClock });
-  const read = (place: StoredPlace): readonly StoredCopy[] => {
+  const read = (stored: StoredKey): readonly StoredCopy[] => {
     try {
-      return copyOf(node, engine, topology, place);
+      return copyOf(node, engine, topology, stored);
     } catch (error) {
       return ifDamaged(node, error, []);
     }
   };
   try {
-    const copies = places.flatMap(read);
-    // Damage anywhere would end the look for strays, and with it all that was read.
+    const copies = keys.flatMap(read);
+    // Corruption anywhere would abort the search for strays, and lose the copies that were read.
     if (node.machine.disk.rot.happened) return { copies, strays: [], wrongTrees: [] };
     const strays = straysIn(engine, topology, node.config.nodeId);
     return { copies, strays, wrongTrees: findWrongTrees(saved?.trees ?? [], engine, topology) };
@@ -102,12 +101,12 @@ function ifDamaged<Instead>({ machine }: SimulatedNode, error: unknown, instead:
 /** No deadline has passed, and nothing waits. */
 const stillClock: StorageClock = { now: () => 0, pause: () => Promise.resolve() };
 
-/** One, or none where the node is no replica of the key. */
+/** Returns one copy, or none if the node is not a replica of the key. */
 function copyOf(
   node: SimulatedNode,
   engine: StorageEngine,
   topology: Topology,
-  { keyspaceId, key, forgets }: StoredPlace,
+  { keyspaceId, key, purgesTombstones }: StoredKey,
 ): StoredCopy[] {
   const bytes = new TextEncoder().encode(key);
   const partition = topology.partitionOf(bytes);
@@ -117,9 +116,9 @@ function copyOf(
   const damaged = node.machine.disk.rot.happened;
   const copy = { replica: node.machine.name, keyspaceId, key, ...(damaged && { damaged }) };
   if (entry === undefined) return [{ ...copy, version: undefined, bytes: 'none' }];
-  if (forgets && mayBecomePurgeable(entry.meta))
+  if (purgesTombstones && mayBecomePurgeable(entry.meta))
     return [{ ...copy, version: undefined, bytes: 'none', deletion: versionOfMeta(entry.meta) }];
-  // Of a value with a time to live the bytes may be gone at one replica and not at another: their meta says the same.
+  // One replica may have dropped the bytes of an expired value before another, so only the meta is compared.
   const stored = entry.deadline === 0 && entry.value !== undefined ? [entry.value] : [];
   return [{ ...copy, version: versionOfMeta(entry.meta), bytes: hashBytes(entry.meta, ...stored) }];
 }

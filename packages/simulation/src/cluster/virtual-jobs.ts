@@ -1,4 +1,7 @@
-/** The storage engine's background work in virtual time: it begins a while later and runs among everything else. */
+/**
+ * Runs the storage engine's background jobs in virtual time. Each starts after a random delay, and interleaves with
+ * other events.
+ */
 import type { Job, JobControl, JobResult, Jobs } from '@kv/lsm-storage/core';
 import type { Incarnation } from '../world/kernel/incarnation.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
@@ -7,7 +10,7 @@ export class VirtualJobs implements Jobs {
   readonly #incarnation: Incarnation;
   readonly #random: SeededRandom;
   readonly #waitMs: number;
-  /** Settles, never failing, when the last job of that kind has ended. */
+  /** Resolves when the last job of each kind has ended. Never rejects. */
   readonly #lastOf = new Map<Job['kind'], Promise<unknown>>();
 
   /** @param waitMs mean time until a job begins, in milliseconds */

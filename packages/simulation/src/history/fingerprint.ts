@@ -1,4 +1,4 @@
-/** Values that tell who wrote them, and short names for bytes that are compared. */
+/** Values that identify their write, and short fingerprints for comparing bytes. */
 
 const decoder = new TextDecoder();
 
@@ -6,7 +6,7 @@ export function textOf(bytes: Uint8Array): string {
   return decoder.decode(bytes);
 }
 
-/** The bytes of a value that no other write has: its write's id, and filler up to `length` bytes or more. */
+/** Builds a value that no other write has: the write's id, followed by the filler. */
 export function uniqueValue(writeId: string, filler: Uint8Array): Uint8Array {
   const name = new TextEncoder().encode(`${writeId}|`);
   const value = new Uint8Array(name.length + filler.length);

@@ -1,4 +1,4 @@
-/** What clients did and were told, in virtual time: the only thing that the checkers look at. */
+/** The operations of clients and their results, in virtual time. This is the input of the checkers. */
 import type { Version } from '@kv/quorum';
 import type { KeyspaceOptions } from '../options/keyspace-options.ts';
 
@@ -9,7 +9,7 @@ interface OperationRecord {
   readonly key: string;
   /** Virtual milliseconds at which the client began it. */
   readonly startedAt: number;
-  /** When the client was told how it ended; `Infinity` if it never was. */
+  /** The time at which the client got the result, or `Infinity` if it never did. */
   readonly endedAt: number;
 }
 
@@ -18,57 +18,58 @@ export type WriteRecordOutcome = 'applied' | 'superseded' | 'rejected' | 'unknow
 
 export interface WriteRecord extends OperationRecord {
   readonly kind: 'put' | 'delete';
-  /** The fingerprint of the value, of no other write; `undefined` for a delete. */
+  /** The fingerprint of the value, unique to this write. `undefined` for a delete. */
   readonly value: string | undefined;
-  /** From when it was written on, in milliseconds; absent where the value lives for ever. */
+  /** The time to live in milliseconds, counted from the write. Absent: the value never expires. */
   readonly ttlMs?: number;
-  /** Between which times the value must end, in milliseconds since 1970; absent where nobody looked. */
+  /** The bounds of the value's deadline, in milliseconds since 1970. Absent if clocks were not recorded. */
   readonly deadline?: ClockBounds;
   readonly w: number;
-  /** Whether only owners of the key were counted. */
+  /** True if only owners of the key were counted. */
   readonly strict: boolean;
-  /** Stamped by the client, or by the coordinator and named in its answer; `undefined` when nobody told. */
+  /** Stamped by the client, or by the coordinator and returned in its answer. `undefined` if unknown. */
   readonly version: Version | undefined;
   readonly outcome: WriteRecordOutcome;
   /** The version that a superseded write lost against. */
   readonly winner?: Version;
-  /**
-   * Whether the writer's clock had been told to its coordinator, so that its stamp is after all that the writer saw.
-   */
+  /** True if the stamp comes from a clock that had merged every version that the writer had seen. */
   readonly ordered: boolean;
-  /** The newest version of this key that the client had been told of before it began. */
+  /** The newest version of this key that the client had seen before the write began. */
   readonly seen: Version | undefined;
 }
 
-/** `failed`: no answer within the promise, so nothing was read. */
+/** `failed`: the client got no valid answer, so nothing was read. */
 export type ReadRecordOutcome = 'found' | 'absent' | 'failed';
 
 export interface ReadRecord extends OperationRecord {
   readonly kind: 'get';
   readonly r: number;
-  /** As of a write. */
+  /** True if only owners of the key were counted. */
   readonly strict: boolean;
   readonly outcome: ReadRecordOutcome;
-  /** What was found; of an absent key the version of its tombstone, if there is one. */
+  /** The version found. For an absent key, the version of its tombstone, if there is one. */
   readonly version: Version | undefined;
-  /** The version is that of the newest deletion that it may have found: it found nothing at all. */
+  /** Set if the read found nothing at all, and `version` is assumed: the newest deletion that may have been purged. */
   readonly supposed?: true;
   /** The fingerprint of the value found. */
   readonly value: string | undefined;
-  /** What the nodes' wall clocks showed; absent where nobody looked. */
+  /** The bounds of all nodes' wall clocks. Absent if clocks were not recorded. */
   readonly clocks?: ClockBounds;
-  /** The same of those by which a node may have gone that judged the deadline. */
+  /** The bounds of the clocks that a node may have used to judge the deadline. */
   readonly time?: ClockBounds | undefined;
-  /** Whether its receipt says that later reads do not go behind it. */
+  /** True if the receipt says that no later read returns an older version. */
   readonly lasting: boolean;
-  /** Read after the end of all faults, to settle what is there. */
+  /** True for a final read, after all faults have ended. */
   readonly final: boolean;
 }
 
-/** `conflict`: its condition did not hold, so it was not done. `unknown`: it may have happened, now or later. */
+/**
+ * `conflict`: the condition failed, so nothing was written. `unknown`: the write may have been applied, or may be
+ * later.
+ */
 export type StrongOutcome = 'found' | 'absent' | 'failed' | 'applied' | 'conflict' | 'rejected' | 'unknown';
 
-/** What a key must hold for a write to be done. */
+/** The condition of a write. */
 export type WriteCondition =
   | { readonly type: 'version'; readonly version: Version }
   /** The fingerprint of a value; `undefined`: the key must be absent. */
@@ -77,62 +78,64 @@ export type WriteCondition =
 /** An operation in a strong keyspace. */
 export interface StrongRecord extends OperationRecord {
   readonly kind: 'get' | 'put' | 'delete';
-  /** Of a put or delete: it is done only if this holds. */
+  /** The condition of a put or delete. */
   readonly condition?: WriteCondition;
   readonly outcome: StrongOutcome;
-  /** The fingerprint of what a put writes, of no other write, or of what a get found. */
+  /** The fingerprint of the value that a put writes or a get found. Each put has a unique value. */
   readonly value: string | undefined;
-  /** Whether it adds one to a number, in place of writing a value. */
+  /** True if the operation increments a number instead of writing a value. */
   readonly adds?: boolean;
-  /** The number that an addition or a get was told. */
+  /** The number that an increment or a get returned. */
   readonly count?: number;
-  /** Of what was written or found, if that was told; of a conflict what was there instead, `undefined` for nothing. */
+  /**
+   * The version written or found, if known. For a conflict, the current version, or `undefined` if the key was absent.
+   */
   readonly version: Version | undefined;
 }
 
-/** Between which times the clock of whoever coordinated an operation must have been, in milliseconds since 1970. */
+/** The bounds of the coordinator's clock during an operation, in milliseconds since 1970. */
 export interface ClockBounds {
-  /** No node can have held an earlier time for the present one while it ran. */
+  /** No node's clock was earlier while the operation ran. */
   readonly lowestMs: number;
-  /** Nor ever a later one by its end. */
+  /** No node's clock had ever been later when the operation ended. */
   readonly highestMs: number;
 }
 
-/** An operation in a keyspace with siblings. Values are told by their fingerprints. */
+/** An operation in a keyspace with siblings. Values are represented by their fingerprints. */
 export interface SiblingRecord extends OperationRecord {
   readonly kind: 'get' | 'put' | 'delete';
   /** R of a get, W of a put or delete. */
   readonly quorum: number;
-  /** As of a write. */
+  /** True if only owners of the key were counted. */
   readonly strict: boolean;
   readonly outcome: Exclude<StrongOutcome, 'conflict'>;
-  /** What a put writes, or what a get found. */
+  /** The value that a put writes, or the values that a get found. */
   readonly values: readonly string[];
-  /** Of a put or delete: what the read had shown whose context it passed on. */
+  /** For a put or delete: the values of the read whose context it passed on. */
   readonly replaces: readonly string[];
   readonly version: Version | undefined;
-  /** Of a put with a time to live, as of a write. */
+  /** See {@link WriteRecord.deadline}. */
   readonly deadline?: ClockBounds;
-  /** Of a get, as of a read. */
+  /** See {@link ReadRecord.time}. */
   readonly time?: ClockBounds | undefined;
-  /** Read after the end of all faults, to settle what is there. */
+  /** True for a final read, after all faults have ended. */
   readonly final: boolean;
 }
 
-/** A key as a scan showed it. */
+/** One entry of a scan. */
 export interface ScannedRecord {
   readonly key: string;
   readonly version: Version;
-  /** The fingerprint of its value; in a keyspace with siblings of the newest. */
+  /** The fingerprint of its value, or of its newest sibling. */
   readonly value: string;
-  /** In a keyspace with siblings: those of all its values. */
+  /** In a keyspace with siblings: the fingerprints of all its values. */
   readonly values?: readonly string[];
-  /** Virtual milliseconds at which its page was asked for, and when it came. */
+  /** The virtual times at which its page was requested and received. */
   readonly askedAt?: number;
   readonly toldAt?: number;
 }
 
-/** The keys that begin with `prefix`, from `gte`, included, to `lt`, excluded; all of ASCII. */
+/** The keys that begin with `prefix`, from `gte` (inclusive) to `lt` (exclusive). All are ASCII. */
 export interface KeyBounds {
   readonly prefix: string;
   readonly gte?: string;
@@ -143,7 +146,7 @@ export function isWithin(key: string, { prefix, gte = '', lt }: KeyBounds): bool
   return key.startsWith(prefix) && key >= gte && (lt === undefined || key < lt);
 }
 
-/** The keys of a keyspace that are within bounds, page by page, from the first to the last. */
+/** One complete scan of the keys within `bounds`. */
 export interface ScanRecord {
   readonly id: string;
   readonly keyspaceId: number;
@@ -155,7 +158,7 @@ export interface ScanRecord {
 }
 
 export interface History {
-  /** How old deletions are at least, in milliseconds, that owners may forget; absent: they forget none. */
+  /** The minimum age of a purgeable tombstone, in milliseconds. Absent: tombstones are never purged. */
   readonly forgetsAfterMs?: number;
   /** N: how many replicas hold each key. */
   readonly replicas: number;
@@ -163,7 +166,7 @@ export interface History {
   readonly reads: readonly ReadRecord[];
 }
 
-/** What one replica holds of a key at the end, read from its own storage. */
+/** One replica's copy of a key at the end of a run, read from its storage. */
 export interface StoredCopy {
   readonly replica: string;
   readonly keyspaceId?: number;
@@ -172,9 +175,9 @@ export interface StoredCopy {
   readonly version: Version | undefined;
   /** Fingerprint of all stored bytes, meta and value. */
   readonly bytes: string;
-  /** It is a deletion, which may be forgotten at one replica and not yet at another: then it counts as nothing. */
+  /** The version of a tombstone. It counts as nothing, because one replica may purge it before another. */
   readonly deletion?: Version;
-  /** Its disk was damaged: it may lack what the others have, but what it holds is what they hold under that version. */
+  /** True if its disk was damaged. The copy may be out of date, but equal versions must still have equal bytes. */
   readonly damaged?: boolean;
 }
 
@@ -188,7 +191,7 @@ export interface Violation {
   readonly message: string;
 }
 
-/** True when `later` began after `earlier` had ended: no observer can doubt their order. */
+/** True if `later` began after `earlier` had ended. */
 export function isAfter(later: OperationRecord, earlier: OperationRecord): boolean {
   return later.startedAt > earlier.endedAt;
 }
@@ -204,7 +207,7 @@ export function answered(reads: readonly ReadRecord[]): ReadRecord[] {
 
 type DescribedRecord = WriteRecord | ReadRecord | StrongRecord | SiblingRecord;
 
-/** An operation as the report of a violation tells it, in virtual time. */
+/** Formats an operation for the message of a violation. Times are virtual. */
 export function describe(operation: DescribedRecord): string {
   const terms = describeTerms(operation);
   const version = operation.version === undefined ? 'no version' : shortVersion(operation.version);
@@ -231,11 +234,12 @@ export function shortVersion({ ms, counter, actor }: Version): string {
 }
 
 /**
- * Of one keyspace: `writes` and `reads` of an eventual one, `besides` of one with siblings, `operations` of a strong one.
+ * The history of one keyspace. An eventual one fills `writes` and `reads`, one with siblings fills `siblingOperations`,
+ * and a strong one fills `operations`.
  */
 export interface KeyspaceHistory extends History {
   readonly keyspace: KeyspaceOptions;
   readonly operations: readonly StrongRecord[];
-  readonly besides: readonly SiblingRecord[];
+  readonly siblingOperations: readonly SiblingRecord[];
   readonly scans: readonly ScanRecord[];
 }

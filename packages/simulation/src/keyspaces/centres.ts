@@ -1,11 +1,11 @@
 /**
- * An eventual keyspace with copies in two data centres. Each client asks only nodes in its own, at `local-quorum`: there it is promised what
- * a keyspace of its own would be.
+ * An eventual keyspace with copies in two data centres. Each client uses only nodes in its own data centre, at
+ * `local-quorum`. There it gets the guarantees of a separate keyspace.
  */
 import { majority } from '@kv/quorum';
 import { checkHistory } from '../checkers/check-history.ts';
-import { rememberingDeletions } from '../checkers/forgotten-deletions.ts';
 import { monotoneReads } from '../checkers/monotone-reads.ts';
+import { withPurgedTombstones } from '../checkers/purged-tombstones.ts';
 import { readAfterWrite } from '../checkers/read-after-write.ts';
 import { wholeScans } from '../checkers/whole-scans.ts';
 import type { KeyspaceHistory, Violation } from '../history/history.ts';
@@ -28,15 +28,15 @@ export const centres: KeyspaceKind = {
     return { ...drawn, name: 'centres', replicas: copies.near + copies.far, centres: copies, quorums: [] };
   },
 
-  plan: (random, { keyspace, ...place }) => {
-    const quorum = majority(keyspace.centres?.[homeOf(place.id)] ?? 0);
+  plan: (random, { keyspace, ...target }) => {
+    const quorum = majority(keyspace.centres?.[homeOf(target.id)] ?? 0);
     const plain = { ...keyspace, quorums: [{ r: quorum, w: quorum }] };
-    return { ...eventual.plan(random, { ...place, keyspace: plain }), level: 'local-quorum' };
+    return { ...eventual.plan(random, { ...target, keyspace: plain }), level: 'local-quorum' };
   },
 
   toleratesLoss: ({ sloppy, centres: copies = {} }) => !sloppy && Object.values(copies).every((count) => count >= 2),
 
-  finalRead: (keyspace, key, lessened) => eventual.finalRead(keyspace, key, lessened),
+  finalRead: (keyspace, key, withoutOneReplica) => eventual.finalRead(keyspace, key, withoutOneReplica),
 
   check: (history, copies) => [
     ...checkHistory(history, copies),
@@ -47,7 +47,7 @@ export const centres: KeyspaceKind = {
 
 function localPromises(given: KeyspaceHistory, centre: DataCentre): Violation[] {
   const { forgetsAfterMs, keyspace } = given;
-  const history = forgetsAfterMs === undefined ? given : rememberingDeletions(given, forgetsAfterMs);
+  const history = forgetsAfterMs === undefined ? given : withPurgedTombstones(given, forgetsAfterMs);
   const isLocal = ({ id }: { readonly id: string }): boolean => homeOf(id) === centre;
   const local = {
     replicas: keyspace.centres?.[centre] ?? 0,

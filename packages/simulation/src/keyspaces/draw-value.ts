@@ -2,15 +2,15 @@ import { uniqueValue } from '../history/fingerprint.ts';
 import type { KeyspaceOptions } from '../options/keyspace-options.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 
-/** The value of one write alone, of up to `most` bytes, that can be compressed or not. */
-export function drawValue(random: SeededRandom, writeId: string, most: number): Uint8Array {
-  const length = Math.round(random.logBetween(1, most));
+/** Draws a unique value with up to `maxBytes` bytes of filler. Half of the values are compressible. */
+export function drawValue(random: SeededRandom, writeId: string, maxBytes: number): Uint8Array {
+  const length = Math.round(random.logBetween(1, maxBytes));
   const repeats = random.chance(0.5);
   const filler = repeats ? new Uint8Array(length).fill(length & 0xff) : random.fork(writeId).bytes(length);
   return uniqueValue(writeId, filler);
 }
 
-/** How long it lives, if it has a time to live. */
+/** Draws a time to live for the keyspace's share of puts. */
 export function drawExpiry(
   random: SeededRandom,
   { ttlShare, ttlMs }: Pick<KeyspaceOptions, 'ttlShare' | 'ttlMs'>,

@@ -1,4 +1,4 @@
-/** Versions from hybrid logical clocks, last write wins, any quorums: always writable, and converging. */
+/** An eventual keyspace: versions from hybrid logical clocks, last write wins, and any quorums. */
 import { majority } from '@kv/quorum';
 import { checkHistory } from '../checkers/check-history.ts';
 import { wholeScans } from '../checkers/whole-scans.ts';
@@ -42,16 +42,19 @@ export const eventual: KeyspaceKind = {
     return { kind: 'put', ...common, quorum: quorums.w, value, ...drawExpiry(random.fork(`ttl/${id}`), keyspace) };
   },
 
-  /** Every write is on two; of a sloppy one these may be an owner and its fallback, which forgets what it hands over. */
+  /**
+   * Every write must be on two owners. A sloppy write may be on one owner and a fallback, which drops its hint after
+   * delivery.
+   */
   toleratesLoss: ({ sloppy, quorums }) => !sloppy && quorums.every(({ w }) => w >= 2),
 
-  /** At R = N, or one less: then too it meets every write that was on two. */
-  finalRead: ({ id, replicas }, key, lessened) => {
+  /** Reads at R = N, or at N − 1, which still overlaps every write with W ≥ 2. */
+  finalRead: ({ id, replicas }, key, withoutOneReplica) => {
     return {
       kind: 'get',
       keyspaceId: id,
       key,
-      quorum: lessened ? replicas - 1 : replicas,
+      quorum: withoutOneReplica ? replicas - 1 : replicas,
       stamped: true,
       sloppy: false,
     };

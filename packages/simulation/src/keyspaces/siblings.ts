@@ -1,4 +1,4 @@
-/** Writes that know nothing of each other stand beside each other, until one that had read them replaces them. */
+/** A keyspace with siblings: concurrent writes are all kept, until a client that has read them replaces them. */
 import { majority } from '@kv/quorum';
 import { readsOfScans } from '../checkers/reads-of-scans.ts';
 import { siblingPromises } from '../checkers/siblings/sibling-promises.ts';
@@ -8,7 +8,7 @@ import type { QuorumChoice } from '../options/keyspace-options.ts';
 import { drawExpiry, drawValue } from './draw-value.ts';
 import type { KeyspaceKind } from './keyspace-kind.ts';
 
-/** Of the writes: made by clients that pass on no context. Few, or keys would soon have as many siblings as they may. */
+/** The share of writes without a context. It is small, or keys would soon reach the limit on siblings. */
 const blindShare = 0.1;
 
 export const siblings: KeyspaceKind = {
@@ -38,27 +38,27 @@ export const siblings: KeyspaceKind = {
     const reads = random.chance(keyspace.readShare);
     const deletes = random.chance(keyspace.deleteShare);
     const stamped = random.chance(keyspace.stampedShare);
-    const besides = random.chance(blindShare) ? 'blind' : 'seen';
+    const context = random.chance(blindShare) ? 'blind' : 'seen';
     const value = drawValue(random, id, valueBytes);
     const common = { keyspaceId: keyspace.id, key, stamped };
-    if (reads) return { kind: 'get', ...common, quorum: quorums.r, besides: 'blind' };
-    if (deletes) return { kind: 'delete', ...common, quorum: quorums.w, besides: 'seen' };
+    if (reads) return { kind: 'get', ...common, quorum: quorums.r, context: 'blind' };
+    if (deletes) return { kind: 'delete', ...common, quorum: quorums.w, context: 'seen' };
     return {
       kind: 'put',
       ...common,
       quorum: quorums.w,
       value,
-      besides,
+      context,
       ...drawExpiry(random.fork(`ttl/${id}`), keyspace),
     };
   },
 
-  /** Every write is on two. */
+  /** Every write must be on two owners. */
   toleratesLoss: ({ quorums }) => quorums.every(({ w }) => w >= 2),
 
   /** As in any eventual keyspace. */
-  finalRead: ({ id, replicas }, key, lessened) => {
-    const quorum = lessened ? replicas - 1 : replicas;
+  finalRead: ({ id, replicas }, key, withoutOneReplica) => {
+    const quorum = withoutOneReplica ? replicas - 1 : replicas;
     return { kind: 'get', keyspaceId: id, key, quorum, stamped: true, siblings: nothingKnown };
   },
 
@@ -66,6 +66,6 @@ export const siblings: KeyspaceKind = {
     const scanned = readsOfScans(history).map(({ values, r, ...read }): SiblingRecord => {
       return { ...read, values, quorum: r, strict: true, replaces: [], final: false };
     });
-    return siblingPromises({ ...history, besides: [...history.besides, ...scanned] }, copies);
+    return siblingPromises({ ...history, siblingOperations: [...history.siblingOperations, ...scanned] }, copies);
   },
 };

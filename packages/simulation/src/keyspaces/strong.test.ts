@@ -1,4 +1,4 @@
-/** What clients do in a strong keyspace, and what is kept of it. */
+/** Tests the operations in a strong keyspace, and their records. */
 import { checkTopologyConfig } from '@kv/cluster-node';
 import type { Version } from '@kv/quorum';
 import { describe, expect, it } from 'vitest';
@@ -109,7 +109,7 @@ describe('the recorder of a strong keyspace', () => {
     expect(strong.check(history!, [])).toEqual([]);
   });
 
-  it('has a history judged that no register could have lived through', () => {
+  it('reports a history that no register could produce', () => {
     const { record, recorder } = setUp();
     record({ value }, { outcome: 'applied', version: versionAt(1) });
     record({ kind: 'get' }, { outcome: 'absent', version: undefined });

@@ -1,4 +1,4 @@
-/** Every operation as if they came one at a time, with compare-and-set: on few keys, so that operations meet. */
+/** A linearizable keyspace with compare-and-set. It has few keys, so that operations contend. */
 import { counting } from '../checkers/counting.ts';
 import { linearizability } from '../checkers/linearizability/linearizability.ts';
 import { readsOfScans } from '../checkers/reads-of-scans.ts';
@@ -39,7 +39,7 @@ export const strong: KeyspaceKind = {
     return deletes ? { kind: 'delete', ...write } : { kind: 'put', ...write, value };
   },
 
-  /** What a majority of three or more has accepted, a majority without that disk still meets. */
+  /** With three or more replicas, a majority without the lost disk still overlaps every earlier majority. */
   toleratesLoss: ({ replicas }) => replicas >= 3,
 
   finalRead: ({ id }, key) => ({ kind: 'get', keyspaceId: id, key, quorum: undefined, stamped: true }),
@@ -48,7 +48,7 @@ export const strong: KeyspaceKind = {
     const scanned = readsOfScans(history).map(({ values: [value], ...read }): StrongRecord => ({ ...read, value }));
     const isCount = ({ key }: StrongRecord): boolean => isCounter(history.keyspace, key);
     const values = [...history.operations, ...scanned].filter((record) => !isCount(record));
-    // Scans tell only the fingerprint of a number.
+    // Scans return only the fingerprint of a counter, so they are left out of its check.
     return [...linearizability(values), ...counting(history.operations.filter(isCount))];
   },
 };

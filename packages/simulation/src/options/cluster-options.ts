@@ -4,35 +4,44 @@ import type { PurgeOptions } from './purge-options.ts';
 export interface ClusterOptions {
   readonly nodes: number;
   readonly partitions: number;
-  /** Whether values and blocks are compressed. */
+  /** True if values and blocks are compressed. */
   readonly compress: boolean;
   readonly requestTimeoutMs: number;
   readonly standInAfterMs: number;
   readonly hintAfterMs: number;
-  /** Since its write, after which a hint is not kept any more. */
+  /** A hint is dropped this long after its write. */
   readonly hintMaxAgeMs: number;
   /** Small enough that flushes, compactions and several log segments happen within a run. */
   readonly memtableBytes: number;
   readonly blockBytes: number;
   readonly scaling: number;
-  /** Values of so many bytes are kept apart. */
+  /** Values of this size are stored apart from their keys. */
   readonly separateBytes: number;
   readonly garbageRatio: number;
   readonly cacheBytes: number;
-  /** Default: that of the storage engine. */
+  /** Default: the storage engine's. */
   readonly readsInFlight?: number;
   /** Mean time until a flush or a compaction begins. */
   readonly jobWaitMs: number;
   /**
-   * In which each range is compared once with each other owner of it. In half of the seeds longer than the run: what reads
-   * must repair by themselves must not be repaired before them.
+   * The period in which each range is compared once with each of its other owners. In half of the seeds it is longer
+   * than the run, so that anti-entropy does not hide a broken read repair.
    */
   readonly repairIntervalMs: number;
-  /** How long the bytes of expired values stay; with 0 a node whose clock is ahead drops what still lives for others. */
+  /**
+   * The time for which the bytes of expired values are kept. With 0, a node whose clock is ahead drops values that
+   * others still serve.
+   */
   readonly expiredKeptMs: number;
-  /** Bytes that the requests at one node may hold: with a few thousand it refuses some where operations meet. */
+  /**
+   * The bytes that pending requests may hold at one node. With a few thousand, the node refuses some concurrent
+   * requests.
+   */
   readonly requestBytes: number;
-  /** Bytes that may wait for one node before it is asked for nothing more: with a few hundred a blocked link is full at once. */
+  /**
+   * The bytes that may queue for one peer before it gets no more requests. With a few hundred, a blocked link is full
+   * at once.
+   */
   readonly peerQueueBytes: number;
   readonly purge: PurgeOptions;
 }

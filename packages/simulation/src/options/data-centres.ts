@@ -1,13 +1,13 @@
-/** Where nodes and clients are if a cluster has two data centres. */
+/** The locations of nodes and clients in a cluster with two data centres. */
 export const dataCentres = ['near', 'far'] as const;
 export type DataCentre = (typeof dataCentres)[number];
 
-/** Of the nodes the last ones are far. */
+/** The first half of the nodes is near, and the rest is far. */
 export function centreOf(index: number, nodes: number): DataCentre {
   return index < Math.ceil(nodes / 2) ? 'near' : 'far';
 }
 
-/** @param name of a client, or of an operation, which begins with it */
+/** @param name a client's name, or an operation id, which begins with that name */
 export function homeOf(name: string): DataCentre {
   return Number(/^client-(\d+)/.exec(name)?.[1]) % 2 === 0 ? 'far' : 'near';
 }

@@ -1,4 +1,4 @@
-/** One keyspace of a run and what clients do in it, drawn from the seed before it begins. */
+/** The settings and the operation mix of one keyspace, drawn from the seed before the run. */
 import type { TopologyConfig } from '@kv/cluster-node';
 import type { ConflictRule, KeyspaceMode } from '@kv/wire';
 import type { LinkMode } from '../world/network/network-options.ts';
@@ -12,46 +12,44 @@ export interface QuorumChoice {
 
 export interface KeyspaceOptions {
   readonly id: number;
-  /** Of its kind too; its keys begin with it. */
+  /** Also the name of its kind, and the prefix of its keys. */
   readonly name: string;
   readonly mode: KeyspaceMode;
   readonly conflict: ConflictRule;
-  /** Whether other servers may stand in for owners that are down. */
+  /** True if fallbacks may take writes for owners that are down. */
   readonly sloppy: boolean;
   /** N. */
   readonly replicas: number;
-  /** How many of them are in each data centre; absent: they are not counted so. */
+  /** The number of replicas in each data centre. Absent: replicas are placed without regard to data centres. */
   readonly centres?: Readonly<Record<string, number>>;
   readonly keys: number;
-  /** Each operation picks one of these; of a strong keyspace there are none. */
+  /** Each operation picks one of these. Empty for a strong keyspace. */
   readonly quorums: readonly QuorumChoice[];
   readonly readShare: number;
-  /** Of the writes. */
+  /** The share of writes that are deletes. */
   readonly deleteShare: number;
-  /**
-   * Of the writes: stamped by the client, as the SDK does; the others are stamped by their coordinator, as over HTTP.
-   */
+  /** The share of writes that the client stamps, as the SDK does. The coordinator stamps the others, as over HTTP. */
   readonly stampedShare: number;
-  /** Of the puts: with a time to live. */
+  /** The share of puts with a time to live. */
   readonly ttlShare: number;
   /** The longest time to live; they are spread evenly over the orders of magnitude. */
   readonly ttlMs: number;
-  /** Of the writes of a strong keyspace: done only if the key is as its client last saw it, or absent. */
+  /** The share of writes in a strong keyspace that require the key to be absent, or as its client last saw it. */
   readonly conditionShare: number;
 }
 
-/** What a keyspace is drawn for. */
+/** The cluster for which a keyspace is drawn. */
 export interface Surroundings {
   readonly nodes: number;
   readonly links: LinkMode;
 }
 
-/** As the cluster is told of it. */
+/** Converts the options to the cluster's keyspace configuration. */
 export function configOf({ id, name, mode, conflict, sloppy, replicas, centres }: KeyspaceOptions): KeyspaceConfig {
   return { id, name, mode, conflict, sloppy, replicas: centres ?? replicas };
 }
 
-/** Unique in a run. */
+/** Returns the keyspace's keys, which are unique in a run. */
 export function keysOf({ name, keys }: KeyspaceOptions): string[] {
   return Array.from({ length: keys }, (_, index) => `${name}-${index}`);
 }

@@ -1,19 +1,19 @@
 /**
- * When deletions are forgotten in a run: not at all, within seconds, so that it meets what is under way, or as in production,
- * where weeks pass.
+ * Decides when a run purges tombstones: never, within seconds so that purges overlap pending operations, or as in
+ * production while weeks pass.
  */
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 
 export interface PurgeOptions {
-  /** How old deletions are at least that are forgotten. */
+  /** The minimum age of a purgeable tombstone. */
   readonly afterMs: number;
-  /** How often that is tried. */
+  /** The interval between purge rounds. */
   readonly intervalMs: number;
 }
 
-/** Weeks pass at once: every clock on the wall is set forwards together. All that waits, on its way or on a disk, is then old. */
+/** A forward jump of all wall clocks together. Messages in flight and stored data are then that much older. */
 export interface Leap {
-  /** Virtual milliseconds from the beginning of the work. */
+  /** Virtual milliseconds from the start of the workload. */
   readonly at: number;
   readonly byMs: number;
 }
@@ -24,7 +24,9 @@ export const never = 86_400_000;
 const hourMs = 3_600_000;
 const weekMs = 7 * 24 * hourMs;
 
-/** Older than any run gets, as in production, and within seconds: then repair has to bring what hints would have. */
+/**
+ * Hints expire never, as in production, or within seconds. In the last case anti-entropy has to deliver their writes.
+ */
 export function drawHintMaxAgeMs(random: SeededRandom): number {
   return random.pick([60 * weekMs, 3 * hourMs, 3000]);
 }
@@ -36,13 +38,13 @@ export function drawPurge(random: SeededRandom): PurgeOptions {
   return random.pick([none, none, soon, late]);
 }
 
-export function forgets({ intervalMs }: PurgeOptions): boolean {
+export function purgesTombstones({ intervalMs }: PurgeOptions): boolean {
   return intervalMs !== never;
 }
 
-/** Whether nothing is forgotten but after a leap. */
+/** True if tombstones become purgeable only after a leap. */
 export function needsLeaps(purge: PurgeOptions): boolean {
-  return forgets(purge) && purge.afterMs >= hourMs;
+  return purgesTombstones(purge) && purge.afterMs >= hourMs;
 }
 
 export function drawLeaps(random: SeededRandom, purge: PurgeOptions, durationMs: number): Leap[] {

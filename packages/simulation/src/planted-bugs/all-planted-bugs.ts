@@ -25,7 +25,7 @@ function showing(
   return Object.values(bugs).map((bug) => ({ ...bug, within }));
 }
 
-/** Those that are sought in a scenario. */
+/** Returns the bugs that a scenario searches for. */
 export function bugsWithin(scenario: ScenarioName): readonly PlantedBug[] {
   const { keyspaces } = scenarios[scenario];
   if (scenario === 'membership') return plantedBugs.filter(({ within }) => within === scenario);

@@ -21,7 +21,7 @@ import {
 import { compareMetaVersions } from '@kv/wire';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 
-/** A read sends its repairs and answers at once, as if they had arrived: the next read may ask others. */
+/** A read sends its repairs and answers without waiting for them. The next read may ask other replicas. */
 export const noRepairBeforeAnswer: PlantedBug = {
   name: 'no-repair-before-answer',
   wrong: 'answers a read before its repairs are stored, so a later read can find an older value',
@@ -51,7 +51,7 @@ class HastyReadOperation<Value> extends ReadOperation<Value> {
   }
 }
 
-/** The read quorum is not looked at: the first replica that answers is believed. */
+/** A read ignores its quorum and returns the first replica's answer. */
 export const readsOneReplica: PlantedBug = {
   name: 'reads-one-replica',
   wrong: 'answers a read as soon as one replica has answered, whatever R is',
@@ -88,7 +88,7 @@ class DoubleCountingWrite extends WriteOperation {
   }
 }
 
-/** A hint counts for the fallback that keeps it and for the owner that it is for, who knows nothing of it. */
+/** A hint counts for the fallback that keeps it, and also for its owner, which does not have the write. */
 export const countsHintTwice: PlantedBug = {
   name: 'counts-hint-twice',
   wrong: 'counts a hint twice towards W, for the server that keeps it and for the owner',
@@ -105,7 +105,7 @@ class TwiceHintedWrite extends WriteOperation {
   }
 }
 
-/** A hint goes when it is sent: if its owner does not get it, nobody has it any more. */
+/** A hint is removed when it is sent. If the owner does not receive it, it is lost. */
 export const forgetsHintsEarly: PlantedBug = {
   name: 'forgets-hints-early',
   wrong: 'removes a hint before its owner has acknowledged it',
@@ -125,7 +125,7 @@ function forgetful(hints: HintStore): HintStore {
   return hints;
 }
 
-/** A node's clock does not hear of the stamps that it receives, and so passes none of them on. */
+/** A node's clock does not merge the stamps that it receives, so it does not pass them on. */
 export const ignoresStamps: PlantedBug = {
   name: 'ignores-stamps',
   wrong: 'does not raise its clock to the stamps that it receives',
@@ -136,14 +136,14 @@ class DeafClock extends HybridLogicalClock {
   override merge(): void {}
 }
 
-/** A replica keeps what came last, not what is newest. */
+/** A replica keeps the write that arrived last, not the newest one. */
 export const lastArrivalWins: PlantedBug = {
   name: 'last-arrival-wins',
   wrong: 'keeps the write that arrived last instead of the one with the highest version',
   strategies: (defaults) => ({ ...defaults, decide: () => 'replace' }),
 };
 
-/** A write that ran out of time is called a failed one, although it may have happened, or still happen. */
+/** A write that timed out is reported as rejected, although it may have been applied, or may be later. */
 export const deadlineSaysRejected: PlantedBug = {
   name: 'deadline-says-rejected',
   wrong: 'reports a write as rejected when its deadline has passed, although it may have been made',
@@ -161,7 +161,7 @@ class OverconfidentWrite extends WriteOperation {
   }
 }
 
-/** A replica that refused is counted as one that is durable: an answer is an answer. */
+/** A replica's refusal counts as an acknowledgement. */
 export const countsRefusals: PlantedBug = {
   name: 'counts-refusals',
   wrong: 'counts a replica that refused a write towards W',
@@ -185,7 +185,7 @@ class CredulousWrite extends WriteOperation {
   }
 }
 
-/** A hash tree counts what is new and not what replaced something: two that hold different versions of a key look alike. */
+/** A hash tree records new keys but not overwrites, so trees with different versions of a key look equal. */
 export const treeForgetsReplaced: PlantedBug = {
   name: 'tree-forgets-replaced',
   wrong: 'does not update its hash tree when a version replaces another one',
@@ -199,7 +199,7 @@ class ForgetfulTree extends RangeTree {
   }
 }
 
-/** An exchange sends the older version to whoever has the newer one: every replica keeps what it had. */
+/** Anti-entropy sends the older version to the replica with the newer one, so nothing is repaired. */
 export const repairsBackwards: PlantedBug = {
   name: 'repairs-backwards',
   wrong: 'sends the older version to the replica with the newer one when hash trees differ',
@@ -209,7 +209,7 @@ export const repairsBackwards: PlantedBug = {
   }),
 };
 
-/** A replica that cannot or may not read is taken for one that holds nothing. */
+/** A replica that refuses a read counts as one that holds nothing. */
 export const refusalIsAbsent: PlantedBug = {
   name: 'refusal-is-absent',
   wrong: 'treats a replica that refused a read as one without a value',
@@ -227,9 +227,8 @@ class CredulousRead<Value> extends ReadOperation<Value> {
 }
 
 /**
- * Deletions are forgotten because they are old, as by `gc_grace_seconds`: whoever missed one still has what it deleted,
- * and brings it back. In a strong keyspace everything below the watermark is sealed all the same, which leaves hardly a
- * moment for it.
+ * Tombstones are purged by age alone, as with `gc_grace_seconds`. A replica that missed one resurrects the value. The
+ * bug hardly shows in a strong keyspace, where everything below the watermark is sealed anyway.
  */
 export const purgesByAge: PlantedBug = {
   name: 'purges-by-age',
@@ -247,8 +246,9 @@ export const purgesByAge: PlantedBug = {
 };
 
 /**
- * What was cut out of a rotten disk looks like what never was: absent keys, acceptors that accepted nothing. In strong keyspaces it
- * hardly shows: what acceptors promised is kept by the seal, and what they accepted by a majority of the others.
+ * Data that corruption removed looks as if it never existed: keys are absent, and acceptors have accepted nothing. The
+ * bug hardly shows in a strong keyspace, where the seal preserves promises and the other acceptors preserve accepted
+ * values.
  */
 export const answersWhatItLost: PlantedBug = {
   name: 'answers-what-it-lost',
@@ -266,7 +266,7 @@ class ForgottenLosses extends Losses {
   }
 }
 
-/** A node goes by its own wall clock, whatever it hears of the others': it counts times to live, and judges deadlines, by that. */
+/** A node computes and judges deadlines by its own wall clock, and ignores the clocks of the others. */
 export const trustsOwnClock: PlantedBug = {
   name: 'trusts-own-clock',
   wrong: 'uses its own wall clock for times to live instead of the corrected clock',
@@ -282,7 +282,10 @@ class OwnClock extends ClockOffsets {
   }
 }
 
-/** Of one write with two deadlines each replica keeps the one that came first, so that a value which is gone here lives on there. */
+/**
+ * If one write has two deadlines, each replica keeps the first to arrive. A value then expires on one replica and not
+ * on another.
+ */
 export const keepsFirstDeadline: PlantedBug = {
   name: 'keeps-first-deadline',
   wrong: 'keeps the deadline that arrived first when one write has two, instead of the earlier one',

@@ -1,4 +1,4 @@
-/** Bugs that show where copies move from one member to another. */
+/** Bugs that show during a rebalance. */
 import {
   IncomingRanges,
   type PlacedTopology,
@@ -14,25 +14,25 @@ import type { PlantedBug } from '../scenario/planted-bug.ts';
 /** A member answers for a range from the moment that the topology names it as an owner, though it may lack the last writes. */
 export const answersBeforeTaken: PlantedBug = {
   name: 'answers-before-taken',
-  wrong: 'answers for a range that it takes over before it has all of it',
-  strategies: (defaults) => ({ ...defaults, ownership: (...each) => new HastyStanding(...each) }),
+  wrong: 'answers for an incoming range before it has all of it',
+  strategies: (defaults) => ({ ...defaults, ownership: (...each) => new HastyOwnership(...each) }),
 };
 
-class HastyStanding extends RangeOwnership {
+class HastyOwnership extends RangeOwnership {
   override refusal(...asked: Parameters<RangeOwnership['refusal']>): ReturnType<RangeOwnership['refusal']> {
     const refusal = super.refusal(...asked);
     return refusal?.code === 'NOT_READY' ? undefined : refusal;
   }
 }
 
-/** Who asks by an older topology is still answered by the member that gave the range up: two then stand in one place. */
+/** The sender of a range still answers requests of an older epoch, so two members serve one place. */
 export const giverGoesOn: PlantedBug = {
   name: 'giver-goes-on',
   wrong: 'continues to answer for a range after another member has taken its place',
-  strategies: (defaults) => ({ ...defaults, ownership: (...each) => new StubbornStanding(...each) }),
+  strategies: (defaults) => ({ ...defaults, ownership: (...each) => new StubbornOwnership(...each) }),
 };
 
-class StubbornStanding extends RangeOwnership {
+class StubbornOwnership extends RangeOwnership {
   readonly #isGiving: (range: Parameters<RangeOwnership['owns']>[0]) => boolean;
 
   constructor(...dependencies: ConstructorParameters<typeof RangeOwnership>) {
@@ -46,12 +46,12 @@ class StubbornStanding extends RangeOwnership {
   }
 }
 
-/** What was written between the first comparison and the moment when the other one stopped is missing. */
+/** The receiver misses the writes that arrived between its first comparison and the handover. */
 export const noLastLook: PlantedBug = {
   name: 'no-last-look',
-  wrong: 'takes a range over without a last look at what the member before it has written since',
+  wrong: 'receives a range without the last writes that its sender took before the handover',
   strategies: (defaults) =>
-    withTakeoverAnswers(defaults, () => {
+    withHandoverAnswers(defaults, () => {
       let isHandedOver = false;
       return (answer) => {
         isHandedOver ||= answer.type === 'handed-over';
@@ -60,50 +60,50 @@ export const noLastLook: PlantedBug = {
     }),
 };
 
-/** A copy goes as soon as another member is named in its place, which may be yet to take the last writes from there. */
+/** The sender erases its copy as soon as the topology names the receiver, which may still need the last writes. */
 export const erasesEarly: PlantedBug = {
   name: 'erases-early',
   wrong: 'erases its copy of a range before the next owner has all of it',
   strategies: (defaults) =>
     withHeldRanges(defaults, (topology, member, keyspace, partition) => {
-      const isTaking = topology.moveOf({ partition, keyspaceId: keyspace.id })?.step?.to === member;
-      return isTaking || topology.owners(keyspace, partition).includes(member);
+      const isReceiver = topology.moveOf({ partition, keyspaceId: keyspace.id })?.step?.to === member;
+      return isReceiver || topology.owners(keyspace, partition).includes(member);
     }),
 };
 
-/** Disks fill up with copies that nobody reads any more. */
+/** Disks fill up with copies that are never read. */
 export const keepsGivenRanges: PlantedBug = {
   name: 'keeps-given-ranges',
   wrong: 'never erases its copy of a range that it gave up',
   strategies: (defaults) => withHeldRanges(defaults, () => true),
 };
 
-/** Writes from before a deletion that was forgotten come in where the range is now: what was deleted can return. */
+/** The receiver accepts writes from before a purged tombstone, so deleted values can return. */
 export const forgetsGivenWatermark: PlantedBug = {
   name: 'forgets-given-watermark',
-  wrong: 'takes a range over without the point up to which its deletions were forgotten',
+  wrong: 'receives a range without its purge watermark',
   strategies: (defaults) =>
-    withTakeoverAnswers(defaults, (isStrong) => (answer) => {
+    withHandoverAnswers(defaults, (isStrong) => (answer) => {
       if (answer.type !== 'handed-over') return answer;
       const sealed = isStrong ? answer.sealed : zeroStamp;
       return { ...answer, watermark: zeroStamp, hintsSealed: zeroStamp, sealed };
     }),
 };
 
-/** The next owner accepts what the one before had promised not to. */
+/** The receiver accepts ballots that the sender had promised to refuse. */
 export const forgetsGivenPromises: PlantedBug = {
   name: 'forgets-given-promises',
-  wrong: 'takes a range of a strong keyspace over without the promises of the member before it',
+  wrong: 'receives a range of a strong keyspace without the promises of its sender',
   strategies: (defaults) =>
-    withTakeoverAnswers(defaults, (isStrong) => (answer) => {
+    withHandoverAnswers(defaults, (isStrong) => (answer) => {
       return isStrong && answer.type === 'handed-over' ? { ...answer, sealed: zeroStamp } : answer;
     }),
 };
 
-/** Those who decide after a change of the voters need not have heard of it: two topologies of one epoch. */
+/** The new voters may not know of the change of voters, so one epoch can get two topologies. */
 export const oldVotersDecide: PlantedBug = {
   name: 'old-voters-decide',
-  wrong: 'lets the voters before decide alone that there are other voters',
+  wrong: 'lets the previous voters decide a change of voters alone',
   strategies: (defaults) => ({
     ...defaults,
     votersOf: ({ voters, elastic }) => {
@@ -114,14 +114,14 @@ export const oldVotersDecide: PlantedBug = {
 };
 
 /**
- * What a member erases when copies move follows from which of them it is to have: bugs have another opinion of that.
- * @param holds whether the member keeps its copy by a topology
+ * Replaces the rule for which copies a member holds, and so for which ones it erases during a rebalance.
+ * @param holds returns true if the member keeps its copy in this topology
  */
 function withHeldRanges(
   defaults: Strategies,
   holds: (topology: PlacedTopology, ...range: Parameters<PlacedTopology['holds']>) => boolean,
 ): Strategies {
-  class OtherTakings extends IncomingRanges {
+  class OtherIncomingRanges extends IncomingRanges {
     override between(before: PlacedTopology, after: PlacedTopology): ReturnType<IncomingRanges['between']> {
       const believed: Pick<PlacedTopology, 'state' | 'keyspaceById' | 'moveOf' | 'holds'> = {
         state: after.state,
@@ -132,33 +132,33 @@ function withHeldRanges(
       return super.between(before, believed as PlacedTopology);
     }
   }
-  class OtherStanding extends RangeOwnership {
+  class OtherOwnership extends RangeOwnership {
     override readonly incomingRanges: IncomingRanges;
 
     constructor(...dependencies: ConstructorParameters<typeof RangeOwnership>) {
       super(...dependencies);
       const [engine, self] = dependencies;
-      this.incomingRanges = new OtherTakings(engine, self);
+      this.incomingRanges = new OtherIncomingRanges(engine, self);
     }
   }
-  return { ...defaults, ownership: (...each) => new OtherStanding(...each) };
+  return { ...defaults, ownership: (...each) => new OtherOwnership(...each) };
 }
 
-type TakeoverAnswer = Extract<Message, { readonly type: 'handed-over' | 'tree-compare-reply' }>;
+type HandoverAnswer = Extract<Message, { readonly type: 'handed-over' | 'tree-compare-reply' }>;
 
 /**
- * Bugs of a member that takes a range over are often answers that it does not go by.
- * @param heard what the member makes of an answer, in a takeover of its own; `isStrong`: of a strong keyspace
+ * Alters the sender's answers before the receiver of a range sees them.
+ * @param heard creates the function that alters the answers of one handover. `isStrong` is true in a strong keyspace.
  */
-function withTakeoverAnswers(
+function withHandoverAnswers(
   defaults: Strategies,
-  heard: (isStrong: boolean) => (answer: TakeoverAnswer) => TakeoverAnswer,
+  heard: (isStrong: boolean) => (answer: HandoverAnswer) => HandoverAnswer,
 ): Strategies {
   return {
     ...defaults,
     rangeReceiver: (dependencies, job) => {
       const change = heard(job.records.areRegisters);
-      const isMeant = (answer: Message): answer is TakeoverAnswer =>
+      const isMeant = (answer: Message): answer is HandoverAnswer =>
         answer.type === 'handed-over' || answer.type === 'tree-compare-reply';
       const ask = (request: Parameters<RangeReceiverDependencies['peers']['ask']>[0]): void => {
         const answered = (answer: Message): void =>

@@ -3,7 +3,7 @@
  * runs, so the search skips seeds that lack them. The selection does not depend on the code under test.
  */
 import type { KeyspaceOptions } from '../options/keyspace-options.ts';
-import { forgets } from '../options/purge-options.ts';
+import { purgesTombstones } from '../options/purge-options.ts';
 import type { FaultEpisode } from '../scenario/fault-plan.ts';
 import type { ScenarioName } from '../scenario/scenarios.ts';
 import { Simulation } from '../scenario/simulation.ts';
@@ -27,7 +27,7 @@ const keyspace =
   ({ options }) =>
     options.keyspaces.some((each) => each.name === name && isSo(each));
 
-/** Reads and writes each leave an owner out, and still overlap. */
+/** True if reads and writes each skip an owner, and still overlap. */
 const usesMajorities = ({ replicas, quorums, sloppy }: KeyspaceOptions): boolean =>
   !sloppy && quorums.every(({ r, w }) => 2 * r > replicas && 2 * w > replicas && r < replicas && w < replicas);
 
@@ -35,14 +35,14 @@ const readsOneOfMany = ({ replicas, quorums }: KeyspaceOptions): boolean =>
   replicas > 2 && quorums.every(({ r }) => r === 1);
 
 const ownersMissWrites = has('loss', 'partition', 'one-way-cut', 'crash');
-/** Operations on one key begin while frames of the ones before are still on their way. */
+/** Operations on one key begin while frames of earlier ones are still in flight. */
 const operationsMeet: Condition = ({ options: { network, workload } }) =>
   workload.burstKeyShare > 0 && network.jitterMs > 5;
-/** Most values are on the disk alone. */
+/** Most values are only on the disk. */
 const readsFromRuns: Condition = ({ options: { cluster, keyspaces } }) =>
   cluster.memtableBytes < 8192 && cluster.cacheBytes <= 4096 && keyspaces.some(({ keys }) => keys > 5);
 const losesPower: Condition = ({ plan }) => plan.filter(({ kind }) => kind === 'crash').length > 3;
-const purges: Condition = ({ options }) => forgets(options.cluster.purge);
+const purges: Condition = ({ options }) => purgesTombstones(options.cluster.purge);
 const repairs: Condition = ({ options }) => options.cluster.repairIntervalMs <= 60_000;
 const framesOvertake: Condition = ({ options }) => options.network.mode === 'datagram' && options.network.jitterMs > 3;
 const staysWhole = hasNo('bit-rot', 'wipe');
@@ -75,8 +75,8 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'trusts-own-clock': [keyspace('eventual', ({ ttlShare }) => ttlShare > 0)],
 };
 
-/** A scenario may never draw what a bug needs, so the selection ends after so many seeds in a row without a match. */
-const mostSkipped = 10_000;
+/** A scenario may never draw what a bug needs, so the selection ends after this many seeds in a row without a match. */
+const maxSkipped = 10_000;
 
 /** The seeds from `first` on, in ascending order, that have what the bug needs. @param more further conditions */
 export function* promisingSeeds(
@@ -86,7 +86,7 @@ export function* promisingSeeds(
   ...more: readonly Condition[]
 ): Generator<number, void> {
   const conditions = [...(conditionsOfBugs[bug] ?? []), ...more];
-  for (let seed = first, skipped = 0; skipped < mostSkipped; seed += 1) {
+  for (let seed = first, skipped = 0; skipped < maxSkipped; seed += 1) {
     const drawn = conditions.length === 0 ? undefined : new Simulation({ scenario, seed });
     const isPromising = drawn === undefined || conditions.every((holds) => holds(drawn));
     skipped = isPromising ? 0 : skipped + 1;

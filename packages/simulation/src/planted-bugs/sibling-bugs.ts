@@ -2,7 +2,7 @@
 import { compareVersions, type SiblingSet, zeroStamp } from '@kv/quorum';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 
-/** Of two sets of siblings a replica keeps the one with the newer write, as if there were nothing in the other. */
+/** A replica keeps the set of siblings with the newer write, and drops the other set. */
 export const mergeDropsSiblings: PlantedBug = {
   name: 'merge-drops-siblings',
   wrong: 'keeps the newer one of two sets of siblings instead of merging them',
@@ -30,8 +30,8 @@ export const writeReplacesAll: PlantedBug = {
 };
 
 /**
- * A write replaces what its client had read where the owner holds it, but the set does not remember that: what arrives later
- * of it comes back.
+ * A write replaces the values of its context that the owner holds, but the set does not store the context. A replaced
+ * value that arrives later is resurrected.
  */
 export const contextNotKept: PlantedBug = {
   name: 'context-not-kept',

@@ -1,9 +1,9 @@
-/** Bugs of how a node keeps its folder. They show in keyspaces of any kind. */
+/** Bugs in how a node stores its data. They show in keyspaces of any kind. */
 import { defaultStrategies } from '@kv/cluster-node';
 import { type FileSystem, StorageError, type StorageFile } from '@kv/lsm-storage/core';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 
-/** The durability that every acknowledgement stands for is left out: the log's sync returns without having synced. */
+/** The sync of the commit log returns without syncing, so acknowledged writes are not durable. */
 export const noSyncBeforeAck: PlantedBug = {
   name: 'no-sync-before-ack',
   wrong: 'acknowledges writes before the commit log is synced',
@@ -19,14 +19,14 @@ function withoutSync(real: FileSystem, ending: string): FileSystem {
   });
 }
 
-/** Files are synced, the directory that names them is not: after a power cut they may be nameless. */
+/** Files are synced but their directory is not, so they may be missing after a power failure. */
 export const noDirectorySync: PlantedBug = {
   name: 'no-directory-sync',
   wrong: 'never syncs its directory, so new files can be missing after a power failure',
   fileSystem: (real) => wrapFileSystem(real, { syncDirectory: async () => undefined }),
 };
 
-/** Recovery takes the whole last segment of the commit log for a torn tail: it finds the file empty. */
+/** Recovery treats the whole last segment of the commit log as a torn tail. */
 export const dropsLastSegment: PlantedBug = {
   name: 'drops-last-segment',
   wrong: 'treats the last segment of the commit log as empty when it recovers',
@@ -57,7 +57,7 @@ export const noSyncOfRuns: PlantedBug = {
   fileSystem: (real) => withoutSync(real, '.run'),
 };
 
-/** What could not be written for want of room is taken for written. */
+/** A write that failed on a full disk counts as written. */
 export const swallowsDiskFull: PlantedBug = {
   name: 'swallows-disk-full',
   wrong: 'treats a write as successful although the disk was full',
@@ -76,14 +76,17 @@ function heedless(file: StorageFile): StorageFile {
   });
 }
 
-/** A member makes itself a new identity wherever there is none: it forgets what it acknowledged, and nobody notices. */
+/** A member that finds no identity creates a new one. It silently loses the writes that it acknowledged. */
 export const startsOnEmptiedFolder: PlantedBug = {
   name: 'starts-on-emptied-folder',
   wrong: 'starts with an emptied folder as if it were a new member',
   alwaysCreates: true,
 };
 
-/** After a restart of all nodes nobody knows any more how far one had come: it serves on whatever folder it has. */
+/**
+ * Nodes forget each other's incarnations when they restart. After a restart of all nodes, one can serve an older copy
+ * of its data folder.
+ */
 export const forgetsOthers: PlantedBug = {
   name: 'forgets-others',
   wrong: 'forgets at each start how far the other nodes had come, so that one of them can serve on an older folder',
@@ -93,7 +96,7 @@ export const forgetsOthers: PlantedBug = {
   }),
 };
 
-/** A file system, or a file, with some of its calls replaced. */
+/** Wraps a file system and replaces some of its methods. */
 function wrapFileSystem(real: FileSystem, replaced: Partial<FileSystem>): FileSystem {
   return {
     open: (path, mode) => real.open(path, mode),

@@ -16,7 +16,7 @@ import {
 import { decodeRegisterMeta } from '@kv/wire';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 
-/** An acceptor keeps its promises in memory alone: it answers before anything of them is written. */
+/** An acceptor keeps its promises only in memory. */
 export const forgetsPromises: PlantedBug = {
   name: 'forgets-promises',
   wrong: 'keeps the promises of a strong keyspace in memory only',
@@ -29,7 +29,7 @@ export const forgetsPromises: PlantedBug = {
 
 type AcceptorEngine = Pick<StorageEngine, 'apply' | 'getMeta' | 'getEntrySync'>;
 
-/** An engine that writes what was accepted, and keeps the rest in mind until the process ends. */
+/** An engine that stores accepted values, and keeps promises in memory until the process ends. */
 function forgetful(engine: AcceptorEngine): AcceptorEngine {
   const promised = new Map<string, Uint8Array>();
   return {
@@ -70,7 +70,7 @@ function sameAccepted(current: Uint8Array | undefined, next: Uint8Array): boolea
   return compareBallots(before, accepted) === 0;
 }
 
-/** An acceptor does not look at its promise when it is asked to accept. */
+/** An acceptor ignores its promise when it is asked to accept. */
 export const acceptsAnything: PlantedBug = {
   name: 'accepts-anything',
   wrong: 'accepts a value in a strong keyspace although it has promised a higher ballot',
@@ -94,7 +94,7 @@ export const believesOneAcceptor: PlantedBug = {
   }),
 };
 
-/** A change of a strong keyspace does not look whether it was made already. */
+/** A change in a strong keyspace does not check if it was already applied. */
 export const forgetsOperations: PlantedBug = {
   name: 'forgets-operations',
   wrong: 'makes a change in a strong keyspace again when the client retries it',
@@ -108,8 +108,8 @@ export const forgetsOperations: PlantedBug = {
 };
 
 /**
- * What was sealed is open: a write, a hint or a proposal from before a deletion comes in when the deletion is forgotten. In eventual
- * keyspaces it would have to come in the moment between seal and watermark, which no run met; `purge.test.ts` makes it.
+ * Seals are ignored, so a write, hint or proposal from before a purged tombstone is accepted. In an eventual keyspace
+ * it would have to arrive between the seal and the watermark, which no seed has hit. `purge.test.ts` covers that case.
  */
 export const forgetsSeals: PlantedBug = {
   name: 'forgets-seals',

@@ -1,7 +1,7 @@
 /**
- * Somebody who makes, alters and drops keyspaces while clients work and the nemesis does too, now and then at two nodes at
- * once. The keyspaces of the workload are altered only in what its requests do not depend on: what counts is that each
- * change is an epoch, behind whose fence every request under way has to be planned again.
+ * Creates, alters and drops keyspaces during the workload and the faults, sometimes through two nodes at once. It
+ * alters the workload's keyspaces only in settings that the requests do not depend on. The point is that each change
+ * starts an epoch, so every pending request has to be planned again.
  */
 import { type ClusterNode, rememberedId } from '@kv/cluster-node';
 import { changeIdAt, type KeyspaceChange } from '@kv/wire';
@@ -17,9 +17,9 @@ export interface AdministratorDependencies {
   readonly topologies: OneTopology;
 }
 
-/** How often the nodes are asked which topology they go by. */
+/** The interval at which the nodes' topologies are checked. */
 const lookEveryMs = 250;
-const mostChanges = 8;
+const maxChanges = 8;
 const timeoutMs = 4000;
 const furtherNames = ['further-1', 'further-2', 'further-3'];
 
@@ -32,7 +32,7 @@ export class Administrator {
 
   begin(durationMs: number, keyspaces: readonly string[]): void {
     const { random, world } = this.#dependencies;
-    const changes = random.chance(0.5) ? random.integer(1, mostChanges) : 0;
+    const changes = random.chance(0.5) ? random.integer(1, maxChanges) : 0;
     for (let number = 0; number < changes; number += 1) {
       const at = world.now + random.between(0, durationMs);
       const change = this.#drawChange(keyspaces);
@@ -43,12 +43,15 @@ export class Administrator {
     this.#lookLater();
   }
 
-  /** Looks at the topology that every node goes by. */
+  /** Checks the topology that each node uses. */
   look(): void {
     for (const [name, { node, isBehind }] of this.#dependencies.nodes) {
-      // What an older folder remembers is another life under the same number.
+      // A node on an older copy of its data folder reuses the number of an earlier incarnation.
       if (node === undefined || isBehind) continue;
-      this.#dependencies.topologies.seen(`${name} in its life ${node.hello('node').generation}`, node.topology.state);
+      this.#dependencies.topologies.seen(
+        `${name} in incarnation ${node.hello('node').generation}`,
+        node.topology.state,
+      );
     }
   }
 
@@ -69,7 +72,7 @@ export class Administrator {
     return { kind, name: random.pick(keyspaces), settings: { compressed: random.chance(0.5) } };
   }
 
-  /** `digits`: of the id of the change, whose time is that of the node. */
+  /** `digits` is the random part of the change id. The time part comes from the node's clock. */
   #ask(name: string, digits: string, change: KeyspaceChange): void {
     const { nodes, topologies } = this.#dependencies;
     const { node, machine } = nodes.get(name) ?? {};
@@ -87,7 +90,7 @@ export class Administrator {
     });
   }
 
-  /** Who runs, is not believed down by the node that told of a change, and was not named by it as behind. */
+  /** Returns the running nodes that the coordinator of a change lists neither as down nor as behind. */
   #boundBy(asked: ClusterNode, behind: readonly string[]): { node: string; epoch: number }[] {
     const up = asked.status().members.filter(({ id, state }) => state !== 'down' && !behind.includes(id));
     return [...this.#dependencies.nodes].flatMap(([name, { node }]) =>

@@ -33,7 +33,7 @@ it('an ambush waits for topologies of servers that come and go', () => {
   expect(ambushes.sprung(told({}))).toHaveLength(1);
 });
 
-it('an ambush knows what part the node has that it hits', () => {
+it('an ambush names the role of its victim', () => {
   expect(partOf(episode)).toBe('taker at hand-over');
   expect(partOf({ message: 'moves-told', victim: 'receiver' })).toBe('driver at moves-told');
   expect(partOf({ message: 'topology-accept', victim: 'receiver' })).toBe('voter at topology-accept');

@@ -1,4 +1,4 @@
-/** Faults that wait for a message by which copies move, so that each step of that meets some. */
+/** Faults that wait for a rebalance message, so that every step of a move gets hit. */
 import type { Message } from '@kv/wire';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import {
@@ -22,16 +22,19 @@ export function drawKills(random: SeededRandom, { without }: FaultPlanRequest): 
 }
 
 export class Ambushes {
-  /** Each with the messages that are yet to pass. */
+  /** The number of messages that each ambush still lets pass. */
   readonly #waiting = new Map<AmbushEpisode, number>();
 
   lay(episode: AmbushEpisode): void {
     this.#waiting.set(episode, episode.passing);
   }
 
-  /** Those that waited for this message. @param inTurn only the first one waits: else those for the earliest messages would always win */
+  /**
+   * Returns the ambushes that this message triggers.
+   * @param inTurn only the first ambush is armed. Otherwise those for the earliest messages would always win.
+   */
   sprung(message: Message, inTurn = false): AmbushEpisode[] {
-    // Before servers ever came or went the members agree on other things.
+    // Topologies from before the first change of members are not about a rebalance.
     if ('topology' in message && message.topology.elastic === undefined) return [];
     const sprung: AmbushEpisode[] = [];
     for (const [episode, passing] of inTurn ? [...this.#waiting].slice(0, 1) : this.#waiting) {
@@ -45,25 +48,28 @@ export class Ambushes {
   }
 }
 
-const taking = { sender: 'taker', receiver: 'giver' } as const;
-const giving = { sender: 'giver', receiver: 'taker' } as const;
-/** Who sends each of the messages, and who gets it. Any member may propose a topology: also one that changes a keyspace. */
+const fromReceiver = { sender: 'taker', receiver: 'giver' } as const;
+const fromSender = { sender: 'giver', receiver: 'taker' } as const;
+/** The roles of each message's sender and receiver. Any member may propose a topology, also to change a keyspace. */
 const parts: Readonly<Record<AmbushEpisode['message'], Readonly<Record<AmbushEpisode['victim'], string>>>> = {
-  'copy-range': taking,
-  'copied-range': giving,
-  'hand-over': taking,
-  'handed-over': giving,
+  'copy-range': fromReceiver,
+  'copied-range': fromSender,
+  'hand-over': fromReceiver,
+  'handed-over': fromSender,
   'moves-told': { sender: 'member', receiver: 'driver' },
   'topology-accept': { sender: 'proposer', receiver: 'voter' },
   'topology-adopt': { sender: 'proposer', receiver: 'member' },
 };
 
-/** What the node that it hits does just then: its part in a move or an agreement, and the message. */
+/** Names the victim's role in the move or agreement, and the message. */
 export function partOf({ message, victim }: Pick<AmbushEpisode, 'message' | 'victim'>): string {
   return `${parts[message][victim]} at ${message}`;
 }
 
-/** What happens to the node that it hits. @param nodes all names */
+/**
+ * Returns the fault that hits the victim.
+ * @param nodes the names of all nodes
+ */
 export function hitOf(
   { hit, forMs, outcome }: Pick<AmbushEpisode, 'hit' | 'forMs' | 'outcome'>,
   victim: string,

@@ -1,23 +1,23 @@
 /**
- * By which nodes' clocks somebody may have gone lately. Who has a wrong one goes by the others' as soon as it has heard a majority of
- * right ones, and by its own until then: so a wrong clock counts only while its node may not know better.
+ * Tracks which wall clocks a node may have used recently. A node with a wrong clock uses it only until it has heard a
+ * majority of right ones. So a wrong clock counts only while its node may be unable to correct it.
  */
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { WallClock } from '../world/kernel/wall-clock.ts';
 import type { World } from '../world/world.ts';
 
 const lookEveryMs = 200;
-/** Of what a node knows of another's clock, at the most: else it does not count as knowing it. */
+/** A node knows another's clock only if the error of its estimate is at most this. */
 export const clockErrorMs = 200;
 
 export class BelievedClocks {
   readonly #world: World;
-  readonly #cluster: Pick<SimulatedCluster, 'nodes' | 'everybody'>;
+  readonly #cluster: Pick<SimulatedCluster, 'nodes' | 'allNodes'>;
   readonly #wrong: ReadonlySet<string>;
-  /** When a node with a wrong clock last may not have known better, in virtual time. */
+  /** The last virtual time at which each node with a wrong clock may have been unable to correct it. */
   readonly #doubtfulAt = new Map<string, number>();
 
-  constructor(world: World, cluster: Pick<SimulatedCluster, 'nodes' | 'everybody'>, wrong: ReadonlySet<string>) {
+  constructor(world: World, cluster: Pick<SimulatedCluster, 'nodes' | 'allNodes'>, wrong: ReadonlySet<string>) {
     this.#world = world;
     this.#cluster = cluster;
     this.#wrong = wrong;
@@ -29,10 +29,10 @@ export class BelievedClocks {
     this.#world.scheduler.after(lookEveryMs, () => this.begin());
   }
 
-  /** Since a moment of virtual time. */
+  /** Returns the clocks that may have been used since this virtual time. */
   since(moment: number): WallClock[] {
     this.#look();
-    return [...this.#cluster.everybody].flatMap(([name, { machine }]) => {
+    return [...this.#cluster.allNodes].flatMap(([name, { machine }]) => {
       const isRight = !this.#wrong.has(name);
       const wasBelieved = (this.#doubtfulAt.get(name) ?? Number.NEGATIVE_INFINITY) >= moment - lookEveryMs;
       return isRight || wasBelieved ? [machine.wallClock] : [];

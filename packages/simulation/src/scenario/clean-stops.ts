@@ -11,10 +11,10 @@ export interface CleanStopEpisode {
   readonly until: number;
   readonly strikeAfterMs: number;
   readonly machine: string;
-  /** The machine is switched off so long after the stop has begun, even if the node has not closed yet. */
+  /** The machine is switched off this long after the stop began, even if the node has not closed yet. */
   readonly graceMs: number;
   readonly outcome: CrashOutcome;
-  /** From then until it starts again. */
+  /** The time from the switch-off to the next start. */
   readonly downMs: number;
 }
 
@@ -26,19 +26,22 @@ export function drawCleanStop(random: SeededRandom, { at }: { readonly at: numbe
   return { until: at + graceMs + downMs, graceMs, outcome: random.pick([processCrash, totalPowerLoss]), downMs };
 }
 
-/** @param ended called with the node when it is to start again; without it if it did not run, or another fault came first */
+/**
+ * @param ended called with the node when it should start again, or without it if it was not running or another fault
+ *   came first
+ */
 export function stopCleanly(
   { scheduler, faults }: World,
   node: SimulatedNode | undefined,
   { graceMs, outcome, downMs }: CleanStopEpisode,
   ended: (stopped?: SimulatedNode) => void,
 ): void {
-  const life = node?.machine.incarnation;
-  if (node?.ready !== true || life === undefined || life.paused) return ended();
+  const incarnation = node?.machine.incarnation;
+  if (node?.ready !== true || incarnation === undefined || incarnation.paused) return ended();
   faults.fired('clean-stop');
   void node.close();
   scheduler.after(graceMs, () => {
-    if (node.machine.incarnation !== life) return ended();
+    if (node.machine.incarnation !== incarnation) return ended();
     node.crash(outcome);
     scheduler.after(downMs, () => ended(node));
   });

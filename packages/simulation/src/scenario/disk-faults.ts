@@ -1,4 +1,4 @@
-/** Carries out the faults of disks: they fill up, bits in them turn over, and one may be emptied while its node is down. */
+/** Injects disk faults: full disks, flipped bits, an emptied disk, and an older copy of the data folder. */
 import type { Counters } from '@kv/cluster-node';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
 import type { RotRules } from '../world/disk/bit-rot.ts';
@@ -11,7 +11,7 @@ import type { DiskFullEpisode, RotEpisode, SetBackEpisode, WipeEpisode } from '.
 /** A segment of the commit log ends where the last crash tore it. */
 const rules: RotRules = { mayBeTorn: (path) => path.endsWith('.log') };
 
-/** What was on a node's disk, and how many writes the node had taken in that life. */
+/** A copy of a node's disk, and the number of writes that its incarnation had taken by then. */
 interface Copy {
   readonly node: SimulatedNode;
   readonly content: Directory;
@@ -67,7 +67,7 @@ export class DiskFaults {
     for (const node of this.#named([machine])) node.machine.disk.rot.endReads();
   }
 
-  /** Cuts its power and takes everything away. */
+  /** Cuts the machine's power and empties its disk. */
   wipe({ machine }: WipeEpisode): void {
     for (const node of this.#named([machine])) {
       if (node.machine.running) node.crash(totalPowerLoss);
@@ -125,7 +125,7 @@ export class DiskFaults {
     return [...this.#nodes.values()].some(isKnown);
   }
 
-  /** All disks have room, and none rots any further. */
+  /** Gives all disks room again, and stops further corruption. */
   heal(): void {
     for (const { machine } of this.#nodes.values()) {
       machine.disk.space.lift();

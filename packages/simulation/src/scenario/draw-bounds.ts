@@ -1,8 +1,8 @@
-/** Which keys a scan looks for: all, those with a prefix, those of a range, or both. */
+/** Draws the bounds of a scan: none, a prefix, a range, or both. */
 import type { KeyBounds } from '../history/history.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 
-/** Made of the keys that there are, so that some meet the bounds and some do not. */
+/** The bounds are built from existing keys, so that some keys match and some do not. */
 export function drawBounds(random: SeededRandom, keys: readonly string[]): KeyBounds {
   const prefixOf = (key: string): string => key.substring(0, random.integer(1, key.length));
   const prefix = random.chance(0.6) ? prefixOf(random.pick(keys)) : '';

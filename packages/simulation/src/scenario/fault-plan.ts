@@ -14,7 +14,7 @@ interface Span {
   readonly until: number;
 }
 
-/** A fault that waits, from `at`, for an operation to be under way: one that hits an idle cluster tells little. */
+/** A fault that waits, from `at`, for a pending operation. A fault in an idle cluster tests little. */
 interface Strike extends Span {
   /** Virtual milliseconds from the beginning of that operation. */
   readonly strikeAfterMs: number;
@@ -25,7 +25,7 @@ export interface NoiseEpisode extends Span {
   readonly kind: 'loss' | 'duplication' | 'reordering' | 'delay';
   readonly links: readonly Direction[] | undefined;
   readonly chance: number;
-  /** Mean, of a delay. */
+  /** The mean delay. */
   readonly delayMs: number;
 }
 
@@ -56,7 +56,7 @@ export interface JumpEpisode extends Strike {
 /** Machines lose power together, and are started again `downMs` later. */
 export interface CrashEpisode extends Span {
   readonly kind: 'crash';
-  /** Waits for a disk call of this kind, on any node: the moment at which there is something to lose. */
+  /** The crash waits for a disk call of this kind on any node, because then there is unsynced data to lose. */
   readonly during: DiskCallKind;
   /** How many nodes crash: the one that made the call, and the first of the others. */
   readonly count: number;
@@ -65,20 +65,20 @@ export interface CrashEpisode extends Span {
   readonly outcome: CrashOutcome;
 }
 
-/** Disks take so many more pages and then no more, from `at` until `until`. */
+/** From `at` until `until`, the disks accept only `pages` more pages. */
 export interface DiskFullEpisode extends Strike {
   readonly kind: 'disk-full';
   readonly machines: readonly string[];
   readonly pages: number;
 }
 
-/** Bits turn over in files at rest, at once, and in what reads bring, from `at` until `until`. */
+/** Flips bits in stored files at once, and in the results of reads from `at` until `until`. */
 export interface RotEpisode extends Strike {
   readonly kind: 'bit-rot';
   readonly machine: string;
-  /** How many at rest. */
+  /** The number of bits flipped in stored files. */
   readonly bits: number;
-  /** Chance of each read. */
+  /** The probability that a read returns a flipped bit. */
   readonly readChance: number;
 }
 
@@ -89,13 +89,13 @@ export interface WipeEpisode extends Strike {
   readonly downMs: number;
 }
 
-/** What is on a machine's disk is copied: after the other faults all machines lose power, and this one comes back with the copy. */
+/** Copies a machine's disk. After the other faults all machines lose power, and this one restarts on the copy. */
 export interface SetBackEpisode extends Strike {
   readonly kind: 'set-back';
   readonly machine: string;
 }
 
-/** By which copies of ranges move from one member to another, and by which the members agree on that. */
+/** The messages that move copies of ranges, and those by which members agree on the moves. */
 export const moveMessages = [
   'copy-range',
   'copied-range',
@@ -107,13 +107,13 @@ export const moveMessages = [
 ] as const;
 
 /**
- * Waits for a message of these, and hits who sends it or who is to get it: the member that takes a copy over, the one that gives it up,
- * the one that drives the moves, or one that decides about the topology.
+ * Waits for one of these messages, and hits the node that sends or receives it: the receiver or sender of a copy, the
+ * member that drives the moves, or a voter.
  */
 export interface AmbushEpisode extends Span {
   readonly kind: 'ambush';
   readonly message: (typeof moveMessages)[number];
-  /** So many of these messages pass before. */
+  /** The number of such messages that pass first. */
   readonly passing: number;
   readonly victim: 'sender' | 'receiver';
   readonly hit: 'crash' | 'pause' | 'partition';
@@ -123,7 +123,7 @@ export interface AmbushEpisode extends Span {
   readonly outcome: CrashOutcome;
 }
 
-/** A node's process ends and is started again `downMs` later; its wall clock is set before, meanwhile and after. */
+/** A node's process ends and restarts `downMs` later. Its wall clock is set before, during and after the downtime. */
 export interface RestartEpisode extends Span {
   readonly kind: 'restart';
   readonly machine: string;
@@ -146,10 +146,10 @@ export type FaultEpisode =
   | CleanStopEpisode
   | RestartEpisode;
 
-/** The kinds that are planned; the others of `FaultKind` are what a crash brings with it. */
+/** The kinds that are planned. The other kinds of `FaultKind` are effects of a crash. */
 export type PlannedKind = Exclude<FaultKind, 'lost-bytes' | 'lost-entries' | 'torn-write' | 'restart'>;
 
-/** By which kind an episode is left out: a node restarts by plan where its clock is set. */
+/** Returns the kind that leaves this episode out. A planned restart belongs to the clock jumps around it. */
 export function plannedKindOf({ kind }: FaultEpisode): PlannedKind {
   return kind === 'restart' ? 'clock-jump' : kind;
 }
@@ -176,30 +176,36 @@ export const plannedKinds: readonly PlannedKind[] = [
 export interface FaultPlanRequest {
   readonly nodes: readonly string[];
   readonly clients: readonly string[];
-  /** The one machine whose disk may be damaged or emptied: all that was acknowledged is elsewhere too. */
+  /** The only machine whose disk may be damaged or emptied. Every acknowledged write has another copy. */
   readonly casualty: string | undefined;
-  /** Whether copies move from one member to another. Default: they do not. */
+  /** True if the run rebalances. Default: false. */
   readonly copiesMove?: boolean;
-  /** Whether the nodes are in two data centres, which are then cut off from each other for a while. */
+  /** True if the nodes are in two data centres, which are then cut off from each other for a while. */
   readonly hasCentres?: boolean;
-  /** The faults begin and end within so many virtual milliseconds. */
+  /** The faults begin and end within this many virtual milliseconds. */
   readonly durationMs: number;
   /** Kinds that are left out, to see which of them a violation needs. */
   readonly without?: ReadonlySet<PlannedKind> | undefined;
 }
 
-/** Chance of a kind to be part of a run at all. */
+/** The default probability that a run has a kind of fault. */
 const kindChance = 0.5;
 /**
- * A crash brings four kinds with it, each of them only now and then. A disk may be damaged or emptied only where every
- * keyspace can do without it, which in a run with several is so in a third of the seeds.
+ * Some kinds need a higher probability. A crash causes four other kinds, each only sometimes. A disk may be damaged or
+ * emptied only if every keyspace tolerates its loss, which holds in a third of the seeds with several keyspaces.
  */
 const chances: Partial<Record<PlannedKind, number>> = { crash: 0.65, 'bit-rot': 0.7, wipe: 0.5, ambush: 0.7 };
 
-/** The most episodes of a kind in a run. */
-const most: Partial<Record<PlannedKind, number>> = { crash: 30, 'clock-jump': 30, wipe: 1, 'set-back': 1, ambush: 12 };
+/** The maximum number of episodes of a kind in one run. */
+const maxEpisodes: Partial<Record<PlannedKind, number>> = {
+  crash: 30,
+  'clock-jump': 30,
+  wipe: 1,
+  'set-back': 1,
+  ambush: 12,
+};
 
-/** In the order of their beginning. Each kind is drawn from a stream of its own: leaving one out changes no other. */
+/** Returns episodes sorted by start. Each kind has its own random stream, so leaving one out changes no other. */
 export function drawFaultPlan(random: SeededRandom, request: FaultPlanRequest): FaultEpisode[] {
   const episodes = plannedKinds.flatMap((kind) => {
     const stream = random.fork(kind);
@@ -222,7 +228,7 @@ function drawSeparation(random: SeededRandom, { nodes, durationMs }: FaultPlanRe
 }
 
 function drawEpisodes(kind: PlannedKind, random: SeededRandom, request: FaultPlanRequest): FaultEpisode[] {
-  const count = Math.round(random.logBetween(1, most[kind] ?? 6));
+  const count = Math.round(random.logBetween(1, maxEpisodes[kind] ?? 6));
   return Array.from({ length: count }, () => drawEpisode(kind, random, request)).flat();
 }
 
@@ -339,7 +345,7 @@ function drawSpan(random: SeededRandom, durationMs: number): Span {
   return { at, until: Math.min(durationMs, at + random.logBetween(200, durationMs)) };
 }
 
-/** A little everywhere, or a lot on a few links: one replica then misses what the others hear. */
+/** Draws a little noise everywhere, or a lot on a few links, so that one replica misses what the others receive. */
 function drawNoise(random: SeededRandom, request: FaultPlanRequest): Pick<NoiseEpisode, 'chance' | 'links'> {
   const links = drawPairs(random, request);
   return random.chance(0.5)
@@ -347,7 +353,7 @@ function drawNoise(random: SeededRandom, request: FaultPlanRequest): Pick<NoiseE
     : { chance: random.between(0.2, 0.95), links };
 }
 
-/** A few directions, or all from one node, or all to one; among nodes, and now and then clients. */
+/** Draws a few directions, or all from one node, or all to one. Clients are sometimes included. */
 function drawPairs(random: SeededRandom, { nodes, clients }: FaultPlanRequest): Direction[] {
   const all = random.chance(0.8) ? nodes : [...nodes, ...clients];
   const shape = random.pick(['few', 'from', 'to'] as const);
@@ -363,7 +369,7 @@ function drawPairs(random: SeededRandom, { nodes, clients }: FaultPlanRequest): 
   }
 }
 
-/** Every direction between two sides; the clients are on either. */
+/** Draws every direction between two sides. Each client is on one of them. */
 function drawPartition(random: SeededRandom, { nodes, clients }: FaultPlanRequest): Direction[] {
   const shuffled = random.shuffled(nodes);
   const cut = random.integer(1, nodes.length - 1);

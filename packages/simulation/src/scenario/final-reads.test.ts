@@ -1,4 +1,4 @@
-/** Of how many replicas a key is read in the end, where reads fail. */
+/** Tests the quorum of the final reads when reads fail. */
 import { describe, expect, it } from 'vitest';
 import type { OperationIntent, OperationResult } from '../cluster/client-operation.ts';
 import type { KeyspaceOptions } from '../options/keyspace-options.ts';

@@ -1,6 +1,6 @@
 /**
- * Reads every key once the faults are over, in an eventual keyspace at R = N, again and again until each has been
- * answered; with one replica less where a damaged disk cannot answer any more.
+ * Reads every key after the faults have ended, and retries until each read succeeds. Eventual keyspaces are read at R =
+ * N, or at N − 1 if a damaged disk cannot answer.
  */
 import { describeAnswer } from '../cluster/client-operation.ts';
 import type { SimulatedClient } from '../cluster/simulated-client.ts';
@@ -15,7 +15,7 @@ export interface FinalReadsDependencies {
   readonly world: World;
   readonly recorder: Pick<Recorder, 'begin'>;
   readonly clients: readonly FinalReader[];
-  /** Whether one of the key's replicas is on a damaged disk. */
+  /** True if one of the key's replicas is on a damaged disk. */
   readonly hasDamagedOwner: (keyspace: KeyspaceOptions, key: string) => boolean;
 }
 
@@ -25,7 +25,7 @@ interface WaitingKey {
   readonly failures: number;
 }
 
-/** Reads of a key from all its replicas before it is taken for one that a damaged disk cannot answer. */
+/** The number of failed reads at R = N before a damaged replica is left out. */
 const triesOfAll = 3;
 
 /** Virtual milliseconds before a key that could not be read is read again. */
@@ -58,9 +58,9 @@ export class FinalReads {
     const { keyspace, key, failures } = waiting;
     this.#count += 1;
     const id = `${client.name}-final-${this.#count}`;
-    // A read also fails where its client asked a node that is left out: sound replicas are all asked again.
-    const lessened = failures >= triesOfAll && hasDamagedOwner(keyspace, key);
-    const intent = kindOf(keyspace).finalRead(keyspace, key, lessened);
+    // A read also fails if its client asked a node that is left out. So R is lowered only if a replica is damaged.
+    const withoutOneReplica = failures >= triesOfAll && hasDamagedOwner(keyspace, key);
+    const intent = kindOf(keyspace).finalRead(keyspace, key, withoutOneReplica);
     client.begin(intent, (result) => {
       world.trace.record(world.now, 'answer', describeAnswer(id, result), result.value);
       end(result, world.now);

@@ -21,7 +21,7 @@ const shares: readonly (readonly [Focus, number])[] = [
 ];
 
 /** Each key has a client of its own where availability is measured, so more keys make a seed slower. */
-const mostProbedKeys = 4;
+const maxProbedKeys = 4;
 
 export function drawFocus(random: SeededRandom): Focus | undefined {
   let left = random.next();
@@ -32,7 +32,7 @@ export function withFocus(options: ScenarioOptions, focus: Focus | undefined): S
   if (focus === undefined) return options;
   const keyspaces = options.keyspaces.map(withSpareCopy);
   if (focus !== 'kills') return { ...options, keyspaces };
-  const probed = keyspaces.map((keyspace) => ({ ...keyspace, keys: Math.min(keyspace.keys, mostProbedKeys) }));
+  const probed = keyspaces.map((keyspace) => ({ ...keyspace, keys: Math.min(keyspace.keys, maxProbedKeys) }));
   const calm = calmed(options);
   // With memtables of a few kB, flushes that begin late hold writes up for seconds, as a stalled disk does.
   const cluster = { ...calm.cluster, jobWaitMs: 0.1 };

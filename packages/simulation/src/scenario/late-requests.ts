@@ -1,6 +1,6 @@
 /**
- * A request that was planned before a handover may reach the giver after it. Chance rarely delays a frame by just so much, so each
- * handover is followed by such a read of a key in the range. The giver must refuse it (`given-up`).
+ * A request that was planned before a handover may reach the range's sender after it. Random delays rarely hit that
+ * window, so each handover is followed by such a read of a key in the range. The sender must refuse it (`given-up`).
  */
 import { encodeFrame, type Frame, highestOperationId } from '@kv/wire';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
@@ -13,7 +13,7 @@ export interface LateRequestsDependencies {
   readonly keyspaces: readonly KeyspaceOptions[];
 }
 
-/** To be called with each frame that a node sends to another one. */
+/** Call this with each frame that a node sends to another one. */
 export function sendLateRequest(
   { world, cluster, keyspaces }: LateRequestsDependencies,
   from: string,
@@ -22,14 +22,14 @@ export function sendLateRequest(
 ): void {
   if (message.type !== 'hand-over') return;
   const keyspace = keyspaces.find(({ id, name }) => id === header.keyspaceId && name === 'eventual');
-  const taker = [...cluster.nodes.values()].find(({ config }) => config.address === from);
+  const receiver = [...cluster.nodes.values()].find(({ config }) => config.address === from);
   const { partition, since } = message;
   const keys = keyspace === undefined ? [] : keysOf(keyspace).map((key) => new TextEncoder().encode(key));
-  const key = keys.find((each) => taker?.node?.topology.partitionOf(each) === partition);
+  const key = keys.find((each) => receiver?.node?.topology.partitionOf(each) === partition);
   if (key === undefined) return;
-  // The taker counts its own requests up from one number, so it waits for no answer to one that is so far from it.
+  // The receiver numbers its own requests in sequence, so none of its pending requests has an id this far away.
   const operationId = 1 + ((header.operationId + 2 ** 20) % highestOperationId);
   const read = { type: 'replica-read', partition, key, want: 'version' } as const;
   const frame = encodeFrame({ ...header, operationId, epoch: since }, read);
-  world.scheduler.after(0, () => taker?.send(to, frame));
+  world.scheduler.after(0, () => receiver?.send(to, frame));
 }

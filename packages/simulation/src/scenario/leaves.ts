@@ -1,6 +1,6 @@
 /**
- * Has members leave while everything else goes on: first members, voters, and members that joined. The request is refused while another
- * member is down, and is then repeated. It is given up if too few members would be left.
+ * Makes members leave during the run: founding members, voters, and members that joined. The request is refused while
+ * another member is down, and is then repeated. It is abandoned if too few members would remain.
  */
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
@@ -36,7 +36,7 @@ export class Leaves {
     }
   }
 
-  /** Whether everybody is gone who may go. */
+  /** True once every planned leave has finished or been abandoned. */
   get ended(): boolean {
     return this.#open === 0;
   }
@@ -79,13 +79,16 @@ export class Leaves {
     });
   }
 
-  /** It is asked again as long as it is there: somebody may have called that off. */
+  /** Repeats the request while the member is still there, because the leave may have been called off. */
   #see(leaver: SimulatedNode): void {
     if (leaver.isOut) this.#open -= 1;
     else this.#dependencies.world.scheduler.after(askEveryMs, () => this.#ask(leaver));
   }
 
-  /** Who runs ends by itself when it has left. One that was down then, or cut off, is switched off once the others do without it. */
+  /**
+   * A running node stops by itself when it has left. One that was down or cut off is switched off once the others have
+   * removed it.
+   */
   #look(): void {
     const { world, cluster } = this.#dependencies;
     const nodes = [...cluster.nodes.values()];

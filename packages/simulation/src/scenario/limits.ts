@@ -8,6 +8,6 @@ export const limits = {
   lossesHealed: 120_000,
   repaired: 600_000,
   finalReads: 600_000,
-  forgotten: 20_000,
+  purged: 20_000,
   closed: 60_000,
 } as const;

@@ -40,7 +40,7 @@ export function makeClients(
   });
 }
 
-/** One for each keyspace, in half of the seeds; half of them look for some of the keys only. */
+/** Creates a scanner for each keyspace with probability 0.5. Half of the scanners use bounds. */
 export function makeScanners(dependencies: ClientsDependencies, options: ScenarioOptions): ScanClient[] {
   const { world, cluster } = dependencies;
   const random = dependencies.random.fork('scanners');

@@ -1,4 +1,4 @@
-/** Carries out a fault plan: begins each episode at its time and ends it, and puts everything right at the end. */
+/** Executes a fault plan. It begins and ends each episode on time, and heals all faults at the end. */
 import type { ClusterNode } from '@kv/cluster-node';
 import type { Frame } from '@kv/wire';
 import { addressOfNode } from '../cluster/simulated-cluster.ts';
@@ -25,13 +25,13 @@ import type {
   WipeEpisode,
 } from './fault-plan.ts';
 
-/** A fault that waits for an operation, or for a disk call, strikes after so many milliseconds all the same. */
-const patienceMs = 10_000;
-/** After a restart. */
+/** A fault that waits for an operation or a disk call strikes after this many milliseconds anyway. */
+const maxWaitMs = 10_000;
+/** The time from a restart to the last jump of the node's clock. */
 const clockSetAfterMs = 5000;
 
-/** Tells when there is something to hit. */
-export interface Prey {
+/** Reports the operations that a fault can hit. */
+export interface PendingOperations {
   /** Operations that have begun and not ended. */
   readonly underWay: number;
   /** Calls `work` once, when the next operation has begun. */
@@ -51,17 +51,22 @@ export class Nemesis {
   readonly #active = new Set<FaultEpisode>();
   readonly #blocks = new Set<Block>();
   readonly #noisyLinks: Direction[] = [];
-  readonly #prey: Prey;
+  readonly #operations: PendingOperations;
   readonly #referee: Referee | undefined;
   readonly #disks: DiskFaults;
   readonly #ambushes = new Ambushes();
   #ended = false;
 
   /** @param nodes by the name of their machine */
-  constructor(world: World, nodes: ReadonlyMap<string, SimulatedNode>, prey: Prey, referee?: Referee) {
+  constructor(
+    world: World,
+    nodes: ReadonlyMap<string, SimulatedNode>,
+    operations: PendingOperations,
+    referee?: Referee,
+  ) {
     this.#world = world;
     this.#nodes = nodes;
-    this.#prey = prey;
+    this.#operations = operations;
     this.#referee = referee;
     this.#disks = new DiskFaults(world, nodes);
   }
@@ -81,7 +86,7 @@ export class Nemesis {
     }
   }
 
-  /** A node sends another one a frame: somebody may have waited for that. */
+  /** Call this with each frame between nodes. It may trigger an ambush. */
   heard(from: string, to: string, { message }: Frame): void {
     if (this.#referee?.mayKill === false) return;
     for (const { afterMs, ...hit } of this.#ambushes.sprung(message, this.#referee !== undefined)) {
@@ -90,7 +95,10 @@ export class Nemesis {
     }
   }
 
-  /** Ends every fault: links are mended, pauses end, machines that are down start. Clocks keep what they gained. */
+  /**
+   * Ends every fault: restores links, resumes paused machines, and starts those that are down. Clocks keep their
+   * offsets.
+   */
   heal(): void {
     this.#ended = true;
     for (const episode of this.#active)
@@ -112,7 +120,10 @@ export class Nemesis {
     return node;
   }
 
-  /** Cuts all power once more and has one node come back on the earlier copy of its folder, if there is one. Returns that node. */
+  /**
+   * Cuts all power again, and restarts one node on the older copy of its data folder, if there is one. Returns that
+   * node.
+   */
   setBack(): SimulatedNode | undefined {
     const node = this.#disks.setBack();
     if (node !== undefined) for (const each of this.#nodes.values()) this.#restart(each);
@@ -128,9 +139,9 @@ export class Nemesis {
       this.#begin(episode);
     };
     const strikeSoon = (): void => scheduler.after(episode.strikeAfterMs, strike);
-    if (this.#prey.underWay > 0) strikeSoon();
-    else this.#prey.atNextBegin(strikeSoon);
-    scheduler.after(patienceMs, strike);
+    if (this.#operations.underWay > 0) strikeSoon();
+    else this.#operations.atNextBegin(strikeSoon);
+    scheduler.after(maxWaitMs, strike);
   }
 
   #hit(ambush: Omit<AmbushEpisode, 'afterMs'>, address: string): void {
@@ -148,7 +159,7 @@ export class Nemesis {
   }
 
   #begin(episode: Exclude<FaultEpisode, AmbushEpisode>): void {
-    // The machine may be yet to join. Another node's folder is then set back.
+    // The machine may not have joined yet. Another node's folder is then set back.
     const isMissing = 'machine' in episode && this.#machineNamed(episode.machine) === undefined;
     if (this.#ended || (isMissing && episode.kind !== 'set-back')) return;
     this.#active.add(episode);
@@ -234,7 +245,7 @@ export class Nemesis {
     });
   }
 
-  /** Everywhere the worst of what is under way there. */
+  /** Gives each link the worst noise of the active episodes that cover it. */
   #setNoise(): void {
     const { network } = this.#world;
     const episodes = [...this.#active].filter(isNoise);
@@ -324,7 +335,7 @@ export class Nemesis {
         if (waiting && kind === episode.during) this.#world.scheduler.after(0, () => strike(name));
       });
     }
-    this.#world.scheduler.after(patienceMs, strike);
+    this.#world.scheduler.after(maxWaitMs, strike);
   }
 
   #crash(episode: CrashEpisode, names: readonly string[]): void {

@@ -1,7 +1,6 @@
 /**
- * Everything that a run is made of beside chance itself, drawn from its seed before it begins (swarm testing, Groce
- * et al. 2012: runs that each leave much out find more than runs that all contain everything). Printed when a run
- * fails.
+ * The settings of a run, drawn from its seed before it begins, and printed if it fails. This is swarm testing (Groce et
+ * al. 2012): runs that each omit many features find more bugs than runs that all include everything.
  */
 import type { ClusterOptions } from '../options/cluster-options.ts';
 import type { KeyspaceOptions } from '../options/keyspace-options.ts';
@@ -15,11 +14,11 @@ export interface WorkloadOptions {
   readonly operations: number;
   /** Virtual milliseconds over which the operations begin. */
   readonly durationMs: number;
-  /** Operations begin in so many bursts, so that they meet each other and the faults. */
+  /** Operations begin in this many bursts, so that they overlap each other and the faults. */
   readonly bursts: number;
-  /** Mean time from the beginning of a burst to that of one of its operations. */
+  /** The mean time from the start of a burst to the start of one of its operations. */
   readonly burstMs: number;
-  /** Of a burst's operations: those on the key of the burst; the others are on any. */
+  /** The share of a burst's operations that use the burst's key. The others use any key. */
   readonly burstKeyShare: number;
   readonly clients: number;
   /** The largest value; sizes are spread evenly over the orders of magnitude. */
@@ -29,13 +28,10 @@ export interface WorkloadOptions {
 }
 
 export interface ScenarioOptions {
-  /** Every wall clock, of nodes and of clients, starts within so many milliseconds of the true time. */
+  /** The wall clock of every node and client starts within this many milliseconds of the true time. */
   readonly clockSpreadMs: number;
   readonly cluster: ClusterOptions;
-  /**
-   * Weeks pass at once: every clock on the wall is set forwards together, whatever is under way. All that waits, on its way or
-   * on a disk, is then weeks old.
-   */
+  /** Jumps of all wall clocks together, by up to weeks. Messages in flight and stored data are then that much older. */
   readonly leaps: readonly Leap[];
   readonly keyspaces: readonly KeyspaceOptions[];
   readonly workload: WorkloadOptions;
@@ -44,7 +40,7 @@ export interface ScenarioOptions {
 }
 
 /** More than all operations of a run could hold. */
-const ample = 64 * 1024 * 1024;
+const ampleBytes = 64 * 1024 * 1024;
 
 export function drawOptions(random: SeededRandom, scenario: ScenarioName): ScenarioOptions {
   const cluster = drawCluster(random.fork('cluster'));
@@ -57,21 +53,19 @@ export function drawOptions(random: SeededRandom, scenario: ScenarioName): Scena
   return { clockSpreadMs, leaps, cluster, keyspaces, workload, network, disk: drawDisk(random.fork('disk')) };
 }
 
-/** Whether one disk may be lost, whichever it is, with all that was acknowledged still there. */
+/** True if every acknowledged write survives the loss of any one disk. */
 export function toleratesLoss({ keyspaces }: ScenarioOptions): boolean {
   return keyspaces.every((keyspace) => kindOf(keyspace).toleratesLoss(keyspace));
 }
 
-/**
- * The same with nothing in it that may make an operation fail: no clock is off, no disk stalls, nothing is full, nobody is impatient.
- */
+/** Removes every cause of failed operations: clock offsets, disk stalls, full queues and short timeouts. */
 export function calmed(options: ScenarioOptions): ScenarioOptions {
-  const patience = { tryTimeoutMs: 10_000, timeoutMs: 20_000 };
+  const timeouts = { tryTimeoutMs: 10_000, timeoutMs: 20_000 };
   return {
     ...options,
     clockSpreadMs: 0,
-    cluster: { ...options.cluster, requestBytes: ample, peerQueueBytes: ample },
-    workload: { ...options.workload, ...patience },
+    cluster: { ...options.cluster, requestBytes: ampleBytes, peerQueueBytes: ampleBytes },
+    workload: { ...options.workload, ...timeouts },
     disk: { ...options.disk, stallChance: 0, slowReadChance: 0 },
   };
 }
@@ -95,23 +89,23 @@ function drawCluster(random: SeededRandom): ClusterOptions {
     jobWaitMs: random.pick([0.1, 5, 100]),
     repairIntervalMs: random.fork('repair').pick([5000, 60_000, never, never]),
     expiredKeptMs: random.fork('expired').pick([0, 0, 600_000]),
-    requestBytes: random.fork('admission').pick([ample, ample, ample, 20_000]),
-    peerQueueBytes: random.fork('peer-queue').pick([ample, ample, ample, 500]),
+    requestBytes: random.fork('admission').pick([ampleBytes, ampleBytes, ampleBytes, 20_000]),
+    peerQueueBytes: random.fork('peer-queue').pick([ampleBytes, ampleBytes, ampleBytes, 500]),
     purge: drawPurge(random.fork('purge')),
   };
 }
 
 function drawWorkload(random: SeededRandom, keyspaces: readonly KeyspaceOptions[]): WorkloadOptions {
   const tryTimeoutMs = random.pick([300, 1000, 2500]);
-  // What can be in which order is told by trying; all that is under way at once multiplies it.
-  const mostClients = keyspaces.some(({ mode }) => mode === 'strong') ? 8 : 16;
+  // The cost of the linearizability check grows exponentially with the number of concurrent operations.
+  const maxClients = keyspaces.some(({ mode }) => mode === 'strong') ? 8 : 16;
   return {
     operations: 300,
     durationMs: 45_000,
     bursts: Math.round(random.logBetween(10, 150)),
     burstMs: random.logBetween(2, 500),
     burstKeyShare: random.pick([0, 0.5, 0.9]),
-    clients: random.integer(3, mostClients),
+    clients: random.integer(3, maxClients),
     valueBytes: Math.round(random.logBetween(100, 20_000)),
     tryTimeoutMs,
     timeoutMs: random.pick([1, 2, 4]) * tryTimeoutMs,

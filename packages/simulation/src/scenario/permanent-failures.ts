@@ -1,6 +1,6 @@
 /**
- * A member that never comes back: its process ends in the middle of everything, or it cannot start on its damaged disk. The others are
- * asked to do without it, or to have a new server take its place. They refuse until they believe it down.
+ * Simulates a member that never comes back: its process ends during the run, or it cannot start on its damaged disk.
+ * The others are asked to remove it, or to replace it with a new server. They refuse until they consider it down.
  */
 import type { ClusterNode } from '@kv/cluster-node';
 import type { Recruit, SimulatedCluster } from '../cluster/simulated-cluster.ts';
@@ -8,11 +8,11 @@ import type { SimulatedNode } from '../cluster/simulated-node.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
 
-export interface BurialsDependencies {
+export interface PermanentFailuresDependencies {
   readonly world: World;
   readonly cluster: SimulatedCluster;
   readonly random: SeededRandom;
-  /** That a member dies. It must be 0 if a promise depends on one member alone. */
+  /** The probability that a member dies. It must be 0 if a promise depends on one member alone. */
   readonly deathChance: number;
 }
 
@@ -21,12 +21,12 @@ type MemberChange = Parameters<ClusterNode['changeMembers']>[0];
 const askEveryMs = 3000;
 const timeoutMs = 2500;
 
-export class Burials {
-  readonly #dependencies: BurialsDependencies;
+export class PermanentFailures {
+  readonly #dependencies: PermanentFailuresDependencies;
   #isOpen: boolean;
   #watchesDisks = false;
 
-  constructor(dependencies: BurialsDependencies) {
+  constructor(dependencies: PermanentFailuresDependencies) {
     const { deathChance, random } = dependencies;
     this.#dependencies = dependencies;
     this.#isOpen = random.chance(deathChance);
@@ -51,7 +51,7 @@ export class Burials {
     this.#watchesDisks = false;
   }
 
-  /** Whether nobody waits for the dead any more. */
+  /** True if no dead member is still waiting to be removed or replaced. */
   get ended(): boolean {
     return !this.#isOpen && this.#leftOut === undefined;
   }
@@ -62,7 +62,7 @@ export class Burials {
 
   #look(): void {
     const dead = this.#leftOut;
-    if (dead !== undefined) this.#bury(dead);
+    if (dead !== undefined) this.#retire(dead);
     else if (this.#watchesDisks) this.#dependencies.world.scheduler.after(askEveryMs, () => this.#look());
   }
 
@@ -73,10 +73,10 @@ export class Burials {
       this.#isOpen = false;
       return;
     }
-    this.#bury(random.pick(members));
+    this.#retire(random.pick(members));
   }
 
-  #bury(dead: SimulatedNode): void {
+  #retire(dead: SimulatedNode): void {
     const { cluster, random } = this.#dependencies;
     this.#isOpen = true;
     dead.isToLeave = true;
@@ -84,30 +84,33 @@ export class Burials {
     this.#ask(dead, random.chance(0.5) ? cluster.drawMember() : undefined);
   }
 
-  /** @param heir who is to have its part; absent: all others share it */
-  #ask(dead: SimulatedNode, heir: Recruit | undefined): void {
+  /** @param replacement the server that gets the dead member's ranges. Absent: the other members share them. */
+  #ask(dead: SimulatedNode, replacement: Recruit | undefined): void {
     const { world, cluster, random } = this.#dependencies;
     const { name } = dead.machine;
     const change: MemberChange =
-      heir === undefined ? { kind: 'remove', name } : { kind: 'join', member: { ...heir, weight: 1 }, instead: name };
+      replacement === undefined
+        ? { kind: 'remove', name }
+        : { kind: 'join', member: { ...replacement, weight: 1 }, instead: name };
     const asked = random.pick([...cluster.nodes.values()]).node;
     let isOver = false;
     const end = (next: () => void): void => {
       if (!isOver) next();
       isOver = true;
     };
-    world.scheduler.after(askEveryMs, () => end(() => this.#ask(dead, heir)));
+    world.scheduler.after(askEveryMs, () => end(() => this.#ask(dead, replacement)));
     if (asked?.ready !== true) return;
     asked.changeMembers(change, timeoutMs, (result) => {
       const refusal = result.outcome === 'refused' ? result.error.code : undefined;
       // Others leave at the same time.
       if (refusal === 'TOO_FEW_MEMBERS') end(() => this.#ask(dead, cluster.drawMember()));
       // A member that was leaving may be gone already.
-      if (refusal === 'UNKNOWN_MEMBER' && heir !== undefined) end(() => this.#ask(dead, undefined));
-      if (result.outcome !== 'changed' && !(refusal === 'UNKNOWN_MEMBER' && heir === undefined)) return;
+      if (refusal === 'UNKNOWN_MEMBER' && replacement !== undefined) end(() => this.#ask(dead, undefined));
+      if (result.outcome !== 'changed' && !(refusal === 'UNKNOWN_MEMBER' && replacement === undefined)) return;
       end(() => {
         cluster.dismiss(dead);
-        if (result.outcome === 'changed' && heir !== undefined) cluster.recruit(heir).join(result.topology);
+        if (result.outcome === 'changed' && replacement !== undefined)
+          cluster.recruit(replacement).join(result.topology);
         this.#isOpen = false;
       });
     });

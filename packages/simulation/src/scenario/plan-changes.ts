@@ -10,7 +10,7 @@ export interface PlanChangesDependencies {
   readonly world: World;
   readonly cluster: SimulatedCluster;
   readonly random: SeededRandom;
-  /** Whether the nodes with right clocks have to stay a majority, also after members leave. */
+  /** True if the nodes with right clocks must stay a majority, also after members leave. */
   readonly needsClocks: boolean;
 }
 
@@ -49,7 +49,7 @@ export class PlanChanges {
     this.#ask('pause');
   }
 
-  /** The voters may agree on a pause late, so this looks again and again for moves that are still paused. */
+  /** The voters may agree on a pause late, so this keeps polling for moves that are still paused. */
   #look(): void {
     const { world, cluster } = this.#dependencies;
     const isPaused = [...cluster.nodes.values()].some(({ node }) => node?.topology.state.elastic?.paused === true);

@@ -1,15 +1,16 @@
-/** A bug that is put into every node from outside, to prove that the checkers would find it. */
+/** A bug that is injected into every node, to prove that the checkers would find it. */
 import type { Replacements } from '../cluster/simulated-node.ts';
 import type { KeyspaceKindName } from './scenarios.ts';
 
 export interface PlantedBug extends Replacements {
   /** In kebab case, for the command line. */
   readonly name: string;
-  /** What the node does wrong. */
+  /** Describes what the node does wrong. */
   readonly wrong: string;
   /**
-   * The kind of keyspace in which it shows, at least in the seeds that `promising-seeds.ts` selects; absent: any. Sought in scenarios that have it. Bugs of copies
-   * that move are sought in `membership`, and there no others are.
+   * The kind of keyspace in which the bug shows, at least in the seeds that `promising-seeds.ts` selects. Absent: any
+   * kind. Scenarios with that kind search for it. The `membership` scenario searches for the rebalance bugs and no
+   * others.
    */
   readonly within?: KeyspaceKindName | 'membership';
 }

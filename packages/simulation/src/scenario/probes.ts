@@ -21,7 +21,10 @@ export interface ProbesDependencies {
   readonly random: SeededRandom;
 }
 
-/** After an operation that succeeded. It is part of the next wait, because the key may have become unavailable at once. */
+/**
+ * The pause after a successful operation. It counts towards the next wait, because the key may have become unavailable
+ * at once.
+ */
 const pauseMs = 500;
 const againAfterMs = 100;
 const timeoutMs = 2000;

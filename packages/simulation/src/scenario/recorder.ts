@@ -1,4 +1,4 @@
-/** Keeps the history while it happens: what each client began, what it was told, and what it knew before. */
+/** Records the history: each client's operations, their results, and what the client knew before. */
 import { clockSampleKeptMs } from '@kv/cluster-node';
 import { newerOf, type Version } from '@kv/quorum';
 import {
@@ -32,12 +32,15 @@ export interface BegunOperation {
   readonly startedAt: number;
   /** The version that the client stamped its write with. */
   readonly version: Version | undefined;
-  /** Of a write with a time to live: whether the client fixed the deadline, and when it had heard the clock that it did that by. */
+  /**
+   * For a write with a time to live: true if the client set the deadline. `clockHeardAt` is when it heard the clock
+   * that it used.
+   */
   readonly fixesDeadline?: boolean;
   readonly clockHeardAt?: number;
-  /** Read to settle what is there, after the end of all faults. */
+  /** True for a final read, after all faults have ended. */
   readonly final: boolean;
-  /** Begun while a fault was under way. */
+  /** True if a fault was active when the operation began. */
   readonly duringFaults: boolean;
 }
 
@@ -52,7 +55,7 @@ interface Records extends KeyspaceHistory {
   readonly writes: WriteRecord[];
   readonly reads: ReadRecord[];
   readonly operations: StrongRecord[];
-  readonly besides: SiblingRecord[];
+  readonly siblingOperations: SiblingRecord[];
 }
 
 export class Recorder {
@@ -60,8 +63,8 @@ export class Recorder {
   readonly #clocks: () => readonly WallClock[];
   readonly #believed: (since: number) => readonly WallClock[];
   /**
-   * By client and key: the newest version that the client was told of; in a strong keyspace the version of the value that
-   * it was told of last.
+   * By client and key: the newest version that the client has seen. In a strong keyspace, the version of the last value
+   * that it saw.
    */
   readonly #seen = new Map<string, Version>();
   /** In a keyspace with siblings, by client and key: what the client read last. */
@@ -72,7 +75,7 @@ export class Recorder {
 
   /**
    * @param clocks the wall clocks of all nodes
-   * @param believed by which of them somebody may have gone since a moment of virtual time; `forgetsAfterMs`: see {@link History}
+   * @param believed the clocks that a node may have used since a given virtual time
    */
   constructor(
     keyspaces: readonly KeyspaceOptions[],
@@ -93,7 +96,7 @@ export class Recorder {
             writes: [],
             reads: [],
             operations: [],
-            besides: [],
+            siblingOperations: [],
             scans: [],
           },
         ];
@@ -106,7 +109,7 @@ export class Recorder {
     return this.#underWay;
   }
 
-  /** Of the operations that have ended, the final reads excluded. */
+  /** Counts the completed operations, without the final reads. */
   get counts(): OperationCounts {
     return this.#counts;
   }
@@ -120,7 +123,7 @@ export class Recorder {
     return this.#seen.get(seenKey(client, keyspaceId, key));
   }
 
-  /** What a client knows of a key in a keyspace with siblings. */
+  /** Returns a client's last read of a key in a keyspace with siblings. */
   known(client: string, { keyspaceId, key }: Pick<OperationIntent, 'keyspaceId' | 'key'>): KnownSiblings {
     return this.#known.get(seenKey(client, keyspaceId, key)) ?? nothingKnown;
   }
@@ -130,7 +133,7 @@ export class Recorder {
     this.#atNextBegin.push(work);
   }
 
-  /** Returns what to call with the operation's result, once. */
+  /** Returns a function to call once with the operation's result. */
   begin(operation: BegunOperation): (result: OperationResult, at: number) => void {
     this.#underWay += 1;
     const { client, intent } = operation;
@@ -140,11 +143,11 @@ export class Recorder {
     for (const work of this.#atNextBegin.splice(0)) work();
     return (result, endedAt) => {
       this.#underWay -= 1;
-      const { keyspace, writes, reads, operations, besides } = this.#recordsOf(intent);
+      const { keyspace, writes, reads, operations, siblingOperations } = this.#recordsOf(intent);
       const time = keyspace.mode === 'strong' ? undefined : this.#timeSince(startedAt);
       const deadline = deadlineOf(operation, result, asked, time);
       if (intent.siblings !== undefined)
-        besides.push({ ...siblingRecord(operation, result, endedAt), ...deadline, time });
+        siblingOperations.push({ ...siblingRecord(operation, result, endedAt), ...deadline, time });
       else if (keyspace.mode === 'strong') operations.push(strongRecord(operation, result, endedAt));
       else if (intent.kind === 'get')
         reads.push({ ...readRecord(operation, result, endedAt), ...this.#bounds(operation), time });
@@ -154,23 +157,28 @@ export class Recorder {
     };
   }
 
-  /** What somebody may have held for the time, from a moment until now, who went by what was believed since another. */
+  /**
+   * Bounds the time that a node or client may have assumed from `from` until now, using any clock that was believed
+   * since `since`.
+   */
   #timeSince(from: number, since = from): ClockBounds | undefined {
     const clocks = this.#believed(since);
     if (clocks.length === 0) return undefined;
     const kept = since - clockSampleKeptMs;
-    const least = Math.min(...clocks.map((clock) => clock.leastAheadMs(kept)));
+    const minAheadMs = Math.min(...clocks.map((clock) => clock.leastAheadMs(kept)));
     const latest = Math.max(...clocks.map((clock) => clock.latestMs(clockSampleKeptMs)));
-    return { lowestMs: startOfTimeMs + from + least - clockErrorMs, highestMs: latest + clockErrorMs };
+    return { lowestMs: startOfTimeMs + from + minAheadMs - clockErrorMs, highestMs: latest + clockErrorMs };
   }
 
-  /** A node goes by its own clock, or by another's as it last heard it. */
+  /** A node uses its own clock, or its last sample of another node's clock. */
   #bounds({ startedAt }: BegunOperation): { readonly clocks?: ClockBounds } {
     const clocks = this.#clocks();
     if (clocks.length === 0) return {};
-    const least = clocks.map((clock) => clock.leastAheadMs(startedAt - clockSampleKeptMs));
+    const minAheadMs = clocks.map((clock) => clock.leastAheadMs(startedAt - clockSampleKeptMs));
     const latest = clocks.map((clock) => clock.latestMs(clockSampleKeptMs));
-    return { clocks: { lowestMs: startOfTimeMs + startedAt + Math.min(...least), highestMs: Math.max(...latest) } };
+    return {
+      clocks: { lowestMs: startOfTimeMs + startedAt + Math.min(...minAheadMs), highestMs: Math.max(...latest) },
+    };
   }
 
   #recordsOf({ keyspaceId }: OperationIntent): Records {
@@ -258,8 +266,8 @@ function writeRecord(
 }
 
 /**
- * Between which times the deadline of a value must be: fixed by the client when it began, or else counted by whichever node took the
- * write, which may be later than anybody was told.
+ * Bounds the deadline of a value. Either the client set it when the write began, or the coordinator did. If the write
+ * was not acknowledged, the coordinator may have done so at any later time.
  */
 function deadlineOf(
   { intent: { ttlMs }, fixesDeadline }: BegunOperation,
@@ -304,12 +312,12 @@ function strongRecord(operation: BegunOperation, result: OperationResult, endedA
     ...(adds === true && { adds }),
     ...(count !== undefined && { count }),
     value: value === undefined ? undefined : fingerprint(value),
-    // What the client stamped is the operation's name, not the version that the key gets.
+    // The client's stamp identifies the operation. It is not the version that the key gets.
     version: outcome === 'unknown' ? undefined : version,
   };
 }
 
-/** No value is 0. */
+/** An absent value counts as 0. */
 function numberIn(value: Uint8Array | undefined): number | undefined {
   const text = value === undefined ? '0' : textOf(value.subarray(0, 12));
   return /^\d{1,9}$/.test(text) ? Number(text) : undefined;
@@ -320,7 +328,7 @@ function siblingRecord(operation: BegunOperation, result: OperationResult, ended
   const { kind, key, value, siblings = nothingKnown } = intent;
   const { outcome, version, values = [], strict = true } = result;
   if (outcome === 'superseded' || outcome === 'conflict')
-    throw new TypeError(`no write beside others ends as ${outcome}`);
+    throw new TypeError(`a sibling write does not end as ${outcome}`);
   const written = value === undefined ? [] : [fingerprint(value)];
   return {
     id,

@@ -1,6 +1,6 @@
 /**
- * Has servers join while clients work and the nemesis does too: each asks any node that serves, again and again until it is told that
- * it is a member, and then starts. Now and then its process ends soon after.
+ * Makes servers join during the workload and the faults. Each asks random serving nodes until it is accepted as a
+ * member, and then starts. Sometimes its process crashes soon after.
  */
 import { nameOf, type Recruit, type SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
@@ -12,16 +12,16 @@ export interface RecruiterDependencies {
   readonly world: World;
   readonly cluster: SimulatedCluster;
   readonly random: SeededRandom;
-  /** Whether ambushes are the only faults. They need copies that move, so at least one server joins. */
+  /** True if ambushes are the only faults. They need a rebalance, so at least one server joins. */
   readonly onlyAmbushes: boolean;
 }
 
-const mostRecruits = 2;
+const maxRecruits = 2;
 const askEveryMs = 3000;
 const timeoutMs = 2500;
 
 export class Recruiter {
-  /** Those who are to come. */
+  /** The names of the servers that will join. */
   readonly names: readonly string[];
   readonly #dependencies: RecruiterDependencies;
   #waiting: number;
@@ -29,7 +29,7 @@ export class Recruiter {
   constructor(dependencies: RecruiterDependencies) {
     const { cluster, random, onlyAmbushes } = dependencies;
     this.#dependencies = dependencies;
-    this.#waiting = random.pick([onlyAmbushes ? mostRecruits : 0, 1, 1, mostRecruits]);
+    this.#waiting = random.pick([onlyAmbushes ? maxRecruits : 0, 1, 1, maxRecruits]);
     this.names = Array.from({ length: this.#waiting }, (_, index) => nameOf(cluster.nodes.size + index + 1));
   }
 
@@ -40,12 +40,12 @@ export class Recruiter {
     }
   }
 
-  /** Whether all are members. */
+  /** True once all of them are members. */
   get ended(): boolean {
     return this.#waiting === 0;
   }
 
-  /** @param identity of a try before */
+  /** @param identity the identity of an earlier try */
   #ask(identity: Recruit | undefined): void {
     const { world, cluster, random, onlyAmbushes } = this.#dependencies;
     const member = identity ?? cluster.drawMember();

@@ -21,11 +21,15 @@ export class Reshapes {
     this.#dependencies = dependencies;
   }
 
-  /** Each change is asked for once, and may be refused. @param deathAt when a member dies for good, in milliseconds from now */
+  /**
+   * Requests each change once. It may be refused.
+   * @param deathAt milliseconds from now until a member dies permanently
+   */
   begin(durationMs: number, deathAt: number | undefined): void {
     const { world, random } = this.#dependencies;
     if (deathAt !== undefined) {
-      // The death falls into the change, or comes before the others have noticed it. One change of the copies never leaves too few.
+      // The member dies during the change, or so shortly before it that the others have not noticed. A single change of
+      // N never leaves too few copies.
       const at = Math.max(0, deathAt + random.between(-1500, 1500));
       const change = random.pick([2, 2, 2, 3, 4, 5, 'weight'] as const);
       world.scheduler.after(at, () => (change === 'weight' ? this.#weigh() : this.#resize(change)));

@@ -1,4 +1,4 @@
-/** What can be simulated: which keyspaces there are in the cluster, and whether anything goes wrong. */
+/** A scenario defines the cluster's keyspaces, and whether there are faults. */
 import type { KeyspaceHistory, StoredCopy, Violation } from '../history/history.ts';
 import { centres } from '../keyspaces/centres.ts';
 import { eventual } from '../keyspaces/eventual.ts';
@@ -12,19 +12,21 @@ export type KeyspaceKindName = 'eventual' | 'strong' | 'siblings' | 'centres';
 const keyspaceKinds: Readonly<Record<KeyspaceKindName, KeyspaceKind>> = { eventual, strong, siblings, centres };
 
 export interface Scenario {
-  /** Of each kind there is one keyspace; each gets as many of the operations as the others. */
+  /** The cluster has one keyspace of each kind. They get equal shares of the operations. */
   readonly keyspaces: readonly KeyspaceKindName[];
   /** Without faults no operation may fail. */
   readonly faults: boolean;
-  /** The part of the seeds in which servers join and leave meanwhile. */
+  /** The share of seeds in which servers join and leave. */
   readonly moving?: number;
-  /** Whether some seeds have a focus, see `focus.ts`. */
+  /** True if some seeds have a focus, see `focus.ts`. */
   readonly hasFocus?: boolean;
 }
 
 /**
- * `mixed`: everything at once; in some seeds servers also join and leave. `membership`: as `mixed`, and they do so in every seed. `calm`:
- * no faults, and nobody joins or leaves. `centres`: two data centres, which are cut off from each other.
+ * - `mixed`: eventual, strong and siblings keyspaces at once. In some seeds servers also join and leave.
+ * - `membership`: like `mixed`, and servers join and leave in every seed.
+ * - `calm`: no faults, and no changes of members.
+ * - `centres`: two data centres, which are cut off from each other for a while.
  */
 export const scenarioNames = ['eventual', 'strong', 'siblings', 'mixed', 'calm', 'membership', 'centres'] as const;
 export type ScenarioName = (typeof scenarioNames)[number];
@@ -51,7 +53,7 @@ export function kindOf({ name }: KeyspaceOptions): KeyspaceKind {
   return kind[1];
 }
 
-/** Every promise that the keyspaces of a finished run can be held to. */
+/** Runs the checks of every keyspace of a finished run. */
 export function checkKeyspaces(histories: readonly KeyspaceHistory[], copies: readonly StoredCopy[]): Violation[] {
   return histories.flatMap((history) => {
     const own = copies.filter(({ keyspaceId }) => keyspaceId === history.keyspace.id);

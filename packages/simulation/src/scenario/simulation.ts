@@ -1,6 +1,6 @@
 /**
- * One run: a cluster comes up, clients work while the nemesis does too, then all faults end, every key is read at R =
- * N, the nodes shut down and their disks are looked into.
+ * One run. The cluster starts, and clients work while the nemesis injects faults. Then the faults end, every key is
+ * read at R = N, the nodes shut down, and their disks are inspected.
  */
 import { type Availability, availabilityOf, checkAvailability } from '../checkers/availability.ts';
 import type { ScanClient } from '../cluster/scan-client.ts';
@@ -9,7 +9,7 @@ import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { readStoredCopies } from '../cluster/stored-copies.ts';
 import { type KeyspaceHistory, shortVersion, type StoredCopy, type Violation } from '../history/history.ts';
 import { configOf, keysOf, type KeyspaceOptions } from '../options/keyspace-options.ts';
-import { forgets, needsLeaps } from '../options/purge-options.ts';
+import { needsLeaps, purgesTombstones } from '../options/purge-options.ts';
 import { totalPowerLoss } from '../world/disk/crash.ts';
 import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { WallClock } from '../world/kernel/wall-clock.ts';
@@ -23,13 +23,13 @@ import { drawFocus, type Focus, withFocus } from './focus.ts';
 import { sendLateRequest } from './late-requests.ts';
 import { limits } from './limits.ts';
 import { makeClients, makeScanners } from './make-clients.ts';
+import { MembershipChanges, type Risks } from './membership-changes.ts';
 import { Nemesis } from './nemesis.ts';
 import { calmed, drawOptions, type ScenarioOptions, toleratesLoss } from './options.ts';
 import type { PlantedBug } from './planted-bug.ts';
 import { Probes } from './probes.ts';
 import { Recorder } from './recorder.ts';
 import { type ScenarioName, scenarios } from './scenarios.ts';
-import { type Risks, Staff } from './staff.ts';
 import { Witnesses } from './witnesses.ts';
 import { Workload } from './workload.ts';
 import { drawWrongClocks, withWrongClocks } from './wrong-clocks.ts';
@@ -37,15 +37,17 @@ import { drawWrongClocks, withWrongClocks } from './wrong-clocks.ts';
 export interface SeedSettings {
   readonly scenario: ScenarioName;
   readonly seed: number;
-  /** Kinds of faults to leave out; everything else stays as it was. */
+  /** Kinds of faults to leave out. Everything else stays the same. */
   readonly without?: ReadonlySet<PlannedKind> | undefined;
   /** A bug to plant into every node. */
   readonly bug?: PlantedBug | undefined;
-  /** Hears every line of the trace. */
+  /** Receives every line of the trace. */
   readonly onTrace?: ((line: string) => void) | undefined;
 }
 
-/** Time for what was under way at the end of the faults, and after the last reads for their repairs, to arrive. */
+/**
+ * The time allowed for pending messages to arrive after the faults, and for repairs to arrive after the final reads.
+ */
 const settleMs = 8000;
 
 export class Simulation {
@@ -62,13 +64,13 @@ export class Simulation {
   readonly #scanners: readonly ScanClient[];
   readonly #witnesses: Witnesses;
   readonly #administrator: Administrator;
-  /** Where members come and go. */
-  readonly #staff: Staff | undefined;
+  /** Set only in seeds in which members join and leave. */
+  readonly #membership: MembershipChanges | undefined;
   readonly #risks: Risks;
   readonly #probes: Probes | undefined;
   readonly #violations: Violation[] = [];
   /** Deletions stamped before this must be gone in the end, in milliseconds since 1970. */
-  #forgottenUpTo = 0;
+  #purgedUpTo = 0;
 
   constructor(settings: SeedSettings) {
     const { scenario, seed, without, bug, onTrace } = settings;
@@ -78,11 +80,11 @@ export class Simulation {
     const drawn = drawOptions(random.fork('options'), scenario);
     const focus = hasFocus ? drawFocus(random.fork('focus')) : undefined;
     const options = faults ? withFocus(drawn, focus) : calmed(drawn);
-    const clocks = () => [...this.#cluster.everybody.values()].map(({ machine }) => machine.wallClock);
+    const clocks = () => [...this.#cluster.allNodes.values()].map(({ machine }) => machine.wallClock);
     const { purge } = options.cluster;
-    const forgetting = forgets(purge) ? { forgetsAfterMs: purge.afterMs } : {};
+    const purging = purgesTombstones(purge) ? { forgetsAfterMs: purge.afterMs } : {};
     const believed = (since: number): readonly WallClock[] => this.#believed.since(since);
-    const recorder = new Recorder(options.keyspaces, clocks, forgetting, believed);
+    const recorder = new Recorder(options.keyspaces, clocks, purging, believed);
     this.#settings = settings;
     this.#random = random;
     this.options = options;
@@ -108,28 +110,31 @@ export class Simulation {
       random: random.fork('administrator'),
       topologies: this.#witnesses.topologies,
     });
-    this.#staff = copiesMove ? new Staff({ ...shared, random, focus }) : undefined;
+    this.#membership = copiesMove ? new MembershipChanges({ ...shared, random, focus }) : undefined;
     this.#clients = makeClients({ ...shared, random }, options);
     this.#scanners = makeScanners({ ...shared, random }, options);
     this.#probes = focus === 'kills' ? new Probes({ ...shared, random: random.fork('probes') }) : undefined;
     const first = [...this.#cluster.nodes.keys()];
-    const names = { nodes: [...first, ...(this.#staff?.names ?? [])], clients: this.#clients.map(({ name }) => name) };
+    const names = {
+      nodes: [...first, ...(this.#membership?.names ?? [])],
+      clients: this.#clients.map(({ name }) => name),
+    };
     const { durationMs } = options.workload;
     const mayBeDamaged = copiesMove ? focus === 'damage' : toleratesLoss(options);
     const casualty = mayBeDamaged ? random.fork('casualty').pick(first) : undefined;
-    const places = { copiesMove, hasCentres: options.keyspaces.some(({ centres }) => centres !== undefined) };
-    const request = { ...names, ...places, durationMs, casualty, without };
+    const layout = { copiesMove, hasCentres: options.keyspaces.some(({ centres }) => centres !== undefined) };
+    const request = { ...names, ...layout, durationMs, casualty, without };
     const drawPlan = focus === 'kills' ? drawKills : drawFaultPlan;
     const plan = faults ? drawPlan(random.fork('faults'), request) : [];
-    const isMortal =
+    const hasTtl =
       faults && without?.has('clock-jump') !== true && options.keyspaces.some(({ ttlShare }) => ttlShare > 0);
     const clockFaults = random.fork('wrong-clocks');
-    const wrong = isMortal ? drawWrongClocks(clockFaults, first) : new Set<string>();
+    const wrong = hasTtl ? drawWrongClocks(clockFaults, first) : new Set<string>();
     this.#believed = new BelievedClocks(this.world, this.#cluster, wrong);
-    // Of an even number of copies, one alone may have had what a read returned.
+    // With an even number of copies, a read may have returned a value that only one replica held.
     const areOdd = options.keyspaces.every(({ replicas }) => replicas % 2 === 1);
     this.#risks = { wrongClocks: wrong, mayLoseOne: areOdd && wrong.size === 0 && toleratesLoss(options) };
-    const planned = isMortal ? withWrongClocks(clockFaults, plan, { ...names, wrong, durationMs }) : plan;
+    const planned = hasTtl ? withWrongClocks(clockFaults, plan, { ...names, wrong, durationMs }) : plan;
     this.plan = without?.has('crash') === true ? planned.filter(({ kind }) => kind !== 'restart') : planned;
   }
 
@@ -140,7 +145,7 @@ export class Simulation {
     });
   }
 
-  /** What was found while it ran, in addition to what the history tells. */
+  /** The violations found during the run. The checks of the history come on top. */
   get violations(): readonly Violation[] {
     return [...this.#violations, ...this.#witnesses.violations, ...checkAvailability(this.#probes?.waits ?? [])];
   }
@@ -150,14 +155,14 @@ export class Simulation {
     return this.#probes && availabilityOf(this.#probes.kills, this.#probes.waits);
   }
 
-  /** Returns what the replicas hold in the end. */
+  /** Returns the replicas' final copies. */
   async run(): Promise<StoredCopy[]> {
-    await this.#comeUp();
+    await this.#startNodes();
     await this.#settle(await this.#work());
-    return this.#lookIntoDisks();
+    return this.#inspectDisks();
   }
 
-  async #comeUp(): Promise<void> {
+  async #startNodes(): Promise<void> {
     this.#witnesses.begin();
     for (const node of this.#cluster.nodes.values()) node.start(true);
     await this.#until('the nodes were not ready', limits.ready, () => this.#cluster.ready);
@@ -188,7 +193,7 @@ export class Simulation {
     this.#probes?.begin(workload, this.options.keyspaces);
     const names = this.options.keyspaces.map((keyspace) => configOf(keyspace).name);
     this.#administrator.begin(this.options.workload.durationMs, names);
-    this.#staff?.begin(this.options.workload.durationMs, this.#risks);
+    this.#membership?.begin(this.options.workload.durationMs, this.#risks);
     await world.run(this.options.workload.durationMs);
     await this.#until('operations did not end', limits.workload, () => workload.ended);
     await this.#probeToTheEnd();
@@ -198,7 +203,7 @@ export class Simulation {
     return nemesis;
   }
 
-  /** A kill tells something only if the node stays down for longer than a key may be unavailable. So none is cut short. */
+  /** A kill tests availability only if the node stays down for longer than the limit, so no downtime is cut short. */
   async #probeToTheEnd(): Promise<void> {
     const probes = this.#probes;
     if (probes === undefined) return;
@@ -208,12 +213,12 @@ export class Simulation {
 
   async #settle(nemesis: Nemesis): Promise<void> {
     await this.#until('the nodes were not ready after the faults', limits.healed, () => this.#cluster.ready);
-    await this.#beStill();
+    await this.#awaitRebalance();
     await this.#setBack(nemesis);
-    await this.#handOver();
-    await this.#beHealed();
-    const isRepaired = await this.#beRepaired();
-    await this.#forget();
+    await this.#awaitHints();
+    await this.#awaitLossesRepaired();
+    const isRepaired = await this.#awaitAntiEntropy();
+    await this.#awaitPurge();
     const repairsByReads = this.#repairsByReads;
     const hasDamagedOwner = ({ id }: KeyspaceOptions, key: string): boolean => this.#cluster.hasDamagedOwner(id, key);
     const reading = { world: this.world, recorder: this.recorder, clients: this.#clients, hasDamagedOwner };
@@ -229,22 +234,25 @@ export class Simulation {
       ),
     );
     const repaired = this.#repairsByReads - repairsByReads;
-    // While deletions are being forgotten, readers find one here and nothing there.
-    if (isRepaired && repaired > 0 && !forgets(this.options.cluster.purge))
+    // While tombstones are being purged, a read may find one on some replicas and nothing on others.
+    if (isRepaired && repaired > 0 && !purgesTombstones(this.options.cluster.purge))
       this.#violated('repaired-unread', `reads still found ${repaired} replicas that were behind`);
   }
 
-  /** Who joined last gets its copies only when the others have heard of it: so it is looked again after a while. */
-  async #beStill(): Promise<void> {
-    const staff = this.#staff;
-    const isStill = (): boolean => staff === undefined || (staff.ended && this.#cluster.isStill);
+  /**
+   * Waits until no copies move. The moves of the last joiner begin only when the others know of it, so this checks
+   * again after a while.
+   */
+  async #awaitRebalance(): Promise<void> {
+    const membership = this.#membership;
+    const isStill = (): boolean => membership === undefined || (membership.ended && this.#cluster.isStill);
     do {
       await this.world.run(limits.moved, isStill);
       if (!isStill())
         throw new Error(`copies still moved after ${limits.moved / 1000} virtual seconds: ${this.#stall}`);
       await this.world.run(settleMs);
     } while (!isStill());
-    staff?.stop();
+    membership?.stop();
   }
 
   get #stall(): string {
@@ -256,7 +264,7 @@ export class Simulation {
 
   async #setBack(nemesis: Nemesis): Promise<void> {
     const restarted = nemesis.restartAfterCopy();
-    // The power goes as soon as the node serves: from then on it could acknowledge writes.
+    // Cut the power as soon as the node serves, because from then on it could acknowledge writes.
     if (restarted !== undefined) await this.#until('a node was not ready again', limits.healed, () => restarted.ready);
     const node = nemesis.setBack();
     if (node === undefined) return;
@@ -267,7 +275,7 @@ export class Simulation {
   }
 
   /** Every member is back, so no hint may be left after a while. */
-  async #handOver(): Promise<void> {
+  async #awaitHints(): Promise<void> {
     const keeper = () => [...this.#cluster.nodes.values()].find(({ keepsHints }) => keepsHints);
     await this.world.run(limits.handedOver, () => keeper() === undefined);
     const left = keeper();
@@ -276,8 +284,11 @@ export class Simulation {
     this.#violated('hints-drained', `${left.machine.name} still keeps ${count} hints though every member is back`);
   }
 
-  /** What rotted, and was found, comes back from the other owners. Some may have rotted where nobody read it. */
-  async #beHealed(): Promise<void> {
+  /**
+   * Waits until detected corruption is repaired from the other owners. Corruption in data that was never read may
+   * remain.
+   */
+  async #awaitLossesRepaired(): Promise<void> {
     const nodes = [...this.#cluster.nodes.values()];
     if (nodes.some(({ isOut, machine }) => isOut || machine.disk.wiped)) return;
     const lost = (): number => nodes.reduce((sum, { lostRanges }) => sum + lostRanges, 0);
@@ -285,8 +296,11 @@ export class Simulation {
     if (lost() > 0) this.#violated('losses-healed', `${lost()} ranges are not whole again though every member is back`);
   }
 
-  /** Until every owner of a range has compared it with every other one, beginning after now; false: they never will. */
-  async #beRepaired(): Promise<boolean> {
+  /**
+   * Waits until every owner of a range has begun and finished a comparison with every other one. Returns false if they
+   * never will.
+   */
+  async #awaitAntiEntropy(): Promise<boolean> {
     if (this.options.cluster.repairIntervalMs > limits.repaired || this.#someDiskIsDamaged) return false;
     const since = this.world.now;
     const isDone = (): boolean =>
@@ -296,26 +310,26 @@ export class Simulation {
     return true;
   }
 
-  /** All that is deleted by now gets old enough to be forgotten. */
-  async #forget(): Promise<void> {
+  /** Lets all current tombstones become purgeable. */
+  async #awaitPurge(): Promise<void> {
     const { purge } = this.options.cluster;
-    if (!forgets(purge)) return;
+    if (!purgesTombstones(purge)) return;
     const clocks = [...this.#cluster.nodes.values()].map(({ machine }) => machine.wallClock.wallMs());
     if (needsLeaps(purge)) {
-      this.#forgottenUpTo = Math.min(...clocks);
+      this.#purgedUpTo = Math.min(...clocks);
       this.#leap(2 * purge.afterMs);
-      await this.world.run(limits.forgotten);
-    } else await this.world.run(purge.afterMs + limits.forgotten);
+      await this.world.run(limits.purged);
+    } else await this.world.run(purge.afterMs + limits.purged);
   }
 
   #leap(byMs: number): void {
     for (const { wallClock } of this.world.machines()) wallClock.jump(byMs);
   }
 
-  /** Where all members are there and nothing is damaged, nobody holds deletions back. */
-  #checkForgotten(copies: readonly StoredCopy[]): void {
+  /** If all members are present and no disk is damaged, nothing may hold the purge back. */
+  #checkPurged(copies: readonly StoredCopy[]): void {
     for (const { replica, key, deletion } of copies) {
-      if (deletion !== undefined && deletion.ms < this.#forgottenUpTo)
+      if (deletion !== undefined && deletion.ms < this.#purgedUpTo)
         this.#violated('deletion-kept', `${replica} still holds the deletion ${shortVersion(deletion)} of ${key}`);
     }
   }
@@ -328,19 +342,21 @@ export class Simulation {
     return [...this.#cluster.nodes.values()].reduce((sum, { node }) => sum + (node?.counters.repairsSent ?? 0), 0);
   }
 
-  async #lookIntoDisks(): Promise<StoredCopy[]> {
+  async #inspectDisks(): Promise<StoredCopy[]> {
     const nodes = [...this.#cluster.nodes.values()];
     const topology = nodes.find(({ node }) => node !== undefined)?.node?.topology;
     if (topology === undefined) throw new TypeError('no node is running');
     await this.#await('the nodes did not close', Promise.all(nodes.map((node) => node.close())));
-    // What was closed must be durable: nothing that is lost now may be missed.
+    // A closed node must have synced everything, so a power loss now must lose no data.
     for (const node of nodes) node.crash(totalPowerLoss);
-    const mayForget = forgets(this.options.cluster.purge);
-    const places = this.options.keyspaces
+    const mayPurge = purgesTombstones(this.options.cluster.purge);
+    const keys = this.options.keyspaces
       .filter(({ mode }) => mode === 'eventual')
-      .flatMap((keyspace) => keysOf(keyspace).map((key) => ({ keyspaceId: keyspace.id, key, forgets: mayForget })));
+      .flatMap((keyspace) =>
+        keysOf(keyspace).map((key) => ({ keyspaceId: keyspace.id, key, purgesTombstones: mayPurge })),
+      );
     const unwiped = nodes.filter(({ machine }) => !machine.disk.wiped);
-    const read = Promise.all(unwiped.map((node) => readStoredCopies(node, topology, places)));
+    const read = Promise.all(unwiped.map((node) => readStoredCopies(node, topology, keys)));
     const disks = await this.#await('the disks could not be read', read);
     const copies = disks.flatMap((disk) => disk.copies);
     const [stray] = disks.flatMap(({ strays }) => strays);
@@ -348,7 +364,7 @@ export class Simulation {
       this.#violated('copies-in-place', `${stray} is on the disk of a node that does not own it`);
     const [wrong] = disks.flatMap(({ wrongTrees }) => wrongTrees);
     if (wrong !== undefined) this.#violated('saved-trees', `a node has saved a wrong hash tree of the range ${wrong}`);
-    if (nodes.every((node) => !node.isOut) && !this.#someDiskIsDamaged) this.#checkForgotten(copies);
+    if (nodes.every((node) => !node.isOut) && !this.#someDiskIsDamaged) this.#checkPurged(copies);
     return copies;
   }
 
@@ -357,7 +373,7 @@ export class Simulation {
     if (succeeded < operations) this.#violated('calm', `${operations - succeeded} operations failed without a fault`);
   }
 
-  /** Lets time pass until `done`; a violation when the limit comes first, and then the run ends. */
+  /** Lets time pass until `done` returns true. If the limit comes first, the run ends with a violation. */
   async #until(otherwise: string, limitMs: number, done: () => boolean): Promise<void> {
     await this.world.run(limitMs, done);
     if (!done()) throw new Error(`${otherwise} within ${limitMs / 1000} virtual seconds`);

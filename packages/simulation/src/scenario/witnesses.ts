@@ -1,6 +1,6 @@
 /**
- * Hears the frames that nodes send, and holds what they say against what was said before: what must hold at every moment of a run,
- * whatever clients are told.
+ * Feeds the nodes' frames to the checkers of invariants. These must hold at every moment of a run, whatever the clients
+ * see.
  */
 import { clockSampleKeptMs, sealedBallot } from '@kv/cluster-node';
 import { compareVersions, sameVersion, type Stamp, type Version } from '@kv/quorum';
@@ -18,16 +18,16 @@ import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
 import { textOf } from '../history/fingerprint.ts';
 import type { KeyspaceHistory, Violation } from '../history/history.ts';
-import { forgets, type PurgeOptions } from '../options/purge-options.ts';
+import { type PurgeOptions, purgesTombstones } from '../options/purge-options.ts';
 import type { World } from '../world/world.ts';
 
 export interface WitnessesDependencies {
   readonly world: World;
   readonly cluster: SimulatedCluster;
   readonly purge: PurgeOptions;
-  /** Of keyspaces in which a majority agrees on each value. */
+  /** The keys of strong keyspaces. */
   readonly strongKeys: readonly string[];
-  /** Whether members come and go. */
+  /** True if members join and leave. */
   readonly copiesMove: boolean;
 }
 
@@ -40,9 +40,9 @@ export class Witnesses {
   readonly topologies: OneTopology = new OneTopology();
   readonly #dependencies: WitnessesDependencies;
   readonly #succession = new Succession();
-  /** Of each key the versions that are deletions or have a time to live. */
-  readonly #mortal = new Map<string, Version[]>();
-  readonly #replicas = new ReplicaMemory((key, version) => this.#mayBeForgotten(key, version));
+  /** For each key, the versions that are tombstones or have a time to live. */
+  readonly #purgeable = new Map<string, Version[]>();
+  readonly #replicas = new ReplicaMemory((key, version) => this.#mayBePurged(key, version));
   readonly #acceptors = new AcceptorMemory();
   readonly #watermarks = new WatermarkMemory();
   readonly #clockHears = new ClockHears();
@@ -77,10 +77,10 @@ export class Witnesses {
         const isLate = this.#succession.hasGiven(acceptor, range);
         this.#acceptors.claim({ ...claim, copy: this.#succession.copyOf(acceptor, range), isLate });
       },
-      mortal: (key, version) => this.#noteMortal(key, version),
+      purgeable: (key, version) => this.#notePurgeable(key, version),
       stamped: (versions) => this.#clockHears.hear(versions),
       sent: (from, to, frame) => {
-        // Where copies move, hints for a former owner go to the present ones, which `kept-hints` does not follow.
+        // During a rebalance, hints for a former owner go to the current ones, which `kept-hints` does not follow.
         if (copiesMove) this.#hearMoves(from, to, frame);
         else this.#keptHints.hear(from, to, frame, world.now);
         for (const listener of this.#listeners) listener(from, to, frame);
@@ -92,9 +92,9 @@ export class Witnesses {
     this.#listeners.push(listener);
   }
 
-  /** All is healed, and every key was read from all its owners. */
+  /** Call this after the faults have ended and every key was read from all its owners. */
   settled(histories: readonly KeyspaceHistory[]): void {
-    const isGone = (key: string): boolean => this.#mortal.has(key);
+    const isGone = (key: string): boolean => this.#purgeable.has(key);
     for (const { reads } of histories) this.#hints.settled(reads, isGone);
   }
 
@@ -109,14 +109,14 @@ export class Witnesses {
     else this.#replicas.claim(ofCopy);
   }
 
-  /** What was written before the replica took its copy over went to another one. */
+  /** Ignores a write that began before the replica received its copy, because that write went to another copy. */
   #reported(claim: ReplicaClaim, askedAt: number): void {
     const { replica, key } = claim;
     const { cluster, copiesMove } = this.#dependencies;
     if (!copiesMove) return this.#replicas.reported(claim);
     const range = cluster.rangeOf(key);
-    const taking = this.#succession.takingOf(replica, range);
-    if (taking !== undefined && taking.at > askedAt) return;
+    const incoming = this.#succession.incomingCopyOf(replica, range);
+    if (incoming !== undefined && incoming.at > askedAt) return;
     this.#replicas.reported({ ...claim, copy: this.#succession.copyOf(replica, range) });
   }
 
@@ -129,11 +129,11 @@ export class Witnesses {
       case 'copy-range':
       case 'hand-over': {
         const { since, partition } = message;
-        const taking = { member: from, range, since, at };
+        const incoming = { member: from, range, since, at };
         const { step } = this.#nodeAt(from)?.node?.topology.moveOf({ partition, keyspaceId: header.keyspaceId }) ?? {};
         // Owners that help to fill a place keep their copies, and so do the owners that take records from a dropped copy.
         const givesUp = step?.from === this.#idOf(to);
-        if (step?.kind !== 'drop') this.#succession.takes({ ...taking, from: givesUp ? to : undefined });
+        if (step?.kind !== 'drop') this.#succession.takes({ ...incoming, from: givesUp ? to : undefined });
         if (!givesUp || message.type === 'copy-range') return;
         ask(range);
         return this.#succession.relieves(to, range);
@@ -143,8 +143,8 @@ export class Witnesses {
         return;
       case 'tree-compare':
         ask(range);
-        // Before it has all that the other has.
-        if (this.#succession.takingOf(from, range)?.from === to) return;
+        // A receiver does not have its sender's watermark yet.
+        if (this.#succession.incomingCopyOf(from, range)?.from === to) return;
         return this.#toldWatermark(from, range, message.watermark);
       case 'tree-compare-reply':
         return this.#toldWatermark(from, range, message.watermark);
@@ -164,7 +164,7 @@ export class Witnesses {
     }
   }
 
-  /** The member that takes the copy over refuses from then on what the member before it would refuse. */
+  /** From now on the receiver must refuse everything that the sender would have refused. */
   #handedOver(member: string, range: string, { watermark, sealed }: Extract<Message, { type: 'handed-over' }>): void {
     const { world, cluster, strongKeys } = this.#dependencies;
     const told = { copy: this.#succession.copyOf(member, range), at: world.now };
@@ -190,21 +190,21 @@ export class Witnesses {
 
   #keeperAt(address: string): Keeper | undefined {
     const found = this.#nodeAt(address);
-    const life = found?.node;
-    if (found === undefined || life === undefined || found.machine.disk.rot.happened) return undefined;
+    const incarnation = found?.node;
+    if (found === undefined || incarnation === undefined || found.machine.disk.rot.happened) return undefined;
     const { hintMaxAgeMs = 0 } = found.config.options;
     return {
-      life,
+      incarnation,
       agedUpToMs: found.machine.wallClock.latestMs(0) - hintMaxAgeMs,
       hintsFor: (owner) => {
-        const hints = life.status().hints.find((each) => each.owner === this.#idOf(owner));
+        const hints = incarnation.status().hints.find((each) => each.owner === this.#idOf(owner));
         return hints === undefined ? 0 : hints.count + hints.dropped;
       },
     };
   }
 
   #nodeAt(address: string): SimulatedNode | undefined {
-    return [...this.#dependencies.cluster.everybody.values()].find(({ config }) => config.address === address);
+    return [...this.#dependencies.cluster.allNodes.values()].find(({ config }) => config.address === address);
   }
 
   #idOf(address: string): string {
@@ -217,17 +217,17 @@ export class Witnesses {
     this.#watermarks.claim({ member, copy, range, watermark, at: this.#dependencies.world.now });
   }
 
-  #noteMortal(key: string, version: Version): void {
-    const known = this.#mortal.get(key) ?? [];
-    if (!known.some((each) => sameVersion(each, version))) this.#mortal.set(key, [...known, version]);
+  #notePurgeable(key: string, version: Version): void {
+    const known = this.#purgeable.get(key) ?? [];
+    if (!known.some((each) => sameVersion(each, version))) this.#purgeable.set(key, [...known, version]);
   }
 
-  #mayBeForgotten(key: string, version: Version): boolean {
+  #mayBePurged(key: string, version: Version): boolean {
     const { cluster, purge } = this.#dependencies;
-    if (!forgets(purge)) return false;
-    const clocks = [...cluster.everybody.values()].map(({ machine }) => machine.wallClock);
+    if (!purgesTombstones(purge)) return false;
+    const clocks = [...cluster.allNodes.values()].map(({ machine }) => machine.wallClock);
     const latestMs = Math.max(...clocks.map((clock) => clock.latestMs(clockSampleKeptMs)));
-    const isOld = (mortal: Version): boolean => mortal.ms <= latestMs - purge.afterMs;
-    return (this.#mortal.get(key) ?? []).some((each) => isOld(each) && compareVersions(version, each) <= 0);
+    const isOld = (purgeable: Version): boolean => purgeable.ms <= latestMs - purge.afterMs;
+    return (this.#purgeable.get(key) ?? []).some((each) => isOld(each) && compareVersions(version, each) <= 0);
   }
 }

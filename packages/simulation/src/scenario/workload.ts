@@ -1,5 +1,5 @@
 /**
- * The clients' share of a run: each begins its operations at times drawn beforehand, one after the other, on keys
+ * The clients' operations in a run. Each client runs its operations one at a time, at times drawn in advance, on keys
  * that it shares with the others.
  */
 import {
@@ -23,7 +23,7 @@ export interface WorkloadDependencies {
   readonly recorder: Recorder;
   readonly clients: readonly SimulatedClient[];
   readonly random: SeededRandom;
-  /** Whether a fault is under way. */
+  /** True while a fault is active. */
   readonly faultActive: () => boolean;
 }
 
@@ -80,7 +80,7 @@ export class Workload {
     const end = recorder.begin(begun);
   }
 
-  /** Begins the first of the operations left when its time has come, and the next one when it has ended. */
+  /** Begins the first remaining operation at its time, and the next one after it has ended. */
   #next(client: SimulatedClient, plan: readonly PlannedOperation[], startedAt: number): void {
     const [operation, ...rest] = plan;
     if (operation === undefined) return;
@@ -92,18 +92,18 @@ export class Workload {
     });
   }
 
-  #intentOf({ name }: SimulatedClient, { condition, besides, ...intent }: PlannedIntent): OperationIntent {
+  #intentOf({ name }: SimulatedClient, { condition, context, ...intent }: PlannedIntent): OperationIntent {
     const { recorder } = this.#dependencies;
-    if (besides !== undefined) return siblingIntent(intent, besides, recorder.known(name, intent));
+    if (context !== undefined) return siblingIntent(intent, context, recorder.known(name, intent));
     if (condition === undefined) return intent;
     const version = condition === 'seen' ? recorder.seen(name, intent) : undefined;
     return { ...intent, condition: version === undefined ? { type: 'absent' } : { type: 'version', version } };
   }
 }
 
-/** Who knows nothing of a key has nothing to delete. */
-function siblingIntent(intent: OperationIntent, besides: 'seen' | 'blind', known: KnownSiblings): OperationIntent {
-  const siblings = besides === 'seen' ? known : nothingKnown;
+/** A delete without a context would replace nothing, so it becomes a read. */
+function siblingIntent(intent: OperationIntent, context: 'seen' | 'blind', known: KnownSiblings): OperationIntent {
+  const siblings = context === 'seen' ? known : nothingKnown;
   if (intent.kind !== 'delete' || siblings.context !== undefined) return { ...intent, siblings };
   const { keyspaceId, key, quorum, stamped } = intent;
   return { kind: 'get', keyspaceId, key, quorum, stamped, siblings: nothingKnown };
@@ -120,8 +120,8 @@ function planOperations(
     const client = random.pick(clients);
     const plan = plans.get(client) ?? [];
     const id = `${client}-${plan.length + 1}`;
-    const place = { keyspace, key, id, valueBytes: options.valueBytes };
-    plan.push({ id, at, intent: kindOf(keyspace).plan(random, place) });
+    const target = { keyspace, key, id, valueBytes: options.valueBytes };
+    plan.push({ id, at, intent: kindOf(keyspace).plan(random, target) });
   }
   return plans;
 }
@@ -132,7 +132,7 @@ interface PlannedTime {
   readonly key: string;
 }
 
-/** When each operation begins and on which key, in the order of time. */
+/** Draws the start time and the key of each operation, sorted by time. */
 function planTimes(
   random: SeededRandom,
   keyspaces: readonly KeyspaceOptions[],

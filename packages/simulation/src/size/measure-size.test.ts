@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { sizeRow } from '../cli/print-sizes.ts';
 import { measureSize } from './measure-size.ts';
 
-it('a cluster costs little while nobody uses it, and notices a death', async () => {
+it('an idle cluster costs little, and notices a death', async () => {
   const figures = await measureSize(5);
   expect(figures.messages).toBeLessThan(40);
   expect(figures.bytes).toBeLessThan(10_000);

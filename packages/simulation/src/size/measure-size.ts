@@ -1,6 +1,6 @@
 /**
- * What a cluster of some size costs while nobody uses it, how soon it notices that a member died, and how long it takes to agree on a
- * change. The members have the options of production.
+ * Measures a cluster of a given size: its idle traffic, the time to detect a dead member, and the time to agree on a
+ * change. The members use the production options.
  */
 import type { TopologyChangeResult, TopologyConfig } from '@kv/cluster-node';
 import { noCodec } from '@kv/lsm-storage/core';
@@ -15,23 +15,23 @@ import { World } from '../world/world.ts';
 
 export interface SizeFigures {
   readonly members: number;
-  /** Of the topology as each member stores it. */
+  /** The size of the topology as each member stores it. */
   readonly topologyBytes: number;
-  /** That a member sends in a second while nobody uses the cluster. */
+  /** The messages and bytes that one member sends per second in an idle cluster. */
   readonly messages: number;
   readonly bytes: number;
-  /** From the creation of a keyspace until every member goes by it. */
+  /** The time from the creation of a keyspace until every member uses it. */
   readonly agreedMs: number;
-  /** From the death of a member until every other one holds it for dead. */
+  /** The time from the death of a member until every other one considers it down. */
   readonly noticedMs: number;
 }
 
-/** As `kv init` makes them. */
+/** The default of `kv init`. */
 const partitions = 256;
 const settleMs = 10_000;
 const quietMs = 20_000;
 const stepMs = 250;
-const patienceMs = 120_000;
+const limitMs = 120_000;
 
 export async function measureSize(members: number): Promise<SizeFigures> {
   const world = new World({ seed: `size ${members}` });
@@ -86,8 +86,8 @@ async function agreement(world: World, { node }: SimulatedNode): Promise<number>
   const begunAt = world.now;
   let result: TopologyChangeResult | undefined;
   const change = { kind: 'create', name: 'another', settings: {} } as const;
-  node?.changeKeyspace({ change, timeoutMs: patienceMs }, (told) => (result = told));
-  await world.run(patienceMs, () => result !== undefined);
+  node?.changeKeyspace({ change, timeoutMs: limitMs }, (told) => (result = told));
+  await world.run(limitMs, () => result !== undefined);
   if (result?.outcome === 'changed' && result.behind.length === 0) return world.now - begunAt;
   throw new Error(`the members did not agree: ${result?.outcome}`);
 }
@@ -103,9 +103,9 @@ async function notice(world: World, nodes: readonly SimulatedNode[]): Promise<nu
 }
 
 async function until(world: World, isSo: () => boolean): Promise<void> {
-  for (let waitedMs = 0; waitedMs < patienceMs; waitedMs += stepMs) {
+  for (let waitedMs = 0; waitedMs < limitMs; waitedMs += stepMs) {
     await world.run(stepMs);
     if (isSo()) return;
   }
-  throw new Error(`it took longer than ${patienceMs / 1000} virtual seconds`);
+  throw new Error(`it took longer than ${limitMs / 1000} virtual seconds`);
 }

@@ -33,7 +33,7 @@ export class Machine {
   #endpoints: Endpoint[] = [];
   #blockedListener: ((path: string) => void) | undefined;
   #incarnation: Incarnation | undefined;
-  #lives = 0;
+  #incarnationCount = 0;
 
   constructor(world: World, name: string, { disk, clockAheadMs = 0, clockDrift = 0 }: MachineOptions = {}) {
     this.#world = world;
@@ -43,7 +43,7 @@ export class Machine {
     this.wallClock = new WallClock(() => world.scheduler.now, clockAheadMs, clockDrift);
   }
 
-  /** The life it lives now; `undefined` while it is down. */
+  /** The current incarnation, or `undefined` while the machine is down. */
   get incarnation(): Incarnation | undefined {
     return this.#incarnation;
   }
@@ -52,16 +52,16 @@ export class Machine {
     return this.#incarnation !== undefined;
   }
 
-  /** Begins the next life. The machine must be down. */
+  /** Begins the next incarnation. The machine must be down. */
   start(): Incarnation {
     if (this.#incarnation !== undefined) throw new TypeError(`${this.name} is running already`);
-    this.#lives += 1;
-    this.#incarnation = new Incarnation(this.#world.scheduler, this.#lives);
+    this.#incarnationCount += 1;
+    this.#incarnation = new Incarnation(this.#world.scheduler, this.#incarnationCount);
     this.#world.trace.record(this.#world.scheduler.now, 'start', this.name);
     return this.#incarnation;
   }
 
-  /** Ends its life at once; the disk loses what the outcome says. */
+  /** Ends the incarnation at once. The disk loses unsynced data as `outcome` says. */
   crash(outcome: CrashOutcome): CrashLosses {
     const { scheduler, trace, network } = this.#world;
     trace.record(scheduler.now, 'crash', this.name);
@@ -69,30 +69,30 @@ export class Machine {
     this.#incarnation = undefined;
     for (const endpoint of this.#endpoints) network.detach(endpoint);
     this.#endpoints = [];
-    return this.disk.crash(this.#random.fork(`crash/${this.#lives}`), outcome);
+    return this.disk.crash(this.#random.fork(`crash/${this.#incarnationCount}`), outcome);
   }
 
   /** Listens at an address of the network until it crashes. */
   listen(address: string, handlers: EndpointHandlers): Endpoint {
-    const endpoint = this.#world.network.attach(address, this.#life(), handlers);
+    const endpoint = this.#world.network.attach(address, this.#requireIncarnation(), handlers);
     this.#endpoints.push(endpoint);
     return endpoint;
   }
 
-  /** Timers of the present life. */
+  /** Returns timers for the current incarnation. */
   timers(): VirtualTimers {
-    return new VirtualTimers(this.#world, this.#life(), this.name);
+    return new VirtualTimers(this.#world, this.#requireIncarnation(), this.name);
   }
 
-  /** The disk as the present life may use it. */
+  /** Returns a file system for the current incarnation. */
   fileSystem(): FileSystem {
     const { scheduler, trace } = this.#world;
     const calls = new DiskCalls({
       scheduler,
       trace,
-      random: this.#random.fork(`disk/${this.#lives}`),
+      random: this.#random.fork(`disk/${this.#incarnationCount}`),
       options: this.disk.options,
-      incarnation: this.#life(),
+      incarnation: this.#requireIncarnation(),
       owner: this.name,
       listener: (kind, path) => this.#diskListeners.forEach((listener) => listener(kind, path)),
       blocked: (path) => this.#blockedListener?.(path),
@@ -100,21 +100,21 @@ export class Machine {
     return new SimulatedFileSystem(this.disk, calls);
   }
 
-  /** Random numbers of the present life. */
+  /** Returns the random stream of the current incarnation. */
   randomOfLife(): SeededRandom {
-    return this.#random.fork(`life/${this.#lives}`);
+    return this.#random.fork(`life/${this.#incarnationCount}`);
   }
 
   onDiskCall(listener: DiskCallListener): void {
     this.#diskListeners.push(listener);
   }
 
-  /** The listener hears of each read that stops the machine's process until the disk has answered. */
+  /** Calls the listener for each read that blocks the machine's process. */
   onBlockingRead(listener: (path: string) => void): void {
     this.#blockedListener = listener;
   }
 
-  #life(): Incarnation {
+  #requireIncarnation(): Incarnation {
     if (this.#incarnation === undefined) throw new TypeError(`${this.name} is down: start it first`);
     return this.#incarnation;
   }

@@ -1,6 +1,6 @@
 /**
- * A world made from a seed: virtual time, a network and machines. Whatever runs in it and takes time, randomness,
- * network and disk from it alone runs the same way every time.
+ * A world built from a seed: virtual time, a network and machines. Code that takes time, randomness, network and disk
+ * only from it runs the same way every time.
  */
 import { FaultLog } from './kernel/fault-log.ts';
 import { Scheduler } from './kernel/scheduler.ts';
@@ -13,9 +13,9 @@ import { Network } from './network/network.ts';
 export interface WorldOptions {
   readonly seed: number | string;
   readonly network?: Partial<NetworkOptions>;
-  /** How many operations are under way, for the count of faults that hit some. */
+  /** Returns the number of pending operations, for counting the faults that hit some. */
   readonly operationsUnderWay?: () => number;
-  /** Hears every line of the trace. Slow: for finding the first difference between two runs. */
+  /** Receives every line of the trace. This is slow, and meant for finding the first difference between two runs. */
   readonly onTrace?: ((line: string) => void) | undefined;
 }
 
@@ -52,7 +52,7 @@ export class World {
     return [...this.#machines.values()];
   }
 
-  /** Lets `milliseconds` of virtual time pass, or less when `enough` says so. */
+  /** Lets `milliseconds` of virtual time pass, or less if `enough` returns true. */
   run(milliseconds: number, enough?: () => boolean): Promise<void> {
     return this.scheduler.runUntil(this.scheduler.now + milliseconds, enough);
   }

@@ -1,15 +1,15 @@
 /**
- * What may be the case at one moment of a history: a state, and which of the operations under way have led to it.
+ * One possibility at a moment of a history: a state, and the pending operations that have already taken effect.
  *
- * Of two configurations with the same state and the same operations that end some day, the one in which fewer
- * operations of unknown outcome have taken effect can still become everything that the other can: those may take
- * effect later, or never. So only the least such sets are kept, without which every unknown outcome would double the work.
+ * Take two configurations with the same state and the same `closing` set. If the `open` set of one is a subset of the
+ * other's, it can still reach everything that the other can, because an operation of unknown outcome may take effect
+ * later or never. So only minimal `open` sets are kept. Otherwise each unknown outcome would double the work.
  */
 export interface Configuration<State> {
   readonly state: State;
-  /** A bit for each operation under way that has taken effect and ends some day. */
+  /** One bit for each pending operation that has taken effect and ends later. */
   readonly closing: bigint;
-  /** A bit for each operation that has taken effect and whose outcome nobody knows. */
+  /** One bit for each operation of unknown outcome that has taken effect. */
   readonly open: bigint;
 }
 
@@ -21,7 +21,7 @@ export class Configurations<State> {
     return this.#size;
   }
 
-  /** False when it adds nothing to what is there. */
+  /** Returns false if an existing configuration already covers this one. */
   add({ state, closing, open }: Configuration<State>): boolean {
     const ofState = this.#openSets.get(state) ?? new Map<bigint, bigint[]>();
     const before = ofState.get(closing) ?? [];

@@ -16,13 +16,13 @@ const step: fc.Arbitrary<LivedStep> = fc.record({
   tellsVersion: fc.boolean(),
 });
 
-/** What one register went through. */
-function legalHistories(most: number): fc.Arbitrary<LivedOperation[]> {
-  return fc.array(step, { minLength: 1, maxLength: most }).map(live);
+/** The history of one register. */
+function legalHistories(max: number): fc.Arbitrary<LivedOperation[]> {
+  return fc.array(step, { minLength: 1, maxLength: max }).map(live);
 }
 
 /** Anything at all, with few values and times, so that much of it is legal by chance. */
-function anyHistories(most: number): fc.Arbitrary<LivedOperation[]> {
+function anyHistories(max: number): fc.Arbitrary<LivedOperation[]> {
   const name = fc.constantFrom('a', 'b', undefined);
   const version = fc.constantFrom('1', '2', undefined);
   const condition: fc.Arbitrary<RegisterCondition> = fc.oneof(
@@ -48,12 +48,12 @@ function anyHistories(most: number): fc.Arbitrary<LivedOperation[]> {
       endedAt: action.type === 'write' ? startedAt + length : startedAt + Math.min(length, 6),
     };
   });
-  return fc.array(operation, { minLength: 1, maxLength: most });
+  return fc.array(operation, { minLength: 1, maxLength: max });
 }
 
 type Mutation = (history: readonly LivedOperation[], first: number, second: number) => LivedOperation[];
 
-/** What may go wrong, at two places of a history. Not each makes it illegal. */
+/** Mutations of a history at two positions. Not every mutation makes it illegal. */
 const mutations: Readonly<Record<string, Mutation>> = {
   'two operations have changed times': (history, first, second) =>
     history.map((operation, at) => {
@@ -131,7 +131,7 @@ const get = (value: string | undefined): RegisterAction => ({
 });
 
 describe('findOrder', () => {
-  it('accepts whatever a register lived through, long and much overlapping as it may be', () => {
+  it('accepts every legal history, however long and concurrent', () => {
     fc.assert(
       fc.property(legalHistories(60), (history) => {
         expect(verdictOf(history)).toBe('linearizable');
@@ -155,7 +155,7 @@ describe('findOrder', () => {
     expect(illegal).toBeGreaterThan(10);
   });
 
-  it('judges as the definition does whatever is said to have happened', () => {
+  it('agrees with the definition on arbitrary histories', () => {
     const verdicts = { linearizable: 0, impossible: 0 };
     fc.assert(
       fc.property(anyHistories(6), (history) => {

@@ -1,32 +1,33 @@
 /**
- * Decides whether a history is linearizable (Herlihy and Wing 1990): whether its operations can be put into one order
- * that the model allows, each at a moment between its beginning and its end.
+ * Decides if a history is linearizable (Herlihy and Wing 1990): if its operations have one order that the model allows,
+ * with each taking effect between its start and its end.
  *
- * The search of Wing and Gong (1993) with remembered configurations, in the just-in-time form of Lowe (2017): the
- * history is gone through in the order of time, with all configurations that are possible so far; operations take effect
- * only when one of them must have, because it ends. Three rules keep the configurations few. A true observation takes effect
- * at once: it changes nothing, so waiting gains nothing. Of operations of unknown outcome with the very same action the one
- * that began first takes effect first: nobody could tell. And what {@link Configurations} says of unknown outcomes.
+ * This is the search of Wing and Gong (1993) with memoized configurations, in the just-in-time form of Lowe (2017). It
+ * walks the history in time order and keeps all configurations that are still possible. Operations take effect only
+ * when one of them ends. Three rules keep the set small:
+ * - A true observation takes effect at once. It changes nothing, so waiting gains nothing.
+ * - Operations of unknown outcome with the same action are indistinguishable, so they take effect in start order.
+ * - Only minimal sets of unknown outcomes are kept, see {@link Configuration}.
  */
 import { type Configuration, Configurations } from './configurations.ts';
 import type { SequentialModel, TimedOperation } from './sequential-model.ts';
 
 export type Verdict<State, Operation> =
   | { readonly type: 'linearizable' }
-  /** No order has `operation` end when it did; `states`: all that was possible until then, before it. */
+  /** No order lets `operation` end when it did. `states` lists the states that were possible before it. */
   | { readonly type: 'impossible'; readonly operation: Operation; readonly states: readonly State[] }
-  /** More configurations than allowed: nothing is known. */
+  /** The search exceeded the limit on configurations. */
   | { readonly type: 'undecided'; readonly operation: Operation };
 
-/** Configurations at one moment; of real histories a handful is usual. */
-export const defaultMost = 100_000;
+/** The limit on configurations at one moment. Real histories usually need a handful. */
+export const defaultMaxConfigurations = 100_000;
 
 export function findOrder<State, Action, Operation extends TimedOperation<Action>>(
   model: SequentialModel<State, Action>,
   operations: readonly Operation[],
-  most: number = defaultMost,
+  maxConfigurations: number = defaultMaxConfigurations,
 ): Verdict<State, Operation> {
-  const search = new Search<State, Action, Operation>(model, most);
+  const search = new Search<State, Action, Operation>(model, maxConfigurations);
   for (const { operation, begins } of momentsOf<Action, Operation>(operations)) {
     if (begins) search.begin(operation);
     else {
@@ -45,7 +46,7 @@ interface Moment<Operation> {
   readonly begins: boolean;
 }
 
-/** In the order of time. What ends in the moment in which another begins overlaps it. */
+/** Sorts starts and ends by time. An operation that ends at the moment when another one starts overlaps it. */
 function momentsOf<Action, Operation extends TimedOperation<Action>>(
   operations: readonly Operation[],
 ): Moment<Operation>[] {
@@ -56,7 +57,7 @@ function momentsOf<Action, Operation extends TimedOperation<Action>>(
   return moments.sort((a, b) => a.at - b.at || Number(b.begins) - Number(a.begins));
 }
 
-/** An operation under way. */
+/** A pending operation. */
 interface Active<Action> {
   readonly action: Action;
   readonly bit: bigint;
@@ -65,13 +66,13 @@ interface Active<Action> {
 
 class Search<State, Action, Operation extends TimedOperation<Action>> {
   readonly #model: SequentialModel<State, Action>;
-  readonly #most: number;
+  readonly #maxConfigurations: number;
   readonly #active = new Map<Operation, Active<Action>>();
   #configurations = new Configurations<State>();
 
-  constructor(model: SequentialModel<State, Action>, most: number) {
+  constructor(model: SequentialModel<State, Action>, maxConfigurations: number) {
     this.#model = model;
-    this.#most = most;
+    this.#maxConfigurations = maxConfigurations;
     this.#configurations.add({ state: model.initial, closing: 0n, open: 0n });
   }
 
@@ -85,7 +86,7 @@ class Search<State, Action, Operation extends TimedOperation<Action>> {
     this.#replace((configuration) => this.#observe(configuration));
   }
 
-  /** Keeps the configurations in which the operation has taken effect, and makes those in which it does now. */
+  /** Keeps the configurations in which the operation has taken effect, and adds those in which it does so now. */
   end(operation: Operation): 'possible' | 'impossible' | 'undecided' {
     const ending = this.#active.get(operation);
     if (ending === undefined) throw new TypeError('an operation ended that had not begun');
@@ -99,7 +100,7 @@ class Search<State, Action, Operation extends TimedOperation<Action>> {
     for (const configuration of this.#configurations) meet(configuration);
     for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
       for (const successor of this.#successors(next)) meet(successor);
-      if (before.size + after.size > this.#most) return 'undecided';
+      if (before.size + after.size > this.#maxConfigurations) return 'undecided';
     }
     this.#active.delete(operation);
     this.#configurations = after;
@@ -113,7 +114,7 @@ class Search<State, Action, Operation extends TimedOperation<Action>> {
     this.#configurations = changed;
   }
 
-  /** One operation more has taken effect. */
+  /** Returns the configurations in which one more operation has taken effect. */
   #successors(configuration: Configuration<State>): Configuration<State>[] {
     const tried = new Set<Action>();
     return [...this.#active.values()].flatMap((active) => {
@@ -124,7 +125,7 @@ class Search<State, Action, Operation extends TimedOperation<Action>> {
     });
   }
 
-  /** Every observation under way that is true has been made. */
+  /** Applies every pending observation that is true of the state. */
   #observe(configuration: Configuration<State>): Configuration<State> {
     let observed = configuration;
     for (const active of this.#active.values()) {

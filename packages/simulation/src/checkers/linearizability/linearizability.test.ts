@@ -1,4 +1,4 @@
-/** What the answers of clients mean for the order of operations. */
+/** Tests how the results of operations constrain their order. */
 import type { Version } from '@kv/quorum';
 import { describe, expect, it } from 'vitest';
 import type { StrongRecord } from '../../history/history.ts';

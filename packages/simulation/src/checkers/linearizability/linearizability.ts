@@ -1,15 +1,14 @@
 /**
- * A strong keyspace behaves as if operations came one at a time: each takes effect at one moment between its beginning and
- * its end. One whose outcome is unknown takes effect at any time after its beginning, or never; one that was
- * rejected never; one whose condition did not hold says what was there.
+ * Checks that a strong keyspace behaves as if operations ran one at a time, each at one moment between its start and
+ * its end. An operation of unknown outcome takes effect at any time after its start, or never. A rejected one never
+ * does. One whose condition failed reports the current state.
  *
- * Decided for each key by itself, which is enough: a history is linearizable when its part for each object is (Herlihy
- * and Wing 1990).
+ * Each key is checked separately, because linearizability is a local property (Herlihy and Wing 1990).
  */
 import { formatVersion, type Version } from '@kv/quorum';
 import { describe, type StrongRecord, type Violation, type WriteCondition } from '../../history/history.ts';
 import { byKey } from '../by-key.ts';
-import { defaultMost, findOrder } from './find-order.ts';
+import { defaultMaxConfigurations, findOrder } from './find-order.ts';
 import { type RegisterAction, type RegisterCondition, registerModel, type RegisterState } from './register-model.ts';
 import type { TimedOperation } from './sequential-model.ts';
 
@@ -18,13 +17,16 @@ interface RegisterOperation extends TimedOperation<RegisterAction> {
 }
 
 /**
- * @param most configurations that are looked at in one moment; where they would be more, that is a violation too,
- *   because nothing was proven
+ * @param maxConfigurations limit on the search at one moment. Exceeding it is also a violation, because nothing was
+ *   proven.
  */
-export function linearizability(records: readonly StrongRecord[], most: number = defaultMost): Violation[] {
+export function linearizability(
+  records: readonly StrongRecord[],
+  maxConfigurations: number = defaultMaxConfigurations,
+): Violation[] {
   return [...byKey(records)].flatMap(([key, ofKey]) => {
     const operations = operationsOf(ofKey);
-    const verdict = findOrder(registerModel(versionsIn(operations)), operations, most);
+    const verdict = findOrder(registerModel(versionsIn(operations)), operations, maxConfigurations);
     if (verdict.type === 'linearizable') return [];
     const { record } = verdict.operation;
     const overlapping = ofKey.filter((other) => other !== record && overlaps(other, record)).map(({ id }) => id);
@@ -32,12 +34,12 @@ export function linearizability(records: readonly StrongRecord[], most: number =
     const message =
       verdict.type === 'impossible'
         ? `no order of the operations explains ${describe(record)}: until then the key held ${states}`
-        : `undecided: more than ${most} orders are possible where this ends: ${describe(record)}`;
+        : `undecided: more than ${maxConfigurations} orders are possible where this ends: ${describe(record)}`;
     return [{ check: 'linearizability', key, operations: [record.id, ...overlapping], message }];
   });
 }
 
-/** Whether an operation was under way while the other one was; one of unknown outcome always is, once it has begun. */
+/** True if the operations overlap in time. An operation of unknown outcome never ends. */
 function overlaps(other: StrongRecord, { startedAt, endedAt }: StrongRecord): boolean {
   return other.startedAt <= endedAt && (other.outcome === 'unknown' || other.endedAt >= startedAt);
 }
@@ -58,7 +60,7 @@ function operationsOf(records: readonly StrongRecord[]): RegisterOperation[] {
   });
 }
 
-/** Writes of unknown outcome that nobody saw are one and the same action, where they are done on the same condition. */
+/** Writes of unknown outcome that no client observed share one action if they have the same condition. */
 class UnseenWrites {
   readonly #seen: ReadonlySet<string | undefined>;
   readonly #shared = new Map<string, RegisterAction>();
@@ -80,12 +82,12 @@ class UnseenWrites {
   }
 }
 
-/** Of those writes of which it is known. */
+/** Returns the known versions of writes. */
 function versionsIn(operations: readonly RegisterOperation[]): Set<string> {
   return new Set(operations.flatMap(({ action }) => (action.type === 'write' ? (action.version ?? []) : [])));
 }
 
-/** A version that no write was told is the one under which its value was found: no other write has the value. */
+/** Maps values to versions. Values are unique, so a read supplies the version that the writer did not get. */
 function versionsOfValues(records: readonly StrongRecord[]): ReadonlyMap<string, string> {
   const told = records.filter(({ outcome }) => outcome === 'applied' || outcome === 'found');
   return new Map(
@@ -95,7 +97,7 @@ function versionsOfValues(records: readonly StrongRecord[]): ReadonlyMap<string,
   );
 }
 
-/** `undefined` for what neither did nor saw anything. */
+/** Returns `undefined` for an operation that changed and observed nothing. */
 function actionOf(record: StrongRecord, versions: ReadonlyMap<string, string>): RegisterAction | undefined {
   const { kind, outcome, condition, value } = record;
   const version = textOf(record.version) ?? versions.get(value ?? '');

@@ -1,12 +1,12 @@
 /**
- * One key of a strong keyspace, as if operations came one at a time: it holds a value under a version, or nothing. A
- * write gives it a value, or takes the value away, perhaps on a condition; everything else says what was there.
+ * The sequential model of one key in a strong keyspace. The key holds a value under a version, or nothing. A write sets
+ * or removes the value, optionally on a condition. All other actions observe the state.
  *
- * Of a write whose outcome nobody was told, nobody was told the version either: it is whatever is first said to be there.
+ * A write of unknown outcome also has an unknown version. It gets the first version that is observed for it.
  */
 import type { SequentialModel } from './sequential-model.ts';
 
-/** What the key must hold for a write to take place. An absent key is under no version that could be asked for. */
+/** The condition of a write. An absent key matches no version. */
 export type RegisterCondition =
   | { readonly type: 'version'; readonly version: string }
   /** `undefined`: the key must be absent. */
@@ -15,22 +15,22 @@ export type RegisterCondition =
 export interface RegisterState {
   /** `undefined`: absent. */
   readonly value: string | undefined;
-  /** `undefined`: not told yet. */
+  /** `undefined`: not known yet. */
   readonly version: string | undefined;
 }
 
-/** It took place, or may have. The state that it leaves is the action itself. */
+/** A write that was applied, or may have been. The action itself is the resulting state. */
 export interface RegisterWrite extends RegisterState {
   readonly type: 'write';
   readonly condition: RegisterCondition | undefined;
 }
 
-/** This was there. The version of an absent key tells nothing. */
+/** The state that a read found. The version of an absent key is ignored. */
 export interface RegisterRead extends RegisterState {
   readonly type: 'read';
 }
 
-/** The condition did not hold; `version` is what was there instead, `undefined` if the key was absent. */
+/** A write whose condition failed. `version` is the current version, or `undefined` if the key was absent. */
 export interface RegisterRefusal {
   readonly type: 'refusal';
   readonly condition: RegisterCondition;
@@ -41,7 +41,7 @@ export type RegisterAction = RegisterWrite | RegisterRead | RegisterRefusal;
 
 const absent: RegisterState = { value: undefined, version: undefined };
 
-/** @param taken versions that are known to be those of certain writes, and so of no other */
+/** @param taken versions that are known to belong to specific writes, so no other write can have them */
 export function registerModel(taken: ReadonlySet<string> = new Set()): SequentialModel<RegisterState, RegisterAction> {
   const named = new NamedStates(taken);
   return {
@@ -55,7 +55,10 @@ export function registerModel(taken: ReadonlySet<string> = new Set()): Sequentia
   };
 }
 
-/** States of writes whose version was told by others; each is made once, since states are compared by identity. */
+/**
+ * States whose version was learned from other operations. Each is created once, because states are compared by
+ * identity.
+ */
 class NamedStates {
   readonly #taken: ReadonlySet<string>;
   readonly #made = new Map<RegisterState, Map<string, RegisterState>>();
@@ -64,7 +67,7 @@ class NamedStates {
     this.#taken = taken;
   }
 
-  /** The state as it is once it is known to be under this version; `undefined` if it is not. */
+  /** Returns the state with this version, or `undefined` if it cannot have this version. */
   name(state: RegisterState, version: string): RegisterState | undefined {
     if (state.value === undefined) return undefined;
     if (state.version !== undefined) return state.version === version ? state : undefined;

@@ -1,17 +1,20 @@
-/** What an object does when operations come one at a time: the law that a concurrent history is held to. */
+/** The sequential specification of an object, against which a concurrent history is checked. */
 
 /** States are compared by identity. */
 export interface SequentialModel<State, Action> {
   readonly initial: State;
-  /** Whether the action only tells of a state, and never makes another one of it. */
+  /** True if the action only reads the state. */
   isObservation(action: Action): boolean;
-  /** The state after the action; the same one for an observation that is true of it, `undefined` if it cannot take place. */
+  /**
+   * Returns the state after the action, or `undefined` if the action is impossible. A true observation returns the same
+   * state.
+   */
   step(state: State, action: Action): State | undefined;
 }
 
 export interface TimedOperation<Action> {
   readonly action: Action;
   readonly startedAt: number;
-  /** `Infinity`: nobody knows. It takes effect at any time after its beginning, or never. */
+  /** `Infinity` if the outcome is unknown: the operation takes effect at any time after its start, or never. */
   readonly endedAt: number;
 }

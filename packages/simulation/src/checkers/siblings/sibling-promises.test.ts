@@ -30,13 +30,13 @@ function get(values: string[], startedAt: number, endedAt: number, more: Partial
   return record({ kind: 'get', startedAt, endedAt, values, outcome: values.length > 0 ? 'found' : 'absent', ...more });
 }
 
-function checksOf(besides: SiblingRecord[], copies: StoredCopy[] = []): string[] {
-  const history = { replicas: 3, besides } as unknown as KeyspaceHistory;
+function checksOf(siblingOperations: SiblingRecord[], copies: StoredCopy[] = []): string[] {
+  const history = { replicas: 3, siblingOperations } as unknown as KeyspaceHistory;
   return siblingPromises(history, copies).map(({ check }) => check);
 }
 
-describe('the promises of writes beside each other', () => {
-  it('hold of a history in which two stand beside each other until a third replaces both', () => {
+describe('the promises of siblings', () => {
+  it('hold for two siblings that a third write replaces', () => {
     const deleted = record({ kind: 'delete', startedAt: 60, endedAt: 70, replaces: ['c'] });
     const history = [
       put('a', 0, 10),
@@ -102,14 +102,14 @@ describe('the promises of writes beside each other', () => {
   it('let a value go when its time may be over, and not before; then no read finds it, and none again', () => {
     const at = (lowestMs: number, highestMs = lowestMs) => ({ lowestMs, highestMs });
     const version = { ms: 1, counter: 0, actor: 'a'.repeat(32) };
-    const mortal = put('a', 0, 10, { version, deadline: at(100, 110) });
-    expect(checksOf([mortal, get([], 20, 30, { time: at(90, 101) })])).toEqual([]);
-    expect(checksOf([mortal, get([], 20, 30, { time: at(80, 90) })])).toEqual(['no-lost-sibling', 'time-to-live']);
-    expect(checksOf([mortal, get(['a'], 20, 30, { time: at(105, 120) })])).toEqual([]);
-    expect(checksOf([mortal, get(['a'], 20, 30, { time: at(110, 120) })])).toEqual(['time-to-live']);
+    const expiring = put('a', 0, 10, { version, deadline: at(100, 110) });
+    expect(checksOf([expiring, get([], 20, 30, { time: at(90, 101) })])).toEqual([]);
+    expect(checksOf([expiring, get([], 20, 30, { time: at(80, 90) })])).toEqual(['no-lost-sibling', 'time-to-live']);
+    expect(checksOf([expiring, get(['a'], 20, 30, { time: at(105, 120) })])).toEqual([]);
+    expect(checksOf([expiring, get(['a'], 20, 30, { time: at(110, 120) })])).toEqual(['time-to-live']);
     const gone = get([], 20, 30, { time: at(101) });
-    expect(checksOf([mortal, gone, get(['a'], 40, 50, { time: at(102) })])).toEqual(['time-to-live']);
+    expect(checksOf([expiring, gone, get(['a'], 40, 50, { time: at(102) })])).toEqual(['time-to-live']);
     const replacing = put('b', 11, 12, { replaces: ['a'] });
-    expect(checksOf([mortal, replacing, get(['b'], 20, 30, { time: at(80, 90) })])).toEqual([]);
+    expect(checksOf([expiring, replacing, get(['b'], 20, 30, { time: at(80, 90) })])).toEqual([]);
   });
 });

@@ -1,7 +1,7 @@
 /**
- * What holds of writes beside each other, told from what clients saw alone. A write replaces the values that its client's read
- * had shown, and no others; so each value that was written is found by every read that must know it, until a write that replaces
- * it may have been made or its time may be over, and by none that must know such a write or began when its time surely was.
+ * Checks the guarantees of siblings from the clients' history alone. A write replaces exactly the values that its
+ * client had read. So every read whose quorum overlaps an earlier write finds its value, unless the value may have been
+ * replaced or may have expired. No read finds a value that had surely expired, or whose replacement it must have seen.
  */
 import {
   describe,
@@ -16,8 +16,11 @@ import {
 import { byKey } from '../by-key.ts';
 import { timeToLive } from '../time-to-live.ts';
 
-export function siblingPromises({ replicas, besides }: KeyspaceHistory, copies: readonly StoredCopy[]): Violation[] {
-  const ofKeys = [...byKey(besides).values()].flatMap((records) => keyPromises(replicas, records));
+export function siblingPromises(
+  { replicas, siblingOperations }: KeyspaceHistory,
+  copies: readonly StoredCopy[],
+): Violation[] {
+  const ofKeys = [...byKey(siblingOperations).values()].flatMap((records) => keyPromises(replicas, records));
   return [...ofKeys, ...sameEverywhere(copies)];
 }
 
@@ -25,13 +28,13 @@ function keyPromises(replicas: number, records: readonly SiblingRecord[]): Viola
   const writes = records.filter(({ kind }) => kind !== 'get');
   const reads = records.filter(({ kind, outcome }) => kind === 'get' && outcome !== 'failed');
   const history = new KeyHistory(replicas, writes);
-  const { mortal, judged } = history.asOfOneValue(reads);
-  const untimely = timeToLive({ replicas, writes: mortal, reads: judged });
+  const { expiring, judged } = history.asOfOneValue(reads);
+  const untimely = timeToLive({ replicas, writes: expiring, reads: judged });
   const broken = reads.flatMap((read) => [
-    ...history.strangersIn(read),
+    ...history.invalidValuesIn(read),
     ...history.lostBefore(read),
-    ...history.backIn(read),
-    ...history.forgottenBetween(reads, read),
+    ...history.resurrectedIn(read),
+    ...history.missingSinceEarlier(reads, read),
   ]);
   return [...broken, ...untimely];
 }
@@ -53,8 +56,8 @@ class KeyHistory {
     }
   }
 
-  /** Values that nobody wrote here, or not yet, or whose write was said to be stored nowhere; and a value shown twice. */
-  strangersIn(read: SiblingRecord): Violation[] {
+  /** Finds values that were never written to this key, not written yet, rejected, or returned twice. */
+  invalidValuesIn(read: SiblingRecord): Violation[] {
     return read.values.flatMap((value, index) => {
       const write = this.#writerOf.get(value);
       if (write === undefined) return [violation('honest-siblings', `nobody wrote ${value} to this key`, read)];
@@ -65,7 +68,7 @@ class KeyHistory {
     });
   }
 
-  /** Writes that were acknowledged before the read began, are not in it, and were replaced by none. */
+  /** Finds writes that were acknowledged before the read, and are missing although no write replaced them. */
   lostBefore(read: SiblingRecord): Violation[] {
     return this.#writes.flatMap((write) => {
       const [value] = write.values;
@@ -76,16 +79,16 @@ class KeyHistory {
     });
   }
 
-  /** Values that a write replaced which was acknowledged before the read began. */
-  backIn(read: SiblingRecord): Violation[] {
+  /** Finds values whose replacement was acknowledged before the read. */
+  resurrectedIn(read: SiblingRecord): Violation[] {
     return read.values.flatMap((value) => {
       const replacing = this.#replacing.get(value)?.find((write) => this.#mustKnow(read, write));
       return replacing === undefined ? [] : [violation('replaced-for-good', `${value} is back`, read, replacing)];
     });
   }
 
-  /** Values that an earlier read showed and this one does not, though nothing replaced them. */
-  forgottenBetween(reads: readonly SiblingRecord[], read: SiblingRecord): Violation[] {
+  /** Finds values that an earlier read returned, and that are missing although no write replaced them. */
+  missingSinceEarlier(reads: readonly SiblingRecord[], read: SiblingRecord): Violation[] {
     if (!this.#isMonotone(read)) return [];
     return reads.flatMap((earlier) => {
       if (!this.#isMonotone(earlier) || !isAfter(read, earlier) || earlier.quorum > read.quorum) return [];
@@ -99,10 +102,13 @@ class KeyHistory {
     });
   }
 
-  /** Each value with a time to live by itself, with the reads that found it, or must have taken it for expired. */
-  asOfOneValue(reads: readonly SiblingRecord[]): { readonly mortal: WriteRecord[]; readonly judged: ReadRecord[] } {
-    const mortal = this.#writes.filter(({ deadline }) => deadline !== undefined);
-    const judged = mortal.flatMap((write) => {
+  /**
+   * Builds a plain history of each value with a time to live, with the reads that found it or must have seen it as
+   * expired.
+   */
+  asOfOneValue(reads: readonly SiblingRecord[]): { readonly expiring: WriteRecord[]; readonly judged: ReadRecord[] } {
+    const expiring = this.#writes.filter(({ deadline }) => deadline !== undefined);
+    const judged = expiring.flatMap((write) => {
       const [value = ''] = write.values;
       const isJudged = (read: SiblingRecord): boolean =>
         read.values.includes(value) || (this.#mustKnow(read, write) && !this.#mayBeReplaced(value, read));
@@ -111,12 +117,12 @@ class KeyHistory {
         return { ...read, kind: 'get', r: read.quorum, outcome, version: write.version, value, lasting: true };
       });
     });
-    const written = mortal.map((write): WriteRecord => {
+    const written = expiring.map((write): WriteRecord => {
       const outcome = write.outcome === 'applied' ? 'applied' : 'unknown';
       const common = { w: write.quorum, outcome, ordered: false, seen: undefined } as const;
       return { ...write, kind: 'put', value: write.values[0], ...common };
     });
-    return { mortal: written, judged };
+    return { expiring: written, judged };
   }
 
   #mustKnow(read: SiblingRecord, write: SiblingRecord): boolean {
@@ -133,12 +139,12 @@ class KeyHistory {
   }
 }
 
-/** Whether the reader may have gone by a clock that had reached the value's deadline. */
+/** True if the reader may have used a clock that had reached the value's deadline. */
 function mayBeOver(write: SiblingRecord | undefined, { time }: SiblingRecord): boolean {
   return write?.deadline !== undefined && (time === undefined || time.highestMs >= write.deadline.lowestMs);
 }
 
-/** In the end all replicas of a key hold the same bytes; one whose disk was damaged may lack some. */
+/** Checks that all replicas of a key end with the same bytes. Damaged disks are exempt. */
 function sameEverywhere(copies: readonly StoredCopy[]): Violation[] {
   return [...byKey(copies)].flatMap(([key, held]) => {
     const sound = held.filter(({ damaged }) => damaged !== true);

@@ -1,15 +1,15 @@
 /**
- * Bits that turn over by themselves: in a file at rest, for good, or in what one read brings, where the file is as it
- * was. Whoever reads gets wrong bytes and no error.
+ * Flips bits, either permanently in a stored file or only in the result of one read. The reader gets wrong bytes and no
+ * error.
  *
- * Of a file that is written by appending, the last synced write is spared where the rules say so: a log that ends in
- * the middle of a record is no damage to anybody, only a write that a crash cut off.
+ * The rules can exempt the last synced write of an append-only file. Damage there cannot be told from a write that a
+ * crash tore.
  */
 import type { SeededRandom } from '../kernel/seeded-random.ts';
 import type { CachedFile } from './cached-file.ts';
 
 export interface RotRules {
-  /** Whether the end of this file may have been torn by a crash, as far as anybody can tell. */
+  /** True if a reader would treat damage at the end of this file as a torn write. */
   readonly mayBeTorn: (path: string) => boolean;
 }
 
@@ -23,12 +23,12 @@ export class BitRot {
   #reads: RottingReads | undefined;
   #happened = false;
 
-  /** Whether any bit turned over so far. */
+  /** True once any bit has been flipped. */
   get happened(): boolean {
     return this.#happened;
   }
 
-  /** Turns over one bit in one of the files, small and large ones alike; they may hold nothing that can rot. */
+  /** Flips one bit in one of the files, if any has eligible bytes. Both small and large files get hit. */
   turnOne(
     files: readonly { readonly path: string; readonly file: CachedFile }[],
     random: SeededRandom,
@@ -42,7 +42,7 @@ export class BitRot {
     this.#turned();
   }
 
-  /** From now on each read brings, with this chance, one bit that is not what the file holds. */
+  /** From now on each read returns one flipped bit with this probability. */
   beginReads(random: SeededRandom, chance: number, rules: RotRules): void {
     this.#reads = { random, chance, ...rules };
   }
@@ -51,7 +51,7 @@ export class BitRot {
     this.#reads = undefined;
   }
 
-  /** What a read brings of the bytes that a file holds at `position`. */
+  /** Returns the result of a read of `bytes` at `position`, possibly with a flipped bit. */
   read(path: string, file: CachedFile, position: number, bytes: Uint8Array): Uint8Array {
     if (this.#reads === undefined) return bytes;
     const { random, chance, mayBeTorn } = this.#reads;
@@ -73,13 +73,13 @@ export class BitRot {
   }
 }
 
-/** An index, each as likely as its weight is large. */
+/** Picks an index with a probability proportional to its weight. */
 function pickByWeight(weights: readonly number[], random: SeededRandom): number {
   let left = random.next() * weights.reduce((sum, weight) => sum + weight, 0);
   return weights.findIndex((weight) => (left -= weight) < 0);
 }
 
-/** Turns over one bit of a byte, where there is that byte. */
+/** Flips one bit of the byte at `position`, if that byte exists. */
 export function turn(bytes: Uint8Array, position: number, bit: number): void {
   if (position < bytes.length) bytes[position] = (bytes[position] ?? 0) ^ (1 << bit);
 }

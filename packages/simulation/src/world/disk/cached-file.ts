@@ -1,19 +1,19 @@
 /**
- * The bytes of one file, twice: as programs see them (the page cache) and as they are on the medium. A sync copies what
- * was written before it; a crash decides page by page what of the rest had reached the medium by itself.
+ * Holds the bytes of one file twice: as programs see them (the page cache) and as they are on the medium. A sync copies
+ * the writes before it to the medium. A crash decides for each remaining page if it had reached the medium.
  */
 import type { SeededRandom } from '../kernel/seeded-random.ts';
 import { turn } from './bit-rot.ts';
 import type { CrashLosses, CrashOutcome } from './crash.ts';
 import { DiskSpace } from './disk-space.ts';
 
-/** What a sync that is under way will make durable: the file as it was when the sync began. */
+/** The file as it was when a sync began. The sync makes this state durable. */
 export interface SyncSnapshot {
   readonly size: number;
   readonly lastWriteAt: number;
   /** The pages that were written, each with the number of its last write. */
   readonly pages: ReadonlyMap<number, number>;
-  /** The lowest of their numbers. */
+  /** The lowest page number in `pages`. */
   readonly first: number;
   /** The file from that page to the highest one, with the pages between that were not written. */
   readonly bytes: Uint8Array;
@@ -31,7 +31,7 @@ export class CachedFile {
   /** Pages that were written since they were last synced, with the number of their last write. */
   readonly #dirty = new Map<number, number>();
   #writes = 0;
-  /** Where the last write began, and the last one that is synced. */
+  /** The offsets of the last write and of the last synced write. */
   #lastWriteAt = 0;
   #lastSyncedWriteAt = 0;
 
@@ -44,12 +44,12 @@ export class CachedFile {
     return this.#size;
   }
 
-  /** True when a crash could take something away. */
+  /** True if a crash could lose data. */
   get dirty(): boolean {
     return this.#dirty.size > 0 || this.#size !== this.#mediumSize;
   }
 
-  /** Into `memory`, if there is some. */
+  /** Reads into `memory`, if it is given. */
   read(position: number, length: number, memory?: Uint8Array): Uint8Array {
     const end = Math.min(this.#size, position + length);
     if (memory === undefined) return this.#cache.slice(position, end);
@@ -58,7 +58,10 @@ export class CachedFile {
     return memory.subarray(0, bytes.length);
   }
 
-  /** What there is no space for is not written, but what comes before it is. @throws StorageError DISK_FULL */
+  /**
+   * If the disk fills up, the bytes that fit are still written.
+   * @throws StorageError DISK_FULL
+   */
   write(position: number, chunks: readonly Uint8Array[]): void {
     let end = position;
     for (const chunk of chunks) end += chunk.length;
@@ -91,12 +94,12 @@ export class CachedFile {
     this.#giveSpace(size);
   }
 
-  /** Its last name is gone. */
+  /** Call this when the file's last name is removed. */
   removed(): void {
     this.#giveSpace(0);
   }
 
-  /** Another file with the same bytes, all of them on its medium. */
+  /** Returns a fully synced copy. */
   copy(): CachedFile {
     const copy = new CachedFile(this.#pageBytes);
     copy.write(0, [this.read(0, this.#size)]);
@@ -104,13 +107,15 @@ export class CachedFile {
     return copy;
   }
 
-  /** So many bytes at its beginning may rot: those that are synced, without the last synced write if that is to be spared. */
+  /**
+   * Returns the length of the prefix that may be corrupted: the synced bytes, optionally without the last synced write.
+   */
   rottable(sparesLastWrite: boolean): number {
     const size = Math.min(this.#size, this.#mediumSize);
     return sparesLastWrite ? Math.min(size, this.#lastSyncedWriteAt) : size;
   }
 
-  /** For good: on the medium and for whoever reads. */
+  /** Flips a bit permanently, on the medium and in the cache. */
   turnBit(position: number, bit: number): void {
     turn(this.#cache, position, bit);
     turn(this.#medium, position, bit);
@@ -138,7 +143,7 @@ export class CachedFile {
     }
   }
 
-  /** The file as it is after a crash; what was lost is counted into `losses`. */
+  /** Applies a crash to the file, and adds what was lost to `losses`. */
   crash(random: SeededRandom, outcome: CrashOutcome, losses: CrashLosses): void {
     if (this.dirty) this.#loseUnsynced(random, outcome, losses);
     this.#cache = this.#medium.slice(0, this.#mediumSize);
@@ -175,7 +180,7 @@ export class CachedFile {
     return kept;
   }
 
-  /** Takes a page after the other; returns where the first byte lies for which there is no space. */
+  /** Allocates page by page. Returns the offset of the first byte that does not fit. */
   #takeSpace(from: number, to: number): number {
     for (let page = Math.floor(from / this.#pageBytes); page * this.#pageBytes < to; page += 1) {
       if (this.#taken.has(page)) continue;
@@ -228,7 +233,7 @@ function joined(chunks: readonly Uint8Array[]): Uint8Array {
   return bytes;
 }
 
-/** At least `length` bytes, zeros behind what was there. */
+/** Returns at least `length` bytes, padded with zeros. */
 function grown(bytes: Uint8Array, length: number): Uint8Array<ArrayBuffer> {
   if (bytes.length >= length) return bytes as Uint8Array<ArrayBuffer>;
   const larger = new Uint8Array(Math.max(length, bytes.length * 2, 256));

@@ -1,4 +1,4 @@
-/** What the power cut of a machine does to what its disk had not synced. */
+/** The effects of a power failure on unsynced data. */
 
 export interface CrashOutcome {
   /** Chance that a page written but not synced had reached the medium. */
@@ -11,10 +11,10 @@ export interface CrashOutcome {
   readonly entryReached: number;
 }
 
-/** The process dies, the machine goes on: nothing that was written is lost. */
+/** Only the process dies, so nothing that was written is lost. */
 export const processCrash: CrashOutcome = { pageReached: 1, pageTorn: 0, sizeReached: 1, entryReached: 1 };
 
-/** Nothing survives that was not synced. */
+/** Only synced data survives. */
 export const totalPowerLoss: CrashOutcome = { pageReached: 0, pageTorn: 0, sizeReached: 0, entryReached: 0 };
 
 export interface CrashLosses {

@@ -9,7 +9,7 @@ import type { CrashLosses, CrashOutcome } from './crash.ts';
 
 export type Node = CachedFile | Directory;
 
-/** What happened to names: `from` went away (if given), `to` now leads to `node` (if given). */
+/** A change of names: `from` is removed, and `to` now leads to `node`. Either may be absent. */
 export interface Change {
   readonly from?: string;
   readonly to?: string;
@@ -38,7 +38,7 @@ export class Directory {
     return this.names().flatMap((name) => this.#present.get(name) ?? []);
   }
 
-  /** Whether any name leads to the file, here or in a directory below. */
+  /** True if any name leads to the file, here or in a subdirectory. */
   leadsTo(file: CachedFile): boolean {
     for (const node of this.#present.values()) {
       if (node === file || (node instanceof Directory && node.leadsTo(file))) return true;
@@ -58,7 +58,7 @@ export class Directory {
     this.#change({ from, to, node });
   }
 
-  /** The same names with the same bytes under them, as programs see them now, all of it synced. */
+  /** Returns a fully synced copy of the directory as programs see it now. */
   copy(copies: Map<CachedFile, CachedFile> = new Map()): Directory {
     const copy = new Directory();
     for (const [name, node] of this.#present) copy.add(name, copyOf(node, copies));

@@ -1,7 +1,6 @@
 /**
- * Carries out the disk calls of one incarnation: each takes effect in the page cache at once and is answered after
- * the disk's latency. When the incarnation dies meanwhile, the answer never comes, and what the call did is for the
- * crash to keep or to undo.
+ * Executes the disk calls of one incarnation. Each takes effect in the page cache at once, and returns after the disk's
+ * latency. If the incarnation dies meanwhile, the call never returns, and the crash keeps or undoes its effect.
  */
 import type { Incarnation } from '../kernel/incarnation.ts';
 import type { Scheduler } from '../kernel/scheduler.ts';
@@ -37,9 +36,9 @@ export interface DiskCallsDependencies {
   readonly incarnation: Incarnation;
   /** The machine's name in the trace. */
   readonly owner: string;
-  /** Hears of each call after it took effect and before it is answered: the moment to cut the power. */
+  /** Called after each call has taken effect and before it returns, which is the best moment to cut the power. */
   readonly listener: DiskCallListener;
-  /** Hears of each call that is answered within itself. */
+  /** Called for each blocking call. */
   readonly blocked?: (path: string) => void;
 }
 
@@ -51,8 +50,8 @@ export class DiskCalls {
   }
 
   /**
-   * @param effect what the call does to the page cache; what it throws is the call's failure
-   * @param completion what it does when it is answered, such as making synced bytes durable
+   * @param effect changes the page cache. If it throws, the call fails.
+   * @param completion runs when the call returns, for example to make synced bytes durable
    */
   call<Effect, Result>(
     kind: DiskCallKind,
@@ -74,7 +73,7 @@ export class DiskCalls {
     });
   }
 
-  /** A call that is answered within itself. */
+  /** Executes a blocking call. */
   callSync<Result>(kind: DiskCallKind, path: string, effect: () => Result): Result {
     this.#record(kind, path);
     this.#dependencies.blocked?.(path);

@@ -1,4 +1,4 @@
-/** How a simulated disk behaves when nothing is wrong with it. Times are means of exponential distributions, in ms. */
+/** The behaviour of a healthy simulated disk. Times are means of exponential distributions, in milliseconds. */
 export interface DiskOptions {
   /** Unit in which unsynced bytes survive a crash or do not. */
   readonly pageBytes: number;

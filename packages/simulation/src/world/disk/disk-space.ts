@@ -1,4 +1,7 @@
-/** How much more a disk takes: plenty, or so many pages. A page is taken when it is first written, as sparse files have it. */
+/**
+ * The free space of a disk: unlimited, or a number of pages. A page is allocated when it is first written, as in a
+ * sparse file.
+ */
 import { StorageError } from '@kv/lsm-storage/core';
 
 export class DiskSpace {
@@ -6,17 +9,17 @@ export class DiskSpace {
   #hasRefused = false;
   readonly #listeners: (() => void)[] = [];
 
-  /** From now on it takes so many more pages; what is removed makes room again. */
+  /** From now on the disk accepts this many more pages. Removing data frees pages again. */
   limit(pages: number): void {
     this.#free = pages;
   }
 
-  /** There is plenty again. */
+  /** Removes the limit. */
   lift(): void {
     this.#free = Infinity;
   }
 
-  /** Whether a name can be made: it takes no page, but not on a disk that has none left. */
+  /** True if no page is free. Creating a name then fails too, although it takes no page. */
   get isFull(): boolean {
     return this.#free < 1;
   }
@@ -32,12 +35,12 @@ export class DiskSpace {
     this.#free += pages;
   }
 
-  /** Whether anything was ever refused. */
+  /** True if a call has ever failed for lack of space. */
   get hasRefused(): boolean {
     return this.#hasRefused;
   }
 
-  /** What to fail with for want of space. */
+  /** Records a refusal, and returns the error to throw. */
   refuse(what: string): StorageError {
     this.#hasRefused = true;
     for (const listener of this.#listeners) listener();

@@ -1,6 +1,6 @@
 /**
- * One machine's disk. It outlives the machine's incarnations: a crash takes from it what was not synced, by chance, and
- * the next incarnation finds the rest.
+ * One machine's disk. It outlives the machine's incarnations: a crash loses a random part of the unsynced data, and the
+ * next incarnation finds the rest.
  */
 import { StorageError } from '@kv/lsm-storage/core';
 import type { SeededRandom } from '../kernel/seeded-random.ts';
@@ -11,8 +11,8 @@ import { Directory, type Node } from './directory.ts';
 import { defaultDiskOptions, type DiskOptions } from './disk-options.ts';
 import { DiskSpace } from './disk-space.ts';
 
-/** A name in a directory that exists; there need not be anything under the name. */
-export interface Place {
+/** A name in an existing directory. The name itself need not exist. */
+export interface DirectoryEntry {
   readonly directory: Directory;
   readonly name: string;
   readonly path: string;
@@ -24,7 +24,7 @@ export class SimulatedDisk {
   readonly rot: BitRot = new BitRot();
   #root = new Directory();
   #wiped = false;
-  /** What was on it before an earlier copy took its place. */
+  /** The content from before an older copy replaced it. */
   #latest: Directory | undefined;
   /** Locked paths; a crash frees them. */
   readonly #locks = new Set<string>();
@@ -41,40 +41,40 @@ export class SimulatedDisk {
     return losses;
   }
 
-  /** Whether everything on it was taken away. */
+  /** True once the disk has been emptied. */
   get wiped(): boolean {
     return this.#wiped;
   }
 
-  /** Takes everything away, for good. Its machine must be down. */
+  /** Empties the disk permanently. Its machine must be down. */
   wipe(): void {
     this.#root = new Directory();
     this.#wiped = true;
   }
 
-  /** Everything on it as it is now, for {@link setBackTo}. */
+  /** Copies the current content, for {@link setBackTo}. */
   copy(): Directory {
     return this.#root.copy();
   }
 
-  /** Puts an earlier copy in the place of everything on it. Its machine must be down. */
+  /** Replaces the content with an older copy. The machine must be down. */
   setBackTo(copy: Directory): void {
     this.#latest = this.#root;
     this.#root = copy;
   }
 
-  /** Whether an earlier copy is in the place of what was on it. */
+  /** True while an older copy replaces the content. */
   get isSetBack(): boolean {
     return this.#latest !== undefined;
   }
 
-  /** Takes the earlier copy away again. Its machine must be down. */
+  /** Undoes {@link setBackTo}. The machine must be down. */
   restoreLatest(): void {
     this.#root = this.#latest ?? this.#root;
     this.#latest = undefined;
   }
 
-  /** A name of the file is gone: with the last one its space is free. */
+  /** Call this when a name of the file is removed. The last one frees its space. */
   unlinked(file: CachedFile): void {
     if (!this.#root.leadsTo(file)) file.removed();
   }
@@ -95,7 +95,7 @@ export class SimulatedDisk {
     throw new StorageError('NOT_FOUND', `${path} is a file, not a directory`);
   }
 
-  place(path: string): Place {
+  place(path: string): DirectoryEntry {
     const names = namesOf(path);
     const name = names.pop();
     if (name === undefined) throw new StorageError('IO_ERROR', 'the root has no name');
@@ -122,7 +122,7 @@ export class SimulatedDisk {
     return file;
   }
 
-  /** A second name for a file; a crash takes each name, and the file's bytes once. */
+  /** Adds a hard link. A crash decides about each name separately. */
   linkFile(from: string, to: string): void {
     const file = this.file(from);
     this.checkSpace(to);
@@ -144,7 +144,7 @@ export class SimulatedDisk {
     this.#locks.delete(path);
   }
 
-  #freePlace(path: string): Place {
+  #freePlace(path: string): DirectoryEntry {
     const place = this.place(path);
     if (place.directory.get(place.name) === undefined) return place;
     throw new StorageError('ALREADY_EXISTS', `${path} exists already`);

@@ -101,7 +101,7 @@ describe('SimulatedFileSystem after a crash', () => {
     expect([...seen].sort()).toEqual(['', 'a', 'a,b', 'b']);
   });
 
-  it('never answers a call of the life before', async () => {
+  it('never answers a call of the previous incarnation', async () => {
     const { world, machine } = machineOf();
     const before = machine.fileSystem();
     let acted = false;

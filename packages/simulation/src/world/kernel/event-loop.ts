@@ -1,17 +1,17 @@
 /**
- * Runs one step after the other, each when the promise jobs of the one before have all run: the place where virtual
- * time meets the promises of the code under test.
+ * Runs steps one at a time, each after all promise jobs of the previous one. This is how virtual time drives the
+ * promises of the code under test.
  *
- * Node drains its promise jobs between two immediates, however many are waiting. A batch of immediates therefore
- * gives one drained step each for the price of one turn of the event loop (0.3 instead of 6 µs a step).
+ * Node drains its promise jobs between any two immediates. A batch of immediates therefore runs many drained steps in
+ * one turn of the event loop (0.3 instead of 6 µs a step).
  */
 import { setImmediate } from 'node:timers';
 
 const batchSize = 64;
 
 /**
- * Calls `step` until it returns false; between two calls every promise job has run, also those that jobs made. Resolves
- * then, and rejects with what `step` throws.
+ * Calls `step` until it returns false, and then resolves. All promise jobs run between two calls, including nested
+ * ones. Rejects if `step` throws.
  */
 export function runSteps(step: () => boolean): Promise<void> {
   return new Promise((resolve, reject) => {

@@ -1,4 +1,4 @@
-/** What is still to happen, in the order of (virtual time, order of scheduling): a binary heap. */
+/** The pending events in a binary heap, ordered by virtual time and then by order of scheduling. */
 
 export interface QueuedEvent {
   readonly at: number;

@@ -1,6 +1,6 @@
 /**
- * Which faults really happened. A nemesis that never hits anything passes everything, so a fault counts when it took
- * effect (a frame was lost, bytes were gone after a crash), not when it was planned.
+ * The kinds of faults. A nemesis that hits nothing proves nothing, so a fault counts when it takes effect (a frame was
+ * lost, bytes were gone after a crash), not when it is planned.
  */
 export const faultKinds = [
   'loss',
@@ -30,7 +30,7 @@ export type FaultKind = (typeof faultKinds)[number];
 export interface FaultCount {
   /** How often it took effect. */
   readonly fired: number;
-  /** How often while at least one client operation was under way. */
+  /** How often it took effect while a client operation was pending. */
   readonly firedUnderLoad: number;
 }
 
@@ -52,12 +52,12 @@ export class FaultLog {
     for (const listener of this.#listeners) listener(kind);
   }
 
-  /** A machine that did this just then was killed. */
+  /** Records that a machine was killed during this activity. */
   killed(doing: string): void {
     this.#killed.set(doing, (this.#killed.get(doing) ?? 0) + 1);
   }
 
-  /** How often a machine was killed, by what it did just then, as far as anybody told. */
+  /** Counts the recorded kills by activity. */
   kills(): Record<string, number> {
     return Object.fromEntries([...this.#killed].sort(([a], [b]) => (a < b ? -1 : 1)));
   }

@@ -1,12 +1,12 @@
 /**
- * One life of a machine, from a start to the crash that ends it. All that happens to a machine goes through its present
- * incarnation: while it is paused it happens later, in a burst; once it is dead it never happens. A continuation that a
- * crash left dangling can therefore never act again: its promises stay unsettled for ever.
+ * One run of a machine, from a start to the next crash. Every event of a machine goes through its current incarnation.
+ * While it is paused, events are deferred and then run in a burst. Once it is dead, they never run, so the promises of
+ * a crashed program never settle.
  */
 import type { Scheduler } from './scheduler.ts';
 
 export class Incarnation {
-  /** 1 for a machine's first life. */
+  /** 1 for a machine's first incarnation. */
   readonly number: number;
   readonly #scheduler: Scheduler;
   #state: 'running' | 'paused' | 'dead' = 'running';
@@ -36,12 +36,12 @@ export class Incarnation {
     if (this.#state !== 'dead') this.#scheduler.after(delayMs, () => this.run(work));
   }
 
-  /** As when the process is stopped by SIGSTOP, or its virtual machine is moved: nothing happens, clocks go on. */
+  /** Defers all events while the clocks go on, like SIGSTOP or the migration of a virtual machine. */
   pause(): void {
     if (this.#state === 'running') this.#state = 'paused';
   }
 
-  /** What was put off happens now, in its old order, each as an event of its own. Returns how much that was. */
+  /** Runs the deferred work in its original order, each as its own event. Returns the number of these events. */
   resume(): number {
     if (this.#state !== 'paused') return 0;
     this.#state = 'running';

@@ -32,7 +32,7 @@ describe('Scheduler', () => {
     expect(scheduler.now).toBe(50);
   });
 
-  it('stops as soon as it is enough', async () => {
+  it('stops as soon as the condition holds', async () => {
     const scheduler = new Scheduler();
     let count = 0;
     for (let at = 1; at <= 10; at += 1) scheduler.after(at, () => (count += 1));

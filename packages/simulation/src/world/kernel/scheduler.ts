@@ -27,8 +27,8 @@ export class Scheduler {
   }
 
   /**
-   * Runs events up to `time` (inclusive), or until `enough` says so before one of them. Rejects with what an event
-   * throws. Virtual time is then that of the last event, or `time` when everything up to it has run.
+   * Runs events up to `time` (inclusive), or until `enough` returns true before one of them. Rejects if an event
+   * throws. Virtual time is then that of the last event, or `time` if all events up to it have run.
    */
   async runUntil(time: number, enough: () => boolean = () => false): Promise<void> {
     await runSteps(() => {

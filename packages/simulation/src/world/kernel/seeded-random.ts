@@ -1,8 +1,8 @@
 /**
- * Seeded random numbers in named streams. A stream is made from the seed and its name alone, never from how many
- * numbers another one has given out: taking one fault away from a run leaves every other stream as it was.
+ * Seeded random numbers in named streams. A stream depends only on the seed and its name, never on how many numbers
+ * another stream has produced. So removing one fault from a run leaves every other stream unchanged.
  *
- * The generator is sfc32 (Doty-Humphrey's PractRand), its state spread from the name by a murmur-like mixer.
+ * The generator is sfc32 (Doty-Humphrey's PractRand). A murmur-like mixer derives its state from the name.
  */
 export class SeededRandom {
   readonly #name: string;
@@ -11,7 +11,7 @@ export class SeededRandom {
   #c: number;
   #counter = 1;
 
-  /** @param name the seed and the names of the streams on the way here, such as `17/network/a>b` */
+  /** @param name the seed and the path of stream names, such as `17/network/a>b` */
   constructor(name: string | number) {
     this.#name = String(name);
     this.#a = mixText(this.#name, 0x9e37_79b9);
@@ -20,28 +20,28 @@ export class SeededRandom {
     for (let round = 0; round < 12; round += 1) this.#uint32();
   }
 
-  /** A stream of its own; the same name gives the same stream, whatever was drawn from this one. */
+  /** Returns an independent stream. The same name gives the same stream, whatever was drawn from this one. */
   fork(name: string): SeededRandom {
     return new SeededRandom(`${this.#name}/${name}`);
   }
 
-  /** In [0, 1), of 32 random bits. */
+  /** Returns a number in [0, 1) with 32 random bits. */
   next(): number {
     return this.#uint32() / 2 ** 32;
   }
 
   /** An integer, both ends included. */
-  integer(least: number, most: number): number {
-    return least + Math.floor(this.next() * (most - least + 1));
+  integer(min: number, max: number): number {
+    return min + Math.floor(this.next() * (max - min + 1));
   }
 
-  between(least: number, most: number): number {
-    return least + this.next() * (most - least);
+  between(min: number, max: number): number {
+    return min + this.next() * (max - min);
   }
 
-  /** Each order of magnitude between the two, both above zero, is equally likely. */
-  logBetween(least: number, most: number): number {
-    return least * (most / least) ** this.next();
+  /** Draws log-uniformly: each order of magnitude is equally likely. Both bounds must be positive. */
+  logBetween(min: number, max: number): number {
+    return min * (max / min) ** this.next();
   }
 
   exponential(mean: number): number {

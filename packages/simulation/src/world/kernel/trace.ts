@@ -1,14 +1,14 @@
 /**
- * Everything that happened, folded into one hash: deliveries, disk calls, timers, answers, each with its virtual
- * time. Two runs of a seed that differ anywhere differ here. With a listener, every line can be read as well, which
- * is how the first difference is found.
+ * Folds every event into one hash: deliveries, disk calls, timers and answers, each with its virtual time. Two runs
+ * that differ anywhere have different hashes. A listener gets each event as a line, which helps to find the first
+ * difference.
  */
 export class Trace {
   readonly #listener: ((line: string) => void) | undefined;
   readonly #time = new Float64Array(1);
   readonly #timeWords = new Uint32Array(this.#time.buffer);
   #low = 0x2545_f491;
-  /** A signed integer of 32 bits, as all later ones are: V8 would keep other numbers outside of the object. */
+  /** Kept a signed 32-bit integer, because V8 would box other numbers. */
   #high = 0x9e37_79b9 | 0;
   #count = 0;
 
@@ -45,7 +45,7 @@ export class Trace {
   #bytes(bytes: Uint8Array): void {
     this.#word(bytes.length);
     const whole = bytes.length & ~3;
-    // Fields would be read and written for each word.
+    // Locals avoid a field read and write for each word.
     let low = this.#low;
     let high = this.#high;
     for (let index = 0; index < whole; index += 4) {

@@ -1,12 +1,12 @@
 /**
- * A machine's clock on the wall: it starts off the true time, runs a little fast or slow, and is set forwards and
- * backwards. The machine's monotonic clock is virtual time itself and knows nothing of this.
+ * A machine's wall clock. It starts with an offset, can drift, and can be set forwards and backwards. The machine's
+ * monotonic clock is virtual time itself, and is not affected.
  */
 
 /** Virtual time 0 in milliseconds since 1970: 2030-01-01T00:00:00Z. */
 export const startOfTimeMs = 1_893_456_000_000;
 
-/** A span of virtual time in which it ran evenly: when it ended, and how far the clock was ahead at both ends. */
+/** A span of virtual time with constant drift: its end, and the clock's offset at both ends. */
 interface Span {
   readonly to: number;
   readonly aheadMs: readonly [number, number];
@@ -36,18 +36,21 @@ export class WallClock {
     return startOfTimeMs + this.#now() + this.aheadMs;
   }
 
-  /** How far ahead of the true time it is. */
+  /** The current offset from the true time. */
   get aheadMs(): number {
     return this.#offsetMs + this.#drift * (this.#now() - this.#driftingSince);
   }
 
-  /** How far ahead of the true time it was at least since then, in virtual time. */
+  /** Returns the lowest offset since this virtual time. */
   leastAheadMs(since: number): number {
     const spans = [...this.#past, this.#present()].filter(({ to }) => to >= since);
     return Math.min(...spans.flatMap(({ aheadMs }) => aheadMs));
   }
 
-  /** The latest time that somebody may ever have taken it for who goes on by what it showed for up to `keptMs`. */
+  /**
+   * Returns the latest time that a node may ever have derived from this clock, if it extrapolates a sample for up to
+   * `keptMs`.
+   */
   latestMs(keptMs: number): number {
     const now = this.#now();
     const spans = [...this.#past, this.#present()];

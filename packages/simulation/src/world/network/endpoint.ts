@@ -1,10 +1,10 @@
-/** Where frames arrive: an address as one incarnation of a machine holds it. */
+/** An address at which one incarnation of a machine receives frames. */
 import type { Incarnation } from '../kernel/incarnation.ts';
 
 export interface EndpointHandlers {
-  /** The bytes are the receiver's own. */
+  /** The receiver owns the bytes. */
   receive(from: string, bytes: Uint8Array): void;
-  /** The link to `peer` broke or could not be made: what was sent and not answered may or may not have arrived. */
+  /** The link to `peer` broke or could not be made. Unanswered frames may or may not have arrived. */
   linkLost?(peer: string): void;
 }
 
@@ -20,7 +20,7 @@ export class Endpoint {
     this.handlers = handlers;
   }
 
-  /** False once it was closed or its incarnation has died: nothing arrives here any more. */
+  /** False once the endpoint is closed or its incarnation has died. */
   get listening(): boolean {
     return !this.closed && this.incarnation.alive;
   }

@@ -1,17 +1,17 @@
-/** One direction between two addresses: its own random stream, its order, and what blocks it. */
+/** One direction between two addresses, with its own random stream, frame order and blocks. */
 import type { FaultKind } from '../kernel/fault-log.ts';
 import type { SeededRandom } from '../kernel/seeded-random.ts';
 import type { NetworkNoise, NetworkOptions } from './network-options.ts';
 
-/** What keeps frames from passing a link; two blocks may cover the same link, each is lifted by itself. */
+/** Keeps frames from passing a link. Several blocks may cover one link, and each is lifted separately. */
 export interface Block {
-  /** What is counted when the block stops a frame. */
+  /** The fault that is counted when the block stops a frame. */
   readonly kind: FaultKind;
-  /** Whether frames wait for the end of the block also where links are datagrams: a clogged link. */
+  /** True if datagrams also wait for the block to be lifted, as on a congested link. */
   readonly holds: boolean;
 }
 
-/** What chance decided for one frame. */
+/** The random outcome for one frame. */
 export interface Fate {
   readonly lost: boolean;
   readonly latencyMs: number;
@@ -27,10 +27,10 @@ const lateMs = 20;
 export class Link {
   readonly from: string;
   readonly to: string;
-  /** As the trace calls it. */
+  /** The link's name in the trace. */
   readonly name: string;
   readonly blocks: Set<Block> = new Set();
-  /** In place of the network's. */
+  /** Overrides the network's noise. */
   noise: NetworkNoise | undefined;
   /** Frames that wait for the blocks to be lifted, in order. */
   held: (() => void)[] = [];
@@ -39,7 +39,7 @@ export class Link {
   readonly #random: SeededRandom;
   #lastArrival = 0;
 
-  /** @param random the network's: each link draws from a stream of its own */
+  /** @param random the network's stream, from which the link forks its own */
   constructor(from: string, to: string, random: SeededRandom) {
     this.from = from;
     this.to = to;
@@ -70,14 +70,17 @@ export class Link {
     };
   }
 
-  /** When a frame sent now arrives: behind the ones before it, unless it is one that is overtaken. */
+  /**
+   * Returns the arrival time of a frame sent now. It arrives after all earlier frames, and only a reordered one can be
+   * overtaken.
+   */
   arrival(now: number, fate: Fate): number {
     if (fate.overtaken) return now + fate.latencyMs;
     this.#lastArrival = Math.max(this.#lastArrival, now + fate.latencyMs);
     return this.#lastArrival;
   }
 
-  /** Time until an end of the link hears that it is gone. */
+  /** Draws the time until an end of the link learns that it broke. */
   noticeMs({ latencyMs, jitterMs }: NetworkOptions): number {
     return latencyMs + this.#random.exponential(jitterMs);
   }

@@ -1,25 +1,25 @@
-/** How the links of a simulated network behave when nothing is wrong with them, and how they fail. */
+/** The behaviour of healthy links in a simulated network, and the ways in which they fail. */
 
 /**
- * - `stream`: as TCP. Frames arrive in order and once; a lost frame breaks the connection and what is in flight on
- *   it, and both ends hear of that; a cut link holds its frames back until it is mended.
- * - `datagram`: as UDP. Each frame is lost, doubled or overtaken by itself and nobody is told; a frame may reach a
- *   later incarnation than the one that it was sent to.
+ * - `stream`: like TCP. Frames arrive once and in order. A lost frame breaks the connection, frames in flight are lost
+ *   with it, and both ends are notified. A cut link holds its frames until it is restored.
+ * - `datagram`: like UDP. Each frame may be lost, duplicated or reordered without notice. A frame may reach a later
+ *   incarnation than the one that it was sent to.
  */
 export type LinkMode = 'stream' | 'datagram';
 
 export interface NetworkOptions {
   readonly mode: LinkMode;
-  /** The least time from one machine to another, in milliseconds. */
+  /** The minimum time from one machine to another, in milliseconds. */
   readonly latencyMs: number;
   /** Mean of the exponentially distributed time on top of it. */
   readonly jitterMs: number;
   /**
-   * Whether a link that cannot be made, or breaks because its other end died, is reported to the end that is left.
-   * Silence instead is what the power cut of a whole machine looks like.
+   * True if an endpoint is notified when a link cannot be made or its peer has died. False simulates the power failure
+   * of a whole machine, which is silent.
    */
   readonly reportsDeadPeers: boolean;
-  /** `stream`: a cut that lasts longer than this breaks the connection; infinite: it waits for the link for ever. */
+  /** For `stream` links: a longer cut breaks the connection. With `Infinity` the connection waits for ever. */
   readonly cutToleranceMs: number;
 }
 
@@ -33,13 +33,13 @@ export const defaultNetworkOptions: NetworkOptions = {
 
 /** Faults that hit frames by chance. */
 export interface NetworkNoise {
-  /** Chance of a frame to be lost. */
+  /** The probability that a frame is lost. */
   readonly loss: number;
-  /** Chance of a frame to arrive a second time (`datagram`). */
+  /** The probability that a frame arrives twice (`datagram` only). */
   readonly duplication: number;
-  /** Chance of a frame to be overtaken by later ones (`datagram`). */
+  /** The probability that later frames overtake a frame (`datagram` only). */
   readonly reordering: number;
-  /** Chance of a frame to be held up, and the mean of how long, in milliseconds. */
+  /** The probability that a frame is delayed, and the mean delay in milliseconds. */
   readonly delay: number;
   readonly delayMs: number;
 }

@@ -84,7 +84,7 @@ describe('a network without faults', () => {
 });
 
 describe('datagram links', () => {
-  it('lose frames one by one and tell nobody', async () => {
+  it('lose single frames without notice', async () => {
     const { world, a, b } = pair({ mode: 'datagram' }, { loss: 0.3 });
     for (const index of hundred) a.send('b', index);
     await world.run(1000);

@@ -1,7 +1,7 @@
 /**
- * The virtual network: addresses, and between each two of them a link for each direction that delays, loses, doubles,
- * reorders and blocks frames. Frames are bytes and are copied on the way, so nobody shares memory through it; they arrive as the
- * bytes of a socket do.
+ * The virtual network. Between any two addresses there is a link for each direction, which can delay, lose, duplicate,
+ * reorder and block frames. Frames are copied, so sender and receiver share no memory, and they arrive like the bytes
+ * of a socket.
  */
 import type { FaultLog } from '../kernel/fault-log.ts';
 import type { Incarnation } from '../kernel/incarnation.ts';
@@ -34,13 +34,13 @@ interface Frame {
 
 export class Network {
   readonly options: NetworkOptions;
-  /** Chances that hold for frames sent from now on, on every link that has none of its own. */
+  /** The noise for frames sent from now on, on every link without its own. */
   noise: NetworkNoise = quietNetwork;
   readonly #dependencies: NetworkDependencies;
   readonly #endpoints = new Map<string, Endpoint>();
   /** In the order in which they were made. */
   readonly #links: Link[] = [];
-  /** By the address that sends, then by the one that receives. */
+  /** By the sender's address, then by the receiver's. */
   readonly #linksFrom = new Map<string, Map<string, Link>>();
   readonly #connections = new Connections();
   readonly #taps: FrameTap[] = [];
@@ -51,7 +51,7 @@ export class Network {
     this.options = { ...defaultNetworkOptions, ...options };
   }
 
-  /** Listens at an address, in place of whoever did before. */
+  /** Listens at an address, replacing any previous endpoint there. */
   attach(address: string, incarnation: Incarnation, handlers: EndpointHandlers): Endpoint {
     const before = this.#endpoints.get(address);
     if (before !== undefined) this.detach(before);
@@ -60,7 +60,7 @@ export class Network {
     return endpoint;
   }
 
-  /** Nothing arrives at the endpoint any more. The other ends of its connections hear of it, if the options say so. */
+  /** Closes the endpoint. Its peers are notified if `reportsDeadPeers` is set. */
   detach(endpoint: Endpoint): void {
     endpoint.closed = true;
     if (this.#endpoints.get(endpoint.address) === endpoint) this.#endpoints.delete(endpoint.address);
@@ -68,7 +68,7 @@ export class Network {
     for (const connection of this.#connections.of(endpoint)) this.#break(connection);
   }
 
-  /** Sends a frame that consists of these parts, best effort. The bytes stay the caller's own. */
+  /** Sends the concatenated parts as one frame, best effort. The bytes are copied. */
   send(sender: Endpoint, to: string, ...parts: readonly Uint8Array[]): void {
     if (!sender.listening) return;
     const bytes = this.#memory.receive(...parts);
@@ -109,7 +109,7 @@ export class Network {
     });
   }
 
-  /** Lifts a block everywhere; what it held goes on its way. */
+  /** Lifts a block on all links, and releases the frames that it held. */
   lift(block: Block): void {
     for (const link of this.#links) {
       if (link.blocks.delete(block) && !link.blocked) this.#release(link);
@@ -168,7 +168,7 @@ export class Network {
   #deliverOn(connection: Connection, frame: Frame): void {
     const receiver = connection.ends.find(({ address }) => address === frame.link.to);
     if (receiver?.listening === true) this.#deliver(receiver, frame);
-    // Whoever listens there now knows nothing of this connection and resets it; nobody there says nothing at all.
+    // A new listener does not know this connection and resets it. Without a listener there is no response.
     else if (this.#endpoints.get(frame.link.to)?.listening === true) this.#break(connection);
   }
 

@@ -1,28 +1,29 @@
 /**
- * Bytes as a socket of Node gives them: a part of a larger memory, which holds other frames too, in a class whose `slice` is a
- * view. Whoever takes such a `slice` for a copy, or a buffer for the bytes in it, is found out here as in production.
+ * Bytes as a Node socket delivers them: a part of a larger buffer that also holds other frames, in a class whose
+ * `slice` is a view. Code that mistakes `slice` for a copy, or `buffer` for the frame, fails here as it would in
+ * production.
  */
 export class SocketBytes extends Uint8Array<ArrayBuffer> {
-  /** A view, as of Node's `Buffer`. */
+  /** Returns a view, like Node's `Buffer`. */
   override slice(start?: number, end?: number): SocketBytes {
     return this.subarray(start, end);
   }
 }
 
-/** As much as a socket reads at once. */
+/** The size of one socket read. */
 const memoryBytes = 64 * 1024;
 /** No frame begins where its memory begins, or ends where that ends. */
 const spareBytes = 24;
 
 /**
- * Where the frames of one network arrive. No other network uses the same memory: a node that reads beside its frame by mistake must do
- * the same in every run of a seed.
+ * The receive buffers of one network. Networks share no memory, so a node that reads beyond its frame by mistake sees
+ * the same bytes in every run of a seed.
  */
 export class SocketMemory {
   #memory = new Uint8Array(0);
   #used = 0;
 
-  /** Puts a copy of the parts there, one behind the other. */
+  /** Copies the concatenated parts into the buffer. */
   receive(...parts: readonly Uint8Array[]): SocketBytes {
     let length = 0;
     for (const part of parts) length += part.length;

@@ -1,14 +1,14 @@
 /**
- * The definition of linearizability itself, tried out: is there an order of the operations, with those of unknown
- * outcome or without, that keeps what came after what, and that a plain variable would have gone through? Exponential, and
- * shares nothing with the checker that it judges.
+ * Tests the definition of linearizability by brute force. It looks for an order of the operations, with or without
+ * those of unknown outcome, that respects real time and is legal for a plain variable. It takes exponential time, and
+ * shares no code with the checker under test.
  */
 import type { RegisterAction, RegisterCondition } from '../register-model.ts';
 import type { TimedOperation } from '../sequential-model.ts';
 
 type Operation = TimedOperation<RegisterAction>;
 
-/** A version that nobody was told is `undefined` until somebody says which it is. */
+/** The version is `undefined` until an operation reports it. */
 interface Held {
   readonly value: string;
   version: string | undefined;
@@ -18,7 +18,7 @@ export function isLinearizable(operations: readonly Operation[]): boolean {
   return ordersOf(operations).some(isLegal);
 }
 
-/** Every order of all that ended and of any of the rest, in which nothing comes before what had ended when it began. */
+/** Lists every order that respects real time, with all completed operations and any subset of the others. */
 function ordersOf(left: readonly Operation[]): Operation[][] {
   const none = left.every(({ endedAt }) => endedAt === Infinity) ? [[]] : [];
   const longer = left.flatMap((first) => {
@@ -45,7 +45,7 @@ function isLegal(order: readonly Operation[]): boolean {
   return true;
 }
 
-/** Whether what is held is under the version that was told, which may be the first that is heard of it. */
+/** True if the held value has the reported version. The first report fixes an unknown version. */
 function isUnder(version: string | undefined, held: Held | undefined): boolean {
   if (held === undefined || version === undefined) return true;
   held.version ??= version;

@@ -1,4 +1,4 @@
-/** A history that is legal, because a register lived through it. */
+/** Builds a legal history by running operations on a register. */
 import type { RegisterAction, RegisterCondition } from '../register-model.ts';
 import type { TimedOperation } from '../sequential-model.ts';
 
@@ -6,19 +6,19 @@ export type LivedOperation = TimedOperation<RegisterAction>;
 
 export interface LivedStep {
   readonly kind: 'get' | 'put' | 'delete';
-  /** Of a write: what it asks of the register before, `right` if that is so. */
+  /** The condition of a write. `right` is true if it holds. */
   readonly condition: 'none' | 'absent' | 'version' | 'value';
   readonly right: boolean;
-  /** The moment in which it takes effect is between its beginning and its end, those times away. */
+  /** The operation starts this long before it takes effect, and ends this long after. */
   readonly before: number;
   readonly after: number;
-  /** Of a write: its client was told nothing, and it took effect or not. */
+  /** For a write whose client got no answer: `done` if it took effect, `never` if not. */
   readonly unknown: 'no' | 'done' | 'never';
-  /** Of an unknown write: whether its version is known all the same. */
+  /** True if the version of an unknown write is known anyway. */
   readonly tellsVersion: boolean;
 }
 
-/** One step after the other: step `i` takes effect, if it does, at `10 * i`. */
+/** Runs the steps in order. Step `i` takes effect at time `10 * i`, if at all. */
 export function live(steps: readonly LivedStep[]): LivedOperation[] {
   let held: { value: string; version: string } | undefined;
   return steps.map((drawn, index) => {

@@ -100,11 +100,11 @@ describe('a disk that is full', () => {
   });
 });
 
-describe('a disk that rots', () => {
+describe('a corrupted disk', () => {
   const rules: RotRules = { mayBeTorn: (path) => path === 'log' };
   const differing = (a: string, b: string): number[] => [...a].flatMap((text, at) => (text === b[at] ? [] : [at]));
 
-  it('has one bit turned over, for whoever reads and after every crash', async () => {
+  it('has one bit flipped, for every read and across crashes', async () => {
     const { machine, files, on, contents } = given();
     await on(() => write(files, 'x', 'abcdefghijklmnop'));
     machine.disk.rot.turnOne(machine.disk.files(), new SeededRandom(1), rules);
@@ -128,7 +128,7 @@ describe('a disk that rots', () => {
     expect((await contents('log')).slice(0, 6)).not.toBe('first-');
   });
 
-  it('has nothing to rot where nothing was synced', async () => {
+  it('corrupts only synced bytes', async () => {
     const { machine, files, on } = given();
     machine.disk.rot.turnOne(machine.disk.files(), new SeededRandom(1), rules);
     await on(() => write(files, 'log', 'only'));

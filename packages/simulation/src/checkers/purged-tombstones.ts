@@ -1,18 +1,18 @@
 /**
- * Owners forget deletions in the end, and answer then that they hold nothing. To whoever reads, the one is as good as the other:
- * so a read that found nothing at all is supposed to have found the newest deletion of its key that may have been made by then, and
- * is old enough by the foremost of all clocks to have been forgotten.
- * A value that came back to life has a version of its own, which is lower.
+ * Owners eventually purge tombstones, and then answer that they hold nothing, which means the same to a client. The
+ * checkers need a version, so a read that found nothing is assumed to have found the newest deletion of its key that
+ * may have been applied by then and is purgeable by the most advanced clock. A resurrected value is still caught,
+ * because it has its own, lower version.
  */
 import { compareVersions, maxStampCounter, type Version } from '@kv/quorum';
 import { answered, type History, type ReadRecord, type WriteRecord } from '../history/history.ts';
 
-/** The history as if no deletion had been forgotten. */
-export function rememberingDeletions(history: History, forgetsAfterMs: number): History {
-  return { ...history, reads: history.reads.map((read) => remembering(read, history, forgetsAfterMs)) };
+/** Returns the history as if no tombstone had been purged. */
+export function withPurgedTombstones(history: History, forgetsAfterMs: number): History {
+  return { ...history, reads: history.reads.map((read) => withAssumedVersion(read, history, forgetsAfterMs)) };
 }
 
-function remembering(read: ReadRecord, { writes, reads }: History, forgetsAfterMs: number): ReadRecord {
+function withAssumedVersion(read: ReadRecord, { writes, reads }: History, forgetsAfterMs: number): ReadRecord {
   if (read.outcome !== 'absent' || read.version !== undefined) return read;
   const oldestKept = (read.clocks?.highestMs ?? 0) - forgetsAfterMs;
   const deletions = writes
@@ -25,27 +25,27 @@ function remembering(read: ReadRecord, { writes, reads }: History, forgetsAfterM
   const seen = answered(reads).filter(({ key, outcome, endedAt }) => {
     return key === read.key && outcome === 'absent' && endedAt <= read.endedAt;
   });
-  const forgotten = [...deletions, ...seen].filter(({ version }) => (version?.ms ?? 0) <= oldestKept);
-  const version = newest(forgotten.map((record) => record.version));
+  const purged = [...deletions, ...seen].filter(({ version }) => (version?.ms ?? 0) <= oldestKept);
+  const version = newest(purged.map((record) => record.version));
   return version === undefined ? read : { ...read, version, supposed: true };
 }
 
-/** Of a write that did not tell: as whoever found its value was told. */
+/** If the writer got no version, a read that found the value has it. */
 function versionSeenOf({ value }: WriteRecord, reads: readonly ReadRecord[]): Version | undefined {
   return value === undefined ? undefined : reads.find((read) => read.value === value)?.version;
 }
 
 /**
- * Of a write that was stamped by a node that did not tell, and forgotten before anybody met it: the highest that it may have. A
- * value with a time to live is forgotten like a deletion, once that time is over.
+ * The highest possible version of a write whose coordinator never reported its stamp, and that was purged before any
+ * read found it. An expired value is purged like a tombstone.
  */
 function unseenVersion(
   { kind, outcome, ttlMs = 0 }: WriteRecord,
   { clocks }: ReadRecord,
   oldestKept: number,
 ): Version | undefined {
-  const isMortal = kind === 'delete' || ttlMs > 0;
-  if (!isMortal || outcome !== 'unknown') return undefined;
+  const mayBePurged = kind === 'delete' || ttlMs > 0;
+  if (!mayBePurged || outcome !== 'unknown') return undefined;
   const latestMs = Math.min(oldestKept, (clocks?.highestMs ?? 0) - ttlMs);
   return { ms: Math.max(0, latestMs), counter: maxStampCounter, actor: 'f'.repeat(32) };
 }

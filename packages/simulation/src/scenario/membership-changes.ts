@@ -1,15 +1,18 @@
-/** All that moves copies: servers that join, leave or die, other weights and numbers of copies, and moves that are paused or called off. */
+/**
+ * Starts everything that causes or disturbs a rebalance: joins, leaves, deaths, changes of weights and N, pauses and
+ * call-offs.
+ */
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';
 import type { World } from '../world/world.ts';
 import type { Focus } from './focus.ts';
 import { Leaves } from './leaves.ts';
-import { Burials } from './permanent-failures.ts';
+import { PermanentFailures } from './permanent-failures.ts';
 import { PlanChanges } from './plan-changes.ts';
 import { Recruiter } from './recruiter.ts';
 import { Reshapes } from './reshapes.ts';
 
-export interface StaffDependencies {
+export interface MembershipChangesDependencies {
   readonly world: World;
   readonly cluster: SimulatedCluster;
   readonly random: SeededRandom;
@@ -19,19 +22,19 @@ export interface StaffDependencies {
 export interface Risks {
   /** Names of nodes whose clocks may be wrong: they stay a minority. */
   readonly wrongClocks: ReadonlySet<string>;
-  /** Whether no promise depends on one member alone. */
+  /** True if no promise depends on one member alone. */
   readonly mayLoseOne: boolean;
 }
 
-export class Staff {
-  /** Of machines that are to join. */
+export class MembershipChanges {
+  /** The names of the machines that will join. */
   readonly names: readonly string[];
-  readonly #dependencies: StaffDependencies;
+  readonly #dependencies: MembershipChangesDependencies;
   readonly #recruiter: Recruiter;
   #leaves: Leaves | undefined;
-  #burials: Burials | undefined;
+  #failures: PermanentFailures | undefined;
 
-  constructor(dependencies: StaffDependencies) {
+  constructor(dependencies: MembershipChangesDependencies) {
     this.#dependencies = dependencies;
     const { random, focus, ...shared } = dependencies;
     this.#recruiter = new Recruiter({ ...shared, random: random.fork('recruiter'), onlyAmbushes: focus === 'kills' });
@@ -43,24 +46,24 @@ export class Staff {
     const leaves = new Leaves({ ...shared, random: random.fork('leaves'), wrongClocks });
     const plans = new PlanChanges({ ...shared, random: random.fork('plans'), needsClocks: wrongClocks.size > 0 });
     const deathChance = focus === undefined ? (mayLoseOne ? 0.5 : 0) : Number(focus === 'death');
-    const burials = new Burials({ ...shared, random: random.fork('burials'), deathChance });
+    const failures = new PermanentFailures({ ...shared, random: random.fork('burials'), deathChance });
     for (const each of [this.#recruiter, leaves, plans]) each.begin(durationMs);
-    const deathAt = burials.begin(durationMs);
+    const deathAt = failures.begin(durationMs);
     // With fewer than three copies, a kill or a damaged disk rightly makes keys unavailable.
     if (focus === undefined || focus === 'death') {
       new Reshapes({ ...shared, random: random.fork('reshapes') }).begin(durationMs, deathAt);
     }
-    if (focus === 'damage') burials.watchDisks();
+    if (focus === 'damage') failures.watchDisks();
     this.#leaves = leaves;
-    this.#burials = burials;
+    this.#failures = failures;
   }
 
   /** The members stay as they are from now on. */
   stop(): void {
-    this.#burials?.stop();
+    this.#failures?.stop();
   }
 
   get ended(): boolean {
-    return [this.#recruiter, this.#leaves, this.#burials].every((each) => each?.ended !== false);
+    return [this.#recruiter, this.#leaves, this.#failures].every((each) => each?.ended !== false);
   }
 }
