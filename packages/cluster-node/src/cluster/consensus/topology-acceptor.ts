@@ -37,6 +37,8 @@ export class TopologyAcceptor {
   readonly #parts: TopologyAcceptorParts;
   /** The state of the latest write, which may not be durable yet. */
   #state: AcceptorState<TopologyState>;
+  /** Resolves when that state is durable. Undefined if its write has failed. */
+  #stored: Promise<unknown> | undefined = Promise.resolve();
   /**
    * The accepted epoch that was not announced to this voter. It is 0 after an attempt to settle it, so that the wait
    * begins again.
@@ -96,10 +98,20 @@ export class TopologyAcceptor {
   ): void {
     const { ballot } = request;
     const step = 'topology' in request ? accept(this.#state, ballot, request.topology) : prepare(this.#state, ballot);
-    this.#state = step.state;
-    // Write even an unchanged state, because the previous write may have been refused.
-    const stored = this.#parts.engine.put(acceptorKey, encodeTopologyAcceptor(step.state), { makesRoom: true });
+    // Most requests of competing proposers are refused, and change nothing. Writing the whole topology for each of them would slow
+    // the voters down until no round ends in time.
+    const stored = (step.state === this.#state ? this.#stored : undefined) ?? this.#store(step.state);
     stored.then(() => done({ type: 'topology-reply', reply: step.reply }), failed);
+  }
+
+  #store(state: AcceptorState<TopologyState>): Promise<unknown> {
+    const stored = this.#parts.engine.put(acceptorKey, encodeTopologyAcceptor(state), { makesRoom: true });
+    this.#state = state;
+    this.#stored = stored;
+    stored.catch(() => {
+      if (this.#stored === stored) this.#stored = undefined;
+    });
+    return stored;
   }
 }
 
