@@ -51,11 +51,7 @@ const depConstraints = [
 
 /** The layers inside a project, lowest first, as folders below `src`. Imports may only point downwards. */
 const layersOf = {
-  'packages/admin-client': [],
-  'packages/local-cluster': [],
   'apps/node': ['base', 'system', 'config', 'network', 'security', 'bootstrap', 'backups', 'peers', 'fronts'],
-  'packages/anti-entropy': [],
-  'packages/autoscaler': [],
   'apps/cli': ['terminal', 'command-line', 'certificates', 'admin', 'kubernetes', 'backup', 'commands'],
   'packages/client-sdk': [
     'core/values',
@@ -238,6 +234,8 @@ export default tseslint.config(
       'no-console': 'error',
     },
   },
+  // Without layers the rule refuses only circles between folders.
+  { files: ['{packages,apps}/*/src/**/*.ts'], ignores: [tests, '**/testing/**'], rules: { 'kv/layers': 'error' } },
   ...Object.entries(layersOf).map(([project, order]) => ({
     files: [`${project}/src/**/*.ts`],
     ignores: [tests, '**/testing/**'],
