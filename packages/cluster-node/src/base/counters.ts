@@ -62,7 +62,7 @@ export const countedBy = {
     'kv_disk_full_refusals_total',
     "Writes that this node's own storage refused because its disk is full.",
   ],
-  deletionsPurged: ['kv_deletions_purged_total', 'Deletions that were forgotten for good.'],
+  deletionsPurged: ['kv_deletions_purged_total', 'Tombstones that were purged.'],
   watermarksRaised: [
     'kv_purge_rounds_total',
     'Attempts of this node to raise a purge watermark, by outcome.',
@@ -71,7 +71,7 @@ export const countedBy = {
   watermarksHeldBack: ['kv_purge_rounds_total', '', 'held-back'],
   writesBelowWatermark: [
     'kv_writes_below_watermark_total',
-    'Writes refused because what they wrote may have been deleted and forgotten since.',
+    'Writes refused because what they wrote may have been deleted and purged since.',
   ],
   damagedReads: ['kv_damaged_reads_total', "Failed reads of this node's own storage."],
   lossesCutOut: [

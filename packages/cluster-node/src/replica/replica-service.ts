@@ -90,7 +90,7 @@ export function replicaService(parts: ReplicaServiceParts): Service {
       trees.onTopology(current, changed);
       watermarks.follow(current);
     },
-    ownRecords: () => [...watermarks.restated(), ...incomingRanges.ownRecords(), dotActorRecord(dotActor)],
+    ownRecords: () => [...watermarks.ownRecords(), ...incomingRanges.ownRecords(), dotActorRecord(dotActor)],
   };
 }
 

@@ -7,7 +7,7 @@ import { maxTracestateBytes } from '../ids/traceparent.ts';
 import { longBytes, printableText, text } from '../layout/byte-strings.ts';
 import { list, mapped, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
 
-/** The request was refused before it could change anything. */
+/** The request failed. Its code says whether it may have changed something. */
 export interface Refusal {
   readonly type: 'error';
   /** Stable, for programs; at most 64 bytes. */

@@ -3,7 +3,8 @@
  * - `refresh` asks the voters for the topology if the member does not know the keyspace;
  * - `admit` reserves memory for the request;
  * - `authorize` checks the rights of the caller;
- * - `write` makes a put, a delete or a change, as the keyspace requires.
+ * - `write` makes a put, a delete or a change, as the keyspace requires. Frames skip this step, because they
+ *   name their operation.
  *
  * The methods that run a request call `authorize` themselves. A caller of `undefined` may do everything.
  */

@@ -86,8 +86,13 @@ export class Watermarks {
     else void this.#seal(range, { watermark, sealed: watermark, hintsSealed: watermark }, done);
   }
 
-  /** Returns the writes that store all records again. See `Service.ownRecords`. */
+  /** @deprecated Use {@link ownRecords}. */
   restated(): BatchOperation[] {
+    return this.ownRecords();
+  }
+
+  /** Returns the writes that store all records again. See `Service.ownRecords`. */
+  ownRecords(): BatchOperation[] {
     return Array.from(this.#ranges, ([number, { written }]) => {
       const { partition, keyspaceId } = rangeNumbered(number);
       return { type: 'put', key: encodePurgeKey(partition, keyspaceId), value: encodePurgeRecord(written) };
