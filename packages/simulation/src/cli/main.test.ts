@@ -1,9 +1,11 @@
 /** The command itself, as a process: what it prints and how it exits. */
 import { spawn } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import type { Report } from '../report.ts';
 import { plannedKinds } from '../scenario/fault-plan.ts';
+import { bundleSimulator } from './testing/bundle.ts';
+
+const { main } = await bundleSimulator();
 
 interface Ended {
   readonly code: number | null;
@@ -12,8 +14,7 @@ interface Ended {
 }
 
 function simulate(...args: string[]): Promise<Ended> {
-  const main = fileURLToPath(new URL('./main.ts', import.meta.url));
-  const child = spawn(process.execPath, ['--conditions=@kv/source', '--import', 'tsx', main, ...args]);
+  const child = spawn(process.execPath, [main, ...args]);
   let [output, errors] = ['', ''];
   child.stdout.on('data', (data) => (output += String(data)));
   child.stderr.on('data', (data) => (errors += String(data)));

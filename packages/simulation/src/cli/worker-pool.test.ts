@@ -1,16 +1,17 @@
 /** A real process, as the command has two of them. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Worker } from './worker-pool.ts';
+import { bundleSimulator } from './testing/bundle.ts';
 
+const { Worker } = (await bundleSimulator()).workerPool;
 const task = { scenario: 'eventual', seed: 17, without: [] } as const;
 
 describe('Worker', () => {
   const execArgv = process.execArgv;
-  let worker: Worker;
+  let worker: InstanceType<typeof Worker>;
 
   beforeAll(() => {
-    // Children run the sources, as the tests do.
-    process.execArgv = ['--conditions=@kv/source', '--import', 'tsx'];
+    // Children must not inherit the options of Vitest's own process.
+    process.execArgv = [];
     worker = new Worker();
   });
   afterAll(() => {
