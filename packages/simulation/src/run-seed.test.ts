@@ -1,10 +1,12 @@
 /** Whole runs: real nodes through all faults. */
 import { describe, expect, it } from 'vitest';
-import { plantedBugs } from './planted-bugs/all-planted-bugs.ts';
+import { bundleSimulator } from './cli/testing/bundle.ts';
 import { promisingSeeds } from './planted-bugs/promising-seeds.ts';
-import { runSeed, type SeedResult } from './run-seed.ts';
+import type { SeedResult } from './run-seed.ts';
 import type { ScenarioName } from './scenario/scenarios.ts';
 import { Simulation } from './scenario/simulation.ts';
+
+const { plantedBugs, runSeed } = (await bundleSimulator()).library;
 
 /** Runs within which each planted bug must be found; most take a few. */
 const maxRuns = 150;
