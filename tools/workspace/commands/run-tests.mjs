@@ -36,7 +36,7 @@ const builder = 'workspace';
 const starters = ['test-e2e', 'node', 'cli', 'bench', 'local-cluster', 'examples'];
 
 /** End-to-end tests of what users install. All of them bundle it into the same folder, so they run one after the other. */
-const bundlers = ['src/containers', 'src/network-hosts', 'src/packages'];
+const bundlers = ['src/containers', 'src/network-hosts', 'src/packages', 'src/stored-data'];
 
 /** How many checks run at the same time: one more than there are processors, since tests of real processes often wait. */
 const lanes = 3;
