@@ -10,7 +10,7 @@ const expectation = /\/\/ → (.*)$/gm;
 /** The cluster of `npm start`; where `KV_URL` names another one, the blocks use that. */
 const clusterOfStart = /'kv:\/\/127\.0\.0\.1:7400[^']*'/g;
 /** The entry points of the package `kv` are bundles, which may not be built. Examples get the packages that they come from. */
-export const sourcesOfKv = new Map([
+export const sourcesOfKv: ReadonlyMap<string, string> = new Map([
   ['kv', '@kv/client-sdk'],
   ['kv/embedded', '@kv/embedded'],
   ['kv/keyv', '@kv/client-sdk/keyv'],
