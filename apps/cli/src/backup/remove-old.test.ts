@@ -55,9 +55,11 @@ it('a backup fails if the target does not keep its files, and only a good one ha
   });
   await expect(backUp('lost')).rejects.toThrow('does not keep what it is given');
   expect([names(), await ageMetric()]).toEqual([[], undefined]);
-  const began = Date.now();
   await backUp('kept');
-  expect(await ageMetric()).toBeLessThanOrEqual((Date.now() - began + 10) / 1000);
+  const createdMs = Date.parse(documentOf('kept').created);
+  const [before, age, after] = [Date.now(), await ageMetric(), Date.now()];
+  expect(age).toBeGreaterThanOrEqual((before - createdMs) / 1000);
+  expect(age).toBeLessThanOrEqual((after - createdMs) / 1000);
 });
 
 it.each([
