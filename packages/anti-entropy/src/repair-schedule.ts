@@ -162,8 +162,8 @@ export class RepairSchedule {
   }
 
   /**
-   * Returns the pairing with the oldest confirmation, among the peers for which `isMeant` is true; `undefined` if there
-   * is none.
+   * Returns the pairing with the oldest confirmation, among the peers for which `isMeant` is true, or `undefined` if
+   * no pairing matches.
    */
   debt(now: number, isMeant: (peer: string) => boolean = () => true): RepairDebt | undefined {
     let oldest: Job | undefined;

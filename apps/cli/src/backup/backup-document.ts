@@ -99,7 +99,7 @@ export async function checkNameIsFree(target: Target, name: string): Promise<voi
   throw new CommandError(`there is a backup ${name} in ${target.name} already`);
 }
 
-/** Reads all descriptions, or the one with this name. @throws CommandError if there is none */
+/** Reads all descriptions, or the one with this name. @throws CommandError if it finds no backup */
 export async function findBackups(target: Target, name?: string): Promise<FoundBackups> {
   const all = await listDocuments(target);
   const found = await readDocuments(target, name === undefined ? all : all.filter((each) => each === name));

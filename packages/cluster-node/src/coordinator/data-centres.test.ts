@@ -126,7 +126,7 @@ describe('a keyspace with copies in two data centres', () => {
       const [writer] = ownersOf('wide', 'key').filter((owner) => berlin.includes(owner));
       const { outcome } = await cluster.put(writer!, 'key', level, { keyspace: 'wide', level });
       await cluster.elapse(200);
-      // Of the first two, one crosses to the other data centre, and the other one is relayed there.
+      // One relayed write crosses to the other data centre, and its receiver sends the second one there.
       const sent = ['relayed-write', 'relayed-write', 'replica-write', 'replica-write'];
       expect([level, outcome, written.sort()]).toEqual([level, 'applied', sent]);
       const read = await cluster.get(paris[0]!, 'key', local);

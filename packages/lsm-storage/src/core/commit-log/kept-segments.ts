@@ -36,7 +36,7 @@ export class KeptSegments {
     this.#maxBytes = maxBytes;
   }
 
-  /** True if the archives are loaded and there are none. */
+  /** True if the list of archives is loaded and empty. */
   get isEmpty(): boolean {
     return this.#kept?.size === 0;
   }
