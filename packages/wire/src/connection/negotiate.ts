@@ -33,6 +33,7 @@ export const highestProtocol = 1;
  * - `backgroundRequests` accepts `background` in `replica-write`, `replica-read` and `register-query`.
  * - `orderedScans` accepts `order` in a `scan`, and the messages `group-scan` and `group-compare`.
  * - `founding` puts the founding id of its cluster, if it knows it, in the `authentication` of its hello.
+ * - `release4` knows all messages, fields and parts of the topology that release 0.4.0 added.
  */
 export const features = {
   deadlines: 1,
@@ -56,6 +57,7 @@ export const features = {
   orderedScans: 2_097_152,
   founding: 1_048_576,
   integers: 4_194_304,
+  release4: 8_388_608,
 } as const;
 
 /** The negotiated fields of a hello. */
