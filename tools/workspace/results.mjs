@@ -12,7 +12,7 @@
  * @typedef {object} Results
  * @property {number} passed
  * @property {readonly Failure[]} failures
- * @property {readonly string[]} skipped names
+ * @property {readonly string[]} skipped names; a name says in parentheses what its test lacks: `(needs curl)`
  */
 
 /**
@@ -90,6 +90,38 @@ export function sumResults(all, skipsFail) {
 export function describeCount({ passed, failures, skipped }) {
   const counted = `${passed} passed, ${failures.length} failed`;
   return skipped.length === 0 ? counted : `${counted}, ${skipped.length} skipped`;
+}
+
+/**
+ * The end of `npm test`. Failures come last, so that they are on the screen when it ends.
+ *
+ * @param {Results} results
+ * @returns {string[]}
+ */
+export function describeResults(results) {
+  const { failures, skipped } = results;
+  return [
+    ...describeSkips(skipped),
+    ...failures.filter(({ output }) => output !== '').map(({ name, output }) => `\n✗ ${name}\n${output}`),
+    ...(failures.length > 0 ? [''] : []),
+    ...failures.map(({ name }) => `failed: ${name}`),
+    describeCount(results),
+  ];
+}
+
+/**
+ * One line for each thing that the machine lacks. A test that does not say what it needs is listed by its name.
+ *
+ * @param {readonly string[]} names
+ */
+function describeSkips(names) {
+  /** @type {Map<string, number>} */
+  const counts = new Map();
+  for (const name of names) {
+    const reason = /\((needs [^()]+)\)/.exec(name)?.[1] ?? name;
+    counts.set(reason, (counts.get(reason) ?? 0) + 1);
+  }
+  return [...counts].sort((a, b) => b[1] - a[1]).map(([reason, count]) => `skipped ${count}: ${reason}`);
 }
 
 /** @param {string} output Vitest's whole output */

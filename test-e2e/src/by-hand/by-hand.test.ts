@@ -19,7 +19,7 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => running[Symbol.asyncDispose]());
 
-describe.skipIf(!hasCurl)('curl', () => {
+describe.skipIf(!hasCurl)('by hand (needs curl)', () => {
   it('puts a photo through node 1 and gets it from node 3, byte for byte, with its content type', async () => {
     await using folder = await makeTemporaryFolder();
     const [source, copy, headers] = ['photo.jpg', 'copy.jpg', 'headers'].map((name) => join(folder.path, name));

@@ -29,7 +29,7 @@ interface Pod {
 
 const isChanged = ({ spec }: Pod): boolean => JSON.stringify(spec).includes('"11s"');
 
-describe.skipIf(whyNot !== undefined)(`deploy/kubernetes ${whyNot ?? ''}`.trim(), () => {
+describe.skipIf(whyNot !== undefined)(`deploy/kubernetes${whyNot ? ` (${whyNot})` : ''}`, () => {
   let folder: TemporaryFolder;
   let host: NetworkHosts;
   const servers: ChildProcess[] = [];
@@ -118,78 +118,97 @@ describe.skipIf(whyNot !== undefined)(`deploy/kubernetes ${whyNot ?? ''}`.trim()
   );
 
   const isRoot = process.getuid?.() === 0;
-  it.skipIf(!isRoot)('the autoscaler may do what it has to, and nothing else', { timeout: 120_000 }, async () => {
-    await bundleCommand();
-    await create('deploy/kubernetes', '');
-    await create('deploy/kubernetes/autoscaler', '');
-    const volumes = '/api/v1/namespaces/default/persistentvolumeclaims';
-    const claim = {
-      metadata: { name: 'data-kv-3' },
-      spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } },
-    };
-    await ask(volumes, '--header', 'Content-Type: application/json', '--data', JSON.stringify(claim));
+  it.skipIf(!isRoot)(
+    'the autoscaler may do what it has to, and nothing else (needs root)',
+    { timeout: 120_000 },
+    async () => {
+      await bundleCommand();
+      await create('deploy/kubernetes', '');
+      await create('deploy/kubernetes/autoscaler', '');
+      const volumes = '/api/v1/namespaces/default/persistentvolumeclaims';
+      const claim = {
+        metadata: { name: 'data-kv-3' },
+        spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } },
+      };
+      await ask(volumes, '--header', 'Content-Type: application/json', '--data', JSON.stringify(claim));
 
-    const memberOf = (pod: number) => ({ name: `kv-${pod}`, address: `kv-${pod}.kv.default.svc:7400`, state: 'alive' });
-    const members = [0, 1, 2].map(memberOf);
-    const status = { members, scaling: { members: 3, wanted: 4, decision: { acts: true, because: 'load' } } };
-    const node = `require('http').createServer((_, to) => to.end('${JSON.stringify(status)}')).listen(7400, '127.0.0.1')`;
-    start(process.execPath, '-e', node);
-    const account = join(folder.path, 'account');
-    await mkdir(account);
-    await copyFile(join(folder.path, 'certificates/apiserver.crt'), join(account, 'ca.crt'));
-    await writeFile(join(account, 'token'), 'autoscaler');
-    await writeFile(join(account, 'namespace'), 'default');
-    await run('chmod', ['-R', 'a+rX', folder.path]);
-    const image = readImage(await readFile(join(workspace, 'deploy/Dockerfile'), 'utf8'));
-    const mounts = [{ from: account, to: '/var/run/secrets/kubernetes.io/serviceaccount' }];
-    const variables = [`KUBERNETES_SERVICE_HOST=${address}`, 'KUBERNETES_SERVICE_PORT=6443', 'KV_URL=kv://127.0.0.1'];
-    const command = ['env', ...variables, 'kv', 'scale', 'statefulset/kv'];
-    start(...inContainer({ ...image, folder: '/' }, { mounts }, command));
+      const memberOf = (pod: number) => ({
+        name: `kv-${pod}`,
+        address: `kv-${pod}.kv.default.svc:7400`,
+        state: 'alive',
+      });
+      const members = [0, 1, 2].map(memberOf);
+      const status = { members, scaling: { members: 3, wanted: 4, decision: { acts: true, because: 'load' } } };
+      const node = `require('http').createServer((_, to) => to.end('${JSON.stringify(status)}')).listen(7400, '127.0.0.1')`;
+      start(process.execPath, '-e', node);
+      const account = join(folder.path, 'account');
+      await mkdir(account);
+      await copyFile(join(folder.path, 'certificates/apiserver.crt'), join(account, 'ca.crt'));
+      await writeFile(join(account, 'token'), 'autoscaler');
+      await writeFile(join(account, 'namespace'), 'default');
+      await run('chmod', ['-R', 'a+rX', folder.path]);
+      const image = readImage(await readFile(join(workspace, 'deploy/Dockerfile'), 'utf8'));
+      const mounts = [{ from: account, to: '/var/run/secrets/kubernetes.io/serviceaccount' }];
+      const variables = [`KUBERNETES_SERVICE_HOST=${address}`, 'KUBERNETES_SERVICE_PORT=6443', 'KV_URL=kv://127.0.0.1'];
+      const command = ['env', ...variables, 'kv', 'scale', 'statefulset/kv'];
+      start(...inContainer({ ...image, folder: '/' }, { mounts }, command));
 
-    const scale = (): Promise<unknown> => ask('/apis/apps/v1/namespaces/default/statefulsets/kv/scale');
-    await vi.waitFor(async () => expect(await scale()).toMatchObject({ spec: { replicas: 4 } }), {
-      timeout: 30_000,
-      interval: 500,
-    });
-    const removed = { metadata: { deletionTimestamp: expect.any(String) as string } };
-    expect(await ask(`${volumes}/data-kv-3`)).toMatchObject(removed);
-    const asAutoscaler = ['--header', 'Impersonate-User: system:serviceaccount:default:kv-autoscaler'];
-    expect(await ask(`${volumes}/data-kv-0`, '--request', 'DELETE', ...asAutoscaler)).toMatchObject({ code: 403 });
-  });
+      const scale = (): Promise<unknown> => ask('/apis/apps/v1/namespaces/default/statefulsets/kv/scale');
+      await vi.waitFor(async () => expect(await scale()).toMatchObject({ spec: { replicas: 4 } }), {
+        timeout: 30_000,
+        interval: 500,
+      });
+      const removed = { metadata: { deletionTimestamp: expect.any(String) as string } };
+      expect(await ask(`${volumes}/data-kv-3`)).toMatchObject(removed);
+      const asAutoscaler = ['--header', 'Impersonate-User: system:serviceaccount:default:kv-autoscaler'];
+      expect(await ask(`${volumes}/data-kv-0`, '--request', 'DELETE', ...asAutoscaler)).toMatchObject({ code: 403 });
+    },
+  );
 
   const hasScheduler = !isMissing('kube-scheduler');
-  it.skipIf(!hasScheduler)('four pods fit on three machines beside a tainted one', { timeout: 120_000 }, async () => {
-    const post = (path: string, object: object) =>
-      ask(`/api/v1/${path}`, '-HContent-Type: application/json', '--data', JSON.stringify(object));
-    for (const name of ['a', 'b', 'c', 'control']) {
-      const labels = { 'kubernetes.io/hostname': name };
-      await post('nodes', { metadata: { name, labels }, status: { allocatable: { pods: '10' } } });
-      // This also removes the taint of a machine that is not ready.
-      const taints = name === 'control' ? [{ key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' }] : [];
-      const patch = JSON.stringify({ spec: { taints } });
-      await ask(`/api/v1/nodes/${name}`, '-XPATCH', '-HContent-Type: application/merge-patch+json', '--data', patch);
-    }
-    await post('namespaces', { metadata: { name: 'spread' } });
-    await post('namespaces/spread/serviceaccounts', { metadata: { name: 'default' } });
-    const manifest = await readFile(join(workspace, 'deploy/kubernetes/node/stateful-set.yaml'), 'utf8');
-    const { template } = (parse(manifest) as { spec: { template: Pod } }).spec;
-    const { topologySpreadConstraints } = template.spec;
-    for (const name of ['kv-0', 'kv-1', 'kv-2', 'kv-3']) {
-      const spec = { topologySpreadConstraints, containers: [{ name: 'kv', image: 'kv' }] };
-      await post('namespaces/spread/pods', { metadata: { name, labels: { app: 'kv' } }, spec });
-    }
-    start('kube-scheduler', '--kubeconfig', await writeKubeconfig('spread'), '--leader-elect=false', '--secure-port=0');
+  it.skipIf(!hasScheduler)(
+    'four pods fit on three machines beside a tainted one (needs kube-scheduler)',
+    { timeout: 120_000 },
+    async () => {
+      const post = (path: string, object: object) =>
+        ask(`/api/v1/${path}`, '-HContent-Type: application/json', '--data', JSON.stringify(object));
+      for (const name of ['a', 'b', 'c', 'control']) {
+        const labels = { 'kubernetes.io/hostname': name };
+        await post('nodes', { metadata: { name, labels }, status: { allocatable: { pods: '10' } } });
+        // This also removes the taint of a machine that is not ready.
+        const taints =
+          name === 'control' ? [{ key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' }] : [];
+        const patch = JSON.stringify({ spec: { taints } });
+        await ask(`/api/v1/nodes/${name}`, '-XPATCH', '-HContent-Type: application/merge-patch+json', '--data', patch);
+      }
+      await post('namespaces', { metadata: { name: 'spread' } });
+      await post('namespaces/spread/serviceaccounts', { metadata: { name: 'default' } });
+      const manifest = await readFile(join(workspace, 'deploy/kubernetes/node/stateful-set.yaml'), 'utf8');
+      const { template } = (parse(manifest) as { spec: { template: Pod } }).spec;
+      const { topologySpreadConstraints } = template.spec;
+      for (const name of ['kv-0', 'kv-1', 'kv-2', 'kv-3']) {
+        const spec = { topologySpreadConstraints, containers: [{ name: 'kv', image: 'kv' }] };
+        await post('namespaces/spread/pods', { metadata: { name, labels: { app: 'kv' } }, spec });
+      }
+      start(
+        'kube-scheduler',
+        '--kubeconfig',
+        await writeKubeconfig('spread'),
+        '--leader-elect=false',
+        '--secure-port=0',
+      );
 
-    const machines = async () => {
-      const { items } = (await ask('/api/v1/namespaces/spread/pods')) as { items: Pod[] };
-      return items.flatMap(({ spec }) => spec.nodeName ?? []);
-    };
-    await vi.waitFor(async () => expect(await machines()).toHaveLength(4), { timeout: 60_000, interval: 250 });
-    expect(new Set(await machines())).toEqual(new Set(['a', 'b', 'c']));
-  });
+      const machines = async () => {
+        const { items } = (await ask('/api/v1/namespaces/spread/pods')) as { items: Pod[] };
+        return items.flatMap(({ spec }) => spec.nodeName ?? []);
+      };
+      await vi.waitFor(async () => expect(await machines()).toHaveLength(4), { timeout: 60_000, interval: 250 });
+      expect(new Set(await machines())).toEqual(new Set(['a', 'b', 'c']));
+    },
+  );
 
   const lacking = ['kubectl', 'kube-controller-manager'].filter(isMissing);
-  const title = `a change of the pods waits for one that is not ready${lacking.map((name) => `: needs ${name}`).join('')}`;
+  const title = `a change of the pods waits for one that is not ready${lacking.map((name) => ` (needs ${name})`).join('')}`;
   it.skipIf(lacking.length > 0)(title, { timeout: 180_000 }, async () => {
     const configuration = await writeKubeconfig('rolled');
     const env = { PATH: process.env['PATH'], HOME: folder.path, KUBECONFIG: configuration };

@@ -43,7 +43,7 @@ describe.each([
     });
   }
 
-  it.skipIf(whyNot !== undefined)('breaks no promise, and goes on working', () => {
+  it.skipIf(whyNot !== undefined)(`breaks no promise, and goes on working${whyNot ? ` (${whyNot})` : ''}`, () => {
     const told = report === undefined ? [] : printReport(report);
     expect(short(), [`histories: ${folder.path}/histories`, ...told].join('\n')).toEqual([]);
   });

@@ -53,7 +53,7 @@ async function blocksOf(page: string): Promise<string[]> {
   );
 }
 
-describe.skipIf(whyNot !== undefined)(`docs/operations ${whyNot ?? ''}`.trim(), () => {
+describe.skipIf(whyNot !== undefined)(`docs/operations${whyNot ? ` (${whyNot})` : ''}`, () => {
   let folder: TemporaryFolder;
   let hosts: NetworkHosts;
   let printed: string;

@@ -11,7 +11,9 @@ import { PackedPackages } from './packed-packages.ts';
 
 /** A folder with `bin/node`, `bin/npm` and `include/node`. */
 const installation = process.env['KV_NEWEST_NODE'] ?? '';
-const how = installation ? '' : ' (micromamba create -p DIR -c conda-forge nodejs, then KV_NEWEST_NODE=DIR)';
+const how = installation
+  ? ''
+  : ' (needs the newest Node: micromamba create -p DIR -c conda-forge nodejs, then KV_NEWEST_NODE=DIR)';
 
 /** Sets the key to its second argument, if there is one, and prints the value. The value is long enough to be compressed. */
 const application = `

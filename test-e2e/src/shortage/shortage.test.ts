@@ -33,7 +33,7 @@ it.skipIf(!hasLimits)('serves though more clients come than it may have files op
 });
 
 it.skipIf(whyNoSmallDisk !== undefined)(
-  'has room again once values are deleted from disks that it filled itself',
+  `has room again once values are deleted from disks that it filled itself${whyNoSmallDisk ? ` (${whyNoSmallDisk})` : ''}`,
   { timeout: 90_000 },
   async () => {
     await using folder = await makeTemporaryFolder();

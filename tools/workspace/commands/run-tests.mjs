@@ -9,7 +9,7 @@ import { install } from '../install.mjs';
 import { listProjects, readJson, root, scratch } from '../places.mjs';
 import { createProgress } from '../progress.mjs';
 import { Refusal } from '../refusal.mjs';
-import { describeCount, readCheck, readVitestResults, sumResults } from '../results.mjs';
+import { describeCount, describeResults, readCheck, readVitestResults, sumResults } from '../results.mjs';
 import { runTool } from '../tools.mjs';
 import { bundlePackages } from './bundle-packages.mjs';
 
@@ -175,11 +175,6 @@ async function runTests(name, folder, filter, isBuilt) {
 
 /** @param {Results} total */
 function report(total) {
-  const shown = total.failures.filter(({ output }) => output !== '');
-  for (const { name, output } of shown) progress.line(`\n✗ ${name}\n${output}`);
-  if (total.failures.length > 0) progress.line('');
-  for (const { name } of total.failures) progress.line(`failed: ${name}`);
-  for (const name of total.skipped) progress.line(`skipped: ${name}`);
-  progress.line(describeCount(total));
+  for (const line of describeResults(total)) progress.line(line);
   return total.failures.length === 0 ? 0 : 1;
 }

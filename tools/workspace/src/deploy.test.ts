@@ -22,7 +22,7 @@ const howToInstall: Readonly<Record<string, string>> = {
 for (const check of checks) {
   const [program = '', ...args] = check.split(' ');
   const isThere = spawnSync(program, ['--version']).error === undefined;
-  it.skipIf(!isThere)(isThere ? check : `${check}: ${howToInstall[program]}`, () => {
+  it.skipIf(!isThere)(isThere ? check : `${check} (needs ${program}: ${howToInstall[program]})`, () => {
     const { status, stdout, stderr } = spawnSync(program, args, { cwd: root, encoding: 'utf8' });
     if (status !== 0) throw new Error(stdout + stderr);
   });

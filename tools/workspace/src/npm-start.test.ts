@@ -195,25 +195,28 @@ describe.skipIf(!isInstalled(root))('npm start', { timeout: 600_000 }, () => {
 });
 
 // Only root can be somebody else.
-describe.skipIf(!isInstalled(root) || process.getuid?.() !== 0)('npm start in a workspace of somebody else', () => {
-  it('uses what is built, and needs a data folder that it can write in', { timeout: 300_000 }, async () => {
-    const nobody = 65_534;
-    chownSync(data, nobody, nobody);
-    const port = String(await freePort());
-    const asNobody = (...argv: string[]): Npm =>
-      npmWith({ HOME: data }, ['start', '--', '--port', port, ...argv], nobody);
-    const start = asNobody('--data', join(data, 'cluster'));
-    await start.shows('cluster ready');
-    start.child.kill('SIGTERM');
-    await ended(start.child);
-    const refused = asNobody();
-    expect(await ended(refused.child)).toBe(1);
-    expect(refused.output()).toMatch(
-      /cannot make the folder .*\(EACCES\): choose a folder that you can write in: npm start/,
-    );
-    expect(refused.output()).not.toMatch(/^ +at /m);
-  });
-});
+describe.skipIf(!isInstalled(root) || process.getuid?.() !== 0)(
+  'npm start in a workspace of somebody else (needs root)',
+  () => {
+    it('uses what is built, and needs a data folder that it can write in', { timeout: 300_000 }, async () => {
+      const nobody = 65_534;
+      chownSync(data, nobody, nobody);
+      const port = String(await freePort());
+      const asNobody = (...argv: string[]): Npm =>
+        npmWith({ HOME: data }, ['start', '--', '--port', port, ...argv], nobody);
+      const start = asNobody('--data', join(data, 'cluster'));
+      await start.shows('cluster ready');
+      start.child.kill('SIGTERM');
+      await ended(start.child);
+      const refused = asNobody();
+      expect(await ended(refused.child)).toBe(1);
+      expect(refused.output()).toMatch(
+        /cannot make the folder .*\(EACCES\): choose a folder that you can write in: npm start/,
+      );
+      expect(refused.output()).not.toMatch(/^ +at /m);
+    });
+  },
+);
 
 describe.skipIf(!isInstalled(root))('npm run example', { timeout: 300_000 }, () => {
   it('without a cluster says in one line where it looked and how to start one', async () => {

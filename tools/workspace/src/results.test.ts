@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { describeCount, readCheck, readVitestResults, sumResults } from '../results.mjs';
+import { describeCount, describeResults, readCheck, readVitestResults, sumResults } from '../results.mjs';
 
 interface VitestFile {
   name: string;
@@ -87,4 +87,17 @@ describe('the count', () => {
     expect(describeCount(total)).toBe('3 passed, 2 failed');
     expect(total.failures.at(-1)).toEqual({ name: 'b', output: 'it was skipped' });
   });
+});
+
+it('the report sums up skips by what is missing, and ends with the failures and the count', () => {
+  const skipped = ['cli: odd', 'node: a (needs root) b', 'e2e: c (needs curl)', 'e2e: d (needs root)'];
+  expect(describeResults({ passed: 3, failures: [{ name: 'x', output: 'expected 1' }], skipped })).toEqual([
+    'skipped 2: needs root',
+    'skipped 1: cli: odd',
+    'skipped 1: needs curl',
+    '\n✗ x\nexpected 1',
+    '',
+    'failed: x',
+    '3 passed, 1 failed, 4 skipped',
+  ]);
 });

@@ -149,7 +149,9 @@ it('a file that is missing in such storage damages only the copy that it belongs
 });
 
 const isServerThere = spawnSync('weed', ['version']).status === 0;
-const how = isServerThere ? '' : ' (micromamba create -p DIR -c conda-forge seaweedfs, then PATH=$PATH:DIR/bin)';
+const how = isServerThere
+  ? ''
+  : ' (needs weed: micromamba create -p DIR -c conda-forge seaweedfs, then PATH=$PATH:DIR/bin)';
 
 describe.skipIf(!isServerThere)(`storage that speaks the protocol of S3${how}`, () => {
   let server: ChildProcess;

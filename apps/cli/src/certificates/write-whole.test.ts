@@ -18,7 +18,7 @@ it('a file is replaced, and only if its text changes', () => {
   expect([readFileSync(path, 'utf8'), readdirSync(folder)]).toEqual(['two', ['file']]);
 });
 
-it.runIf(process.getuid?.() === 0)('root leaves a file to the user whose it is', () => {
+it.runIf(process.getuid?.() === 0)('root leaves a file to the user whose it is (needs root)', () => {
   const path = join(folder, 'certificate.key');
   writeFileSync(path, 'old');
   chownSync(path, 1234, 1235);

@@ -55,7 +55,7 @@ it('a node changes to TLS with certificates that kv init made', async () => {
 });
 
 const hasOpenssl = spawnSync('openssl', ['version']).status === 0;
-it.skipIf(!hasOpenssl)('a node changes to TLS with certificates that OpenSSL made', async () => {
+it.skipIf(!hasOpenssl)('a node changes to TLS with certificates that OpenSSL made (needs openssl)', async () => {
   const commands = blockBehind('With OpenSSL 3').replaceAll('10.0.0.1', '127.0.0.1');
   execFileSync('sh', ['-ec', commands], { cwd: cluster.folder, stdio: 'pipe' });
   // Python checks in this way from version 3.13 on.

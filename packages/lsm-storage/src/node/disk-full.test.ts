@@ -12,7 +12,7 @@ const SCRIPT = join(import.meta.dirname, 'testing/full-disk-process.ts');
 const DISK_BYTES = 24 * 1024 * 1024;
 const ROUNDS = soak.times(1);
 
-describe.skipIf(whyNoSmallDisk !== undefined)(`a disk of 24 MiB ${whyNoSmallDisk ?? ''}`.trim(), () => {
+describe.skipIf(whyNoSmallDisk !== undefined)(`a disk of 24 MiB${whyNoSmallDisk ? ` (${whyNoSmallDisk})` : ''}`, () => {
   it('when full: writes fail with DISK_FULL, reads go on, writes resume by themselves', {
     timeout: soak.timeout,
   }, async () => {

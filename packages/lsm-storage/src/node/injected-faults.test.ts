@@ -31,7 +31,7 @@ const CERTAIN: readonly DiskCall[] = [
 ];
 const why = whyNoFaultyDisk();
 
-describe.skipIf(why !== undefined)(`a store on a disk that fails ${why ?? ''}`.trim(), () => {
+describe.skipIf(why !== undefined)(`a store on a disk that fails${why ? ` (${why})` : ''}`, () => {
   it('keeps what it acknowledged, says what it could not do, and goes on', { timeout: soak.timeout }, async () => {
     const seed = soak.drawn.seed ?? Math.floor(Math.random() * 2 ** 31);
     await using directory = await memoryDirectory();

@@ -27,7 +27,7 @@ const NO_END = 1_000_000;
 const IN_FLIGHT = 4;
 const why = whyNoFaultyDisk();
 
-describe.skipIf(why !== undefined)(`a process killed at any call ${why ?? ''}`.trim(), () => {
+describe.skipIf(why !== undefined)(`a process killed at any call${why ? ` (${why})` : ''}`, () => {
   it('leaves a prefix of its writes with all that were acknowledged', { timeout: soak.timeout }, async () => {
     const seed = soak.drawn.seed ?? Math.floor(Math.random() * 2 ** 31);
     const random = seededRandom(seed);

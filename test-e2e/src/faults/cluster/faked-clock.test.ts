@@ -13,7 +13,7 @@ setInterval(() => Date.now(), 100);
 `;
 
 it.skipIf(whyNoFakedClock !== undefined)(
-  `a clock jumps both ways while its process runs, and only the wall clock ${whyNoFakedClock ?? ''}`.trim(),
+  `a clock jumps both ways while its process runs, and only the wall clock${whyNoFakedClock ? ` (${whyNoFakedClock})` : ''}`,
   async () => {
     await using folder = await makeTemporaryFolder();
     const clock = new FakedClock(join(folder.path, 'clock'));

@@ -10,7 +10,7 @@ const run = promisify(execFile);
 const bytes = 4 * 1024 * 1024;
 
 it.skipIf(whyNoSmallDisk !== undefined)(
-  `a small disk keeps what a process wrote for the next one, is full, and has room again ${whyNoSmallDisk ?? ''}`.trim(),
+  `a small disk keeps what a process wrote for the next one, is full, and has room again${whyNoSmallDisk ? ` (${whyNoSmallDisk})` : ''}`,
   async () => {
     await using folder = await makeTemporaryFolder();
     const place = join(folder.path, 'disk');

@@ -93,7 +93,7 @@ describe('a run, with real processes', () => {
     expect(readdirSync(data)).toEqual([]);
   });
 
-  it.runIf(canRun('wrk'))('measures HTTP with wrk', async () => {
+  it.runIf(canRun('wrk'))('measures HTTP (needs wrk)', async () => {
     const asked = request(['http-get', 'http-put'], { engines: ['hono'] });
     const { samples, failures } = await runCampaign(asked, silent, new AbortController().signal);
     expect(failures).toEqual([]);
