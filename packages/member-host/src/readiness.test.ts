@@ -19,4 +19,9 @@ describe('readiness', () => {
   ])('%s', (_name, status, waitedMs, expected) => {
     expect(isReady(status, waitedMs)).toBe(expected);
   });
+
+  it('waits for a member that it knows only through others', () => {
+    const status = { ready: true, members: [{ state: 'alive' }, { state: 'alive', indirect: true }] } as never;
+    expect([isReady(status, 4999), isReady(status, 5000)]).toEqual([false, true]);
+  });
 });

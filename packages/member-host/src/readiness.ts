@@ -1,4 +1,4 @@
-/** A member that has just started is ready when it serves and sees all members alive, or a majority after a timeout. */
+/** A member that has just started is ready when it serves and all members have answered it, or a majority is alive after a timeout. */
 import type { NodeStatus, Timers } from '@kv/cluster-node';
 
 const pollMs = 50;
@@ -22,6 +22,7 @@ export function whenReady(status: () => NodeStatus, timers: Timers, run: () => v
 
 export function isReady({ ready, members }: NodeStatus, waitedMs: number): boolean {
   if (!ready) return false;
-  const alive = members.filter(({ state }) => state === 'alive').length;
-  return alive === members.length || (waitedMs >= allAliveTimeoutMs && alive > members.length / 2);
+  const alive = members.filter(({ state }) => state === 'alive');
+  if (waitedMs >= allAliveTimeoutMs) return alive.length > members.length / 2;
+  return alive.length === members.length && !alive.some(({ indirect }) => indirect);
 }

@@ -78,6 +78,8 @@ export interface MemberStatus extends TopologyMember {
   readonly change?: 'joining' | 'leaving';
   /** The last generation heard. Absent if the answering member has not heard from this one since it started. */
   readonly generation?: number;
+  /** Present if the answering member has heard of this one only through others. This one may not know yet that it runs. */
+  readonly indirect?: true;
 }
 
 export function statusOf(parts: Parts, requestBytes: number): NodeStatus {
@@ -139,6 +141,7 @@ function memberStatus(
     ...(keyspace === undefined ? { share: 0, copies: 0 } : topology().shareOf(id, keyspace)),
     address: addresses.of(id),
     state: state === 'unheard' ? 'down' : state,
+    ...(state === 'alive' && !membership.hasAnswered(id) && { indirect: true }),
     voter: topology().state.voters.includes(id),
     ...(generation !== undefined && { generation }),
   };

@@ -166,6 +166,11 @@ export class Membership {
     return this.#check.isOver;
   }
 
+  /** See {@link StartCheck.hasAnswered}. */
+  hasAnswered(member: string): boolean {
+    return member === this.#parts.self || this.#check.hasAnswered(member);
+  }
+
   /** See {@link StartCheck.sharesQuorumWith}. */
   sharesQuorumWith(member: string): boolean {
     return this.#check.sharesQuorumWith(member);

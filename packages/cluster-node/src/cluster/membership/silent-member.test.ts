@@ -40,3 +40,15 @@ it('the member soon counts as down, so that no request waits for it, and as aliv
   await cluster.elapse(500);
   expect(await answerOfDead()).toBe('applied');
 });
+
+it('a starting member says that it knows another one only through others, until that one has answered', async () => {
+  const late = cluster.members[2]!;
+  const viewOf = (at: TestMember, other: TestMember) => at.node!.status().members.find(({ id }) => id === other.id);
+  cluster.cut(a, late);
+  await cluster.restart(late);
+  await cluster.elapseUntil(() => late.node!.ready && viewOf(late, a)?.state === 'alive');
+  expect(late.node!.status().members.map(({ indirect }) => indirect)).toEqual([true, undefined, undefined]);
+  cluster.heal();
+  await cluster.elapseUntil(() => viewOf(late, a)?.indirect === undefined);
+  expect(viewOf(a, late)?.state).toBe('alive');
+});

@@ -52,6 +52,11 @@ export class StartCheck {
     return this.#step === 'unconfirmed' || this.#step === 'over';
   }
 
+  /** True once the member has exchanged gossip with this one directly. It then knows that this member runs. */
+  hasAnswered(member: string): boolean {
+    return this.#checkers.has(member);
+  }
+
   /** True if this member may count the other one's answers, and answer its requests. */
   sharesQuorumWith(member: string): boolean {
     const { incarnations } = this.#parts;

@@ -28,6 +28,7 @@ const memberSchema = z.object({
   rack: z.string().optional(),
   dataCentre: z.string().optional(),
   generation: count.optional().meta({ description: 'Raised at every start; absent when it was not heard yet.' }),
+  indirect: z.literal(true).optional().meta({ description: 'The answering node has heard of it only through others.' }),
 });
 
 const storageSchema = z.object({
