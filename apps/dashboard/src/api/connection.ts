@@ -32,6 +32,8 @@ export class Connection {
   readonly #token: string | undefined;
   readonly #node = new URL('..', location.href).href;
   #isRelayed = false;
+  /** Undefined until the starter has answered for the first time. */
+  #isForwarded: boolean | undefined;
 
   constructor(token?: string) {
     this.#token = token;
@@ -43,13 +45,18 @@ export class Connection {
     return this.#isRelayed;
   }
 
+  /** True if the page reaches the starter only through its node, as it does through a forwarded port. */
+  get isForwarded(): boolean {
+    return this.#isForwarded === true;
+  }
+
   /** Returns any answer, also an error. @param path such as `v1/keyspaces` @throws ApiError NO_ANSWER */
   async send(path: string, asking: Asking = {}): Promise<Response> {
     if (this.#isRelayed) return this.#fetch(`${this.starter}/${path}`, asking);
     try {
       return await this.#fetch(this.#node + path, asking);
     } catch (error) {
-      if (this.starter === undefined || asking.signal?.aborted) throw error;
+      if (this.starter === undefined || this.#isForwarded || asking.signal?.aborted) throw error;
       this.#isRelayed = true;
       // A change may have been made, so it is not sent twice.
       if (asking.method !== undefined) throw error;
@@ -62,9 +69,18 @@ export class Connection {
     return jsonOf(await this.send(path, asking));
   }
 
-  /** @throws ApiError */
+  /**
+   * Prefers the starter's own port, which still answers when the node is killed. The first call may be sent twice, so it must only read.
+   * @throws ApiError
+   */
   async askStarter<Answer>(path: string, asking: Asking = {}): Promise<Answer> {
-    return jsonOf(await this.#fetch(`${this.starter}/${path}`, asking, 'the starter'));
+    const ask = async (isForwarded: boolean): Promise<Answer> => {
+      const base = isForwarded ? `${this.#node}ui/try-it` : this.starter;
+      const answer = await jsonOf<Answer>(await this.#fetch(`${base}/${path}`, asking, 'the starter'));
+      this.#isForwarded = isForwarded;
+      return answer;
+    };
+    return this.#isForwarded === undefined ? ask(false).catch(() => ask(true)) : ask(this.#isForwarded);
   }
 
   /** Returns to the node that served the page, if it serves again. */

@@ -1,7 +1,8 @@
 /** All views against one cluster of real processes. The tests of "Try it" come last, because they change it. */
 import { once } from 'node:events';
 import { createServer, request } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, connect, createServer as createTcpServer } from 'node:net';
+import { pipeline } from 'node:stream';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { findFlaws, lacksChromium, launchBrowser, openPage, titled } from '../testing/browser.ts';
@@ -217,6 +218,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       const batch = JSON.stringify({ operations: [{ type: 'put', key: 'foreign', value: { text: '' } }] });
       const posts = [
         `${starter}/nodes/2/kill`,
+        `${cluster.dashboard}/try-it/nodes/2/kill`,
         ...[starter, cluster.origin].map((origin) => `${origin}/v1/keyspaces/default/batch`),
       ];
       await other.evaluate(
@@ -241,6 +243,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
         return page.evaluate(async (asked) => (await fetch(asked.path, asked)).status, { method, path });
       };
       expect(await statusAt(cluster.origin, 'PUT', pathOf('default', 'foreign'))).toBe(403);
+      expect(await statusAt(cluster.origin, 'POST', '/ui/try-it/nodes/2/kill')).toBe(403);
       expect(await statusAt(starter, 'POST', '/nodes/2/kill')).toBe(403);
       for (const headers of [{}, { origin: 'null' }, { origin: cluster.origin, host: 'page.test' }]) {
         const [answer] = (await once(
@@ -273,6 +276,21 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
   });
 
   describe('Try it', () => {
+    it('works through a forwarded port, and does not offer to kill the node behind it', async () => {
+      const tunnel = createTcpServer((socket) => {
+        pipeline(socket, connect(Number(new URL(cluster.origin).port), '127.0.0.1'), socket, () => undefined);
+      });
+      await once(tunnel.listen(0, '127.0.0.1'), 'listening');
+      await page.goto(`http://localhost:${(tunnel.address() as AddressInfo).port}/ui/#/try-it`);
+      await button('Start the load').click();
+      await button('Stop the load').click();
+      await button('Start the load').waitFor();
+      await shows('It must stay: this page reaches no other node');
+      expect([await button('Kill node-1').count(), await button('Kill node-2').count()]).toEqual([0, 1]);
+      await page.goto('about:blank');
+      tunnel.close();
+    });
+
     it('keeps requests and the page going when the node that served it is killed', async () => {
       // Fewer keyspaces have fewer copies to move.
       for (const name of ['bank', 'carts']) await cluster.ask('DELETE', `/v1/keyspaces/${name}?confirm=${name}`);

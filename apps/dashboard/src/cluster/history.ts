@@ -32,8 +32,8 @@ export function sampleOf(
 ): Sample {
   return {
     atMs,
-    reads: operations.read.perSecond + operations.scan.perSecond,
-    writes: operations.write.perSecond,
+    reads: succeeded(operations.read) + succeeded(operations.scan),
+    writes: succeeded(operations.write),
     failed: total.failedPerSecond,
     refused: refusedPerSecond,
     p50: total.p50Ms,
@@ -46,6 +46,11 @@ export function sampleOf(
     diskSyncs: sumOf(members, ({ storage }) => storage.diskSyncsPerSecond),
     hints: sumOf(members, ({ hints }) => hints.count),
   };
+}
+
+/** A node counts the failed requests among all requests. The chart has a line of its own for them. */
+function succeeded({ perSecond, failedPerSecond }: ClusterActivity['total']): number {
+  return Math.max(0, perSecond - failedPerSecond);
 }
 
 export function withSample(history: readonly Sample[], sample: Sample): Sample[] {

@@ -14,10 +14,12 @@ interface Props {
   readonly state: TryItState;
   readonly members: readonly Member[];
   readonly keyspaces: readonly Keyspace[];
+  /** The name of the only node that the page can reach. Without this node, no button would work again. */
+  readonly gateway: string | undefined;
   readonly press: Press;
 }
 
-export function Nodes({ state: { nodes, isAdding, isScaled }, members, keyspaces, press }: Props): VNode {
+export function Nodes({ state: { nodes, isAdding, isScaled }, members, keyspaces, gateway, press }: Props): VNode {
   const adding = useAction();
   const isBusy = isAdding || adding.isBusy;
   const staying = members.filter(({ change }) => change !== 'leaving').length;
@@ -36,6 +38,7 @@ export function Nodes({ state: { nodes, isAdding, isScaled }, members, keyspaces
             <Node
               key={node.name}
               {...{ node, hasSpare, press }}
+              isGateway={node.name === gateway}
               member={members.find(({ name }) => name === node.name)}
             />
           ))}
@@ -51,10 +54,11 @@ interface NodeProps {
   readonly member: Member | undefined;
   /** True if enough members would remain for all copies. */
   readonly hasSpare: boolean;
+  readonly isGateway: boolean;
   readonly press: Press;
 }
 
-function Node({ node: { number, name, state, pid }, member, hasSpare, press }: NodeProps): VNode {
+function Node({ node: { number, name, state, pid }, member, hasSpare, isGateway, press }: NodeProps): VNode {
   const action = useAction();
   const button = (path: string, label: string, look: string): VNode => (
     <button
@@ -85,10 +89,14 @@ function Node({ node: { number, name, state, pid }, member, hasSpare, press }: N
           ? `${formatRate(figures.total.perSecond)} ops/s · ${plural(figures.hints.count, 'hint')}`
           : 'no figures'}
       </p>
-      <div class="row">
-        {state === 'running' ? button('kill', 'Kill', 'danger') : button('start', 'Start', 'primary')}
-        {state === 'running' && hasSpare && member?.change !== 'leaving' && button('remove', 'Remove', '')}
-      </div>
+      {isGateway ? (
+        <p class="muted">It must stay: this page reaches no other node.</p>
+      ) : (
+        <div class="row">
+          {state === 'running' ? button('kill', 'Kill', 'danger') : button('start', 'Start', 'primary')}
+          {state === 'running' && hasSpare && member?.change !== 'leaving' && button('remove', 'Remove', '')}
+        </div>
+      )}
       <Failure error={action.error} />
     </li>
   );

@@ -30,13 +30,14 @@ export function TryIt(props: ClusterViewProps): VNode {
   }
   if (state === undefined) return <Loading />;
   const [oldest] = keyspaces;
+  const gateway = session.connection.isForwarded ? cluster.home : undefined;
   return (
     <>
       <HealthBanner status={status} cluster={cluster} />
       <div class="columns try-it">
         <div class="stack wide">
           <Load load={state.load} press={press} />
-          <Nodes state={state} members={cluster.members} keyspaces={keyspaces} press={press} />
+          <Nodes {...{ state, keyspaces, press, gateway }} members={cluster.members} />
           <div class="charts pair">
             <Chart kind={chartKinds.operations} history={cluster.history} />
             <Chart kind={chartKinds.hints} history={cluster.history} />

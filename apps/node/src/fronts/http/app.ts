@@ -21,6 +21,7 @@ import { addRemovalRoute } from './cluster/removal-route.ts';
 import { addRepairRoutes, type RepairRoutesDependencies } from './cluster/repair-routes.ts';
 import { addScalingRoute } from './cluster/scaling-route.ts';
 import { serveDashboard } from './dashboard/serve-dashboard.ts';
+import { relayToStarter, starterPaths } from './dashboard/starter-relay.ts';
 import { allowCrossOrigin, refuseForeignPages, refuseReboundPages } from './foreign-pages.ts';
 import { addKeyRoutes, keyHandlers, type KeyRoutesDependencies } from './keys/key-routes.ts';
 import { keyShortcut, type Shortcut } from './keys/key-shortcut.ts';
@@ -76,7 +77,10 @@ export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
     if (error instanceof RequestError) dependencies.refused?.();
     return asProblem(error, log);
   };
-  app.use(serveDashboard({ starter: dependencies.starter }));
+  const { starter } = dependencies;
+  // The relay asks for no token, so a node that requires tokens has none.
+  if (starter !== undefined && access === undefined) app.use(starterPaths, relayToStarter(starter));
+  app.use(serveDashboard({ starter }));
   if (origins.length > 0) app.use(allowCrossOrigin(origins, access !== undefined));
   if (access !== undefined) app.use(requireAuthentication(access, log));
   else app.use(refuseReboundPages(origins, () => dependencies.status()?.members ?? []));

@@ -1,0 +1,35 @@
+/**
+ * `/ui/try-it/…`: passes the buttons of "Try it" on to the starter. A browser that reaches this node through a forwarded port cannot
+ * reach the starter's own port. These paths are not part of the API.
+ */
+import type { HttpBindings } from '@hono/node-server';
+import type { MiddlewareHandler } from 'hono';
+import { every } from 'hono/combine';
+import { Problem } from '../../../base/problem-details.ts';
+import { refuseForeignPages, refuseReboundPages } from '../foreign-pages.ts';
+
+export const starterPaths = '/ui/try-it/*';
+
+/** Only this node's own page may press a button: `--cors` opens the data to other pages, but not the processes. */
+export function relayToStarter(starter: string): MiddlewareHandler {
+  const relay: MiddlewareHandler<{ Bindings: HttpBindings }> = async ({ req: { method, path }, env }) => {
+    const button = /^\/ui\/try-it\/((?!v1\/)[\w/-]+)$/.exec(path)?.[1];
+    if (button === undefined || (method !== 'GET' && method !== 'POST')) {
+      throw new Problem('NOT_FOUND', '"Try it" has no such button');
+    }
+    // The starter obeys only the origins of its nodes.
+    const headers = { origin: `http://127.0.0.1:${env.incoming.socket.localPort}` };
+    const answer = await fetch(`${starter}/${button}`, { method, headers }).catch((cause: unknown) => {
+      throw new Problem('NOT_READY', 'the starter does not answer', { cause });
+    });
+    return new Response(await answer.text(), {
+      status: answer.status,
+      headers: { 'content-type': 'application/json', 'cache-control': 'no-store' },
+    });
+  };
+  return every(
+    refuseReboundPages([], () => []),
+    refuseForeignPages([]),
+    relay,
+  );
+}
