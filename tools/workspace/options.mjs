@@ -36,6 +36,9 @@ export function parseOptions(argv, env, line) {
     if (!line.names.includes(name)) throw new Refusal(`unknown option --${name}: ${line.usage}`);
     const value = attached === undefined ? argv[++index] : attached;
     if (value === undefined) throw new Refusal(`--${name} needs a value: ${line.usage}`);
+    const before = options.get(name);
+    if (before !== undefined && before !== value)
+      console.error(`--${name} takes one value: ${value} overrides ${before}`);
     options.set(name, value);
   }
   const given = [...options].map(([name, value]) => writeOption(name, value));

@@ -67,6 +67,22 @@ it('takes negative numbers and everything after -- as arguments', async () => {
   expect(JSON.parse(String(await runCommand(['recover', 'a', '--json'], 'kv')))).toEqual({ done: true });
 });
 
+describe.each(commands)('$name', (command) => {
+  it('warns of each option that overrides another, and of no other', () => {
+    const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+    onTestFinished(() => write.mockRestore());
+    const args = Array<string>(command.args[0]).fill('1');
+    for (const [name, { type, multiple, choices = ['-1', 'b'] }] of Object.entries(command.options)) {
+      const [first = '', last] = choices;
+      if (type === 'boolean' || last === undefined) continue;
+      write.mockClear();
+      parseCommandLine([...args, `--${name}`, first, `--${name}=${first}`, `--${name}`, last], command, '');
+      const warnings = multiple ? [] : [`--${name} takes one value: "${last}" overrides "${first}"\n`];
+      expect(write.mock.calls.map(([text]) => text)).toEqual(warnings);
+    }
+  });
+});
+
 it('prints an error as JSON on standard error, with its code', async () => {
   const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   onTestFinished(() => write.mockRestore());
@@ -102,6 +118,8 @@ it.each([
   [['token', 'lst'], 'there is no command token lst (did you mean kv token list?)'],
   [['status', '--chekc'], "Unknown option '--chekc' (did you mean --check?)"],
   [['status', '--constructor'], "Unknown option '--constructor':"],
+  [['put', 'k', '-Xmx2g'], 'if -Xmx2g is an argument, put -- before it'],
+  [['delete', '--prefix', '-x'], 'if -x is its value, write --prefix=-x'],
   [['--json', 'status'], 'write the command before --json'],
   [['completion', 'fish'], 'there is no completion for fish'],
   [['start', '5'], 'cannot tell what 5 means here: write kv start --nodes 5'],

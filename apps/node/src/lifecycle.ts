@@ -41,7 +41,8 @@ class Lifecycle {
   }
 
   async start(): Promise<void> {
-    const config = readConfig(this.#host.argv.slice(2), this.#host.env);
+    const warn = (warning: string): void => void this.#host.stderr.write(`${this.#who}: ${warning}\n`);
+    const config = readConfig(this.#host.argv.slice(2), this.#host.env, warn);
     if (config === 'help') {
       this.#host.stdout.write(`${helpText()}\n`);
       return;

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { limits, parseOptions, readAutoscale, readDataFolder, readNumber } from '../options.mjs';
 import { root } from './repository.ts';
 
@@ -120,4 +120,11 @@ describe('the data folder', () => {
     const { options } = parseOptions(['--data', ''], {}, start);
     expect(() => readDataFolder(options, {})).toThrow('--data needs the name of a folder, got an empty one');
   });
+});
+
+it('warns of an option that overrides another', () => {
+  const warn = vi.spyOn(console, 'error').mockReturnValueOnce();
+  expect(parseOptions(['--nodes', '5', '--nodes=3'], {}, start).options.get('nodes')).toBe('3');
+  expect(warn.mock.calls).toEqual([['--nodes takes one value: 3 overrides 5']]);
+  warn.mockRestore();
 });

@@ -1,6 +1,7 @@
 import { parseArgs } from 'node:util';
 import { usageError } from '../terminal/command-error.ts';
-import type { Command, Invocation } from './command.ts';
+import { warn } from '../terminal/say.ts';
+import type { Command, Invocation, Option } from './command.ts';
 import { optionsOf } from './options.ts';
 import { closest, didYouMean } from './suggest.ts';
 
@@ -17,12 +18,19 @@ export function parseCommandLine(
   usage: string,
 ): Pick<Invocation, 'options' | 'args' | 'json'> {
   const options = optionsOf(command);
-  const refuse = (reason: string): Error => usageError(`${reason}: write ${usage}`);
+  const refuse = (reason: string, hint = ''): Error => usageError(`${reason}: write ${usage}${hint && `\n${hint}`}`);
   const config = { args: words.map((word) => word.replace(/^(?=-\.?\d)/, mark)), options, allowPositionals: true };
-  for (const token of parseArgs({ ...config, strict: false, tokens: true }).tokens) {
-    if (token.kind !== 'option' || Object.hasOwn(options, token.name)) continue;
-    const meant = closest(token.name, Object.keys(options)).map((name) => `--${name}`);
-    throw refuse(`Unknown option '${token.rawName}'${didYouMean(token.name.length > 1 ? meant : [])}`);
+  const given = parseArgs({ ...config, strict: false, tokens: true }).tokens.filter((token) => token.kind === 'option');
+  for (const { name, rawName, index, value, inlineValue } of given) {
+    if (!Object.hasOwn(options, name)) {
+      const meant = name.length > 1 ? closest(name, Object.keys(options)).map((other) => `--${other}`) : [];
+      const mayBeArgument = meant.length === 0 && command.args[1] > 0;
+      const hint = `if ${words[index]} is an argument, put -- before it, and all options before the --`;
+      throw refuse(`Unknown option '${rawName}'${didYouMean(meant)}`, mayBeArgument ? hint : '');
+    }
+    if (inlineValue === false && /^-./.test(value)) {
+      throw refuse(`${rawName} needs a value`, `if ${value} is its value, write --${name}=${value}`);
+    }
   }
   let parsed: { readonly values: object; readonly positionals: readonly string[] };
   try {
@@ -42,7 +50,22 @@ export function parseCommandLine(
   const [min, max] = command.args;
   if (args.length < min) throw refuse('something is missing');
   if (args.length > max) throw refuse(`cannot tell what ${args[max]} means here`);
+  warnOfOverridden(given, options);
   return { options: values, args, json: values['json'] === true };
+}
+
+/** Only a warning, because a script may override the options of its own wrapper on purpose. */
+function warnOfOverridden(
+  given: readonly { readonly name: string; readonly value: string | undefined }[],
+  options: Readonly<Record<string, Option>>,
+): void {
+  const earlier = new Map<string, string>();
+  for (const { name, value } of given) {
+    const shown = JSON.stringify(unmarked(value));
+    const before = earlier.get(name) ?? shown;
+    if (before !== shown && !options[name]?.multiple) warn(`--${name} takes one value: ${shown} overrides ${before}`);
+    earlier.set(name, shown);
+  }
 }
 
 /** True if one of these options stands before a `--`, after which all words are arguments. */

@@ -9,11 +9,15 @@ import { counted } from './keys.ts';
 const batchLength = 65_536;
 const batchMs = 100;
 
-/** A slow reader of the output slows the scan down, so memory stays flat. The lines before an error are printed too. */
+/**
+ * Returns the number of lines. A slow reader of the output slows the scan down, so memory stays flat. The lines before an error are
+ * printed too.
+ */
 export async function printLines<Value>(
   entries: AsyncIterable<ScanEntry<Value>>,
   lineOf: (entry: ScanEntry<Value>) => string,
-): Promise<void> {
+): Promise<number> {
+  let count = 0;
   let batch = '';
   let dueAt = 0;
   const flush = (): Promise<void> => {
@@ -24,9 +28,11 @@ export async function printLines<Value>(
   };
   try {
     for await (const entry of entries) {
+      count += 1;
       batch += `${lineOf(entry)}\n`;
       if (batch.length >= batchLength || Date.now() >= dueAt) await flush();
     }
+    return count;
   } finally {
     if (batch !== '') await flush();
   }

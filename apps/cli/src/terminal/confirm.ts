@@ -13,9 +13,10 @@ export async function confirm(effect: string, yes: boolean): Promise<void> {
   if (!process.stdin.isTTY || !process.stderr.isTTY) {
     throw new CommandError(`${effect}: add --yes to confirm`, 'CONFIRMATION_NEEDED');
   }
-  const lines = createInterface({ input: process.stdin, output: process.stderr });
+  // In raw mode Ctrl-C would be a key and no signal, and the loop of a shell would go on.
+  const lines = createInterface({ input: process.stdin, output: process.stderr, terminal: false });
   const answer = await new Promise<string>((resolve) => {
-    // Ctrl-C and Ctrl-D close the interface.
+    // Ctrl-D closes the interface.
     lines.once('close', () => resolve(''));
     lines.question(`${printable(effect)}. Continue? [y/N] `, resolve);
   });

@@ -1,4 +1,5 @@
-import { afterEach, expect, it, vi } from 'vitest';
+import { spawnSync } from 'node:child_process';
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { untilStopped } from './until-stopped.ts';
 
 afterEach(() => {
@@ -6,6 +7,7 @@ afterEach(() => {
 });
 
 it('a command cleans up after a Ctrl-C, which npm passes on, and ends at once at the next one', async () => {
+  onTestFinished(() => void process.off('exit', process.listeners('exit').at(-1)!));
   const exit = vi.spyOn(process, 'exit').mockImplementation(() => undefined as never);
   const now = vi.spyOn(performance, 'now').mockReturnValue(10_000);
   let end = (): void => undefined;
@@ -25,4 +27,22 @@ it('a command cleans up after a Ctrl-C, which npm passes on, and ends at once at
   expect(exit).toHaveBeenCalledWith(1);
   end();
   expect(await stopped).toBe(true);
+});
+
+it.each([
+  ['SIGINT', 1, { status: null, signal: 'SIGINT' }],
+  ['SIGINT', 0, { status: 0, signal: null }],
+  ['SIGTERM', 1, { status: 1, signal: null }],
+])('after %s, a command with exit code %i cleans up and ends with %j', (signal, exitCode, end) => {
+  const program = `
+    import { untilStopped } from '${new URL('../../dist/terminal/until-stopped.js', import.meta.url).href}';
+    process.on('exit', () => console.log('cleaned up'));
+    await untilStopped((stopped) => new Promise((resolve) => {
+      const waiting = setTimeout(resolve, 60_000);
+      stopped.onabort = () => resolve(clearTimeout(waiting));
+      process.kill(process.pid, '${signal}');
+    }));
+    process.exitCode = ${exitCode};`;
+  const ended = spawnSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' });
+  expect(ended).toMatchObject({ ...end, stdout: 'cleaned up\n' });
 });

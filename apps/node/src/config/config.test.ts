@@ -101,6 +101,13 @@ describe('the configuration', () => {
     expect(readConfig(args, {})).toMatchObject({ allowAddress: ['10.1.0.1', '10.1.0.2'] });
   });
 
+  it('warns of a flag that overrides another', () => {
+    const warnings: string[] = [];
+    const args = [...needed, '--data', 'e', '--node', 'node-1', '--cors', '*', '--cors', 'http://a'];
+    expect(readConfig(args, {}, (warning) => warnings.push(warning))).toMatchObject({ data: 'e' });
+    expect(warnings).toEqual(['--data is given twice, and only the last value counts']);
+  });
+
   it('prefers flags to variables, and those to the file', () => {
     const file = fileWith(
       'all.yaml',

@@ -11,6 +11,7 @@ import { addressForm, addressRangeForm, isAddress, isAddressRange } from '../bas
 import { parseDuration } from '../base/duration.ts';
 import { decodeSavedText } from '../base/saved-text.ts';
 import { autoscalingOptions } from './autoscaling-options.ts';
+import { type FlagOption, readFlags, type Warn } from './flags.ts';
 import { defaultMemoryBudget, memoryOptions } from './memory-budget.ts';
 import { redisOptions } from './redis-options.ts';
 import { readTopologyFile } from './topology-file.ts';
@@ -273,11 +274,12 @@ export function helpText(): string {
 }
 
 /**
+ * @param warn is told of each flag that overrides an earlier one
  * @returns `'help'` when help was asked for
  * @throws ConfigError naming every fault
  */
-export function readConfig(args: readonly string[], environment: NodeJS.ProcessEnv): Config | 'help' {
-  const flags = readFlags(args);
+export function readConfig(args: readonly string[], environment: NodeJS.ProcessEnv, warn?: Warn): Config | 'help' {
+  const flags = readFlags(args, optionFor, warn);
   if (flags.help) return 'help';
   const faults = [...flags.faults];
   const path = flags.config ?? environment['KV_CONFIG'];
@@ -289,45 +291,11 @@ export function readConfig(args: readonly string[], environment: NodeJS.ProcessE
   return { ...checked.data, memoryBudget };
 }
 
-interface Flags {
-  readonly options: Record<string, unknown>;
-  readonly config?: string;
-  readonly help: boolean;
-  readonly faults: string[];
-}
-
-function readFlags(args: readonly string[]): Flags {
-  const options: Record<string, unknown> = {};
-  const faults: string[] = [];
-  let config: string | undefined;
-  const rest = [...args];
-  for (let argument = rest.shift(); argument !== undefined; argument = rest.shift()) {
-    if (argument === '--help' || argument === '-h') return { options, help: true, faults };
-    const [flag = '', inline] = splitOnce(argument, '=');
-    const isConfig = flag === '--config';
-    const key = Object.keys(configSchema.shape).find((name) => flagOf(name) === flag);
-    if (key === undefined && !isConfig) {
-      faults.push(`there is no option ${JSON.stringify(argument)}`);
-      continue;
-    }
-    const isSwitch = key !== undefined && isSwitchOption(key);
-    const value = inline ?? (isSwitch ? true : nextValue(rest));
-    if (value === undefined) faults.push(`${flag} needs a value`);
-    else if (isConfig) config = String(value);
-    else if (key !== undefined) options[key] = merged(options[key], value, key);
-  }
-  return { options, help: false, faults, ...(config !== undefined && { config }) };
-}
-
-/** A value is whatever follows, unless it looks like the next flag. */
-function nextValue(rest: string[]): string | undefined {
-  return rest[0]?.startsWith('--') ? undefined : rest.shift();
-}
-
-/** Repeating a flag extends a list. For other options the last value wins. */
-function merged(before: unknown, value: unknown, key: string): unknown {
+function optionFor(flag: string): FlagOption | undefined {
+  const key = Object.keys(configSchema.shape).find((name) => flagOf(name) === flag);
+  if (key === undefined) return undefined;
   const isList = Array.isArray(configSchema.shape[key as keyof Config].safeParse(undefined).data);
-  return isList && typeof before === 'string' ? `${before},${String(value)}` : value;
+  return { key, isList, isSwitch: isSwitchOption(key) };
 }
 
 function readEnvironment(environment: NodeJS.ProcessEnv): Record<string, unknown> {
@@ -372,11 +340,6 @@ function flagOf(key: string): string {
 
 function variableOf(key: string): string {
   return `KV_${key.replaceAll(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase()}`;
-}
-
-function splitOnce(text: string, separator: string): [string, string?] {
-  const at = text.indexOf(separator);
-  return at < 0 ? [text] : [text.slice(0, at), text.slice(at + 1)];
 }
 
 function oneLine(error: unknown): string {

@@ -2,6 +2,7 @@
 import type { ScanBounds, WriteOptions } from '@kv/client-sdk';
 import type { Invocation, Report } from '../../command-line/command.ts';
 import { type ConditionOptions, conditionsOf, type LevelOptions, levelsOf } from '../../data/call-options.ts';
+import { warnIfPattern } from '../../data/empty-scan.ts';
 import { failureAfter } from '../../data/failures.ts';
 import { InFlight } from '../../data/in-flight.ts';
 import { counted, type RangeOptions, readBounds, readKey } from '../../data/keys.ts';
@@ -44,7 +45,8 @@ async function deleteRange(options: Options): Promise<Report> {
   return withKeyspace(options, async (open) => {
     const levels = levelsOf(options, open.info);
     const total = await countKeys(open.keyspace.scan({ ...bounds, values: false }));
-    if (total > 0) await confirm(`this deletes ${counted(total, 'key')} of keyspace ${open.info.name}`, options.yes);
+    if (total === 0) warnIfPattern(options.prefix);
+    else await confirm(`this deletes ${counted(total, 'key')} of keyspace ${open.info.name}`, options.yes);
     const deleted =
       total === 0 ? 0 : await untilStopped((stopped) => deleteAll(open, { bounds, levels, total, stopped }));
     return { text: `deleted ${counted(deleted, 'key')}`, json: { deleted } };

@@ -2,6 +2,7 @@
 import { tokenCount, tokenOf } from '@kv/hash-ring';
 import type { Invocation } from '../../command-line/command.ts';
 import { type LevelOptions, levelsOf } from '../../data/call-options.ts';
+import { warnOfEmptyExport } from '../../data/empty-scan.ts';
 import { exportLine } from '../../data/entry-line.ts';
 import { failureAfter } from '../../data/failures.ts';
 import { counted, type RangeOptions, readBounds } from '../../data/keys.ts';
@@ -15,7 +16,7 @@ type Options = KeyspaceOptions & RangeOptions & LevelOptions;
 /** The progress bar is computed once for this many keys. */
 const keysPerStep = 64;
 
-export async function run({ options, args: [prefix] }: Invocation<Options>): Promise<number> {
+export async function run({ options, args: [prefix], kv }: Invocation<Options>): Promise<number> {
   const bounds = readBounds(prefix, options);
   let exported = 0;
   await withKeyspace(options, ({ keyspace, info }) => {
@@ -34,6 +35,7 @@ export async function run({ options, args: [prefix] }: Invocation<Options>): Pro
       throw failureAfter(error, 'the export is incomplete', {});
     });
   });
-  if (process.stderr.isTTY && !process.stdout.isTTY) warn(`exported ${counted(exported, 'key')}`);
+  if (exported === 0) warnOfEmptyExport(prefix, options.keyspace, kv);
+  else if (process.stderr.isTTY && !process.stdout.isTTY) warn(`exported ${counted(exported, 'key')}`);
   return 0;
 }

@@ -155,6 +155,22 @@ it.each([
   expect(await shell(line)).toMatchObject({ code: 1, out: '', err: expect.stringContaining(message) as unknown });
 });
 
+it.each([
+  ['list user:*', 'no key begins with user:*: a prefix has no wildcards, so write user:\n'],
+  ['list * --count', 'an empty prefix matches all keys'],
+  ['delete --prefix user:*:cart', 'so write user:, and filter'],
+  ['export user:*', 'a prefix has no wildcards'],
+  ['export backup.jsonl', 'begins with backup.jsonl. To write a file, redirect the output: kv export > backup.jsonl'],
+  ['keyspace create hour --ttl 3600', '--ttl 3600 has no unit, so it means milliseconds (3.6 s): write 3600s'],
+])('%s warns', async (line, message) => {
+  expect(await shell(line)).toMatchObject({ code: 0, err: expect.stringContaining(message) as unknown });
+});
+
+it('list does not warn of a plain prefix that matches nothing, or of a star that is part of a key', async () => {
+  await shell('put star*1 x');
+  expect([(await shell('list nothing')).err, (await shell('list star*')).err]).toEqual(['', '']);
+});
+
 it('atomic makes all its operations or none, and reads versions for its checks', async () => {
   const { version } = await json('atomic check t1 absent put t1 x increment t2 -5 delete t3 -k strong');
   const read = `t1\t${version}\tx\nt2\t${version}\t-5\nt3\tabsent\n`;

@@ -2,6 +2,7 @@
 import { type Destination, type Grant, issueToken } from '../../admin/tokens.ts';
 import type { Invocation, Report } from '../../command-line/command.ts';
 import { usageError } from '../../terminal/command-error.ts';
+import { warnIfNoUnit } from '../../terminal/units.ts';
 
 interface Options extends Destination {
   readonly allow: readonly string[];
@@ -14,6 +15,7 @@ export async function run({ options, args: [name], usage }: Invocation<Options>)
   const { admin, metrics, ttl } = options;
   const allow = options.allow.map(readGrant);
   if (allow.length === 0 && !admin && !metrics) throw usageError(`say what it may do: write ${usage}`);
+  warnIfNoUnit('ttl', ttl);
   return issueToken(options, '/v1/access', { name, allow, admin, metrics, ttl });
 }
 

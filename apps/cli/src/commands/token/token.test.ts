@@ -7,6 +7,7 @@ import { idOfToken } from '@kv/node/formats';
 import { eventually, freePorts, memberId, TestCertificates, TestCluster } from '@kv/node/testing';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { token as run } from '../../testing/commands.ts';
+import { shell } from '../../testing/shell.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'kv-token-'));
 const certificates = await TestCertificates.create();
@@ -35,6 +36,12 @@ afterAll(async () => {
 
 const kv = (...args: readonly string[]): Promise<string> => run(args);
 const idIn = (printed: string): string => idOfToken(printed.replace('export KV_TOKEN=', '')) ?? '';
+
+it('warns of a time without a unit', async () => {
+  const { out, err } = await shell('token create brief --metrics --ttl 3600000');
+  expect(err).toContain('--ttl 3600000 has no unit, so it means milliseconds (3600 s)');
+  await kv('revoke', idIn(out.trim()));
+});
 
 it('makes tokens, shows what they may do, replaces and revokes them', async () => {
   const rights = ['--allow', 'get,put shop/cart: 1', '--allow', 'scan *', '--metrics', '--ttl', '2d'];
