@@ -45,7 +45,8 @@ it('a starting member says that it knows another one only through others, until 
   const late = cluster.members[2]!;
   const viewOf = (at: TestMember, other: TestMember) => at.node!.status().members.find(({ id }) => id === other.id);
   cluster.cut(a, late);
-  await cluster.restart(late);
+  for (const other of cluster.members.slice(1)) cluster.join(late, other);
+  (await cluster.open(late)).start();
   await cluster.elapseUntil(() => late.node!.ready && viewOf(late, a)?.state === 'alive');
   expect(late.node!.status().members.map(({ indirect }) => indirect)).toEqual([true, undefined, undefined]);
   cluster.heal();
