@@ -11,7 +11,10 @@ const fileName = z.string().regex(/^\w[\w.-]{0,199}$/);
 
 const documentSchema = z.object({
   format: z.literal('kv-backup'),
-  version: z.literal(1),
+  /** 2 if it is encrypted, so that earlier releases refuse it. */
+  version: z.literal([1, 2]),
+  /** The public keys, sorted. */
+  encryptedFor: z.array(z.string().regex(/^age1[a-z0-9]+$/)).optional(),
   /** Nothing in the copies has a later stamp. */
   created: z.iso.datetime(),
   clusterId: z.guid(),
@@ -40,7 +43,17 @@ export type BackedUpKeyspace = BackupDocument['keyspaces'][number];
 
 const format: JsonFormat<BackupDocument> = {
   schema: documentSchema,
-  checked: ['created', 'clusterId', 'founding', 'follows', 'partitions', 'keyspaces', 'absent', 'members'],
+  checked: [
+    'created',
+    'clusterId',
+    'founding',
+    'follows',
+    'partitions',
+    'keyspaces',
+    'absent',
+    'members',
+    'encryptedFor',
+  ],
 };
 
 export interface Backup {
@@ -76,6 +89,11 @@ export function filesOf({ members }: Pick<BackupDocument, 'members'>): string[] 
 /** Equal for backups of the same data. A cluster that is founded anew on empty folders keeps its id, but has another origin. */
 export function originOf({ clusterId, founding }: BackupDocument): string {
   return founding === defaultFounding ? `cluster ${clusterId}` : `cluster ${clusterId}, founding ${founding}`;
+}
+
+/** True if both are encrypted for the same keys, or neither is encrypted. */
+export function haveSameKeys(a: BackupDocument, b: BackupDocument): boolean {
+  return a.encryptedFor?.join() === b.encryptedFor?.join();
 }
 
 /** @throws CommandError */

@@ -5,6 +5,7 @@ import { replayLog as replayOperations } from '@kv/cluster-node';
 import { readLog, type StorageEngine, StorageError } from '@kv/lsm-storage';
 import type { BackedUpMember, Backup } from './backup-document.ts';
 import { digestOfFile } from './digest.ts';
+import type { PrivateKeys } from './encryption.ts';
 import { countIntactMarks, folderOfLog, type LogIndex, type LogMark, pathOfIndex, readIndex } from './log-index.ts';
 import type { Target } from './target.ts';
 
@@ -41,6 +42,8 @@ export interface ReplayOptions {
   /** A temporary folder for the segments, which must not exist yet. */
   readonly folder: string;
   readonly stopped: AbortSignal;
+  /** Undefined if the backup is not encrypted. */
+  readonly keys?: PrivateKeys | undefined;
 }
 
 /** A member's log lacks segments, or has damaged ones. */
@@ -60,7 +63,7 @@ export async function replayLog(
   target: Target,
   name: string,
   { id, sequence }: BackedUpMember,
-  { until, marks, into, folder, stopped }: ReplayOptions,
+  { until, marks, into, folder, stopped, keys }: ReplayOptions,
 ): Promise<void> {
   await mkdir(folder);
   const all = await listSegments(target, name, id);
@@ -73,6 +76,7 @@ export async function replayLog(
     const intact = await countIntactMarks(marks, id, segments, (each) => digestOfFile(join(folder, each), stopped));
     if (intact < marks.length) throw new IncompleteLog(marks, intact);
   }
+  for (const segment of segments) await keys?.decrypt(join(folder, segment), stopped);
   for await (const operations of readLog(folder, { after: sequence })) {
     await replayOperations(operations, into, until.getTime());
   }

@@ -15,16 +15,16 @@ export function describeBackup(target: Target, copied: CopiedCluster): string {
   const files = `${filesOf(document).length} files, ${newFiles} of them new (${megabytes(newBytes)})`;
   return [
     ...warnings,
-    `backup ${name} of ${present.length} members is in ${target.name}: ${files}`,
+    `backup ${name} of ${present.length} members is in ${target.name}${document.encryptedFor ? ', encrypted' : ''}: ${files}`,
     ...(absent.length === 0 ? [] : [`without ${absent.join(', ')}: the others have copies of all keys`]),
   ].join('\n');
 }
 
 /** A backup as `--json` shows it. `until` is the latest moment that it can restore. */
 export function viewBackup({ name, document, created, latest }: BackupSpan): object {
-  const { clusterId, founding } = document;
+  const { clusterId, founding, encryptedFor } = document;
   const [members, keyspaces] = [document.members, document.keyspaces].map((all) => all.map((each) => each.name));
-  return { name, created, until: latest, clusterId, founding, members, keyspaces };
+  return { name, created, until: latest, clusterId, founding, members, keyspaces, encryptedFor };
 }
 
 /**

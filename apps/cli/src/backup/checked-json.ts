@@ -7,7 +7,7 @@ import type { Target } from './target.ts';
 
 export interface JsonFormat<Value> {
   readonly schema: z.ZodType<Value>;
-  /** The fields that the checksum covers, in this order. */
+  /** The fields that the checksum covers, in this order. It leaves out those that a file does not have. */
   readonly checked: readonly (keyof Value & string)[];
 }
 
@@ -54,6 +54,6 @@ function describeIssue({ path, message }: z.core.$ZodIssue): string {
 }
 
 function checksumOf(value: object, fields: readonly string[]): string {
-  const values = fields.map((field) => (value as Record<string, unknown>)[field]);
+  const values = fields.map((field) => (value as Record<string, unknown>)[field]).filter((each) => each !== undefined);
   return createHash('sha256').update(JSON.stringify(values)).digest('hex');
 }

@@ -13,6 +13,7 @@ import {
   writeDocument,
 } from './backup-document.ts';
 import { type Copies, copyAtOnce, type CopyAtOnceOptions } from './copy-at-once.ts';
+import type { Encryption } from './encryption.ts';
 import { fetchFile } from './fetch-file.ts';
 import { areTooFewLeft, askEach, discardCopies, type Member, reportStored } from './members.ts';
 import { repeatDuring } from './repeat-during.ts';
@@ -34,20 +35,25 @@ export interface CopyOptions extends CopyAtOnceOptions {
   /** Called every ten seconds while files are copied, which may take hours. */
   readonly meanwhile?: ((copies: Pick<Copies, 'path' | 'present'>) => Promise<unknown>) | undefined;
   readonly everyMs?: number;
+  readonly encryption?: Encryption | undefined;
 }
 
 /** @throws CommandError: then the target has no description of this backup */
 export async function copyCluster(endpoint: Endpoint, target: Target, options: CopyOptions): Promise<CopiedCluster> {
-  const { name, follows = false, stopped, meanwhile, everyMs = 10_000 } = options;
+  const { name, follows = false, encryption, meanwhile, everyMs = 10_000 } = options;
   const copies = await copyAtOnce(endpoint, options);
   const { path, present, absent, created, clusterId, founding, partitions, keyspaces } = copies;
-  const transfer = new Transfer(endpoint, target, copies, stopped);
+  const transfer = new Transfer(endpoint, target, copies, options);
   let isWritten = false;
   const listFiles = async (): Promise<CopiedStorage[]> =>
     (await askEach(endpoint, present, 'GET', `${path}/files`)) as CopiedStorage[];
   const storeAll = async (): Promise<BackupDocument> => {
     const copied = await listFiles();
-    const header = { format: 'kv-backup', version: 1, created, clusterId, founding, follows } as const;
+    const version =
+      encryption === undefined
+        ? { version: 1 as const }
+        : { version: 2 as const, encryptedFor: [...encryption.publicKeys] };
+    const header = { format: 'kv-backup', ...version, created, clusterId, founding, follows } as const;
     const contents = { ...header, partitions, keyspaces, absent: absent.length };
     const [first] = await Promise.all([transfer.storeAll(copied), transfer.verifySources()]);
     // The files may have taken hours: another command may have used the name meanwhile.
@@ -89,14 +95,16 @@ class Transfer {
   readonly #endpoint: Endpoint;
   readonly #target: Target;
   readonly #copies: Copies;
+  readonly #encryption: Encryption | undefined;
   readonly #failed = new AbortController();
   readonly #signals: AbortSignal[];
 
-  constructor(endpoint: Endpoint, target: Target, copies: Copies, stopped: AbortSignal | undefined) {
+  constructor(endpoint: Endpoint, target: Target, copies: Copies, { stopped, encryption }: CopyOptions) {
     this.files = new StoredFiles(target);
     this.#endpoint = endpoint;
     this.#target = target;
     this.#copies = copies;
+    this.#encryption = encryption;
     this.#signals = [this.#failed.signal, ...(stopped === undefined ? [] : [stopped])];
   }
 
@@ -146,7 +154,7 @@ class Transfer {
     const stored: Record<string, string> = {};
     for (const file of files) {
       over.throwIfAborted();
-      const intact = await this.#firstIntact(folder, known.get(stemOf(file)) ?? [], over);
+      const intact = await this.#firstIntact(folder, known.get(stemOf(file, this.#encryption)) ?? [], over);
       stored[file.name] = intact ?? (await this.#fetch(member, file, over));
     }
     return { id: member.id, name: member.name, sequence, files: stored };
@@ -165,9 +173,15 @@ class Transfer {
 
   /** @returns the name of the file in the member's folder */
   async #fetch(member: Member, file: CopiedStorage['files'][number], stopped: AbortSignal): Promise<string> {
-    const asked = { member, path: `${this.#copies.path}/files/${file.name}`, ...file, stopped };
+    const asked = {
+      member,
+      path: `${this.#copies.path}/files/${file.name}`,
+      ...file,
+      stopped,
+      encryption: this.#encryption,
+    };
     const { path, sha256 } = await fetchFile(this.#endpoint, asked, this.#target);
-    const stored = stemOf(file) + sha256;
+    const stored = stemOf(file, this.#encryption) + sha256;
     const damage = await this.files.keep(path, `${folderOf(member)}/${stored}`, stopped);
     if (damage !== undefined)
       throw new CommandError(`${this.#target.name} does not keep what it is given: ${damage}`, 'BACKUP_DAMAGED');

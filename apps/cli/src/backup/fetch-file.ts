@@ -9,6 +9,7 @@ import { pipeline } from 'node:stream/promises';
 import { splitAddress } from '@kv/node/formats';
 import { authOf, type Endpoint } from '../admin/endpoint.ts';
 import { CommandError } from '../terminal/command-error.ts';
+import type { Encryption } from './encryption.ts';
 import type { Target } from './target.ts';
 
 export interface MemberFile {
@@ -21,18 +22,19 @@ export interface MemberFile {
   readonly silentMs?: number;
   /** Ends the fetch. */
   readonly stopped?: AbortSignal;
+  readonly encryption?: Encryption | undefined;
 }
 
 export interface FetchedFile {
   /** The local path of the file. */
   readonly path: string;
-  /** In hexadecimal digits. */
+  /** Of the local file, which may be encrypted. In hexadecimal digits. */
   readonly sha256: string;
 }
 
 /** @throws CommandError */
 export async function fetchFile(endpoint: Endpoint, file: MemberFile, target: Target): Promise<FetchedFile> {
-  const { member, name, bytes, stopped } = file;
+  const { member, name, bytes, stopped, encryption } = file;
   const local = await target.newFile();
   const response = await getFrom(endpoint, file);
   const hash = createHash('sha256');
@@ -50,15 +52,24 @@ export async function fetchFile(endpoint: Endpoint, file: MemberFile, target: Ta
     }
     return undefined;
   };
-  await pipeline(response, split, createWriteStream(local)).catch(({ code, message }: NodeJS.ErrnoException) => {
+  const encryptedHash = createHash('sha256');
+  /** Encrypts on the way, because the local file may be in the target already. */
+  const toLocal = async function* (pieces: AsyncIterable<Buffer>): AsyncGenerator<Uint8Array, void> {
+    if (encryption === undefined) return yield* split(pieces);
+    for await (const piece of encryption.encrypt(split(pieces))) {
+      encryptedHash.update(piece);
+      yield piece;
+    }
+  };
+  await pipeline(response, toLocal, createWriteStream(local)).catch(({ code, message }: NodeJS.ErrnoException) => {
     stopped?.throwIfAborted();
     const isFull = code === 'ENOSPC' || code === 'EDQUOT';
     const what = isFull ? 'this machine has no room for' : `${member.name} was cut off while it sent`;
     throw new CommandError(`${what} ${name} (${message})`, code);
   });
   const digest = hash.digest();
-  if (digest.equals(Buffer.concat(rest))) return { path: local, sha256: digest.toString('hex') };
-  throw new CommandError(`${name} of ${member.name} was damaged on its way`);
+  if (!digest.equals(Buffer.concat(rest))) throw new CommandError(`${name} of ${member.name} was damaged on its way`);
+  return { path: local, sha256: (encryption === undefined ? digest : encryptedHash.digest()).toString('hex') };
 }
 
 /** @throws CommandError */

@@ -6,7 +6,7 @@ import { StorageError } from '@kv/lsm-storage';
 import { digestOfFile } from './digest.ts';
 import type { Target } from './target.ts';
 
-/** Backups are not encrypted. */
+/** A backup may have all data as plain text. */
 const onlyForOwner = { recursive: true, mode: 0o700 };
 /** A command that has written no file for this long counts as killed. */
 const leftAfterMs = 86_400_000;

@@ -6,6 +6,7 @@ import { say, warn } from '../terminal/say.ts';
 import { removeLog } from './backup-log.ts';
 import { describeBackup, nameOf, warnWaiting } from './backup-report.ts';
 import { type CopiedCluster, copyCluster } from './copy-cluster.ts';
+import type { Encryption } from './encryption.ts';
 import { follow, type FollowSteps } from './follow.ts';
 import { LogFollower } from './log-follower.ts';
 import { removeOld } from './remove-old.ts';
@@ -17,6 +18,7 @@ interface FollowOptions {
   readonly stopped: AbortSignal;
   /** How often logs are fetched while files are copied. */
   readonly everyMs?: number;
+  readonly encryption?: Encryption | undefined;
 }
 
 export async function followUntilStopped(
@@ -91,7 +93,7 @@ async function beginFollowed(
   const name = nameOf(new Date());
   let log: LogFollower | undefined;
   const meanwhile = (copies: Pick<CopiedCluster, 'path' | 'present'>): Promise<unknown> => {
-    log ??= new LogFollower(target, name, copies);
+    log ??= new LogFollower(target, name, copies, options.encryption);
     return Promise.allSettled([log.fetchEarly(endpoint), last?.fetch(endpoint)]);
   };
   try {
@@ -104,7 +106,7 @@ async function beginFollowed(
       meanwhile,
       waiting: warnWaiting,
     });
-    return { copied, log: log ?? new LogFollower(target, name, copied) };
+    return { copied, log: log ?? new LogFollower(target, name, copied, options.encryption) };
   } catch (error) {
     if (log !== undefined) await removeLog(target, name, log.members).catch(() => undefined);
     throw error;

@@ -5,6 +5,7 @@ import { askMember } from '../admin/ask.ts';
 import type { Endpoint } from '../admin/endpoint.ts';
 import { CommandError } from '../terminal/command-error.ts';
 import { listDocuments } from './backup-document.ts';
+import type { Encryption } from './encryption.ts';
 import { fetchFile } from './fetch-file.ts';
 import { extendChain, folderOfLog, type LogIndex, withMark, writeIndex } from './log-index.ts';
 import { discardCopies, type Member, readMembers, reportStored } from './members.ts';
@@ -21,15 +22,22 @@ export class LogFollower {
   readonly path: string;
   readonly members: readonly Member[];
   readonly #target: Target;
+  readonly #encryption: Encryption | undefined;
   /** By member id. */
   readonly #ends = new Map<string, LogEnd>();
   #index: Required<Omit<LogIndex, 'until'>> = { found: [], marks: [] };
 
-  constructor(target: Target, name: string, copies: { readonly path: string; readonly present: readonly Member[] }) {
+  constructor(
+    target: Target,
+    name: string,
+    copies: { readonly path: string; readonly present: readonly Member[] },
+    encryption?: Encryption,
+  ) {
     this.name = name;
     this.path = copies.path;
     this.members = copies.present;
     this.#target = target;
+    this.#encryption = encryption;
   }
 
   /**
@@ -91,7 +99,7 @@ export class LogFollower {
   }
 
   async #copySegment(endpoint: Endpoint, member: Member, segment: LogSegment): Promise<void> {
-    const asked = { member, path: `${this.path}/log/${segment.name}`, ...segment };
+    const asked = { member, path: `${this.path}/log/${segment.name}`, ...segment, encryption: this.#encryption };
     const { path, sha256 } = await fetchFile(endpoint, asked, this.#target);
     await this.#target.keep(path, `${folderOfLog(this.name, member.id)}/${segment.name}`);
     this.#ends.set(member.id, { ...segment, chain: extendChain(this.#ends.get(member.id)?.chain ?? '', sha256) });

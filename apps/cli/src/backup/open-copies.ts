@@ -8,6 +8,7 @@ import { type BackedUpKeyspace, type BackedUpMember, folderOf } from './backup-d
 import { IncompleteLog, replayLog } from './backup-log.ts';
 import type { ChosenBackup } from './choose-backup.ts';
 import { digestOfFile } from './digest.ts';
+import type { PrivateKeys } from './encryption.ts';
 import { areTooFewLeft } from './members.ts';
 import { splitStoredName } from './stored-files.ts';
 import type { Target } from './target.ts';
@@ -26,6 +27,8 @@ export interface OpenCopiesOptions {
   /** For temporary files. */
   readonly folder: string;
   readonly stopped: AbortSignal;
+  /** Undefined if the backup is not encrypted. */
+  readonly keys?: PrivateKeys | undefined;
 }
 
 const mebibyte = 1024 * 1024;
@@ -47,17 +50,21 @@ export class OpenCopies {
     this.#backup = backup;
   }
 
-  static async open(target: Target, backup: ChosenBackup, { folder, stopped }: OpenCopiesOptions): Promise<OpenCopies> {
+  static async open(
+    target: Target,
+    backup: ChosenBackup,
+    { folder, ...options }: OpenCopiesOptions,
+  ): Promise<OpenCopies> {
     const { name, document, log } = backup;
     const opened = new OpenCopies(backup);
     const memoryBudget = memoryForEach(document.members.length);
     try {
       opened.#later = log && (await openStorage(join(folder, 'later'), { durability: 'none', memoryBudget }));
       for (const member of document.members) {
-        const copy = await openCopy(target, member, { folder: join(folder, member.id), stopped, memoryBudget });
+        const copy = await openCopy(target, member, { folder: join(folder, member.id), ...options, memoryBudget });
         opened.#copies.push(copy);
         if (log === undefined || opened.#later === undefined) continue;
-        const replay = { ...log, into: opened.#later, folder: join(folder, `log-${member.id}`), stopped };
+        const replay = { ...log, into: opened.#later, folder: join(folder, `log-${member.id}`), ...options };
         const damage = await damageIn(() => replayLog(target, name, member, replay));
         if (damage === undefined || copy.store === undefined) continue;
         await copy.store.close();
@@ -147,7 +154,7 @@ export class OpenCopies {
 async function openCopy(
   target: Target,
   member: BackedUpMember,
-  { folder, stopped, memoryBudget }: Pick<OpenCopiesOptions, 'folder' | 'stopped'> & { readonly memoryBudget: number },
+  { folder, stopped, keys, memoryBudget }: OpenCopiesOptions & { readonly memoryBudget: number },
 ): Promise<Copy> {
   await mkdir(folder);
   let store: StorageEngine | undefined;
@@ -156,10 +163,12 @@ async function openCopy(
       stopped.throwIfAborted();
       const path = `${folderOf(member)}/${stored}`;
       await target.fetch(path, join(folder, name));
-      // Runs and value files have a checksum for each block, so that their intact parts can be used. The other files must be exact.
-      if (/\.(run|values)$/.test(name)) continue;
-      if ((await digestOfFile(join(folder, name), stopped)) === splitStoredName(stored).sha256) continue;
-      throw new StorageError('CORRUPTION', `${path} is missing, or does not match its checksum`);
+      // Plain runs and value files have a checksum for each block, so that their intact parts can be used. The other files must be exact.
+      if (keys === undefined && /\.(run|values)$/.test(name)) continue;
+      if ((await digestOfFile(join(folder, name), stopped)) !== splitStoredName(stored).sha256) {
+        throw new StorageError('CORRUPTION', `${path} is missing, or does not match its checksum`);
+      }
+      await keys?.decrypt(join(folder, name), stopped);
     }
     store = await openStorage(folder, { readOnly: true, memoryBudget });
   });

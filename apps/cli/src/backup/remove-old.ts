@@ -4,6 +4,7 @@ import {
   filesOf,
   folderOf,
   type FoundBackups,
+  haveSameKeys,
   listDocuments,
   originOf,
   readDocuments,
@@ -21,7 +22,8 @@ export interface NewBackup extends Backup {
 const dayMs = 86_400_000;
 
 /**
- * Removes old backups of the same origin and kind as the new one, and the files that only they had.
+ * Removes old backups of the same origin and kind as the new one, and the files that only they had. Backups with other keys
+ * stay: this command cannot know that somebody has the private key of the new one.
  * @param keep with `--follow` a number of days, otherwise a number of good backups
  * @returns lines for the user
  */
@@ -39,11 +41,17 @@ export async function removeOld(
     throw new Error(`the description of backup ${made.name} is missing or damaged`);
   }
   const related = found.backups.filter(({ document }) => originOf(document) === originOf(made.document));
-  const others = related.filter(
+  const sameKind = related.filter(
     ({ name, document }) => name !== made.name && document.follows === made.document.follows,
   );
+  const others = sameKind.filter(({ document }) => haveSameKeys(document, made.document));
   const { old, warnings } = await chooseOld(others, made, keep, stopped);
   const lines = [...found.damaged.map(({ message }) => `${message}. It stays until you remove it`), ...warnings];
+  const foreign = sameKind.filter((backup) => !others.includes(backup)).map(({ name }) => name);
+  if (foreign.length > 0)
+    lines.push(
+      `these backups are not encrypted as the new one is, and stay until you remove them: ${foreign.join(', ')}`,
+    );
   for (const { name, document } of old) await removeLog(target, name, document.members, stopped);
   const isNeedless = needlessFiles(found, old);
   for (const folder of new Set(related.flatMap(({ document }) => document.members.map(folderOf)))) {

@@ -113,8 +113,9 @@ async function writeValues(
     bytes = 0;
   };
   for await (const { key, value, contentType, deadline } of valuesOf(from, keyspace)) {
-    const ttlMs = deadline === undefined ? 0 : Math.max(1, Math.ceil(deadline - Date.now()));
-    operations.push({ type: 'set', key, value, contentType, ttlMs, level, timeoutMs });
+    // Without a deadline, 0 overrides the time to live of the keyspace.
+    const expiry = deadline === undefined ? { ttlMs: 0 } : { expiresAt: deadline };
+    operations.push({ type: 'set', key, value, contentType, ...expiry, level, timeoutMs });
     bytes += key.length + value.length;
     if (operations.length >= maxOperations || bytes >= maxBytes) await write();
   }

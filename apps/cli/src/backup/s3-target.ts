@@ -1,6 +1,7 @@
 /**
  * Stores backups in S3 or a compatible service: `s3://BUCKET/FOLDER`. All settings come from the environment. The
- * client's own search for credentials is turned off, because it would contact the metadata addresses of a cloud.
+ * client's own search for credentials is off unless the user asks for it, because it may contact the metadata addresses
+ * of a cloud.
  */
 import { createHash, randomUUID } from 'node:crypto';
 import { createWriteStream } from 'node:fs';
@@ -41,6 +42,8 @@ const partBytes = 16 * 1024 * 1024;
 const maxParts = 10_000;
 
 export interface S3Options {
+  /** Lets the client search for credentials and region, and renew credentials that expire. */
+  readonly findsCredentials?: boolean;
   /** Settings of the client in addition to those from the environment. */
   readonly client?: S3.S3ClientConfig;
   /** The pause before each retry. A short outage or a `SlowDown` must not waste hours of work. */
@@ -76,8 +79,20 @@ export class S3Target implements Target {
   /** @throws CommandError */
   static async open(name: string, options: S3Options = {}): Promise<S3Target> {
     if (!form.test(name)) throw new CommandError(`storage is named like s3://BUCKET/FOLDER, got ${name}`, 'USAGE');
-    const client = { ...settingsIn(process.env), ...options.client };
-    return new S3Target(name, loadLibrary(), await makeTemporaryFolder(), { ...options, client });
+    const keys = options.findsCredentials === true ? {} : keysIn(process.env);
+    const client = { ...settingsIn(process.env), ...keys, ...options.client };
+    const target = new S3Target(name, loadLibrary(), await makeTemporaryFolder(), { ...options, client });
+    const { region, credentials } = target.#client.config;
+    try {
+      // Otherwise the first request would fail only after all its retries.
+      await region();
+      await credentials();
+      return target;
+    } catch (cause) {
+      await target.close();
+      const found = `the AWS client finds no region or no credentials: ${(cause as Error).message}`;
+      throw new CommandError(found, 'S3_NOT_SET_UP', { cause });
+    }
   }
 
   async newFile(): Promise<string> {
@@ -215,21 +230,23 @@ function isFinal({ name = '', $metadata }: Partial<S3.S3ServiceException>): bool
 const form = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,62})(?:\/([\w.-]+(?:\/[\w.-]+)*))?\/?$/;
 
 /** @throws CommandError */
-function settingsIn(environment: NodeJS.ProcessEnv): S3.S3ClientConfig {
-  const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey, AWS_SESSION_TOKEN } = environment;
-  const { AWS_REGION: region, AWS_ENDPOINT_URL, AWS_ENDPOINT_URL_S3 } = environment;
+function keysIn(environment: NodeJS.ProcessEnv): S3.S3ClientConfig {
+  const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = environment;
+  const { AWS_REGION: region, AWS_SESSION_TOKEN: sessionToken } = environment;
   if (!accessKeyId || !secretAccessKey || !region) {
     throw new CommandError(
-      'set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION, and AWS_ENDPOINT_URL for storage that is not from Amazon',
+      'set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION, and AWS_ENDPOINT_URL for storage that is not from Amazon. For a profile or a role, add --aws-credentials',
       'S3_NOT_SET_UP',
     );
   }
+  return { region, credentials: { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) } };
+}
+
+function settingsIn({ AWS_ENDPOINT_URL, AWS_ENDPOINT_URL_S3 }: NodeJS.ProcessEnv): S3.S3ClientConfig {
   return {
-    region,
     requestHandler: { connectionTimeout: 10_000, socketTimeout: 60_000 },
     // The client reads the endpoint itself. Most services other than Amazon's have no host name for each bucket.
     forcePathStyle: Boolean(AWS_ENDPOINT_URL_S3) || Boolean(AWS_ENDPOINT_URL),
-    credentials: { accessKeyId, secretAccessKey, ...(AWS_SESSION_TOKEN && { sessionToken: AWS_SESSION_TOKEN }) },
     // `auto` would look for the region at an address of the cloud.
     defaultsMode: 'standard',
     // Not all storage knows the checksums that the client adds by itself.

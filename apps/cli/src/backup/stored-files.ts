@@ -1,12 +1,16 @@
 /** Verifies the files that backups share in a target. The name of each file ends with its SHA-256. */
 import { type BackupDocument, filesOf } from './backup-document.ts';
+import type { Encryption } from './encryption.ts';
 import type { Target } from './target.ts';
 
 const digestDigits = 64;
 
-/** The start of a stored file's name, which is the same for the same file of a member in every backup. */
-export function stemOf({ name, modifiedMs }: { readonly name: string; readonly modifiedMs: number }): string {
-  return `${name}-${modifiedMs}-`;
+/** The start of a stored file's name, which is the same for the same file of a member in every backup with the same keys. */
+export function stemOf(
+  { name, modifiedMs }: { readonly name: string; readonly modifiedMs: number },
+  encryption?: Encryption,
+): string {
+  return `${name}-${modifiedMs}-${encryption === undefined ? '' : `${encryption.tag}-`}`;
 }
 
 export function splitStoredName(stored: string): { readonly stem: string; readonly sha256: string } {

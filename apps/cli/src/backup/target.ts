@@ -24,7 +24,14 @@ export interface Target {
   close(): Promise<void>;
 }
 
+/** The options that all commands of backups have. */
+export interface TargetOptions {
+  readonly 'aws-credentials'?: boolean;
+}
+
 /** @throws CommandError */
-export async function openTarget(name: string): Promise<Target> {
-  return name.startsWith('s3:') ? S3Target.open(name) : new FolderTarget(name);
+export async function openTarget(name: string, options: TargetOptions = {}): Promise<Target> {
+  return name.startsWith('s3:')
+    ? S3Target.open(name, { findsCredentials: options['aws-credentials'] === true })
+    : new FolderTarget(name);
 }

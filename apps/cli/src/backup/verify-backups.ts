@@ -1,21 +1,33 @@
 /** Reads the backups in a target, and says which of them are good. It needs no cluster. */
+import { join } from 'node:path';
+import { StorageError } from '@kv/lsm-storage';
 import type { Report } from '../command-line/command.ts';
 import { CommandError } from '../terminal/command-error.ts';
 import { withProgress } from '../terminal/progress.ts';
-import { type Backup, findBackups, originOf } from './backup-document.ts';
+import { type Backup, filesOf, findBackups, originOf } from './backup-document.ts';
 import { type BackupSpan, listSegments, readSpan } from './backup-log.ts';
 import { viewBackup } from './backup-report.ts';
+import type { PrivateKeys } from './encryption.ts';
 import { countIntactMarks, folderOfLog } from './log-index.ts';
 import { StoredFiles } from './stored-files.ts';
 import type { Target } from './target.ts';
+import { makeTemporaryFolder } from './temporary-folder.ts';
 
 /**
  * @param name only this backup
+ * @param keys with them, it also proves that encrypted backups can be decrypted
  * @returns a line for each backup, under a line for its cluster
  * @throws CommandError with these lines, if a backup is damaged
  */
-export async function verifyBackups(target: Target, name: string | undefined, stopped: AbortSignal): Promise<Report> {
+export async function verifyBackups(
+  target: Target,
+  name: string | undefined,
+  stopped: AbortSignal,
+  keys?: PrivateKeys,
+): Promise<Report> {
   const { backups, damaged } = await findBackups(target, name);
+  const wrongKeys = backups.flatMap((backup) => keys?.whyNotFor(backup) ?? []);
+  if (wrongKeys.length > 0) throw new CommandError(wrongKeys.join('\n'), 'WRONG_BACKUP_KEY');
   const files = new StoredFiles(target);
   const byOrigin = new Map<string, string[]>();
   let bad = damaged.length;
@@ -27,10 +39,14 @@ export async function verifyBackups(target: Target, name: string | undefined, st
       const damage =
         (await files.damageOfBackup(backup.document, stopped)) ??
         span.indexDamage ??
-        (await damageOfLog(target, span, stopped));
+        (await damageOfLog(target, span, stopped)) ??
+        (keys && (await damageInDecrypting(target, backup, keys, stopped)));
       if (damage !== undefined) bad += 1;
       const origin = originOf(backup.document);
-      const verdict = damage === undefined ? `is good: ${describeTimes(span)}` : `is damaged: ${damage}`;
+      const verdict =
+        damage === undefined
+          ? `is good: ${describeTimes(span)}${describeEncryption(backup, keys)}`
+          : `is damaged: ${damage}`;
       byOrigin.set(origin, [...(byOrigin.get(origin) ?? []), `  backup ${backup.name} ${verdict}`]);
       views.push({ ...viewBackup(span), good: damage === undefined, damage });
     }
@@ -58,6 +74,35 @@ async function damageOfLog(
     return `segments in ${folder} are missing or damaged after ${marks[intact - 1]?.until ?? document.created}`;
   }
   return undefined;
+}
+
+/** Decrypts one file of each member. All others have passed their checksums, and were encrypted in the same way. */
+async function damageInDecrypting(
+  target: Target,
+  { document }: Backup,
+  keys: PrivateKeys,
+  stopped: AbortSignal,
+): Promise<string | undefined> {
+  if (document.encryptedFor === undefined) return undefined;
+  const temporary = await makeTemporaryFolder();
+  try {
+    for (const member of document.members) {
+      const [stored = ''] = filesOf({ members: [member] });
+      await target.fetch(stored, join(temporary.path, member.id));
+      await keys.decrypt(join(temporary.path, member.id), stopped);
+    }
+    return undefined;
+  } catch (error) {
+    if (error instanceof StorageError) return 'its files cannot be decrypted';
+    throw error;
+  } finally {
+    await temporary.remove();
+  }
+}
+
+function describeEncryption({ document }: Backup, keys: PrivateKeys | undefined): string {
+  if (document.encryptedFor === undefined) return '';
+  return keys === undefined ? '; it is encrypted, and --key-file tests your key' : '; your key decrypts it';
 }
 
 function describeTimes({ created, latest, index }: BackupSpan): string {

@@ -48,15 +48,17 @@ it('brings everything back into another cluster of another size', async () => {
   await kv.keyspaces.create('counters', { mode: 'strong', readLevel: 'quorum' });
   await kv.keyspaces.create('carts', { conflict: 'siblings', ttlMs: 1e9 });
   await kv.keyspaces.create('three', { readLevel: 'three' });
+  const expiresAt = Date.now() + 3_600_000;
   // More than one batch of a restore.
   const many = Array.from({ length: 1100 }, (_, index) => [`key ${index}`, { index }] as const);
   await kv.keyspace('default').setMany(many);
   await kv.keyspace('default').set('page', '<p>', { contentType: 'text/html' });
-  await kv.keyspace('default').set('mortal', 1, { ttlMs: 3_600_000 });
+  await kv.keyspace('default').set('mortal', 1, { expiresAt });
   await kv.keyspace('default').set('expired', 1, { ttlMs: 1 });
   await kv.keyspace('default').delete('key 7');
   await kv.keyspace('counters').increment('visits', 5);
-  for (const value of ['milk', 'bread']) await kv.keyspace('carts').set('ada', value);
+  for (const value of ['milk', 'bread']) await kv.keyspace('carts').set('ada', value, { expiresAt });
+  await kv.keyspace('counters').set('mortal', 1, { expiresAt });
   expect(await backUp()).toMatch(/^backup \S+ of 3 members is in /);
   await end();
 
@@ -69,12 +71,13 @@ it('brings everything back into another cluster of another size', async () => {
   );
   expect(found).toEqual(many.map(([key, value]) => (key === 'key 7' ? undefined : value)));
   expect(await values.getEntry('page')).toMatchObject({ value: '<p>', contentType: 'text/html' });
-  const { expiresAt = 0 } = (await values.getEntry('mortal')) as { expiresAt?: number };
-  expect(Math.abs(expiresAt - Date.now() - 3_600_000)).toBeLessThan(60_000);
+  expect(await values.getEntry('mortal')).toMatchObject({ expiresAt });
   expect(await values.has('expired')).toBe(false);
   expect(await kv.keyspace('counters').increment('visits')).toBe(6);
   const { siblings } = await kv.keyspace<string>('carts').getSiblings('ada');
   expect(siblings.map(({ value }) => value).sort()).toEqual(['bread', 'milk']);
+  expect(siblings).toMatchObject([{ expiresAt }, { expiresAt }]);
+  expect(await kv.keyspace('counters').getEntry('mortal')).toMatchObject({ expiresAt });
   const keyspaces = await kv.keyspaces.list();
   expect(keyspaces.map(({ name, replicas }) => `${name} ${replicas}`).sort()).toEqual([
     ...['carts 2', 'counters 2', 'default 2', 'three 2'],

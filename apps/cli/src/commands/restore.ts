@@ -4,11 +4,12 @@ import { isRestoring, keyspaceNameForm, maxKeyspaces } from '@kv/cluster-node';
 import { type Endpoint, findEndpoint } from '../admin/endpoint.ts';
 import type { BackedUpKeyspace } from '../backup/backup-document.ts';
 import { chooseBackup, type ChosenBackup } from '../backup/choose-backup.ts';
+import { keysToOpen, type PrivateKeys } from '../backup/encryption.ts';
 import { copiesFor } from '../backup/keyspace-copies.ts';
 import { readStatus } from '../backup/members.ts';
 import { OpenCopies } from '../backup/open-copies.ts';
 import { countValues, type RestoredKeyspace, restoreKeyspace } from '../backup/restore-keyspace.ts';
-import { openTarget, type Target } from '../backup/target.ts';
+import { openTarget, type Target, type TargetOptions } from '../backup/target.ts';
 import { makeTemporaryFolder } from '../backup/temporary-folder.ts';
 import type { Invocation, Report } from '../command-line/command.ts';
 import { CommandError, usageError } from '../terminal/command-error.ts';
@@ -17,7 +18,8 @@ import { printable } from '../terminal/printable.ts';
 import { type Progress, withProgress } from '../terminal/progress.ts';
 import { untilStopped } from '../terminal/until-stopped.ts';
 
-interface Options {
+interface Options extends TargetOptions {
+  readonly 'key-file'?: string;
   readonly ca?: string;
   readonly from?: string;
   readonly name?: string;
@@ -34,10 +36,11 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Repo
   if (!options.from) throw usageError(`say where the backup is: write ${usage}`);
   const at = options.at === undefined ? undefined : readTime(options.at);
   const endpoint = findEndpoint(options.ca);
-  const target = await openTarget(options.from);
+  const target = await openTarget(options.from, options);
   let client: KvClient | undefined;
   try {
     const { backup, warnings } = await chooseBackup(target, options.name, at);
+    const keys = await keysToOpen(backup, options['key-file']);
     const to = (client = await connect({ nodes: endpoint.addresses, tls: endpoint.tls, token: endpoint.token }));
     const keyspaces = await chooseKeyspaces(to, backup, options.keyspace);
     const present = (await to.keyspaces.list()).filter((keyspace) => !isRestoring(keyspace)).map(({ name }) => name);
@@ -47,7 +50,7 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Repo
     }
     const { damages, results } = await untilStopped((stopped) =>
       withProgress((show) =>
-        restoreAll(to, target, backup, { keyspaces, endpoint, stopped, as, present, isDry, show }),
+        restoreAll(to, target, backup, { keyspaces, keys, endpoint, stopped, as, present, isDry, show }),
       ),
     );
     const left = (await to.keyspaces.list()).filter(isRestoring).map((each) => each.name);
@@ -124,6 +127,7 @@ function checkRoom(present: readonly string[], restored: readonly string[]): voi
 
 interface RestoreOptions {
   readonly keyspaces: readonly BackedUpKeyspace[];
+  readonly keys: PrivateKeys | undefined;
   readonly endpoint: Endpoint;
   readonly stopped: AbortSignal;
   /** The name for the only keyspace. Default: its own. */
@@ -147,7 +151,7 @@ async function restoreAll(
   client: KvClient,
   target: Target,
   backup: ChosenBackup,
-  { keyspaces, endpoint, stopped, as, present, isDry, show }: RestoreOptions,
+  { keyspaces, keys, endpoint, stopped, as, present, isDry, show }: RestoreOptions,
 ): Promise<{ readonly damages: readonly string[]; readonly results: readonly KeyspaceResult[] }> {
   const { partitions } = backup.document;
   const temporary = await makeTemporaryFolder();
@@ -155,7 +159,7 @@ async function restoreAll(
   const results: KeyspaceResult[] = [];
   try {
     show({ text: `fetching backup ${backup.name}` });
-    const opened = (copies = await OpenCopies.open(target, backup, { folder: temporary.path, stopped }));
+    const opened = (copies = await OpenCopies.open(target, backup, { folder: temporary.path, stopped, keys }));
     for (const keyspace of keyspaces) {
       const name = as ?? keyspace.name;
       const replaces = present.includes(name);

@@ -2,6 +2,10 @@ import { define, type Section } from '../command-line/command.ts';
 import { ca, flag, list, text, yes } from '../command-line/options.ts';
 
 const from = text('DIR', 'where the backups are: a folder, or s3://BUCKET/FOLDER');
+const aws = {
+  'aws-credentials': flag('for S3: let the AWS client find and renew credentials, as of a profile or a role'),
+};
+const keyFile = { 'key-file': text('FILE', 'the private key of an encrypted backup') };
 
 export const backups: Section = {
   title: 'Backups',
@@ -16,6 +20,8 @@ export const backups: Section = {
         name: text('NAME', 'the name of the backup (default: the time)'),
         keep: text('NUMBER', 'remove older backups, and keep this many; with --follow, this many days'),
         follow: flag('also copy what is written from then on, until you stop it'),
+        'encrypt-to': list('KEY', 'encrypt the backup for this public key; see kv backup key'),
+        ...aws,
         verify: flag('make no backup, but do what kv backup verify does'),
         ca,
       },
@@ -31,7 +37,7 @@ export const backups: Section = {
       name: 'backup list',
       summary: 'show the backups, the newest first',
       forms: ['--from DIR'],
-      options: { from },
+      options: { from, ...aws },
       args: [0, 0],
       examples: [['--from backups', 'show their names, times and keyspaces']],
       load: () => import('../commands/backup/list.ts'),
@@ -41,11 +47,22 @@ export const backups: Section = {
       summary: 'read the backups, and say which of them are good',
       about: ['It needs no cluster. The exit code is 1 if a backup is damaged.'],
       forms: ['--from DIR'],
-      options: { from, name: text('NAME', 'verify only this backup') },
+      options: { from, name: text('NAME', 'verify only this backup'), ...keyFile, ...aws },
       args: [0, 0],
       examples: [['--from backups', 'check every file against its checksum']],
       synonyms: ['check'],
       load: () => import('../commands/backup/verify.ts'),
+    }),
+    define({
+      name: 'backup key',
+      summary: 'make a key for encrypted backups',
+      about: ['It writes the private key into a file, and prints the public key. Keys of age-keygen work too.'],
+      forms: ['--to FILE'],
+      options: { to: text('FILE', 'a new file for the private key') },
+      args: [0, 0],
+      examples: [['--to backup.key', 'make a key']],
+      synonyms: ['encrypt', 'keygen'],
+      load: () => import('../commands/backup/key.ts'),
     }),
     define({
       name: 'restore',
@@ -59,6 +76,8 @@ export const backups: Section = {
         keyspace: { ...list('NAME', 'restore only this keyspace, and replace what it holds now'), short: 'k' },
         as: text('NAME', 'with one --keyspace: restore it under this name, beside the present one'),
         'dry-run': flag('read the backup and say what it would restore, but change nothing'),
+        ...keyFile,
+        ...aws,
         yes: { ...yes, help: 'do not ask before --as replaces a keyspace' },
         ca,
       },

@@ -2,15 +2,16 @@
 import { listDocuments, originOf, readDocuments } from '../../backup/backup-document.ts';
 import { type BackupSpan, readSpan } from '../../backup/backup-log.ts';
 import { viewBackup } from '../../backup/backup-report.ts';
-import { openTarget } from '../../backup/target.ts';
+import { openTarget, type TargetOptions } from '../../backup/target.ts';
 import type { Invocation, Report } from '../../command-line/command.ts';
 import { usageError } from '../../terminal/command-error.ts';
 import { formatTable } from '../../terminal/format-table.ts';
 import { warn } from '../../terminal/say.ts';
 
-export async function run({ options: { from }, usage }: Invocation<{ readonly from?: string }>): Promise<Report> {
+export async function run({ options, usage }: Invocation<TargetOptions & { readonly from?: string }>): Promise<Report> {
+  const { from } = options;
   if (!from) throw usageError(`say where the backups are: write ${usage}`);
-  const target = await openTarget(from);
+  const target = await openTarget(from, options);
   try {
     const { backups, damaged } = await readDocuments(target, await listDocuments(target));
     const spans: BackupSpan[] = [];
@@ -34,7 +35,8 @@ function formatBackups(spans: readonly BackupSpan[]): string {
     latest > created ? latest.toISOString() : '',
     String(document.members.length),
     document.keyspaces.map((keyspace) => keyspace.name).join(', '),
+    document.encryptedFor === undefined ? '' : 'yes',
     isMixed ? originOf(document) : '',
   ]);
-  return formatTable(['backup', 'made', 'log until', 'members', 'keyspaces', 'of'], rows).join('\n');
+  return formatTable(['backup', 'made', 'log until', 'members', 'keyspaces', 'encrypted', 'of'], rows).join('\n');
 }

@@ -3,15 +3,17 @@ import { findEndpoint } from '../../admin/endpoint.ts';
 import { checkBackupName, checkNameIsFree } from '../../backup/backup-document.ts';
 import { describeBackup, nameOf, warnWaiting } from '../../backup/backup-report.ts';
 import { copyCluster } from '../../backup/copy-cluster.ts';
+import { Encryption } from '../../backup/encryption.ts';
 import { followUntilStopped } from '../../backup/follow-steps.ts';
 import { removeOld } from '../../backup/remove-old.ts';
-import { openTarget } from '../../backup/target.ts';
+import { openTarget, type TargetOptions } from '../../backup/target.ts';
 import { verifyBackups } from '../../backup/verify-backups.ts';
 import type { Invocation, Outcome } from '../../command-line/command.ts';
 import { CommandError, usageError } from '../../terminal/command-error.ts';
 import { untilStopped } from '../../terminal/until-stopped.ts';
 
-interface Options {
+interface Options extends TargetOptions {
+  readonly 'encrypt-to': readonly string[];
   readonly ca?: string;
   readonly to?: string;
   readonly name?: string;
@@ -33,14 +35,15 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Outc
   if (verify && (follows || options.keep !== undefined)) {
     throw usageError('--verify only reads the backups that there are: leave out --follow and --keep');
   }
-  const target = await openTarget(to);
+  const encryption = options['encrypt-to'].length === 0 ? undefined : new Encryption(options['encrypt-to']);
+  const target = await openTarget(to, options);
   const keep = Number(options.keep ?? Infinity);
   try {
     return await untilStopped<Outcome>(async (stopped) => {
       if (verify) return verifyBackups(target, options.name, stopped);
-      if (follows) return followUntilStopped(() => findEndpoint(ca), target, { keep, stopped });
+      if (follows) return followUntilStopped(() => findEndpoint(ca), target, { keep, stopped, encryption });
       await checkNameIsFree(target, name);
-      const copied = await copyCluster(findEndpoint(ca), target, { name, stopped, waiting: warnWaiting });
+      const copied = await copyCluster(findEndpoint(ca), target, { name, stopped, encryption, waiting: warnWaiting });
       const made = describeBackup(target, copied);
       const removal = await removeOld(target, copied, keep, stopped).catch(({ message }: Error) => {
         throw new CommandError(`${made}\nold backups are not removed: ${message}`);

@@ -1,20 +1,24 @@
 /** `kv backup verify`: reads the backups in a target, and says which of them are good. */
-import { openTarget } from '../../backup/target.ts';
+import { PrivateKeys } from '../../backup/encryption.ts';
+import { openTarget, type TargetOptions } from '../../backup/target.ts';
 import { verifyBackups } from '../../backup/verify-backups.ts';
 import type { Invocation, Report } from '../../command-line/command.ts';
 import { usageError } from '../../terminal/command-error.ts';
 import { untilStopped } from '../../terminal/until-stopped.ts';
 
-interface Options {
+interface Options extends TargetOptions {
+  readonly 'key-file'?: string;
   readonly from?: string;
   readonly name?: string;
 }
 
-export async function run({ options: { from, name }, usage }: Invocation<Options>): Promise<Report> {
+export async function run({ options, usage }: Invocation<Options>): Promise<Report> {
+  const { from, name, 'key-file': keyFile } = options;
   if (!from) throw usageError(`say where the backups are: write ${usage}`);
-  const target = await openTarget(from);
+  const keys = keyFile === undefined ? undefined : await PrivateKeys.read(keyFile);
+  const target = await openTarget(from, options);
   try {
-    return await untilStopped((stopped) => verifyBackups(target, name, stopped));
+    return await untilStopped((stopped) => verifyBackups(target, name, stopped, keys));
   } finally {
     await target.close();
   }
