@@ -334,11 +334,12 @@ function needCertificateForTokens({ access }: ClusterNode): void {
   );
 }
 
-function optionsOf({ memoryBudget, requestBudget, refuseWhenCutOff }: Config): Partial<ClusterNodeOptions> {
+function optionsOf({ memoryBudget, requestBudget, refuseWhenCutOff, healAfter }: Config): Partial<ClusterNodeOptions> {
   const requestBytes = requestBudget * mebibyte;
   return {
     ...{ requestBytes, requestBytesPerClient: requestBytes / 2 },
     ...(refuseWhenCutOff !== undefined && { refuseCutOffAfterMs: refuseWhenCutOff }),
+    ...(healAfter !== undefined && { removeDownAfterMs: healAfter }),
     storage: { memoryBudget: memoryBudget * mebibyte, readsInFlight: threadPool().readsInFlight },
   };
 }

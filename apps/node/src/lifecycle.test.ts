@@ -4,6 +4,7 @@ import {
   chmodSync,
   existsSync,
   mkdirSync,
+  readdirSync,
   readFileSync,
   renameSync,
   rmdirSync,
@@ -14,9 +15,10 @@ import {
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { type ProcessMessage, runProcess } from './lifecycle.ts';
 import { RawConnection, send } from './testing/raw-http.ts';
+import { TestCertificates } from './testing/test-certificates.ts';
 import { eventually, freePorts, TestCluster } from './testing/test-cluster.ts';
 
 /** A process as a node sees it: takes note of what it is told, and of how it ended. */
@@ -378,3 +380,31 @@ async function listening(): Promise<{ server: Server; port: number }> {
   const address = server.address();
   return { server, port: typeof address === 'object' ? (address?.port ?? 0) : 0 };
 }
+
+describe('a node that healing has removed', () => {
+  it('sets its files aside, joins as a new member with its old certificate, and starts again by the same command', async () => {
+    const healing = await TestCluster.start({ nodes: 4, healAfter: 1, certificates: await TestCertificates.create() });
+    onTestFinished(() => healing.close());
+    const { topology = '', node = '', data, tlsCertificate = '', tlsKey = '', tlsCa = '' } = healing.config(3);
+    const options = { topology, node, data, 'tls-certificate': tlsCertificate, 'tls-key': tlsKey, 'tls-ca': tlsCa };
+    const fourth = () => healing.node(0).member.status().members[3];
+    const { id, address } = fourth() ?? {};
+    await healing.stopNode(3);
+    await eventually(() => fourth() === undefined, 60_000);
+    const files = readdirSync(data).filter((name) => !['LOCK', 'hash-trees'].includes(name));
+
+    const returned = start({ ...options, 'log-file': join(data, 'node.log') });
+    await eventually(() => fourth()?.state === 'alive' && returned.messages.at(-1)?.type === 'ready', 30_000);
+    const newId = fourth()?.id;
+    expect(newId).not.toBe(id);
+    expect(fourth()).toMatchObject({ name: 'node-4', address });
+    expect(readdirSync(join(data, `removed-${id}`))).toEqual(expect.arrayContaining(files));
+    expect(readdirSync(data)).toContain('node.log');
+
+    returned.emit('SIGTERM');
+    expect(await returned.ended()).toBe(0);
+    await start(options).ready();
+    await eventually(() => fourth()?.generation === 2);
+    expect(fourth()?.id).toBe(newId);
+  }, 120_000);
+});

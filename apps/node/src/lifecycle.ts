@@ -2,7 +2,10 @@
  * Runs the process: configuration, start, signals, and messages to the parent. A node with an IPC channel stops when
  * that channel closes, so that it never outlives its parent.
  */
+import { ClusterNodeError } from '@kv/cluster-node';
 import { advisedThreads, threadPool } from '@kv/member-host';
+import { originOf } from './bootstrap/origin.ts';
+import { noteRemoval, setAsideFolder } from './bootstrap/rejoin.ts';
 import { type RunningNode, startNode } from './compose.ts';
 import { type Config, helpText, readConfig } from './config/config.ts';
 import type { ProcessLog } from './system/log.ts';
@@ -82,18 +85,38 @@ class Lifecycle {
   }
 
   async #run(config: Config): Promise<void> {
-    this.#node = await startNode(config, {
+    const starting = startNode(config, {
       logging: (log) => (this.#log = log),
       listening: () => this.#report({ type: 'listening' }),
       ready: () => this.#report({ type: 'ready' }),
       fatal: (error) => {
-        if ('code' in error && error.code === 'LEFT') this.#report({ type: 'left' }, () => this.#stop('left'));
+        const rejoinAt = rejoinAddressesIn(error);
+        if (rejoinAt !== undefined) {
+          starting.then((node) => this.#rejoin(config, rejoinAt, node)).catch((cause: unknown) => this.fail(cause));
+        } else if ('code' in error && error.code === 'LEFT') this.#report({ type: 'left' }, () => this.#stop('left'));
         else this.fail(error);
       },
     });
+    try {
+      this.#node = await starting;
+    } catch (error) {
+      const rejoinAt = rejoinAddressesIn(error);
+      if (rejoinAt === undefined) throw error;
+      return this.#rejoin(config, rejoinAt);
+    }
     const { threads, readsInFlight } = threadPool(this.#host.env);
     const advice = `start the node with UV_THREADPOOL_SIZE=${advisedThreads}`;
     if (threads < advisedThreads) this.#node.log.warn('few-disk-reads', { threads, readsInFlight, advice });
+  }
+
+  /** Healing has removed this node's member. The node starts again, as a new member at the same address. */
+  async #rejoin(config: Config, members: readonly string[], removed?: RunningNode): Promise<void> {
+    this.#node = undefined;
+    await removed?.close();
+    const { id: formerly, address } = (await originOf(config)).self;
+    await noteRemoval(config.data, { formerly, address, members: [...members] });
+    this.#log?.warn('joining-again', { formerly, oldFiles: setAsideFolder(config.data, { formerly }) });
+    if (!this.#stopping) await this.#run(config);
   }
 
   /** The first call stops cleanly; a second signal, or too long a stop, exits at once. */
@@ -122,4 +145,8 @@ class Lifecycle {
     if (this.#host.send === undefined) done();
     else this.#host.send(message, undefined, undefined, () => done());
   }
+}
+
+function rejoinAddressesIn(error: unknown): readonly string[] | undefined {
+  return error instanceof ClusterNodeError ? error.rejoinAt : undefined;
 }

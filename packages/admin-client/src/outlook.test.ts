@@ -61,3 +61,13 @@ it('tells why a move makes no progress', async () => {
 it('says nothing where the node says nothing of it', async () => {
   expect(await said({}, undefined)).toEqual([]);
 });
+
+it.each([
+  [
+    { members: [{ name: 'n2', downForMs: 61_000, because: 'add a server' }] },
+    'n2 has been down for 61 s: add a server',
+  ],
+  [{ maintenanceMs: 600_000, members: [] }, 'maintenance: no member is removed for 10 minutes'],
+])('tells what holds healing back: %j', async (healing, text) => {
+  expect(await said({ healing }, still)).toEqual([text]);
+});

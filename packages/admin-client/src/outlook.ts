@@ -10,6 +10,11 @@ interface Losable {
 
 type LosableDomain = Readonly<Record<'data' | 'availability' | 'voters', boolean>>;
 
+interface Healing {
+  readonly maintenanceMs?: number | undefined;
+  readonly members: readonly { readonly name: string; readonly downForMs: number; readonly because: string }[];
+}
+
 interface Plan {
   readonly state: string;
   readonly copies: { readonly left: number; readonly moved: number };
@@ -28,11 +33,12 @@ export async function fetchOutlook(address: string, credentials?: Credentials): 
 
 /** The same from the answers of `GET /v1/cluster/status` and `GET /v1/cluster/plan`. */
 export function describeOutlook(status: unknown, plan: unknown): string[] {
-  const { canLose } = (status ?? {}) as { readonly canLose?: Losable };
+  const { canLose, healing } = (status ?? {}) as { readonly canLose?: Losable; readonly healing?: Healing };
   return [
     ...(canLose === undefined ? [] : [describeLosable(canLose)]),
     ...(canLose?.rack === undefined ? [] : [describeDomain('rack', canLose.rack)]),
     ...(canLose?.dataCentre === undefined ? [] : [describeDomain('data centre', canLose.dataCentre)]),
+    ...(healing === undefined ? [] : describeHealing(healing)),
     ...((plan as Plan | undefined)?.copies === undefined ? [] : describePlan(plan as Plan)),
   ];
 }
@@ -52,6 +58,15 @@ function describeDomain(domain: string, { data, availability, voters }: LosableD
     ...(voters ? [] : ['most voters may be gone']),
   ];
   return `if a ${domain} fails, ${harms.join(', and ')}`;
+}
+
+function describeHealing({ maintenanceMs, members }: Healing): string[] {
+  const time = (ms: number): string => describeSeconds(Math.round(ms / 1000));
+  const down = members.map(
+    ({ name, downForMs, because }) => `${name} has been down for ${time(downForMs)}: ${because}`,
+  );
+  if (maintenanceMs === undefined || down.length > 0) return down;
+  return [`maintenance: no member is removed for ${time(maintenanceMs)}`];
 }
 
 export function describePlan({ state, copies, bytesLeft, secondsLeft, waitingFor, stalled }: Plan): string[] {

@@ -1,2 +1,3 @@
 /** Names that only the packages of this workspace use. They may change in any release. */
-export {};
+export { maxMaintenanceMs } from './services/lost-members/healing-part.ts';
+export { type HealingRules, healingRules } from './services/lost-members/rules.ts';

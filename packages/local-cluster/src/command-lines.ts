@@ -28,6 +28,7 @@ export interface Asked {
   readonly redis?: number | 'free' | undefined;
   readonly cors?: string | undefined;
   readonly autoscale?: Bounds | undefined;
+  readonly healAfter?: string | undefined;
 }
 
 /** The smallest and the largest number of nodes that the autoscaler may choose. */
@@ -66,7 +67,7 @@ export class CommandLines {
   }
 
   #start(changes: Asked, dataArgument: readonly string[]): string {
-    const { nodes, port, redis, cors, autoscale } = { ...this.#asked, ...changes };
+    const { nodes, port, redis, cors, autoscale, healAfter } = { ...this.#asked, ...changes };
     const words: (string | number)[] = [];
     // With autoscaling the cluster chooses its size, and may have grown since the start.
     if (nodes !== undefined && autoscale === undefined) words.push('--nodes', nodes);
@@ -74,6 +75,7 @@ export class CommandLines {
     if (typeof redis === 'number') words.push('--redis', redis);
     if (cors !== undefined) words.push('--cors', shellWord(cors));
     if (autoscale !== undefined) words.push('--autoscale', formatBounds(autoscale));
+    if (healAfter !== undefined) words.push('--heal-after', healAfter);
     words.push(...dataArgument);
     const { start, separator } = this.#launcher;
     return commandLine(start, separator, words);

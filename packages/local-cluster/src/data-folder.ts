@@ -73,6 +73,15 @@ export class DataFolder {
     writeOrRemove(join(this.path, 'cors'), origins);
   }
 
+  /** The `--heal-after` of the running cluster, also for the nodes that other terminals start. */
+  readHealAfter(): string | undefined {
+    return readIfAny(join(this.path, 'heal-after'));
+  }
+
+  writeHealAfter(time: string | undefined): void {
+    writeOrRemove(join(this.path, 'heal-after'), time);
+  }
+
   nodeFolder(name: string): string {
     return join(this.path, name);
   }

@@ -25,6 +25,8 @@ export interface LocalClusterOptions {
   readonly redis?: number | 'free';
   /** The origins of the web pages that may use the nodes, with commas between them, or `*`. Default: none. */
   readonly cors?: string;
+  /** The nodes' `--heal-after`, such as `30m`. Default: they remove no member by themselves. */
+  readonly healAfter?: string;
   /** The host of all nodes. Default: `127.0.0.1`. On any other address they need certificates, see `credentials`. */
   readonly host?: string;
   /** Used to read the status of nodes that speak TLS. `launch` or `environment` turns TLS on. */
@@ -132,6 +134,7 @@ export class LocalCluster implements AsyncDisposable {
     writeTopology(folder, topology);
     folder.writeStarter(options.starter);
     folder.writeCors(options.cors);
+    folder.writeHealAfter(options.healAfter);
     const nodes = await Promise.all(
       topology.members.map(async (member) => {
         const { id, name, address } = member;

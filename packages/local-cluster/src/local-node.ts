@@ -1,4 +1,6 @@
 /** A node of a local cluster: the same member across the processes that run it one after another. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { fetchStatus } from '@kv/admin-client';
 import { type LocalMember, numberOf } from '@kv/member-host';
 import type { DataFolder } from './data-folder.ts';
@@ -122,11 +124,13 @@ export class LocalNode {
     const nodes = members.length + (known === undefined ? 1 : 0);
     const starter = folder.readStarter();
     const cors = folder.readCors();
+    const healAfter = folder.readHealAfter();
     const { redisAddress } = this;
     const environment = {
       KV_NODES_ON_MACHINE: String(nodes),
       ...(starter && { KV_STARTER: starter }),
       ...(cors && { KV_CORS: cors }),
+      ...(healAfter && { KV_HEAL_AFTER: healAfter }),
       ...(redisAddress && { KV_REDIS: redisAddress }),
       ...launch.environment,
     };
@@ -141,6 +145,10 @@ export class LocalNode {
       origin: joining ?? ['--topology', folder.topologyFile, ...(created ? [] : ['--create'])],
     });
     this.#process = running;
+    running.onReady(() => {
+      // After healing has removed it, the node has a new id. If that cannot be noted now, the next start notes it.
+      if (existsSync(join(folder.nodeFolder(name), 'rejoin.json'))) this.#noteJoined().catch(() => undefined);
+    });
     recordChild(folder.nodePidFile(name), running.pid);
     running.exited
       .then((exit) => {
@@ -154,7 +162,7 @@ export class LocalNode {
     else if (!created) folder.markCreated(this.id);
   }
 
-  /** Records the id that the node chose when it joined. */
+  /** Records the id that the node chose when it joined, or joined again. */
   async #noteJoined(): Promise<void> {
     const { name, address } = this;
     const { folder, member } = this.#options;

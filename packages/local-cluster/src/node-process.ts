@@ -107,6 +107,13 @@ export class NodeProcess {
     }
   }
 
+  /** Calls the listener each time that the node becomes ready. A node that healing has removed joins again in its process. */
+  onReady(listener: () => void): void {
+    this.#child.on('message', (message) => {
+      if ((message as NodeMessage).type === 'ready') listener();
+    });
+  }
+
   #told(type: 'listening' | 'ready'): Promise<boolean> {
     const told = new Promise<boolean>((resolve) => {
       this.#child.on('message', (message) => {

@@ -10,7 +10,7 @@ import { TryItServer } from './try-it-server.ts';
 import { watchNodes } from './watch-nodes.ts';
 
 export interface StartCommandOptions
-  extends Pick<LocalClusterOptions, 'port' | 'redis' | 'cors' | 'program' | 'launcher'> {
+  extends Pick<LocalClusterOptions, 'port' | 'redis' | 'cors' | 'healAfter' | 'program' | 'launcher'> {
   readonly data: string;
   /** The wanted number of nodes: more join, or the last ones leave. Default: the existing nodes, or 3. */
   readonly nodes?: number;

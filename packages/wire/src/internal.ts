@@ -1,2 +1,2 @@
 /** Names that only the packages of this workspace use. They may change in any release. */
-export {};
+export type { AbsenceReply } from './messages/healing.ts';

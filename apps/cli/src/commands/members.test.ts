@@ -180,3 +180,18 @@ describe('kv leave, kv remove and kv recover', () => {
     await expect(type('leave', ['node-4'], refusal)).rejects.toThrow('node-4 cannot leave: node-2 is down');
   });
 });
+
+describe('kv maintenance', () => {
+  it('announces it, shows it and ends it', async () => {
+    const healing = { maintenanceMs: 7_200_000, members: [] };
+    const bodies: Record<string, object> = { PUT: healing, GET: { healing }, DELETE: { members: [] } };
+    nodesThat((method) => ({ body: bodies[method] }));
+    for (const argv of [['2h'], []])
+      expect(await kv('maintenance', ...argv)).toContain('no member is removed for 120 minutes');
+    expect(await kv('maintenance', 'end')).toContain('no maintenance is announced');
+  });
+
+  it.each(['30', '0s', '8d', 'off'])('refuses the time %s', async (time) => {
+    await expect(kv('maintenance', time)).rejects.toThrow('a time of at most 7d');
+  });
+});

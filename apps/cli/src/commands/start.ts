@@ -4,7 +4,7 @@ import type { Invocation } from '../command-line/command.ts';
 import { nodeProgram } from '../command-line/installation.ts';
 import { usageError } from '../terminal/command-error.ts';
 import { createTerminal, launcherOf } from '../terminal/local-terminal.ts';
-import { readWholeNumber } from '../terminal/units.ts';
+import { readDuration, readWholeNumber } from '../terminal/units.ts';
 
 interface Options {
   readonly nodes?: string;
@@ -13,17 +13,19 @@ interface Options {
   readonly cors?: string;
   readonly data?: string;
   readonly autoscale?: string;
+  readonly 'heal-after'?: string;
 }
 
 export async function run({ options, json, kv }: Invocation<Options>): Promise<number> {
   const launcher = launcherOf(kv);
-  const { nodes, port, redis, cors, autoscale, data = launcher.data } = options;
+  const { nodes, port, redis, cors, autoscale, 'heal-after': healAfter, data = launcher.data } = options;
   const cluster = {
     ...(nodes !== undefined && { nodes: readNumber('nodes', nodes) }),
     ...(port !== undefined && { port: readNumber('port', port) }),
     ...(redis !== undefined && { redis: readNumber('redis', redis) }),
     ...(cors !== undefined && { cors: readOrigins(cors) }),
     ...(autoscale !== undefined && { autoscale: readBounds(autoscale) }),
+    ...(healAfter !== undefined && { healAfter: readHealAfter(healAfter) }),
   };
   return startCommand({ ...cluster, data, program: nodeProgram(), launcher }, createTerminal(json));
 }
@@ -37,6 +39,11 @@ function readOrigins(text: string): string {
   const isOrigin = (each: string): boolean => each === '*' || (URL.canParse(each) && new URL(each).origin === each);
   if (text.split(',').every((each) => isOrigin(each.trim()))) return text;
   throw usageError(`--cors needs origins such as http://localhost:5173, without a path, got "${text}"`);
+}
+
+function readHealAfter(text: string): string {
+  if (readDuration('heal-after', text) >= 10_000) return text;
+  throw usageError(`--heal-after needs a time of at least 10s, such as 30m, got "${text}"`);
 }
 
 function readBounds(text: string): Bounds {

@@ -22,6 +22,7 @@ export const local: Section = {
         cors: text('ORIGIN', 'let web pages of this origin read and change all data; commas separate several'),
         data,
         autoscale: text('MIN..MAX', 'add and remove nodes as the load changes'),
+        'heal-after': text('DURATION', 'remove a node that has been down for this time, and restore its copies'),
       },
       args: [0, 0],
       examples: [

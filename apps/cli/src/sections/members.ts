@@ -32,6 +32,23 @@ export const members: Section = {
       load: () => import('../commands/remove.ts'),
     }),
     define({
+      name: 'maintenance',
+      summary: 'keep the cluster from removing members for a while',
+      about: [
+        'With --heal-after the cluster removes a member that stays down. Announce maintenance before you stop a server for longer than that. It lasts at most 7d, and a new announcement replaces the last one.',
+        'Without an argument it shows the time that is left.',
+      ],
+      forms: ['[DURATION]', 'end'],
+      options: { ca },
+      args: [0, 1],
+      examples: [
+        ['2h', 'remove no member in the next two hours'],
+        ['end', 'let the cluster heal again'],
+      ],
+      synonyms: ['heal', 'healing', 'noout'],
+      load: () => import('../commands/maintenance.ts'),
+    }),
+    define({
       name: 'recover',
       summary: 'go on without several members, if most of the cluster is lost',
       about: ['The lost servers must be off, and stay off. All others must be running.'],

@@ -20,6 +20,7 @@ import { weightIn } from '../config/weight.ts';
 import { holderOf } from '../security/certificate-holder.ts';
 import type { CredentialFiles } from '../security/credentials.ts';
 import { filesOf } from '../security/safe-start.ts';
+import { successorOf } from '../security/successor.ts';
 import { writeFounding } from './founding-file.ts';
 
 const joinFile = 'join.json';
@@ -53,9 +54,10 @@ const maxPorts = 100;
 
 /**
  * @param at addresses of members, with commas between them
+ * @param formerly the id that this server had before healing removed it
  * @throws StartError CANNOT_JOIN, FOLDER_UNAVAILABLE, ADDRESS_UNAVAILABLE, TLS_INCOMPLETE
  */
-export async function joinCluster(at: string, config: Config): Promise<Joined> {
+export async function joinCluster(at: string, config: Config, formerly?: string): Promise<Joined> {
   const { data, node, rack, dataCentre, replace, acceptDataLoss, listen, address: given = listen } = config;
   const members = at.split(',');
   const files = filesOf(config);
@@ -70,7 +72,11 @@ export async function joinCluster(at: string, config: Config): Promise<Joined> {
   // Until the node has started once, it chooses its port anew: another node may listen there, or this node cannot.
   if (kept === undefined || (!kept.hasStarted && given !== kept.address)) {
     const address = given ?? (await freeAddressAfter(members[0] ?? ''));
-    kept = { id: kept?.id ?? idOf(files), address, hasStarted: false };
+    kept = {
+      id: kept?.id ?? (formerly === undefined ? idOf(files) : successorOf(formerly)),
+      address,
+      hasStarted: false,
+    };
     await keep(kept);
   }
   if (!kept.hasStarted) {
@@ -79,7 +85,7 @@ export async function joinCluster(at: string, config: Config): Promise<Joined> {
     const place = { ...(rack !== undefined && { rack }), ...(dataCentre !== undefined && { dataCentre }) };
     const weight = weightIn(config);
     const size = weight !== undefined && { weight };
-    const asked = { address, ...(node !== undefined && { name: node }), ...place, ...size, ...instead };
+    const asked = { address, ...(node !== undefined && { name: node }), ...place, ...size, ...instead, formerly };
     const { topology, founding } = await askToJoin(members, { id, files, asked });
     if (founding !== undefined) await writeFounding(data, { founding });
     kept = { ...kept, topology };

@@ -1,10 +1,11 @@
-/** Finds out which member of which cluster a node is: from the topology file, or by joining. */
+/** Finds out which member of which cluster a node is: from the topology file, by joining, or by joining again. */
 import type { MemberConfig, TopologyConfig } from '@kv/cluster-node';
 import { defaultFounding, type TopologyState } from '@kv/wire';
 import { StartError } from '../base/start-error.ts';
 import { type Config, ConfigError } from '../config/config.ts';
 import { readTopologyFile } from '../config/topology-file.ts';
-import { joinCluster } from './join.ts';
+import { type Joined, joinCluster } from './join.ts';
+import { prepareRejoin, type Rejoin } from './rejoin.ts';
 
 export interface Origin {
   readonly clusterId: string;
@@ -20,8 +21,20 @@ export interface Origin {
 
 /** @throws ConfigError, StartError */
 export async function originOf(config: Config): Promise<Origin> {
-  if (config.join === undefined) return originInFile(config);
-  const { topology, self, create, started } = await joinCluster(config.join, config);
+  const rejoin = await prepareRejoin(config.data);
+  if (rejoin !== undefined) return originOfJoined(await joinAgain(rejoin, config));
+  return config.join === undefined ? originInFile(config) : originOfJoined(await joinCluster(config.join, config));
+}
+
+/** The cluster knows the former name, and gives another one if it is taken. An earlier `--replace` has long been carried out. */
+function joinAgain({ formerly, address: last, members }: Rejoin, config: Config): Promise<Joined> {
+  const address = config.join === undefined ? originInFile(config).self.address : config.address;
+  const at = new Set([...members, ...(config.join?.split(',') ?? [])]);
+  const given = { ...config, address: address ?? config.listen ?? last, node: undefined, replace: undefined };
+  return joinCluster([...at].join(), given, formerly);
+}
+
+function originOfJoined({ topology, self, create, started }: Joined): Origin {
   const { clusterId, members } = topology;
   return { clusterId, self, members, topology, create, founding: undefined, started };
 }

@@ -176,6 +176,14 @@ const options = z.strictObject({
       value: 'TIME',
       description: 'after `SIGTERM`, serve for this time while `/readyz` says no, so that load balancers go elsewhere',
     }),
+  healAfter: text
+    .transform(parseDuration)
+    .refine((ms) => ms >= 10_000, { error: 'must be a time of at least 10s, such as 30m' })
+    .optional()
+    .meta({
+      value: 'TIME',
+      description: 'remove a member that has been down for this time, and restore its copies; `30m` is recommended',
+    }),
   ...autoscalingOptions,
   logFile: text.optional().meta({ value: 'FILE', description: 'append the log there instead of to standard output' }),
   logLevel: z

@@ -2,6 +2,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { splitAddress } from '../config/listen-address.ts';
+import { descendsFrom } from './successor.ts';
 
 export type Holder =
   | { readonly type: 'member'; readonly clusterId: string; readonly id: string }
@@ -26,7 +27,8 @@ export function holderOf({ subjectAltName = '' }: Pick<X509Certificate, 'subject
 }
 
 /**
- * True if the certificate belongs to the member: it names the member, or it has no holder and names the member's host.
+ * True if the certificate belongs to the member: it names the member or an earlier member of the same server, or it has no
+ * holder and names the member's host.
  * @param address undefined if it is unknown. Then only the holder counts
  */
 export function isOfMember(
@@ -35,7 +37,8 @@ export function isOfMember(
   address: string | undefined,
 ): boolean {
   const holder = holderOf(certificate);
-  if (holder !== undefined) return uriOf(holder) === uriOf({ type: 'member', clusterId, id });
+  if (holder !== undefined)
+    return holder.type === 'member' && holder.clusterId === clusterId && descendsFrom(id, holder.id);
   if (address === undefined) return false;
   const { host } = splitAddress(address);
   const named = isIP(host) === 0 ? certificate.checkHost(host, { subject: 'never' }) : certificate.checkIP(host);

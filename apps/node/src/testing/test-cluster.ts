@@ -15,6 +15,8 @@ export interface TestClusterOptions {
   /** MiB. Default 64. */
   readonly requestBudget?: number;
   readonly connectionsPerAddress?: number;
+  /** Milliseconds, which may be fewer than `--heal-after` allows. */
+  readonly healAfter?: number;
   /** The value of `--cors`. */
   readonly cors?: string[];
   /** Everything is logged, to `node.log` in the folder of each node. Default: nothing. */
@@ -38,7 +40,7 @@ export class TestCluster {
   /** Empty unless the nodes serve Redis clients. */
   readonly redisPorts: readonly number[];
   readonly #redisDatabases: string | undefined;
-  readonly #settings: Pick<Config, 'requestBudget' | 'connectionsPerAddress' | 'cors'>;
+  readonly #settings: Pick<Config, 'requestBudget' | 'connectionsPerAddress' | 'cors' | 'healAfter'>;
   readonly #isLogged: boolean;
   readonly #tls = new Map<string, CredentialFiles>();
   readonly #running = new Map<number, RunningNode>();
@@ -51,7 +53,7 @@ export class TestCluster {
   ) {
     const { replicas, keyspaces = [], absent = 0, requestBudget = 64, connectionsPerAddress, logged = false } = options;
     this.#isLogged = logged;
-    this.#settings = { requestBudget, connectionsPerAddress, cors: options.cors ?? [] };
+    this.#settings = { requestBudget, connectionsPerAddress, cors: options.cors ?? [], healAfter: options.healAfter };
     this.folder = folder;
     this.redisPorts = redisPorts;
     this.#redisDatabases = options.redisDatabases;

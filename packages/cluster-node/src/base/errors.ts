@@ -3,6 +3,7 @@ import { QuorumError } from '@kv/quorum';
 export type ClusterNodeErrorCode =
   | 'INVALID_TOPOLOGY'
   | 'NOT_A_MEMBER'
+  | 'REMOVED'
   | 'IDENTITY_MISSING'
   | 'IDENTITY_MISMATCH'
   | 'STORAGE_MISSING'
@@ -14,13 +15,20 @@ export type ClusterNodeErrorCode =
 export class ClusterNodeError extends Error {
   override readonly name = 'ClusterNodeError';
   readonly code: ClusterNodeErrorCode;
-  /** For `NOT_A_MEMBER`: the epoch in which the node is not a member. */
+  /** For `NOT_A_MEMBER` and `REMOVED`: the epoch in which the node is not a member. */
   readonly epoch: number | undefined;
+  /** For `LEFT`, if healing has removed the member: the addresses of members through which its server may join again. */
+  readonly rejoinAt?: readonly string[] | undefined;
 
-  constructor(code: ClusterNodeErrorCode, message: string, options?: { cause?: unknown; epoch?: number }) {
+  constructor(
+    code: ClusterNodeErrorCode,
+    message: string,
+    options?: { cause?: unknown; epoch?: number; rejoinAt?: readonly string[] },
+  ) {
     super(message, options);
     this.code = code;
     this.epoch = options?.epoch;
+    this.rejoinAt = options?.rejoinAt;
   }
 }
 

@@ -110,6 +110,11 @@ export class ClusterNodeOptions {
    * it is finite, a member accepts no token after its start until it has reached a majority.
    */
   readonly refuseCutOffAfterMs: number = Number.POSITIVE_INFINITY;
+  /**
+   * A member that has been down for this long is removed, if the rules of healing allow it. The others then restore its
+   * copies. Shorter: a lost copy is back sooner. Longer: fewer servers are given up that would have returned.
+   */
+  readonly removeDownAfterMs: number = Number.POSITIVE_INFINITY;
   readonly storage: Partial<StorageOptions> = {};
   /** @deprecated Use {@link hedgeAfterMs}. */
   readonly standInAfterMs: number = this.hedgeAfterMs;

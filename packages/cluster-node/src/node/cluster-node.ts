@@ -33,6 +33,7 @@ import type { TrafficMeter } from '../services/activity/traffic-meter.ts';
 import type { RepairDebt } from '../services/anti-entropy/repairer.ts';
 import { RequestedRepairs } from '../services/anti-entropy/requested-repairs.ts';
 import type { BackupBarrier } from '../services/backup/backup-barrier.ts';
+import type { LostMembers } from '../services/lost-members/lost-members.ts';
 import type { MemberChange } from '../services/rebalance/member-change.ts';
 import type { MovePlans } from '../services/rebalance/move-plans.ts';
 import { Admission } from './clients/admission.ts';
@@ -60,6 +61,7 @@ export class ClusterNode {
   readonly entrance: Entrance;
   readonly watches: WatchEntrance;
   readonly plans: MovePlans;
+  readonly healing: Pick<LostMembers, 'status' | 'announceMaintenance'>;
   readonly repairs: RequestedRepairs;
   readonly copies: BackupBarrier;
   /** See `Membership.refused`. */
@@ -83,6 +85,7 @@ export class ClusterNode {
     this.access = parts.access;
     this.copies = parts.backupBarrier;
     this.plans = parts.plans;
+    this.healing = parts.lostMembers;
     this.repairs = new RequestedRepairs(parts);
     this.#ports = inputs.ports;
     this.#parts = parts;

@@ -90,7 +90,7 @@ export async function openParts<Member>(
     const topology = await loadTopology(engine, origin);
     if (restored && topology.journals !== undefined) await forgetJournalIds(engine, topology.journals);
     checkSame('cluster', clusterId, topology.clusterId);
-    if (!topology.members.some(({ id }) => id === nodeId)) throw hasLeft(nodeId);
+    if (!topology.members.some(({ id }) => id === nodeId)) throw hasLeft(nodeId, topology);
     const dotActor = await readDotActor(engine, nodeId, ports.clock.wallMs());
     return make({
       topology,

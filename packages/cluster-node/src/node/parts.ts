@@ -62,6 +62,7 @@ import type { HintStore } from '../services/handoff/hint-store.ts';
 import { DirtyRanges, openHints } from '../services/handoff/hinted-handoff.ts';
 import { handoffService } from '../services/handoff/service.ts';
 import { Healer } from '../services/healing/healer.ts';
+import { LostMembers } from '../services/lost-members/lost-members.ts';
 import { PurgeServer } from '../services/purge/purge-round.ts';
 import { Purger } from '../services/purge/purger.ts';
 import { purgeService } from '../services/purge/service.ts';
@@ -177,6 +178,7 @@ export class Parts extends PartsBase implements Basics {
   readonly scaling: Scaling = new Scaling(this, this.inputs.ports.autoscaler);
   readonly activity: ActivityReports = new ActivityReports(this, this.inputs.ports.release);
   readonly plans: MovePlans = new MovePlans(this);
+  readonly lostMembers: LostMembers = new LostMembers(this);
   readonly ownRecords = (): BatchOperation[] => this.services.flatMap((service) => service.ownRecords?.() ?? []);
   /** Each hook of the services is called in this order. */
   readonly services: readonly Service[] = [
@@ -193,6 +195,7 @@ export class Parts extends PartsBase implements Basics {
     this.watches,
     new Healer(this),
     rebalanceService(this),
+    this.lostMembers,
     this.scaling,
     this.access,
     this.traffic,

@@ -8,6 +8,7 @@ import { type KeyspaceView, viewKeyspace } from '../cluster/topology/data-centre
 import { changeOf } from '../cluster/topology/places.ts';
 import type { RepairDebt } from '../services/anti-entropy/repairer.ts';
 import { type HintStatus, hintStatus } from '../services/handoff/hinted-handoff.ts';
+import type { HealingStatus } from '../services/lost-members/lost-members.ts';
 import type { PurgeDebt } from '../services/purge/purger.ts';
 import type { ScalingStatus } from '../services/scaling/scaling.ts';
 import type { WatchLoad } from '../services/watch/service.ts';
@@ -61,6 +62,8 @@ export interface NodeStatus {
   readonly requestBytes: number;
   /** Counts the watches of this member's clients. Absent in the status of an earlier release. */
   readonly watches?: WatchLoad;
+  /** Absent in the status of an earlier release. */
+  readonly healing?: HealingStatus;
   readonly scaling: ScalingStatus;
   readonly counters: Counters;
 }
@@ -121,6 +124,7 @@ export function statusOf(parts: Parts, requestBytes: number): NodeStatus {
     hints: hintStatus(parts),
     requestBytes,
     watches: parts.watches.load,
+    healing: parts.lostMembers.status(),
     scaling: parts.scaling.status(),
     counters: { ...parts.counters },
   };

@@ -30,6 +30,7 @@ import type { SiblingStrategies } from '../replica/sibling-decisions.ts';
 import { RangeTree } from '../replica/trees/range-tree.ts';
 import { isNewerVersion } from '../services/anti-entropy/exchange-driver.ts';
 import { HintStore } from '../services/handoff/hint-store.ts';
+import { type HealingRules, healingRules } from '../services/lost-members/rules.ts';
 import { PurgeRound } from '../services/purge/purge-round.ts';
 import { RangeReceiver, type RangeReceiverJob } from '../services/rebalance/range-receiver.ts';
 import { Watches } from '../services/watch/service.ts';
@@ -70,6 +71,7 @@ export class AllStrategies {
   readonly journals: Factory<typeof Journals> = (...given) => new Journals(...given);
   readonly watches: Factory<typeof Watches> = (...given) => new Watches(...given);
   readonly votersOf: typeof votersOf = votersOf;
+  readonly healing: HealingRules = healingRules;
 }
 
 interface OldNames {
@@ -84,6 +86,7 @@ type Later =
   | 'applyStep'
   | 'readPastIntent'
   | 'engine'
+  | 'healing'
   | 'journals'
   | 'watches'
   | 'recallLives'

@@ -340,6 +340,9 @@ describe('the frozen bytes', () => {
       '4000000000000000 3fe0000000000000 0000000000000000 3ff0000000000000',
     ],
     [{ type: 'scaling-told', acts: true, members: 5, rule: 'ab', because: 'c' }, '01 0005 0002 6162 0001 63'],
+    [{ type: 'absence-query', members: [] }, '00000000'],
+    [{ type: 'absence-reply', dueInMs: 2, hasDamage: true }, '01 0000000000000002 01'],
+    [{ type: 'healing-verdict', members: [], rule: 'ab', because: 'c' }, '00000000 0002 6162 0001 63'],
     [{ type: 'activity-request', samples: true }, '01'],
   ])('of $type', (message, bytes) => {
     expect(bodyOf(message)).toBe(bytes.replaceAll(' ', ''));

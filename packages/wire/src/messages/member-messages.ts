@@ -4,6 +4,7 @@ import { type ActivityMessage, activityMessages } from './activity.ts';
 import { type AtomicStepMessage, atomicStepMessages } from './atomic.ts';
 import { type JournalMessage, journalMessages } from './changes.ts';
 import { type GossipMessage, gossipMessages } from './gossip.ts';
+import { type HealingMessage, healingMessages } from './healing.ts';
 import { type PurgeMessage, purgeMessages } from './purge.ts';
 import { type RebalanceMessage, rebalanceMessages } from './rebalance.ts';
 import { type RegisterMessage, registerMessages } from './register.ts';
@@ -18,6 +19,7 @@ export type MemberMessage =
   | ActivityMessage
   | AtomicStepMessage
   | GossipMessage
+  | HealingMessage
   | JournalMessage
   | PurgeMessage
   | RebalanceMessage
@@ -33,6 +35,7 @@ export const memberMessages: MessageLayouts<MemberMessage> = {
   ...activityMessages,
   ...atomicStepMessages,
   ...gossipMessages,
+  ...healingMessages,
   ...journalMessages,
   ...purgeMessages,
   ...rebalanceMessages,

@@ -29,6 +29,7 @@ const replyTypes = {
   'copy-range': 'copied-range',
   'hand-over': 'handed-over',
   'load-told': 'scaling-told',
+  'absence-query': 'absence-reply',
   'activity-request': 'activity-report',
   'topology-request': 'topology',
   'topology-prepare': 'topology-reply',

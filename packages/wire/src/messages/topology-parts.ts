@@ -14,6 +14,7 @@ import { u32 } from '../layout/scalars.ts';
 import { accessEntries, type AccessEntry } from './access.ts';
 import { type KeyspaceJournal, keyspaceJournals } from './changes.ts';
 import { type Elastic, elastic } from './elastic.ts';
+import { type HealingPart, healingPart } from './healing.ts';
 
 export interface TopologyParts {
   /** Absent until the first token is created. At most 256. */
@@ -24,6 +25,8 @@ export interface TopologyParts {
   readonly journals?: readonly KeyspaceJournal[] | undefined;
   /** Absent until the cluster first stores something that members of earlier releases cannot read. */
   readonly required?: RequiredFeatures | undefined;
+  /** Absent until members run with healing, or maintenance is announced. */
+  readonly healing?: HealingPart | undefined;
 }
 
 interface RequiredFeatures {
@@ -41,6 +44,7 @@ const layouts: PartLayouts = {
   elastic: [2, elastic],
   journals: [3, keyspaceJournals],
   required: [4, struct<RequiredFeatures>({ features: u32 })],
+  healing: [6, healingPart],
 };
 const parts = Object.entries<readonly [number, unknown]>(layouts).map(([name, [tag, layout]]) => ({
   name: name as keyof TopologyParts,

@@ -163,7 +163,14 @@ const topology: Arbitrary<Extract<Message, { type: 'topology' }>> = record({
   moves: fc.option(moves, { nil: undefined }),
   access: fc.option(fc.array(accessEntry, few), { nil: undefined }),
   required: fc.option(record({ features: u32 }), { nil: undefined }),
-}).map(({ seeds, moves: moving, access, required, ...rest }) => {
+  healing: fc.option(
+    record({
+      maintenanceUntil: u32,
+      removed: fc.array(record({ id: uuid, name: fc.string({ maxLength: 16 }), weight: quantity }), few),
+    }),
+    { nil: undefined },
+  ),
+}).map(({ seeds, moves: moving, access, required, healing, ...rest }) => {
   const memberAt = (seed: number): number => seed % rest.members.length;
   const partitions = seeds.length;
   return {
@@ -173,12 +180,15 @@ const topology: Arbitrary<Extract<Message, { type: 'topology' }>> = record({
     owners: seeds.map(memberAt),
     ...(access && { access }),
     ...(required && { required }),
+    ...(healing && { healing }),
     ...(moving && { elastic: elasticOf(moving, partitions, memberAt) }),
   };
 });
 
 /** The parts that clients are not told. */
-const bareTopology = topology.map(({ type: _, elastic: __, access: ___, required: ____, ...rest }) => rest);
+const bareTopology = topology.map(
+  ({ type: _, elastic: __, access: ___, required: ____, healing: _____, ...rest }) => rest,
+);
 
 export const topologyState: Arbitrary<TopologyState> = topology.map(({ type: _, ...rest }) => rest);
 export const ballot: Arbitrary<Ballot> = record({ counter: safe, proposer: printable.map((it) => it.slice(0, 64)) });
@@ -517,6 +527,14 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
     type: fc.constant('scaling-told'),
     acts: fc.boolean(),
     members: u16,
+    rule: fc.string({ maxLength: 16 }),
+    because: fc.string({ maxLength: 256 }),
+  }),
+  'absence-query': record({ type: fc.constant('absence-query'), members: fc.array(uuid, few) }),
+  'absence-reply': record({ type: fc.constant('absence-reply'), hasDamage: fc.boolean() }, { dueInMs: u32 }),
+  'healing-verdict': record({
+    type: fc.constant('healing-verdict'),
+    members: fc.array(uuid, few),
     rule: fc.string({ maxLength: 16 }),
     because: fc.string({ maxLength: 256 }),
   }),

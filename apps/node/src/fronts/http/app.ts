@@ -15,6 +15,7 @@ import { addBatchRoutes } from './batches/batch-routes.ts';
 import { addClusterRoutes, type ClusterRoutesDependencies } from './cluster/cluster-routes.ts';
 import { addFoundingRoute } from './cluster/founding-route.ts';
 import { addFramesRoute } from './cluster/frames-route.ts';
+import { addMaintenanceRoutes, type MaintenanceRoutesDependencies } from './cluster/maintenance-routes.ts';
 import { addMemberRoutes, type MemberRoutesDependencies } from './cluster/member-routes.ts';
 import { addPlanRoutes, type PlanRoutesDependencies } from './cluster/plan-routes.ts';
 import { addRemovalRoute } from './cluster/removal-route.ts';
@@ -46,6 +47,7 @@ export interface HttpAppDependencies extends ClusterRoutesDependencies, MetricsD
     ReturnType<ActivityRouteDependencies['member']> &
     ReturnType<BackupRoutesDependencies['member']> &
     ReturnType<RepairRoutesDependencies['member']> &
+    ReturnType<MaintenanceRoutesDependencies['member']> &
     ReturnType<MemberRoutesDependencies['member']> &
     ReturnType<PlanRoutesDependencies['member']>;
   /** Is called for each request that the member refused. */
@@ -107,6 +109,7 @@ export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
   if (dependencies.founding !== undefined) addFoundingRoute(app, dependencies.founding);
   addActivityRoute(app, withEntrance);
   addMemberRoutes(app, dependencies);
+  addMaintenanceRoutes(app, dependencies);
   addPlanRoutes(app, dependencies);
   addRepairRoutes(app, dependencies);
   if (copy !== undefined && lastBackup !== undefined) addBackupRoutes(app, { member, copy, lastBackup });

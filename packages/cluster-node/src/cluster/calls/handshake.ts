@@ -17,6 +17,7 @@ import {
   WireError,
 } from '@kv/wire';
 import { ClusterNodeError, RequestError } from '../../base/errors.ts';
+import { mayRejoin } from '../topology/places.ts';
 import type { Topology } from '../topology/topology.ts';
 
 /** The only protocol version so far. */
@@ -61,7 +62,7 @@ export class Handshake {
   /**
    * @throws WireError UNSUPPORTED_VERSION if the two share no protocol, or the peer cannot read the topology
    * @throws ClusterNodeError IDENTITY_MISMATCH if the peer belongs to another cluster or founding; NOT_A_MEMBER if it
-   *   is a node that the topology does not list
+   *   is a node that the topology does not list, or REMOVED if that node may join again
    */
   check(theirs: Hello, topology: Topology): void {
     const { clusterId } = this.identity;
@@ -80,7 +81,8 @@ export class Handshake {
       // A later epoch tells the node that it has left and may delete its folder. If no member ever left, the node may
       // belong to another founding, so it gets no epoch.
       const epoch = (state.elastic?.former.length ?? 0) > 0 ? topology.epoch : 0;
-      throw new ClusterNodeError('NOT_A_MEMBER', `${nodeId} is not a member of cluster ${clusterId}`, { epoch });
+      const code = mayRejoin(state, nodeId) && (theirs.features & features.release4) !== 0 ? 'REMOVED' : 'NOT_A_MEMBER';
+      throw new ClusterNodeError(code, `${nodeId} is not a member of cluster ${clusterId}`, { epoch });
     }
     const needed = featuresToRead(state);
     if ((theirs.features & needed) !== needed) {
@@ -149,6 +151,7 @@ function featuresToRead(state: TopologyState): number {
     journals |
     (hasParts(state) ? features.elastic : 0) |
     (hasCentres ? features.centres : 0) |
+    (state.healing === undefined ? 0 : features.release4) |
     (state.required?.features ?? 0)
   );
 }

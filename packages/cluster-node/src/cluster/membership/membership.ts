@@ -8,13 +8,13 @@
  * Peers reply to the address that they know, so a member that has moved announces its address unasked.
  */
 import { type GossipEffect, Gossiper, type GossipMessage, type MemberView } from '@kv/gossip';
-import type { GossipAck, GossipAck2, GossipState, GossipSyn, IncarnationReport } from '@kv/wire';
+import type { GossipAck, GossipAck2, GossipState, GossipSyn, IncarnationReport, TopologyState } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { ClusterNodeError } from '../../base/errors.ts';
 import type { MemberState } from '../../base/member-state.ts';
 import type { PeerRequests } from '../calls/peer-requests.ts';
 import type { MemberClocks } from '../clocks/member-clocks.ts';
-import { isVacant } from '../topology/places.ts';
+import { isVacant, mayRejoin } from '../topology/places.ts';
 import type { PlacedTopology, Topology } from '../topology/topology.ts';
 import type { AddressBook } from './address-book.ts';
 import type { Incarnations } from './incarnations.ts';
@@ -76,7 +76,7 @@ export class Membership {
   /** The new topology may have other members, or other addresses for them. */
   onTopology(topology: Topology): void {
     const { addresses, fatal, self } = this.#parts;
-    if (topology.member(self) === undefined) fatal(hasLeft(self));
+    if (topology.member(self) === undefined) fatal(hasLeft(self, addresses.applyTo(topology.state)));
     addresses.onTopology();
     this.#renewSeeds();
     const former = this.#gossiper.members().filter(({ id }) => id !== self && topology.member(id) === undefined);
@@ -158,8 +158,10 @@ export class Membership {
    * removed without noticing. An earlier epoch may simply predate its join.
    */
   refused(code: string, epoch: number): void {
-    const { topology, fatal, self } = this.#parts;
-    if (code === 'NOT_A_MEMBER' && epoch > topology().epoch) fatal(hasLeft(self));
+    const { addresses, topology, fatal, self } = this.#parts;
+    if (epoch <= topology().epoch) return;
+    if (code === 'NOT_A_MEMBER') fatal(hasLeft(self, topology().state));
+    if (code === 'REMOVED') fatal(wasRemoved(self, addresses.applyTo(topology().state)));
   }
 
   get mayServe(): boolean {
@@ -334,11 +336,17 @@ export class Membership {
 
 const suspicion: Readonly<Record<MemberState, number>> = { alive: 0, unheard: 1, suspect: 2, down: 3 };
 
-export function hasLeft(self: string): ClusterNodeError {
+export function hasLeft(self: string, state: TopologyState): ClusterNodeError {
+  if (mayRejoin(state, self)) return wasRemoved(self, state);
   return new ClusterNodeError(
     'LEFT',
     `member ${self} has left the cluster, or was declared lost: delete its folder, unless the cluster lacks data that it had`,
   );
+}
+
+function wasRemoved(self: string, { members }: TopologyState): ClusterNodeError {
+  const rejoinAt = members.flatMap(({ id, address }) => (id === self ? [] : address));
+  return new ClusterNodeError('LEFT', `the cluster has removed member ${self}, because it stayed down`, { rejoinAt });
 }
 
 function folderBehind(proof: string): ClusterNodeError {

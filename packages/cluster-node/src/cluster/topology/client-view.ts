@@ -15,6 +15,7 @@ export function clientView({
   access: _,
   journals: __,
   required: ___,
+  healing: ____,
   ...state
 }: TopologyState): TopologyState {
   if (elastic === undefined || elastic.ringBefore.length === 0) return state;

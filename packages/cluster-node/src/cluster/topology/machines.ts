@@ -5,7 +5,7 @@
 import type { TopologyMember, TopologyState } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import { copiesOf } from './data-centres.ts';
-import { largestShare, rackOf } from './failure-domains.ts';
+import { type DomainOf, largestShare, rackOf } from './failure-domains.ts';
 import { stayingOwners } from './places.ts';
 
 /** With fewer racks, one of them has a majority of the voters. */
@@ -49,6 +49,11 @@ function machineProblem(state: TopologyState): RequestError | undefined {
 /** Other clusters may change as they like: that of `kv start` is on one machine on purpose. */
 function guardsMachines(state: TopologyState): boolean {
   return new Set(state.members.map(machineOf)).size < state.members.length && machineProblem(state) === undefined;
+}
+
+/** Returns how to tell machines apart. In a cluster that does not guard them, each member counts as a machine of its own. */
+export function machinesOf(state: TopologyState): DomainOf {
+  return guardsMachines(state) ? machineOf : ({ id }) => id;
 }
 
 /** Returns the reason to refuse a change, with the code NOT_SUPPORTED or TOO_FEW_MEMBERS. */

@@ -86,6 +86,11 @@ export function isFormer(topology: Topology, id: string): boolean {
   return elastic !== undefined && topology.member(id) === undefined && elastic.former.includes(id);
 }
 
+/** True if healing has removed the member, so that its server may join again under a new id. */
+export function mayRejoin({ healing }: TopologyState, id: string): boolean {
+  return healing?.removed.some((member) => member.id === id) === true;
+}
+
 /**
  * Returns the other members that own a part of the ring. Only they count for majorities of clocks and of start checks,
  * so that many new members cannot outvote the rest.

@@ -121,7 +121,7 @@ function withFixedShape(state: TopologyState): Required<TopologyState> {
     const { id, name, replicas, mode, conflict, sloppy, readLevel, writeLevel, ttlMs, compressed, since } = keyspace;
     return { id, name, replicas, mode, conflict, sloppy, readLevel, writeLevel, ttlMs, compressed, since };
   });
-  const { required } = state;
+  const { healing, required } = state;
   return {
     epoch,
     clusterId,
@@ -136,6 +136,7 @@ function withFixedShape(state: TopologyState): Required<TopologyState> {
     elastic,
     journals,
     required,
+    healing,
   };
 }
 

@@ -26,12 +26,17 @@ export type MemberChange =
       readonly member: Omit<MemberConfig, 'name'> & { readonly name?: string | undefined };
       /** The name of a permanently failed member, whose share the new one inherits. */
       readonly instead?: string | undefined;
+      /**
+       * The id that this server had before healing removed it. It gets its weight, rack and data centre back, and its name
+       * if that is still free.
+       */
+      readonly formerly?: string | undefined;
     })
   | { readonly kind: 'leave'; readonly name: string }
   /** Changes a member's share of the data. `weight` is its capacity relative to the other members. */
   | { readonly kind: 'weigh'; readonly name: string; readonly weight: number }
-  /** Removes a member that is down for good. */
-  | (RemovalOptions & { readonly kind: 'remove'; readonly name: string })
+  /** Removes a member that is down for good. `alongWith` names further such members, which go in the same epoch. */
+  | (RemovalOptions & { readonly kind: 'remove'; readonly name: string; readonly alongWith?: readonly string[] })
   /** Removes all lost members when most voters are lost for good. `lost` has the names of these members. */
   | (RemovalOptions & { readonly kind: 'recover'; readonly lost: readonly string[] });
 
@@ -63,7 +68,7 @@ export function* changeMembersInSteps(
 function* changedBy(state: TopologyState, change: MemberChange, stateOf: StateOf): Steps<TopologyState> {
   switch (change.kind) {
     case 'join':
-      return yield* joined(state, change, stateOf);
+      return yield* joined(...asFormerMember(state, change), stateOf);
     case 'leave':
       return leaving(state, memberNamed(state, change.name), stateOf);
     case 'weigh':
@@ -73,18 +78,37 @@ function* changedBy(state: TopologyState, change: MemberChange, stateOf: StateOf
       // Copies that are being dropped need no member. They cannot be dropped while this member is down, so they must
       // not block its removal.
       const keyspaces = state.keyspaces.map((each) => ({ ...each, replicas: copiesWanted(state, each) }));
-      const staying = stayingOwners(state, () => true);
+      const { alongWith = [] } = change;
+      const staying = stayingOwners(state, () => true).filter(({ name }) => !alongWith.includes(name));
       checkEnoughRemain({ ...state, keyspaces }, leaver, staying, 'have one take its place');
-      return yield* withoutDead(state, [deadNamed(state, change.name, stateOf)], change, stateOf);
+      const gone = [change.name, ...alongWith].map((name) => deadNamed(state, name, stateOf));
+      return yield* withoutDead(state, gone, change, stateOf);
     }
     case 'recover':
       return yield* recovered(state, change, stateOf);
   }
 }
 
+type Join = MemberChange & { kind: 'join' };
+
+/** If healing has removed the joining server, gives it its earlier settings, and takes it off the list of removed members. */
+function asFormerMember(state: TopologyState, change: Join): [TopologyState, Join] {
+  const { healing, members } = state;
+  const former = healing?.removed.find(({ id }) => id === change.formerly);
+  if (healing === undefined || former === undefined) return [state, change];
+  const { name, ...settings } = former;
+  const isFree = !members.some((member) => member.name === name);
+  const member = { ...settings, ...(isFree && { name }), ...change.member };
+  const removed = healing.removed.filter((each) => each !== former);
+  return [
+    { ...state, healing: { ...healing, removed } },
+    { ...change, member },
+  ];
+}
+
 function* joined(
   state: TopologyState,
-  { member: given, instead, ...options }: MemberChange & { kind: 'join' },
+  { member: given, instead, ...options }: Join,
   stateOf: StateOf,
 ): Steps<TopologyState> {
   const { members, elastic = emptyElastic } = state;

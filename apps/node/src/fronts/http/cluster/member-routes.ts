@@ -43,6 +43,10 @@ const joinSchema = z.strictObject({
   instead: z.string().optional().meta({
     description: 'Name of a member that is down for good: it is none any more, and this one gets all that it had.',
   }),
+  formerly: z.string().regex(idForm).optional().meta({
+    description:
+      'The id of this server before healing removed it: it gets its weight, its rack and, if free, its name back.',
+  }),
   acceptDataLoss: z.boolean().optional().meta({ description: 'As `accept-data-loss` of `removeMember`.' }),
 });
 
@@ -134,11 +138,11 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
     if (!idForm.test(id)) throw new Problem('INVALID_PARAMETER', `an id is a UUID in lowercase, got ${id}`);
     const { timeoutMs, parameters } = readParameters(incoming, ['timeout', 'dry']);
     const isDry = booleanOf(parameters, 'dry');
-    const { instead, acceptDataLoss, ...asked } = await readJsonAs(incoming, joinSchema);
+    const { instead, formerly, acceptDataLoss, ...asked } = await readJsonAs(incoming, joinSchema);
     const here = member();
     checkReachable(asked.address, here.status());
     // A missing name or weight is chosen when the members agree on the change, because other servers may join at the same time.
-    const change = { kind: 'join', member: { id, ...asked }, instead, acceptDataLoss } as const;
+    const change = { kind: 'join', member: { id, ...asked }, instead, formerly, acceptDataLoss } as const;
     if (isDry) return context.json(viewPlan(await here.plans.preview(change)));
     const result = await new Promise<TopologyChangeResult>((done) => here.changeMembers(change, timeoutMs, done));
     const { topology } = requireDecided(result, here.topology, 'ask again under the same id');

@@ -2,6 +2,7 @@
 import type { NodeStatus } from '@kv/cluster-node';
 import { consistencyLevels } from '@kv/quorum';
 import { z } from 'zod';
+import { healingSchema } from './maintenance-routes.ts';
 import { scalingSchema } from './scaling-route.ts';
 
 const count = z.number().int().nonnegative();
@@ -222,6 +223,7 @@ export const statusSchema = z.object({
     .object({ keys: count, feeds: count })
     .optional()
     .meta({ description: 'The keys and prefixes that clients watch through the answering node.' }),
+  healing: healingSchema.optional().meta({ description: 'Why members that are down have not been removed.' }),
   scaling: scalingSchema,
   counters: z.record(z.string(), count),
 });

@@ -52,6 +52,7 @@ function askFor(method: string, write: DataMember['delete']): Promise<Response> 
     changeMembers: nothing,
     status: nothing as never,
     repairs: {} as ClusterNode['repairs'],
+    healing: {} as ClusterNode['healing'],
     plans: {} as ClusterNode['plans'],
     activity: {} as ClusterNode['activity'],
     watches: {} as ClusterNode['watches'],

@@ -1,0 +1,74 @@
+/**
+ * A server whose member was removed by healing joins again as a new member. The old files must never serve again, but
+ * they may hold the last copy of something, so they are set aside and not deleted. `rejoin.json` says how far this has
+ * come, and replaces the options by which the node first found its cluster. See docs/formats/rejoin.md.
+ */
+import { readFileSync } from 'node:fs';
+import { mkdir, readdir, rename } from 'node:fs/promises';
+import { join } from 'node:path';
+import { NodeFileSystem } from '@kv/lsm-storage';
+import { replaceFile } from '@kv/lsm-storage/core';
+import { z } from 'zod';
+import { StartError } from '../base/start-error.ts';
+
+const rejoinFile = 'rejoin.json';
+
+const rejoinSchema = z.object({
+  /** The id of the removed member. */
+  formerly: z.guid(),
+  /** Where the node listened. */
+  address: z.string(),
+  /** The addresses of the other members at that time. */
+  members: z.array(z.string()),
+  isSetAside: z.boolean(),
+});
+export type Rejoin = z.output<typeof rejoinSchema>;
+
+/** The files of a member. The data folder may be a mount point, and may also hold the log, certificates or the configuration. */
+const memberFiles = /^(\d{10,}\..+|manifest\.db.*|identity\.json|hash-trees|join\.json|checkpoints|kept|last-backup)$/;
+
+export function setAsideFolder(data: string, { formerly }: Pick<Rejoin, 'formerly'>): string {
+  return join(data, `removed-${formerly}`);
+}
+
+/** Durably notes that the member of this folder was removed. The next start joins as a new one. */
+export function noteRemoval(data: string, removal: Omit<Rejoin, 'isSetAside'>): Promise<void> {
+  return write(data, { ...removal, isSetAside: false });
+}
+
+/**
+ * Sets the files of a removed member aside, or finishes that after a crash. Returns undefined if no member of this
+ * folder was ever removed.
+ * @throws StartError FOLDER_UNAVAILABLE
+ */
+export async function prepareRejoin(data: string): Promise<Rejoin | undefined> {
+  const rejoin = read(data);
+  if (rejoin === undefined || rejoin.isSetAside) return rejoin;
+  const aside = setAsideFolder(data, rejoin);
+  try {
+    await mkdir(aside, { recursive: true, mode: 0o700 });
+    for (const name of await readdir(data))
+      if (memberFiles.test(name)) await rename(join(data, name), join(aside, name));
+    for (const folder of [aside, data]) await new NodeFileSystem(folder).syncDirectory('');
+    await write(data, { ...rejoin, isSetAside: true });
+  } catch (error) {
+    const reason = `cannot move the files of the removed member to ${aside}: ${(error as Error).message}`;
+    throw new StartError('FOLDER_UNAVAILABLE', reason, { cause: error });
+  }
+  return rejoin;
+}
+
+function read(data: string): Rejoin | undefined {
+  const path = join(data, rejoinFile);
+  try {
+    return rejoinSchema.parse(JSON.parse(readFileSync(path, 'utf8')));
+  } catch (error) {
+    // A data folder that is missing or is no folder gets its own message later.
+    if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) return undefined;
+    throw new StartError('FOLDER_UNAVAILABLE', `cannot read ${path}`, { cause: error });
+  }
+}
+
+function write(data: string, rejoin: Rejoin): Promise<void> {
+  return replaceFile(new NodeFileSystem(data), rejoinFile, Buffer.from(`${JSON.stringify(rejoin, null, 2)}\n`));
+}

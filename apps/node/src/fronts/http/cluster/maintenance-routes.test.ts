@@ -1,0 +1,30 @@
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { TestCluster } from '../../../testing/test-cluster.ts';
+
+let cluster: TestCluster;
+beforeAll(async () => {
+  cluster = await TestCluster.start({ nodes: 2 });
+});
+afterAll(() => cluster.close());
+
+async function ask(method: string, body?: object) {
+  const url = `http://127.0.0.1:${cluster.ports[0]}/v1/cluster/maintenance`;
+  const sent = body && { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } };
+  const answer = await fetch(url, { method, ...sent });
+  return { status: answer.status, body: await answer.json() };
+}
+
+it('announces maintenance to all members, who keep it across a restart, and ends it', async () => {
+  expect(await ask('PUT', { forMs: 3_600_000 })).toMatchObject({
+    status: 200,
+    body: { maintenanceMs: expect.any(Number) as unknown },
+  });
+  await cluster.stopNode(1);
+  const { member } = await cluster.startNode(1);
+  expect(member.status().healing?.maintenanceMs).toBeGreaterThan(3_000_000);
+  expect(await ask('DELETE')).toEqual({ status: 200, body: { members: [] } });
+});
+
+it.each([{}, { forMs: 0 }, { forMs: '2h' }, { forMs: 8 * 86_400_000 }])('refuses the announcement %j', async (body) => {
+  expect((await ask('PUT', body)).status).toBe(400);
+});

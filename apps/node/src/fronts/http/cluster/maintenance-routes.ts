@@ -1,0 +1,93 @@
+/** `PUT` and `DELETE /v1/cluster/maintenance`: for an announced time, healing removes no member. */
+import type { IncomingMessage } from 'node:http';
+import type { HttpBindings } from '@hono/node-server';
+import type { ClusterNode, TopologyChangeResult } from '@kv/cluster-node';
+import { maxMaintenanceMs } from '@kv/cluster-node/internal';
+import type { Hono } from 'hono';
+import { describeRoute } from 'hono-openapi';
+import { z } from 'zod';
+import { jsonAnswer, problemResponses, timeoutParameter } from '../openapi/openapi-parts.ts';
+import { readJsonAs } from '../request/body.ts';
+import { readParameters } from '../request/parameters.ts';
+import { requireDecided } from './topology-answers.ts';
+
+export interface MaintenanceRoutesDependencies {
+  /** @throws RequestError NOT_READY while there is no member */
+  readonly member: () => Pick<ClusterNode, 'topology' | 'healing'>;
+}
+
+export const healingSchema = z.object({
+  afterMs: z
+    .number()
+    .optional()
+    .meta({ description: "The answering node's `--heal-after`. Absent if it only advises." }),
+  maintenanceMs: z.number().optional().meta({ description: 'The rest of the announced maintenance.' }),
+  members: z
+    .array(
+      z.object({
+        name: z.string(),
+        downForMs: z.number().meta({ description: 'For how long the answering node has missed it.' }),
+        rule: z.string().meta({ description: 'The rule that holds its removal back, such as `waiting` or `no-room`.' }),
+        because: z.string().meta({ description: 'The same in a sentence.' }),
+      }),
+    )
+    .readonly()
+    .meta({ description: 'The members that are down.' }),
+});
+
+const maintenanceSchema = z.strictObject({
+  forMs: z
+    .int()
+    .min(1)
+    .max(maxMaintenanceMs, { error: 'must be at most seven days' })
+    .meta({ description: 'How long it lasts from now, at most seven days.' }),
+});
+
+const path = '/v1/cluster/maintenance';
+const common = { tags: ['cluster'], parameters: [timeoutParameter] };
+const state = jsonAnswer('The state of healing from now on.', healingSchema);
+
+export function addMaintenanceRoutes(
+  app: Hono<{ Bindings: HttpBindings }>,
+  { member }: MaintenanceRoutesDependencies,
+): void {
+  const announce = async (incoming: IncomingMessage, forMs: number): Promise<z.input<typeof healingSchema>> => {
+    const { timeoutMs } = readParameters(incoming, ['timeout']);
+    const here = member();
+    const result = await new Promise<TopologyChangeResult>((done) =>
+      here.healing.announceMaintenance(forMs, timeoutMs, done),
+    );
+    requireDecided(result, here.topology, 'ask again');
+    return here.healing.status();
+  };
+
+  app.put(
+    path,
+    describeRoute({
+      summary: 'Announces maintenance',
+      description: 'Until it ends, the cluster removes no member by itself. It replaces an earlier announcement.',
+      operationId: 'announceMaintenance',
+      ...common,
+      requestBody: {
+        content: { 'application/json': { schema: z.toJSONSchema(maintenanceSchema, { io: 'input' }) as object } },
+      },
+      responses: { 200: state, ...problemResponses([400, 409, 413, 503, 504]) },
+    }),
+    async (context) => {
+      const { forMs } = await readJsonAs(context.env.incoming, maintenanceSchema);
+      return context.json(await announce(context.env.incoming, forMs));
+    },
+  );
+
+  app.delete(
+    path,
+    describeRoute({
+      summary: 'Ends the maintenance',
+      description: 'A member that is still down gets the whole time of `--heal-after` to come back.',
+      operationId: 'endMaintenance',
+      ...common,
+      responses: { 200: state, ...problemResponses([400, 503, 504]) },
+    }),
+    async (context) => context.json(await announce(context.env.incoming, 0)),
+  );
+}

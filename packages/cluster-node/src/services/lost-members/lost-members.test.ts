@@ -1,0 +1,158 @@
+import { setImmediate } from 'node:timers/promises';
+import { afterEach, describe, expect, it } from 'vitest';
+import { TestCluster, type TestClusterSettings } from '../../testing/test-cluster.ts';
+import type { TestMember } from '../../testing/test-member.ts';
+
+const afterMs = 6000;
+/** Time to notice a death, to wait, and to agree. */
+const longMs = 30_000;
+const options = { removeDownAfterMs: afterMs, repairIntervalMs: 3_600_000 };
+
+let cluster: TestCluster;
+afterEach(() => cluster.close());
+
+async function start(settings: Partial<TestClusterSettings>) {
+  cluster = await TestCluster.start({ turn: setImmediate, partitions: 8, options, ...settings });
+  await cluster.elapse(3000);
+  return cluster.members as [TestMember, TestMember, TestMember, TestMember, TestMember, TestMember];
+}
+
+const namesAt = ({ node }: TestMember) => node?.topology.state.members.map(({ name }) => name);
+const holdsAt = ({ node }: TestMember) => node?.status().healing?.members ?? [];
+const rulesAt = (member: TestMember) => holdsAt(member).map(({ name, rule }) => `${name} ${rule}`);
+const untilHealed = (at: TestMember, members: number) =>
+  cluster.elapseUntil(() => namesAt(at)?.length === members && at.node?.plans.current().state === 'still');
+
+async function announce({ node }: TestMember, forMs: number): Promise<void> {
+  let outcome = '';
+  node?.healing.announceMaintenance(forMs, 5000, (result) => (outcome = result.outcome));
+  await cluster.elapseUntil(() => outcome !== '');
+  expect(outcome).toBe('changed');
+}
+
+describe('a member that stays down', () => {
+  it('is removed after the time, also if it led, and the others restore its copies', async () => {
+    const [first, second, third] = await start({ members: 4 });
+    const keys = Array.from({ length: 20 }, (_, key) => `key ${key}`);
+    for (const key of keys) await cluster.put(first, key, key);
+    await cluster.kill(first);
+    await cluster.elapseUntil(() => holdsAt(third)[0]?.because.includes('is removed in') === true);
+    const [{ downForMs = 0 } = {}] = holdsAt(third);
+    await cluster.elapse(afterMs - downForMs - 2000);
+    expect(rulesAt(third)).toEqual(['node-1 waiting']);
+    await untilHealed(second, 3);
+    for (const key of keys)
+      expect(await cluster.get(third, key, { r: 3, sloppy: false })).toMatchObject({ outcome: 'found' });
+    expect(holdsAt(third)).toEqual([]);
+    expect(cluster.members.flatMap(({ warned }) => warned.filter((event) => event === 'member-removed'))).toHaveLength(
+      1,
+    );
+  });
+
+  it('is only the subject of advice without the option', async () => {
+    const [first, , , fourth] = await start({ members: 4, options: { repairIntervalMs: 3_600_000 } });
+    await cluster.kill(fourth);
+    await cluster.elapse(80_000);
+    expect(holdsAt(first)).toMatchObject([
+      { rule: 'off', because: expect.stringContaining('kv remove node-4') as unknown },
+    ]);
+    expect(first.warned.filter((event) => event === 'member-stays-down')).toHaveLength(1);
+    expect(first.node?.topology.epoch).toBe(1);
+  });
+
+  it('waits for a new server if three members have three copies', async () => {
+    const [first, , third] = await start({ members: 3 });
+    await cluster.put(first, 'key', 'value');
+    await cluster.kill(third);
+    await cluster.elapse(longMs);
+    expect(rulesAt(first)).toEqual(['node-3 too-few-members']);
+    await cluster.addMember();
+    await untilHealed(first, 3);
+    expect(namesAt(first)).toEqual(['node-1', 'node-2', 'node-4']);
+    expect(await cluster.get(first, 'key', { r: 3, sloppy: false })).toMatchObject({ outcome: 'found' });
+  });
+
+  it('learns at its next start that it may join again, and then gets its name, rack and weight back', async () => {
+    const [first, , , fourth] = await start({ members: 4, racks: ['a', 'b', 'c', 'd'], weights: [1, 1, 1, 2] });
+    await cluster.kill(fourth);
+    await untilHealed(first, 3);
+    await cluster.open(fourth);
+    expect(fourth.fatal).toMatchObject({ code: 'LEFT', rejoinAt: ['memory:1', 'memory:2', 'memory:3'] });
+    const member = { id: '00000000-0000-4000-8000-000000000099', address: 'memory:4' };
+    await cluster.changeMembers(first, { kind: 'join', member, formerly: fourth.id });
+    expect(first.node?.topology.member(member.id)).toMatchObject({ name: 'node-4', rack: 'd', weight: 2 });
+    expect(first.node?.topology.state.healing?.removed).toEqual([]);
+  });
+
+  it('may not join again if an operator has removed it', async () => {
+    const [first, , , fourth] = await start({ members: 4 });
+    await cluster.kill(fourth);
+    await cluster.elapseUntil(() => holdsAt(first).length > 0);
+    await cluster.changeMembers(first, { kind: 'remove', name: 'node-4' });
+    await cluster.open(fourth);
+    expect(fourth.fatal).toMatchObject({ code: 'LEFT', rejoinAt: undefined });
+  });
+});
+
+describe('healing removes nobody', () => {
+  it('for the time of an outage of the network, in which nobody could hear it', async () => {
+    const [first, second, third, fourth] = await start({ members: 4 });
+    await cluster.kill(fourth);
+    await cluster.elapseUntil(() => holdsAt(first).length === 1);
+    const links = [
+      [first, second],
+      [first, third],
+      [second, third],
+    ] as const;
+    for (const [one, other] of links) cluster.cut(one, other);
+    await cluster.elapse(longMs);
+    expect(rulesAt(first)).toContain('node-4 too-few-voters');
+    for (const [one, other] of links) cluster.join(one, other);
+    await cluster.elapse(afterMs - 1000);
+    expect(namesAt(first)).toHaveLength(4);
+    await untilHealed(first, 3);
+  });
+
+  it('while a range would be left without a majority of live owners', async () => {
+    const [first, , , fourth, fifth] = await start({ members: 5, partitions: 32 });
+    await cluster.kill(fourth);
+    await cluster.kill(fifth);
+    await cluster.elapse(longMs);
+    expect(rulesAt(first)).toEqual(['node-4 too-few-owners', 'node-5 too-few-owners']);
+  });
+
+  it.each([
+    ['rack', { racks: ['a', 'a', 'b', 'b', 'c', 'c'] }],
+    ['data centre', { dataCentres: ['a', 'a', 'b', 'b', 'c', 'c'] }],
+  ])('of a %s that is down, and gives its last server the whole time to come back', async (domain, layout) => {
+    const [first, , , , fifth, sixth] = await start({ members: 6, ...layout });
+    await cluster.kill(fifth);
+    await cluster.kill(sixth);
+    await cluster.elapse(longMs);
+    const hold = { rule: 'failure-domain', because: expect.stringContaining(`${domain} c`) as unknown };
+    expect(holdsAt(first)).toMatchObject([hold, hold]);
+    await cluster.restart(fifth);
+    await cluster.elapse(afterMs - 1000);
+    expect(namesAt(first)).toHaveLength(6);
+    await untilHealed(first, 5);
+  });
+
+  it('during maintenance, which outlasts its leader and ends by itself', async () => {
+    const [first, second] = await start({ members: 4 });
+    await announce(first, longMs);
+    await cluster.kill(first);
+    await cluster.elapse(longMs - 1000);
+    expect(rulesAt(second)).toEqual(['node-1 maintenance']);
+    await cluster.elapse(afterMs - 1000);
+    expect(rulesAt(second)).toEqual(['node-1 waiting']);
+    await untilHealed(second, 3);
+  });
+
+  it('until the maintenance is ended', async () => {
+    const [first, second] = await start({ members: 4 });
+    await announce(first, 3_600_000);
+    expect(second.node?.status().healing?.maintenanceMs).toBeGreaterThan(3_590_000);
+    await announce(second, 0);
+    expect(first.node?.status().healing).toEqual({ afterMs, members: [] });
+  });
+});

@@ -1,0 +1,315 @@
+/**
+ * Healing: removes members that stay down, so that the others restore their copies.
+ *
+ * 1. Every member measures for how long it has missed the others (absences.ts), and applies the rules (rules.ts) to what
+ *    it sees. That alone gives the advice in its status and log.
+ * 2. If no rule objects, the leader asks all live members. Their answers are the votes, and show who is up right now,
+ *    which gossip knows only seconds later.
+ * 3. The leader checks the room, and proposes the removal. It applies the rules once more, to the topology on which the
+ *    voters decide.
+ *
+ * Healing starts no server. If too few members are left, it waits until one has joined.
+ */
+import { majority } from '@kv/quorum';
+import { features, type TopologyState } from '@kv/wire';
+import type { AbsenceReply } from '@kv/wire/internal';
+import type { Uses } from '../../base/basics.ts';
+import { RequestError } from '../../base/errors.ts';
+import type { StateOf } from '../../base/member-state.ts';
+import type { Clock } from '../../base/ports.ts';
+import type { Handlers } from '../../cluster/calls/handler.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
+import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { TopologyChanger, TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
+import type { Service } from '../../cluster/service.ts';
+import { changeOf } from '../../cluster/topology/places.ts';
+import { ownersIn } from '../../cluster/topology/ranges.ts';
+import { RingTopology } from '../../cluster/topology/ring-topology.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import type { Losses } from '../../replica/ranges/losses.ts';
+import { changeMembers } from '../rebalance/member-change.ts';
+import type { MovePlans } from '../rebalance/move-plans.ts';
+import { Absences } from './absences.ts';
+import { maxMaintenanceMs, withHealingPart, withMaintenance } from './healing-part.ts';
+import { byMachine, type HealingRules, type Hold, type Lost, placementHold, type Situation } from './rules.ts';
+
+interface LostMembersParts extends Uses<'clock' | 'log' | 'options' | 'ready' | 'self'> {
+  readonly agree: TopologyChanger['agree'];
+  readonly corrected: Clock;
+  readonly handshake: Handshake;
+  readonly leader: () => string | undefined;
+  readonly losses: Losses;
+  readonly peers: PeerRequests;
+  readonly plans: MovePlans;
+  readonly stateOf: StateOf;
+  readonly strategies: { readonly healing: HealingRules };
+  readonly topology: () => PlacedTopology;
+}
+
+export interface HealingStatus {
+  /** The answering member's option `removeDownAfterMs`. Absent if it only advises. */
+  readonly afterMs?: number;
+  /** The rest of the announced maintenance. Absent if there is none. */
+  readonly maintenanceMs?: number;
+  /** The members that are down, and the rule that keeps each of them in the cluster. */
+  readonly members: readonly (Hold & { readonly name: string; readonly downForMs: number })[];
+}
+
+type Answers = ReadonlyMap<string, AbsenceReply>;
+
+const roundEveryMs = 2000;
+const answerWithinMs = 2000;
+const agreeWithinMs = 5000;
+/** Older answers and verdicts are ignored. */
+const freshMs = 10_000;
+/** The log is silent about a member that only restarts. */
+const adviseAfterMs = 60_000;
+
+const asking: Hold = { rule: 'waiting', because: 'a majority of the voters must miss it for the whole time' };
+
+export class LostMembers implements Service {
+  readonly handlers: Handlers = {
+    'absence-query': { serve: ({ members }, _, reply) => reply(this.#answer(members)) },
+    'healing-verdict': { serve: ({ members, rule, because }) => this.#noteVerdict(members, { rule, because }) },
+  };
+  readonly #parts: LostMembersParts;
+  readonly #absences = new Absences();
+  /** The leader's last word on each member that is down. */
+  readonly #verdicts = new Map<string, { readonly at: number; readonly hold: Hold }>();
+  /** The rule that was last logged for each member that is down. */
+  readonly #logged = new Map<string, string>();
+  #roundAt = 0;
+  #isBusy = false;
+
+  constructor(parts: LostMembersParts) {
+    this.#parts = parts;
+  }
+
+  tick(): void {
+    const { clock, leader, options, self, strategies, topology } = this.#parts;
+    const now = clock.monotonicMs();
+    const machines = this.#lostMachines();
+    const situation = this.#situation(topology());
+    const counts = (lost: Lost): boolean =>
+      this.#clusterHold(situation) === undefined && strategies.healing.failureDomain(lost, situation) === undefined;
+    const down = new Map(machines.flatMap((lost) => lost.map(({ id }) => [id, counts(lost)] as const)));
+    this.#absences.observe(now, down);
+    for (const notes of [this.#verdicts, this.#logged])
+      for (const id of notes.keys()) if (!down.has(id)) notes.delete(id);
+    if (now < this.#roundAt) return;
+    this.#roundAt = now + roundEveryMs;
+    for (const lost of machines) this.#advise(lost);
+    if (this.#isBusy || leader() !== self || !Number.isFinite(options.removeDownAfterMs)) return;
+    this.#isBusy = true;
+    void this.#lead(machines).then(() => (this.#isBusy = false));
+  }
+
+  status(): HealingStatus {
+    const { options, topology } = this.#parts;
+    const maintenanceMs = this.#maintenanceMs(topology().state);
+    return {
+      ...(Number.isFinite(options.removeDownAfterMs) && { afterMs: options.removeDownAfterMs }),
+      ...(maintenanceMs > 0 && { maintenanceMs }),
+      members: this.#lostMachines().flatMap((lost) => {
+        const hold = this.#holdOf(lost);
+        return lost.map(({ id, name }) => ({ name, downForMs: Math.round(this.#absences.downForMs(id)), ...hold }));
+      }),
+    };
+  }
+
+  /**
+   * Announces that no member is to be removed for this time. It replaces an earlier announcement, and 0 ends it.
+   * @throws RangeError if the time is negative or longer than {@link maxMaintenanceMs}
+   */
+  announceMaintenance(forMs: number, timeoutMs: number, done: (result: TopologyChangeResult) => void): void {
+    const { agree, corrected } = this.#parts;
+    if (!(forMs >= 0 && forMs <= maxMaintenanceMs)) throw new RangeError(`maintenance cannot last ${forMs} ms`);
+    const until = forMs === 0 ? 0 : Math.round(corrected.wallMs() + forMs);
+    agree((current) => withMaintenance(current, until), timeoutMs, done);
+  }
+
+  /** A member that has never been heard is down too, unless it is new and may still be starting. */
+  #lostMachines(): Lost[] {
+    const { stateOf, topology } = this.#parts;
+    const { state } = topology();
+    const isDown = (id: string): boolean =>
+      stateOf(id) === 'down' || (stateOf(id) === 'unheard' && changeOf(id, state) !== 'joining');
+    return byMachine(
+      state,
+      state.members.filter(({ id }) => isDown(id)),
+    );
+  }
+
+  /** @param answers if given, only members that have answered count as up */
+  #situation(topology: PlacedTopology, answers?: Answers): Situation {
+    return {
+      topology,
+      isUp: (member) => this.#parts.stateOf(member) === 'alive' && (answers?.has(member) ?? true),
+      hasDamage: (member) => answers?.get(member)?.hasDamage === true,
+    };
+  }
+
+  #maintenanceMs({ healing }: TopologyState): number {
+    return Math.max(0, Math.ceil((healing?.maintenanceUntil ?? 0) - this.#parts.corrected.wallMs()));
+  }
+
+  /** The rules that stop all healing. While one of them applies, the time that a member is down does not count. */
+  #clusterHold({ topology: { state }, isUp }: Situation): Hold | undefined {
+    const maintenanceMs = this.#maintenanceMs(state);
+    if (maintenanceMs > 0) {
+      return { rule: 'maintenance', because: `maintenance is announced for another ${describeMs(maintenanceMs)}` };
+    }
+    const { length } = state.voters.filter(isUp);
+    if (length >= majority(state.voters.length)) return undefined;
+    return { rule: 'too-few-voters', because: `only ${length} of the ${state.voters.length} voters answer` };
+  }
+
+  #ruleAgainst(lost: Lost, situation: Situation): Hold | undefined {
+    return this.#clusterHold(situation) ?? placementHold(this.#parts.strategies.healing, lost, situation);
+  }
+
+  /** The rule that holds these members back, as far as this member knows. */
+  #holdOf(lost: Lost): Hold {
+    const { clock, options, topology } = this.#parts;
+    const [{ id, name }] = lost;
+    const hold = this.#ruleAgainst(lost, this.#situation(topology()));
+    if (hold !== undefined) return hold;
+    const verdict = this.#verdicts.get(id);
+    if (verdict !== undefined && clock.monotonicMs() - verdict.at < freshMs) return verdict.hold;
+    if (Number.isFinite(options.removeDownAfterMs)) return asking;
+    const advice = `if it is gone for good, run kv remove ${name}`;
+    return { rule: 'off', because: `without --heal-after nothing restores its copies: ${advice}` };
+  }
+
+  #advise(lost: Lost): void {
+    const { log, options } = this.#parts;
+    const afterMs = Math.min(adviseAfterMs, options.removeDownAfterMs);
+    const overdue = lost.filter(({ id }) => this.#absences.downForMs(id) >= afterMs);
+    if (overdue.length === 0) return;
+    const hold = this.#holdOf(lost);
+    for (const { id } of overdue) {
+      if (this.#logged.get(id) !== hold.rule) log.warn('member-stays-down', { member: id, ...hold });
+      this.#logged.set(id, hold.rule);
+    }
+  }
+
+  #answer(members: readonly string[]): AbsenceReply {
+    const { losses, options, stateOf, topology } = this.#parts;
+    const missedMs = (id: string): number =>
+      (stateOf(id) === 'alive' ? undefined : this.#absences.missedForMs(id)) ?? Number.NEGATIVE_INFINITY;
+    const dueInMs = Math.ceil(Math.max(0, ...members.map((id) => options.removeDownAfterMs - missedMs(id))));
+    const hasDamage = losses.ranges.some((range) => ownersIn(topology(), range).some((id) => members.includes(id)));
+    return { type: 'absence-reply', ...(Number.isFinite(dueInMs) && { dueInMs }), hasDamage };
+  }
+
+  #noteVerdict(members: readonly string[], hold: Hold): void {
+    for (const member of members) this.#verdicts.set(member, { at: this.#parts.clock.monotonicMs(), hold });
+  }
+
+  /** One round of the leader. It removes at most one machine. */
+  async #lead(machines: readonly Lost[]): Promise<void> {
+    const { peers, ready, self, topology } = this.#parts;
+    const { healing, members } = topology().state;
+    if (healing === undefined && members.every(({ id }) => this.#canHeal(id))) await this.#agree(withHealingPart);
+    for (const lost of machines) {
+      if (!ready()) return;
+      if (this.#ruleAgainst(lost, this.#situation(topology())) !== undefined) continue;
+      const hold = await this.#tryToRemove(lost).catch(holdOfRefusal);
+      if (hold === undefined || !ready()) return;
+      const verdict = { members: lost.map(({ id }) => id), rule: hold.rule, because: shorten(hold.because) };
+      this.#noteVerdict(verdict.members, hold);
+      for (const id of this.#peersToAsk()) if (id !== self) peers.send(id, { type: 'healing-verdict', ...verdict });
+    }
+  }
+
+  /** Returns undefined once the members are removed. @throws RequestError if the removal is refused */
+  async #tryToRemove(lost: Lost): Promise<Hold | undefined> {
+    const { clock, handshake, log, plans, stateOf, strategies, topology } = this.#parts;
+    handshake.checkReaders(topology().state, withHealingPart(withoutLost(topology().state, lost)));
+    const askedAt = clock.monotonicMs();
+    const answers = await this.#ask(lost);
+    const judge = (current: PlacedTopology): Hold | undefined =>
+      this.#ruleAgainst(lost, this.#situation(current, answers)) ?? this.#votesAgainst(current.state, answers);
+    let hold = judge(topology());
+    if (hold !== undefined) return hold;
+    const change = strategies.healing.removal(lost);
+    await plans.preview(change);
+    const result = await this.#agree((current) => {
+      const isCurrent = lost.every(({ id }) => current.members.some((member) => member.id === id));
+      const isFresh = clock.monotonicMs() - askedAt < freshMs;
+      hold = isCurrent && isFresh ? judge(new RingTopology(current, topology())) : asking;
+      return hold === undefined ? strategies.healing.remember(changeMembers(current, change, stateOf), lost) : current;
+    });
+    if (result.outcome === 'refused') throw result.error;
+    if (lost.some(({ id }) => topology().member(id) !== undefined)) return hold ?? asking;
+    for (const { name } of lost) log.warn('member-removed', { name, epoch: topology().epoch });
+    return undefined;
+  }
+
+  #votesAgainst({ voters }: TopologyState, answers: Answers): Hold | undefined {
+    const needed = this.#parts.strategies.healing.votesNeeded(voters.length);
+    const dues = voters.flatMap((voter) => answers.get(voter)?.dueInMs ?? []).sort((a, b) => a - b);
+    const dueInMs = dues[needed - 1];
+    if (dueInMs === 0) return undefined;
+    if (dueInMs !== undefined) {
+      return { rule: 'waiting', because: `it is removed in ${describeMs(dueInMs)}, unless it comes back` };
+    }
+    const found = `${dues.length} of the ${voters.length} voters have --heal-after and miss it`;
+    return { rule: 'waiting', because: `only ${found}, and ${needed} must` };
+  }
+
+  async #ask(lost: Lost): Promise<Answers> {
+    const { clock, peers } = this.#parts;
+    const message = { type: 'absence-query', members: lost.map(({ id }) => id) } as const;
+    const deadline = clock.monotonicMs() + answerWithinMs;
+    const answers = new Map<string, AbsenceReply>();
+    const ask = async (to: string): Promise<void> => {
+      const answer = await peers.call({ to, keyspaceId: 0, message, deadline });
+      if (answer.type !== 'error') answers.set(to, answer);
+    };
+    await Promise.all(this.#peersToAsk().map(ask));
+    return answers;
+  }
+
+  /** The live members, with this one. */
+  #peersToAsk(): string[] {
+    const { stateOf, topology } = this.#parts;
+    const ids = topology().state.members.map(({ id }) => id);
+    return ids.filter((id) => stateOf(id) === 'alive' && this.#canHeal(id));
+  }
+
+  #canHeal(member: string): boolean {
+    return this.#parts.handshake.knowsFeature(member, features.release4, false);
+  }
+
+  #agree(next: (current: TopologyState) => TopologyState): Promise<TopologyChangeResult> {
+    return new Promise((done) => this.#parts.agree(next, agreeWithinMs, done));
+  }
+}
+
+function withoutLost(state: TopologyState, lost: Lost): TopologyState {
+  return { ...state, members: state.members.filter(({ id }) => !lost.some((member) => member.id === id)) };
+}
+
+const rulesByCode: Readonly<Record<string, string>> = {
+  NO_ROOM: 'no-room',
+  DATA_LOSS: 'too-few-owners',
+  TOO_FEW_MEMBERS: 'too-few-members',
+  MEMBERS_TOO_OLD: 'upgrade',
+};
+
+function holdOfRefusal(error: unknown): Hold {
+  if (!(error instanceof RequestError)) throw error;
+  return { rule: rulesByCode[error.code] ?? 'refused', because: error.message };
+}
+
+/** A verdict has room for 1024 bytes, and a character takes at most three. */
+function shorten(text: string): string {
+  return text.length <= 340 ? text : `${text.slice(0, 339)}…`;
+}
+
+function describeMs(ms: number): string {
+  const seconds = Math.ceil(ms / 1000);
+  if (seconds < 120) return `${seconds} s`;
+  return seconds < 7200 ? `${Math.round(seconds / 60)} minutes` : `${Math.round(seconds / 3600)} hours`;
+}

@@ -1,0 +1,145 @@
+/**
+ * The rules under which the cluster removes a member that stays down. A removal is final, so each rule errs on the side
+ * of waiting. docs/operations/healing.md says what would go wrong without each of them.
+ */
+import { majority } from '@kv/quorum';
+import type { TopologyMember, TopologyState } from '@kv/wire';
+import { centresOf } from '../../cluster/topology/data-centres.ts';
+import { dataCentreOf, rackOf } from '../../cluster/topology/failure-domains.ts';
+import { machinesOf } from '../../cluster/topology/machines.ts';
+import { copiesWanted, hasWholeCopy, isVacant, stayingOwners } from '../../cluster/topology/places.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import type { MemberChange } from '../rebalance/member-change.ts';
+import { withRemoved } from './healing-part.ts';
+
+/** The members of one machine that are down. They are removed together. */
+export type Lost = readonly [TopologyMember, ...TopologyMember[]];
+
+export interface Situation {
+  readonly topology: PlacedTopology;
+  /** True if the member answers. */
+  readonly isUp: (member: string) => boolean;
+  /** True if the member has lost keys that it shares with the lost members. */
+  readonly hasDamage: (member: string) => boolean;
+}
+
+/** Why members that are down are still members. */
+export interface Hold {
+  /** One of the rules of docs/operations/healing.md. */
+  readonly rule: string;
+  /** A sentence for people. */
+  readonly because: string;
+}
+
+/** Returns why the members must stay, or undefined if this rule lets them go. */
+type Rule = (lost: Lost, situation: Situation) => string | undefined;
+
+/** The simulator replaces one of these at a time, to prove that it would notice the lack of that rule. */
+export interface HealingRules {
+  /** How many voters must each have missed the members for the whole time. */
+  readonly votesNeeded: (voters: number) => number;
+  readonly failureDomain: Rule;
+  readonly liveOwners: Rule;
+  readonly enoughMembers: Rule;
+  readonly oneAtATime: Rule;
+  /** The change that removes the members. It is refused if the others lack room, or if data could be lost. */
+  readonly removal: (lost: Lost) => MemberChange;
+  /** Notes the removed members in the topology, so that they may join again. */
+  readonly remember: typeof withRemoved;
+}
+
+export const healingRules: HealingRules = {
+  votesNeeded: majority,
+  failureDomain,
+  liveOwners,
+  enoughMembers,
+  oneAtATime,
+  removal: ([first, ...others]) => ({ kind: 'remove', name: first.name, alongWith: others.map(({ name }) => name) }),
+  remember: withRemoved,
+};
+
+/** Returns the first rule about the placement of copies that forbids the removal. */
+export function placementHold(rules: HealingRules, lost: Lost, situation: Situation): Hold | undefined {
+  const named = [
+    ['failure-domain', rules.failureDomain],
+    ['too-few-owners', rules.liveOwners],
+    ['too-few-members', rules.enoughMembers],
+    ['one-at-a-time', rules.oneAtATime],
+  ] as const;
+  for (const [rule, check] of named) {
+    const because = check(lost, situation);
+    if (because !== undefined) return { rule, because };
+  }
+  return undefined;
+}
+
+/** Groups members by their machine. */
+export function byMachine(state: TopologyState, members: readonly TopologyMember[]): Lost[] {
+  if (members.length === 0) return [];
+  const machineOf = machinesOf(state);
+  const groups = new Map<string, Lost>();
+  for (const member of members) {
+    const others = groups.get(machineOf(member));
+    groups.set(machineOf(member), others === undefined ? [member] : [...others, member]);
+  }
+  return [...groups.values()];
+}
+
+/** If a whole rack or data centre is silent, the network or the power has failed, and its servers will be back. */
+function failureDomain([member]: Lost, { topology: { state }, isUp }: Situation): string | undefined {
+  const centre = state.members.filter((other) => dataCentreOf(other) === dataCentreOf(member));
+  if (!centre.some(({ id }) => isUp(id))) return `all of the data centre ${dataCentreOf(member)} is down`;
+  const rack = centre.filter((other) => rackOf(other) === rackOf(member));
+  if (rack.some(({ id }) => isUp(id)) || byMachine(state, rack).length === 1) return undefined;
+  return `all machines of the rack ${member.rack} are down`;
+}
+
+function liveOwners(lost: Lost, { topology, isUp, hasDamage }: Situation): string | undefined {
+  const { keyspaces, partitions } = topology.state;
+  for (const keyspace of keyspaces) {
+    for (let partition = 0; partition < partitions; partition += 1) {
+      if (!lost.some(({ id }) => topology.holds(id, keyspace, partition))) continue;
+      const owners = topology.owners(keyspace, partition);
+      const { step } = topology.moveOf({ partition, keyspaceId: keyspace.id }) ?? {};
+      // The copy of a place that is being handed over is still with its sender.
+      const holders = owners.flatMap((owner) =>
+        hasWholeCopy(owner, topology, keyspace, partition) ? owner : (step?.from ?? []),
+      );
+      const live = holders.filter(isUp);
+      const whole = live.filter((owner) => !hasDamage(owner));
+      if (whole.length >= majority(owners.length)) continue;
+      const damaged = live.find(hasDamage);
+      const damage = damaged === undefined ? '' : `, and ${topology.member(damaged)?.name} has damaged data`;
+      const found = `${live.length} of the ${owners.length} copies of some keys of keyspace ${keyspace.name} answer`;
+      return `only ${found}${damage}: acknowledged writes could be lost`;
+    }
+  }
+  return undefined;
+}
+
+function enoughMembers([member]: Lost, { topology: { state }, isUp }: Situation): string | undefined {
+  const left = stayingOwners(state, () => true).filter(({ id }) => isUp(id));
+  const centre = dataCentreOf(member);
+  const near = left.filter((other) => dataCentreOf(other) === centre);
+  for (const keyspace of state.keyspaces) {
+    const tooFew = (members: number, copies: number, where = ''): string =>
+      `${members} members are left${where}, and keyspace ${keyspace.name} has ${copies} copies: add a server`;
+    const copies = copiesWanted(state, keyspace);
+    const copiesNear = centresOf(state, keyspace)?.[centre] ?? 0;
+    if (near.length < copiesNear) return tooFew(near.length, copiesNear, ` in ${centre}`);
+    if (left.length < copies) return tooFew(left.length, copies);
+  }
+  return undefined;
+}
+
+/** A copy that waits for a member that is down does not count: only the removal of that member lets it go on. */
+function oneAtATime(_: Lost, { topology, isUp }: Situation): string | undefined {
+  const restoring = (topology.state.elastic?.moving ?? []).filter((range) => {
+    const keyspace = topology.keyspaceById(range.keyspaceId);
+    const { owners = [], step } = topology.moveOf(range) ?? {};
+    if (keyspace === undefined || !(owners.some(isVacant) || step?.kind === 'fill')) return false;
+    const needed = [...owners, ...topology.targetOwners(keyspace, range.partition)];
+    return needed.every((member) => isVacant(member) || isUp(member));
+  });
+  return restoring.length === 0 ? undefined : `the missing copies of ${restoring.length} ranges are made first`;
+}

@@ -1,0 +1,70 @@
+/** How a cluster removes members that stay down: its part of the topology, and the messages of the leader. */
+import { text } from '../layout/byte-strings.ts';
+import { list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
+import { uuid } from '../layout/fields.ts';
+import type { Layout } from '../layout/layout.ts';
+import { boolean, quantity, u64 } from '../layout/scalars.ts';
+
+export interface HealingPart {
+  /** No member is removed before this time, in milliseconds since 1970. 0 if no maintenance is announced. */
+  readonly maintenanceUntil: number;
+  /** The latest 256 members that the cluster removed by itself, and that have not joined again. */
+  readonly removed: readonly RemovedMember[];
+}
+
+/** What a removed member gets back when it joins under a new id. */
+export interface RemovedMember {
+  readonly id: string;
+  readonly name: string;
+  readonly weight: number;
+  readonly rack?: string;
+  readonly dataCentre?: string;
+}
+
+/** The leader asks every live member about members that are down. */
+export interface AbsenceQuery {
+  readonly type: 'absence-query';
+  /** The ids of the members of one machine. */
+  readonly members: readonly string[];
+}
+
+export interface AbsenceReply {
+  readonly type: 'absence-reply';
+  /** When the sender will have missed them all for long enough; 0 if it has. Absent if it does not count the time. */
+  readonly dueInMs?: number;
+  /** True if the sender has lost keys of a range that one of them owns too. */
+  readonly hasDamage: boolean;
+}
+
+/** The leader tells the others why it has not removed these members. */
+export interface HealingVerdict {
+  readonly type: 'healing-verdict';
+  readonly members: readonly string[];
+  /** At most 64 bytes. */
+  readonly rule: string;
+  /** A sentence of at most 1024 bytes. */
+  readonly because: string;
+}
+
+export type HealingMessage = AbsenceQuery | AbsenceReply | HealingVerdict;
+
+const removedMember = struct<RemovedMember>({
+  id: uuid,
+  name: text(64),
+  weight: quantity,
+  rack: optional(text(64)),
+  dataCentre: optional(text(64)),
+});
+
+export const healingPart: Layout<HealingPart> = struct<HealingPart>({
+  maintenanceUntil: u64,
+  removed: list(removedMember, 256),
+});
+
+const members = list(uuid, 1024);
+
+export const healingMessages: MessageLayouts<HealingMessage> = {
+  'absence-query': [160, { members }],
+  'absence-reply': [161, { dueInMs: optional(u64), hasDamage: boolean }],
+  'healing-verdict': [162, { members, rule: text(64), because: text(1024) }],
+};
