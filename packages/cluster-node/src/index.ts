@@ -64,6 +64,7 @@ export {
 export type { AtomicChangeResult } from './coordinator/atomic/protocol.ts';
 export { maxKeyBytes } from './coordinator/request/request-checks.ts';
 export type { ScannedValue, ScanEntry, ScanRequest, ScanResult } from './coordinator/scan/scan-request.ts';
+export type { HealthProblem, MemberHealth } from './cluster/health/member-health.ts';
 export type { CanLose, CanLoseDomain } from './node/can-lose.ts';
 export { Admission } from './node/clients/admission.ts';
 export { BudgetShare, ByteBudget, type ByteBudgetLimits, ClientBudget } from './node/clients/byte-budget.ts';

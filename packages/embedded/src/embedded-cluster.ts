@@ -92,7 +92,9 @@ export class EmbeddedCluster {
     const transport = this.network.transportOf(id);
     const ports = { clock: clocks.member, timers, random: systemRandom, transport, log: silentLog, fatal };
     const storage = { memoryBudget: this.#memoryBudget * mebibyte, readsInFlight: threadPool().readsInFlight };
-    const given = { topology, nodeId: id, founding: defaultFounding, options: { ...quickRestart, storage } };
+    // An idle store must write nothing, and it has no other machine to turn to.
+    const options = { ...quickRestart, storage, diskProbeMs: Number.POSITIVE_INFINITY };
+    const given = { topology, nodeId: id, founding: defaultFounding, options };
     const member = await this.#store.openMember(id, (storagePorts, create) =>
       ClusterNode.open({ ...ports, ...storagePorts }, { ...given, create }, strategies),
     );

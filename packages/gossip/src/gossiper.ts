@@ -61,6 +61,8 @@ export class Gossiper {
   #leaveRoundsToGo = 0;
   readonly #counters = new GossipCounters();
   #seeds: readonly string[];
+  /** While true, rounds do not raise the heartbeat. The others then report this member down, but it still hears of them. */
+  holdsHeartbeat = false;
 
   /** @throws GossipError `INVALID_OPTION` */
   constructor(dependencies: GossiperDependencies, options: GossiperOptions) {
@@ -252,7 +254,7 @@ export class Gossiper {
     const scheduled = this.#nextRoundAt + this.#options.heartbeatIntervalMs;
     this.#nextRoundAt = scheduled > now ? scheduled : now + this.#options.heartbeatIntervalMs;
     if (this.#activity === 'spreading-leave') return this.#spreadLeave();
-    this.#renewSelf();
+    if (!this.holdsHeartbeat) this.#renewSelf();
     const seeds = this.#seeds.filter((seed) => seed !== this.#membership.self.address);
     const { peers, alive } = choosePeers(this.#membership.others, seeds, this.#options.fanout, this.#random);
     this.#asked = alive;

@@ -1,2 +1,3 @@
 /** Names that only the packages of this workspace use. They may change in any release. */
 export type { AbsenceReply } from './messages/healing.ts';
+export type { HealthProblem, HealthReport } from './messages/health.ts';

@@ -11,7 +11,7 @@ import type { StorageFailures } from './storage-failures.ts';
 import type { TimeSlices } from './time-slices.ts';
 
 export interface Basics {
-  /** False until this member may serve, and once it has stopped. */
+  /** False until this member may serve, and once it has stopped. It stays true while the member has stepped back: work in progress goes on. */
   readonly ready: () => boolean;
   /** Stops this member, and then calls the port `fatal`. */
   readonly fatal: (error: unknown) => void;

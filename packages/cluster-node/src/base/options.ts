@@ -31,6 +31,10 @@ export class ClusterNodeOptions {
   readonly hintMaxAgeMs: number = 3 * 3_600_000;
   /** The interval of the member's periodic work. Gossip rounds have their own interval. */
   readonly tickMs: number = 250;
+  /** The member steps back when a call to its disk has waited this long. Shorter: a busy disk may count as hung. */
+  readonly stepBackAfterMs: number = 8000;
+  /** The interval of the probes that find a hung disk while no request uses it. Infinity: an idle member writes nothing. */
+  readonly diskProbeMs: number = 2000;
   /**
    * A starting member waits this long until every other member has answered or proved unreachable, because any of them
    * may know that its disk was wiped or rolled back. After that a majority is enough.
@@ -61,7 +65,7 @@ export class ClusterNodeOptions {
   readonly peerQueueBytes: number = 32 * 1024 * 1024;
   /**
    * How far ahead of the clock stamps are reserved on disk. This costs at most one small write per half of this time.
-   * After a crash the member's stamps may be this far ahead. Higher: a slow disk delays stamps less.
+   * After a crash the member's stamps may be this far ahead. On a slow disk the member reserves more.
    */
   readonly stampReserveMs: number = 1000;
   /** How far a client's stamp may be ahead of this member's corrected clock. */

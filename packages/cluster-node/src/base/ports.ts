@@ -93,6 +93,11 @@ export interface ClusterNodePorts {
   readonly fileSystem: FileSystem;
   /** Reports the space on the data folder's disk. Without it, a full disk is noticed only when a write fails. */
   readonly diskSpace?: () => DiskSpace;
+  /**
+   * Called with a reason when a call to the disk has waited for two seconds, and with `undefined` when the disk answers again. This
+   * also happens while the member opens and closes.
+   */
+  readonly diskStalled?: (reason: string | undefined) => void;
   /** Opens the manifest of the storage engine, which closes it. */
   openManifest(): Promise<Manifest>;
   readonly jobs: Jobs;

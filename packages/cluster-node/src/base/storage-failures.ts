@@ -126,6 +126,15 @@ export class FreeSpace {
     return this.#shortage && this.#parts.clock.monotonicMs() - this.#shortage.since;
   }
 
+  /** True if the member refuses writes, or would refuse the next one. */
+  get isShort(): boolean {
+    try {
+      return this.#shortage !== undefined || this.lowSpaceError !== undefined;
+    } catch {
+      return false;
+    }
+  }
+
   /** Returns `undefined` if the free space cannot be determined. */
   get space(): DiskSpace | undefined {
     try {

@@ -48,6 +48,7 @@ import { checkSendQueues, knownKeyspace, PartitionPlans, type RequestPlan } from
 import { writeWithDot } from './siblings/dot-write.ts';
 import { SiblingRead } from './siblings/sibling-read.ts';
 import { newSibling, SiblingWrite } from './siblings/sibling-write.ts';
+import { SlowOwnerRefusals } from './siblings/slow-owners.ts';
 import { changeReply, changeRequest } from './strong/change-messages.ts';
 import { planChange } from './strong/plan-change.ts';
 import type { StrongCoordinator } from './strong/strong-coordinator.ts';
@@ -61,10 +62,12 @@ interface CoordinatorParts extends CoordinatorDependencies {
 export class Coordinator {
   readonly #dependencies: CoordinatorParts;
   readonly #plans: PartitionPlans;
+  readonly #slowOwner: SlowOwnerRefusals;
 
   constructor(dependencies: CoordinatorParts) {
     this.#dependencies = dependencies;
     this.#plans = new PartitionPlans(dependencies);
+    this.#slowOwner = new SlowOwnerRefusals(dependencies);
   }
 
   /**
@@ -198,6 +201,7 @@ export class Coordinator {
     let start: (stamp: Version) => void;
     if (hasSiblings) {
       const stamped = version === undefined ? 'here' : retry === true ? 'by client, retried' : 'by client';
+      if (version !== undefined && retry !== true) this.#slowOwner.check(requestContext.plan, version);
       const write = newSibling(this.#dependencies, requestContext.plan, context, value);
       start = (stamp) =>
         new SiblingWrite(this.#dependencies, requestContext, write, { version: stamp, stamped }, done).start();
@@ -208,7 +212,7 @@ export class Coordinator {
         startWrite(this.#dependencies, this.#plans, { requestContext, write }, done);
       };
     }
-    if (version === undefined) stamps.issue(start, refused, value === undefined);
+    if (version === undefined) stamps.issue(start, refused, value === undefined, requestContext.deadline);
     else start(version);
   }
 

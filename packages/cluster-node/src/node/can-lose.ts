@@ -1,6 +1,8 @@
 /** Computes which further losses a cluster would survive, from the topology and from the members that answer now. */
 import { majority } from '@kv/quorum';
 import type { TopologyMember } from '@kv/wire';
+import type { StateOf } from '../base/member-state.ts';
+import type { HealthProblem, MemberHealth } from '../cluster/health/member-health.ts';
 import { dataCentreOf, type DomainOf, largestShare, rackOf } from '../cluster/topology/failure-domains.ts';
 import { ownersIn } from '../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../cluster/topology/topology.ts';
@@ -9,7 +11,10 @@ import type { PlacedTopology } from '../cluster/topology/topology.ts';
 export interface CanLose {
   /** Losses after which every key still has a copy. -1 means that some key has none now. */
   readonly data: number;
-  /** Losses after which every key still has a majority of its copies. -1 means that some key lacks a majority now. */
+  /**
+   * Losses after which every key still has a majority of its copies. -1 means that some key lacks a majority now. A member without
+   * room does not count, because it refuses writes.
+   */
   readonly availability: number;
   /** Absent if no member names a rack. A member without a rack counts as a rack of its own. */
   readonly rack?: CanLoseDomain;
@@ -27,26 +32,43 @@ export interface CanLoseDomain {
   readonly voters: boolean;
 }
 
-export function canLose(topology: PlacedTopology, isUp: (member: string) => boolean): CanLose {
+/** Returns those of the members that count. */
+type Counted = (ids: readonly string[]) => TopologyMember[];
+
+interface CanLoseParts {
+  readonly health: { of(member: string): MemberHealth | undefined };
+  readonly stateOf: StateOf;
+  readonly topology: () => PlacedTopology;
+}
+
+export function canLose({ health, stateOf, topology: current }: CanLoseParts): CanLose {
+  const topology = current();
   const { members, voters } = topology.state;
-  const up = new Map(members.filter(({ id }) => isUp(id)).map((member) => [member.id, member]));
+  const aliveWithout = (...problems: HealthProblem[]): Counted => {
+    const counts = ({ id }: TopologyMember): boolean =>
+      stateOf(id) === 'alive' && !problems.some((problem) => health.of(id)?.problems.includes(problem));
+    const counted = new Map(members.filter(counts).map((member) => [member.id, member]));
+    return (ids) => ids.flatMap((id) => counted.get(id) ?? []);
+  };
+  const [alive, intact] = [aliveWithout(), aliveWithout('damaged')];
+  const [writable, healthy] = [aliveWithout('no-room'), aliveWithout('no-room', 'damaged')];
   const lists = ownerLists(topology);
-  const upAmong = (ids: readonly string[]): TopologyMember[] => ids.flatMap((id) => up.get(id) ?? []);
-  let [data, availability] = [members.length, members.length];
-  for (const owners of lists) {
-    const { length } = upAmong(owners);
-    data = Math.min(data, length - 1);
-    availability = Math.min(availability, Math.max(-1, length - majority(owners.length)));
-  }
+  const spare = (counted: Counted, needed: (copies: number) => number): number =>
+    lists.reduce((least, owners) => Math.min(least, counted(owners).length - needed(owners.length)), members.length);
+  // Damage affects only some keys, and probably other keys on each member. So it uses up the margin, but proves no shortage.
+  const margin = (all: Counted, undamaged: Counted, needed: (copies: number) => number): number =>
+    spare(all, needed) < 0 ? -1 : Math.max(0, spare(undamaged, needed));
   const afterLosing = (domainOf: DomainOf): CanLoseDomain => {
-    const left = (ids: readonly string[]): number => upAmong(ids).length - largestShare(upAmong(ids), domainOf);
-    const keepsMajority = (ids: readonly string[]): boolean => left(ids) >= majority(ids.length);
-    const hasCopies = lists.every((owners) => left(owners) > 0);
-    return { data: hasCopies, availability: lists.every(keepsMajority), voters: keepsMajority(voters) };
+    const left = (counted: readonly TopologyMember[]): number => counted.length - largestShare(counted, domainOf);
+    return {
+      data: lists.every((owners) => left(intact(owners)) > 0),
+      availability: lists.every((owners) => left(healthy(owners)) >= majority(owners.length)),
+      voters: left(alive(voters)) >= majority(voters.length),
+    };
   };
   return {
-    data,
-    availability,
+    data: margin(alive, intact, () => 1),
+    availability: margin(writable, healthy, majority),
     ...(members.some(({ rack }) => rack !== undefined) && { rack: afterLosing(rackOf) }),
     ...(members.some(({ dataCentre }) => dataCentre !== undefined) && { dataCentre: afterLosing(dataCentreOf) }),
   };

@@ -21,6 +21,7 @@ import type {
 import type { TopologyChangeResult } from '../cluster/consensus/topology-changer.ts';
 import type { Refreshed } from '../cluster/consensus/topology-follower.ts';
 import { changeKeyspaces, type KeyspaceChangeRequest } from '../cluster/consensus/topology-service.ts';
+import type { MemberHealth } from '../cluster/health/member-health.ts';
 import type { PlacedTopology } from '../cluster/topology/topology.ts';
 import type { AtomicChangeRequest, AtomicReadRequest, AtomicReadResult } from '../coordinator/atomic/atomic-request.ts';
 import type { AtomicChangeResult } from '../coordinator/atomic/protocol.ts';
@@ -76,7 +77,7 @@ export class ClusterNode {
 
   private constructor(inputs: Pick<MemberInputs, 'ports' | 'opened' | 'strategies'>) {
     const fatal = (error: unknown): void => this.#stopBecause(error);
-    const parts = new Parts({ ...inputs, fatal, ready: () => this.ready });
+    const parts = new Parts({ ...inputs, fatal, ready: () => this.#isRunning });
     this.id = parts.self;
     this.counters = parts.counters;
     this.durations = parts.durations;
@@ -122,9 +123,22 @@ export class ClusterNode {
     this.#tickLater();
   }
 
-  /** False while this member checks that no other has seen a later incarnation of it, and after it has stopped. */
+  /**
+   * False while this member checks that no other has seen a later incarnation of it, while it has stepped back, and after it has
+   * stopped.
+   */
   get ready(): boolean {
-    return this.#state === 'running' && this.#parts.membership.mayServe;
+    return this.#isRunning && !this.#parts.health.hasSteppedBack;
+  }
+
+  /** This member's judgement of itself. */
+  get health(): MemberHealth {
+    return this.#parts.health.own;
+  }
+
+  /** Why this member refuses all requests. Undefined unless it has stepped back. */
+  get refusal(): string | undefined {
+    return this.#parts.health.refusal;
   }
 
   /** See {@link NodeStatus.repairDebt}. */
@@ -284,8 +298,13 @@ export class ClusterNode {
     const isHealthy = this.#state === 'opened' || this.#state === 'running';
     this.#halt();
     await this.#parts.clocks.close().catch(() => undefined);
-    await this.#parts.engine.close();
+    await this.#parts.health.close();
+    await this.#parts.engine.close().finally(() => this.#parts.disk.stop());
     if (isHealthy) await saveTrees(this.#ports, this.#parts);
+  }
+
+  get #isRunning(): boolean {
+    return this.#state === 'running' && this.#parts.membership.mayServe;
   }
 
   get #takesFrames(): boolean {
@@ -299,9 +318,9 @@ export class ClusterNode {
   }
 
   #tickLater(): void {
-    const { clock, timers, options, clocks, failures, faults, membership, store, peers } = this.#parts;
+    const { clock, timers, options, clocks, failures, faults, health, membership, store, peers } = this.#parts;
     this.#ticking = timers.set(options.tickMs, () => {
-      for (const each of [clocks, faults, membership, store, failures.freeSpace]) each.tick();
+      for (const each of [clocks, faults, membership, store, failures.freeSpace, health]) each.tick();
       peers.sweep(clock.monotonicMs());
       for (const service of this.#parts.services) if (this.ready) service.tick?.();
       if (this.#state === 'running') this.#tickLater();

@@ -24,18 +24,18 @@ export function receiveFrame(parts: Parts, from: string, bytes: Uint8Array, hasL
     return;
   }
   hlc.merge(frame.header.stamp);
-  if (hasLeft) refuse(parts, from, frame);
+  if (hasLeft) refuse(parts, from, frame, 'this member has left the cluster');
   else route(parts, from, frame);
 }
 
 /**
- * A member that has left refuses all requests except those for its topology. Replies still complete its pending calls.
+ * A member that has left or stepped back refuses all requests except those for its topology. Replies still complete its pending calls.
  */
-function refuse(parts: Parts, from: string, frame: TracedFrame): void {
+function refuse(parts: Parts, from: string, frame: TracedFrame, reason: string): void {
   const { header, message } = frame;
   if (isReply(message)) parts.peers.receiveReply(from, header.operationId, message);
   else if (message.type === 'topology-request') serve(parts, from, frame);
-  else decline(parts, from, frame, 'this member has left the cluster');
+  else decline(parts, from, frame, reason);
 }
 
 /** Refuses a request, so that its sender knows that nothing was done. */
@@ -58,11 +58,14 @@ function route(parts: Parts, from: string, frame: TracedFrame): void {
       return membership.receive(from, message, header.operationId);
     case 'lives':
       return membership.receiveIncarnations(from, message);
+    case 'health':
+      return parts.health.receive(from, message);
     case 'topology':
       if (!peers.receiveReply(from, header.operationId, message)) store.adopt(message);
       return;
     default:
       if (!membership.sharesQuorumWith(from)) holdOff(parts, from, frame);
+      else if (parts.health.refusal !== undefined) refuse(parts, from, frame, parts.health.refusal);
       else if (message.type === 'relayed-write') relay(parts, frame, message);
       else if (isReply(message)) peers.receiveReply(from, header.operationId, message);
       else serve(parts, from, frame);

@@ -1,6 +1,7 @@
 /** Opens a member's data folder: its identity, its storage and its stored topology. */
-import { StorageEngine } from '@kv/lsm-storage/core';
+import { type FileSystem, StorageEngine } from '@kv/lsm-storage/core';
 import type { Identity, TopologyState } from '@kv/wire';
+import { DiskWatch } from '../base/disk-watch.ts';
 import { ClusterNodeError } from '../base/errors.ts';
 import { type ClusterNodeOptions, completeOptions } from '../base/options.ts';
 import type { ClusterNodePorts } from '../base/ports.ts';
@@ -47,6 +48,9 @@ export interface NodeParts {
   readonly identity: Identity;
   readonly founding: string | undefined;
   readonly engine: StorageEngine;
+  readonly disk: DiskWatch;
+  /** The port, with its calls timed by `disk`. */
+  readonly fileSystem: FileSystem;
   readonly storageClock: ExpiryClock;
   readonly options: ClusterNodeOptions;
   readonly dotActor: string;
@@ -76,11 +80,13 @@ export async function openParts<Member>(
   const addresses = { own: config.address ?? self.address, configured, seeds: config.seeds ?? [], atJoin };
   const options = completeOptions(given);
   const expected = { clusterId, nodeId, create };
-  const previous = await readIdentity(ports.fileSystem, expected);
-  const { fileSystem, jobs, codec } = ports;
+  const disk = new DiskWatch(ports);
+  const { fileSystem, openManifest } = disk.watch(ports);
+  const previous = await readIdentity(fileSystem, expected);
+  const { jobs, codec } = ports;
   const clock = storageClock(ports, options);
   const engine = await StorageEngine.open(
-    { fileSystem, manifest: await ports.openManifest(), jobs, codec, clock },
+    { fileSystem, manifest: await openManifest(), jobs, codec, clock },
     options.storage,
   );
   try {
@@ -98,6 +104,8 @@ export async function openParts<Member>(
       identity,
       founding,
       engine,
+      disk,
+      fileSystem,
       storageClock: clock,
       options,
       dotActor,

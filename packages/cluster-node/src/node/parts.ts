@@ -3,12 +3,13 @@
  *
  * The parts are made from top to bottom. So a constructor may read only the parts above it, but methods may read all of them.
  */
-import type { BatchOperation, Codec, StorageEngine } from '@kv/lsm-storage/core';
+import type { BatchOperation, Codec, FileSystem, StorageEngine } from '@kv/lsm-storage/core';
 import { HedgeBudget, type HybridLogicalClock, LatencyTracker } from '@kv/quorum';
 import { Alarm, type Identity } from '@kv/wire';
 import type { Basics } from '../base/basics.ts';
 import { createDurations, type Durations } from '../base/count-requests.ts';
 import { type Counters, createCounters } from '../base/counters.ts';
+import type { DiskWatch } from '../base/disk-watch.ts';
 import type { MemberState } from '../base/member-state.ts';
 import { namedLog } from '../base/named-log.ts';
 import type { ClusterNodeOptions } from '../base/options.ts';
@@ -26,6 +27,7 @@ import { clusterService } from '../cluster/cluster-service.ts';
 import { TopologyAcceptor } from '../cluster/consensus/topology-acceptor.ts';
 import { TopologyChanger } from '../cluster/consensus/topology-changer.ts';
 import { TopologyFollower } from '../cluster/consensus/topology-follower.ts';
+import { Health } from '../cluster/health/health.ts';
 import { AddressBook } from '../cluster/membership/address-book.ts';
 import { Incarnations } from '../cluster/membership/incarnations.ts';
 import { Membership } from '../cluster/membership/membership.ts';
@@ -112,6 +114,8 @@ export class Parts extends PartsBase implements Basics {
   readonly options: ClusterNodeOptions = this.inputs.opened.options;
   readonly identity: Identity = this.inputs.opened.identity;
   readonly self: string = this.identity.nodeId;
+  readonly disk: DiskWatch = this.inputs.opened.disk;
+  readonly fileSystem: FileSystem = this.inputs.opened.fileSystem;
   readonly dotActor: string = this.inputs.opened.dotActor;
   readonly engine: StorageEngine = this.strategies.engine(this.inputs.opened.engine);
   /** The topology that this member currently uses. */
@@ -135,7 +139,7 @@ export class Parts extends PartsBase implements Basics {
   readonly stamps: StampSource = this.clocks.stamps;
   readonly corrected: Clock = this.clocks.corrected;
   readonly deadlineClock = (): number => this.corrected.wallMs();
-  /** The failure detector's current opinion of a member. */
+  /** The failure detector's current opinion of a member. One that has stepped back is down, even this one. */
   readonly stateOf = (member: string): MemberState => this.membership.stateOf(member);
   /** The first voter that this member believes alive. The leader runs the rebalance and the autoscaler. */
   readonly leader = (): string | undefined => this.topology().state.voters.find((id) => this.stateOf(id) === 'alive');
@@ -156,6 +160,7 @@ export class Parts extends PartsBase implements Basics {
   readonly replica: Replica = new Replica(this);
   readonly incarnations: Incarnations = new Incarnations(this);
   readonly addresses: AddressBook = new AddressBook(this, this.inputs.opened.addresses);
+  readonly health: Health = new Health(this);
   readonly membership: Membership = new Membership(this);
   readonly acceptors: AcceptorStore = this.strategies.acceptorStore(this);
   readonly ballots: BallotSource = new BallotSource(this);

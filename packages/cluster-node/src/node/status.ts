@@ -4,6 +4,7 @@ import { defaultFounding, type TopologyKeyspace, type TopologyMember } from '@kv
 import type { Counters } from '../base/counters.ts';
 import type { DiskSpace } from '../base/ports.ts';
 import type { ClockOffset } from '../cluster/clocks/clock-offsets.ts';
+import { hasSteppedBack, type MemberHealth } from '../cluster/health/member-health.ts';
 import { type KeyspaceView, viewKeyspace } from '../cluster/topology/data-centres.ts';
 import { changeOf } from '../cluster/topology/places.ts';
 import type { RepairDebt } from '../services/anti-entropy/repairer.ts';
@@ -27,6 +28,8 @@ export interface NodeStatus {
   readonly partitions: number;
   /** True if the member serves requests. */
   readonly ready: boolean;
+  /** The member's judgement of itself. Absent in the status of an earlier release. */
+  readonly health?: MemberHealth;
   /** How far the hybrid logical clock is ahead of the wall clock, in milliseconds. */
   readonly clockAheadMs: number;
   /**
@@ -71,6 +74,8 @@ export interface NodeStatus {
 export interface MemberStatus extends TopologyMember {
   /** The answering member's opinion. It reports a member as `down` if it has not heard from it since it started. */
   readonly state: 'alive' | 'suspect' | 'down';
+  /** Its own judgement. Absent if it runs an earlier release, or is down for another reason than that it has stepped back. */
+  readonly health?: MemberHealth;
   /** The member's share of all copies of the first keyspace, 0 to 1. */
   readonly share: number;
   /** Copies of partitions that it holds for the first keyspace. */
@@ -86,13 +91,13 @@ export interface MemberStatus extends TopologyMember {
 }
 
 export function statusOf(parts: Parts, requestBytes: number): NodeStatus {
-  const { identity, clock, clocks, repairer, membership } = parts;
+  const { identity, clock, clocks, repairer, health } = parts;
   const { cutOffForMs } = parts.access;
   const diskFullForMs = parts.failures.freeSpace.fullForMs;
   const disk = parts.failures.freeSpace.space;
   const repairDebt = repairer.debt();
   const purgeDebt = parts.purger.debt();
-  const ready = parts.ready();
+  const ready = parts.ready() && !health.hasSteppedBack;
   const topology = parts.topology();
   const { clusterId, partitions, members, keyspaces } = topology.state;
   const [keyspace] = keyspaces;
@@ -107,11 +112,12 @@ export function statusOf(parts: Parts, requestBytes: number): NodeStatus {
     epoch: topology.epoch,
     partitions,
     ready,
+    health: health.own,
     clockAheadMs: Math.max(0, parts.hlc.latest.ms - clock.wallMs()),
     clockCorrectionMs: Math.round(clocks.offsets.correctionMs),
     clockOffsets: clocks.offsets.all(),
     members: members.map((member) => memberStatus(member, parts, keyspace)),
-    canLose: canLose(topology, (member) => membership.stateOf(member) === 'alive'),
+    canLose: canLose(parts),
     keyspaces: keyspaces.map((each) => viewKeyspace(topology.state, each)),
     storage: parts.engine.stats(),
     ...(cutOffForMs !== undefined && { cutOffForMs }),
@@ -132,12 +138,14 @@ export function statusOf(parts: Parts, requestBytes: number): NodeStatus {
 
 function memberStatus(
   member: TopologyMember,
-  { addresses, identity, topology, membership, plans }: Parts,
+  { addresses, health, identity, topology, membership, plans }: Parts,
   keyspace: TopologyKeyspace | undefined,
 ): MemberStatus {
   const { id } = member;
   const state = membership.stateOf(id);
   const generation = id === identity.nodeId ? identity.generation : membership.viewOf(id)?.generation;
+  const reported = health.of(id);
+  const isCurrent = state === 'alive' || state === 'suspect' || hasSteppedBack(reported);
   const change = changeOf(id, topology().state) ?? (plans.getsFirstCopies(id) ? 'joining' : undefined);
   return {
     ...member,
@@ -146,6 +154,7 @@ function memberStatus(
     address: addresses.of(id),
     state: state === 'unheard' ? 'down' : state,
     ...(state === 'alive' && !membership.hasAnswered(id) && { indirect: true }),
+    ...(reported !== undefined && isCurrent && { health: reported }),
     voter: topology().state.voters.includes(id),
     ...(generation !== undefined && { generation }),
   };

@@ -269,6 +269,7 @@ export class TestCluster {
   }
 
   async close(): Promise<void> {
+    for (const { stalls } of this.members) stalls.resume();
     for (const { node } of this.members) await node?.close();
   }
 
@@ -308,7 +309,7 @@ export class TestCluster {
         queuedBytes: (to) => member.queuedBytes.get(to) ?? 0,
       },
       log: { info: log, warn, error: warn },
-      fileSystem: member.disk,
+      fileSystem: member.stalls.wrap(member.disk, this.time),
       openManifest: async () => member.manifest,
       jobs: inlineJobs,
       codec: noCodec,

@@ -2,6 +2,7 @@
 import { CrashableFileSystem, MemoryManifest } from '@kv/lsm-storage/contract';
 import type { TopologyState } from '@kv/wire';
 import type { ClusterNode } from '../node/cluster-node.ts';
+import { DiskStalls } from './stalling-disk.ts';
 
 export interface TestMember {
   readonly id: string;
@@ -9,6 +10,8 @@ export interface TestMember {
   address: string;
   disk: CrashableFileSystem;
   manifest: MemoryManifest;
+  /** Slows its disk down, or hangs it. */
+  readonly stalls: DiskStalls;
   node: ClusterNode | undefined;
   /** How far its wall clock is ahead of the virtual time. */
   clockAheadMs: number;
@@ -32,6 +35,7 @@ export function newMember(n: number): TestMember {
     address: `memory:${n}`,
     disk: new CrashableFileSystem(),
     manifest: new MemoryManifest(),
+    stalls: new DiskStalls(),
     node: undefined,
     clockAheadMs: 0,
     intercept: undefined,

@@ -17,6 +17,7 @@ it('the codes of the message types never change', () => {
     'gossip-ack': 11,
     'gossip-ack2': 12,
     lives: 13,
+    health: 150,
     traced: 14,
     'range-dirty': 15,
     'replica-write': 20,

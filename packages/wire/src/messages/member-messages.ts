@@ -5,6 +5,7 @@ import { type AtomicStepMessage, atomicStepMessages } from './atomic.ts';
 import { type JournalMessage, journalMessages } from './changes.ts';
 import { type GossipMessage, gossipMessages } from './gossip.ts';
 import { type HealingMessage, healingMessages } from './healing.ts';
+import { healthMessages, type HealthReport } from './health.ts';
 import { type PurgeMessage, purgeMessages } from './purge.ts';
 import { type RebalanceMessage, rebalanceMessages } from './rebalance.ts';
 import { type RegisterMessage, registerMessages } from './register.ts';
@@ -20,6 +21,7 @@ export type MemberMessage =
   | AtomicStepMessage
   | GossipMessage
   | HealingMessage
+  | HealthReport
   | JournalMessage
   | PurgeMessage
   | RebalanceMessage
@@ -36,6 +38,7 @@ export const memberMessages: MessageLayouts<MemberMessage> = {
   ...atomicStepMessages,
   ...gossipMessages,
   ...healingMessages,
+  ...healthMessages,
   ...journalMessages,
   ...purgeMessages,
   ...rebalanceMessages,

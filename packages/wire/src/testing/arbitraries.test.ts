@@ -362,6 +362,16 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
   }),
   'hint-read': record({ type: fc.constant('hint-read'), partition: u16, key }),
   lives: record({ type: fc.constant('lives') }, { sender: life, receiver: life }),
+  health: record(
+    {
+      type: fc.constant('health'),
+      problems: fc.array(fc.constantFrom('cannot-sync', 'cannot-read', 'no-room', 'no-majority', 'damaged'), {
+        maxLength: 5,
+      }),
+      slow: fc.boolean(),
+    },
+    { reason: fc.string(), disk: record({ free: fc.nat(), total: fc.nat() }) },
+  ),
   traced: record(
     { type: fc.constant('traced'), traceparent: fc.constantFrom('', '-'.repeat(55)), frame: value },
     { tracestate: printable },

@@ -7,7 +7,7 @@ import type { Uses } from '../../base/basics.ts';
 import type { WriteFailure } from '../../base/storage-failures.ts';
 import { decodeWholeNumber, encodeWholeNumber } from '../../base/whole-number.ts';
 
-interface Waiting {
+export interface Waiting {
   readonly number: number;
   readonly covered: () => void;
   readonly failed: (failure: WriteFailure, error: unknown) => void;

@@ -8,7 +8,9 @@
 import type { Stamp } from '@kv/quorum';
 import { answerHeader, type FrameHeader } from '@kv/wire';
 import type { Factory, Uses } from '../../base/basics.ts';
+import type { DiskWatch } from '../../base/disk-watch.ts';
 import type { Clock } from '../../base/ports.ts';
+import type { MemberHealth } from '../health/member-health.ts';
 import { ownersOnly } from '../topology/keyspace-settings.ts';
 import { otherRingMembers } from '../topology/places.ts';
 import type { PlacedTopology } from '../topology/topology.ts';
@@ -17,7 +19,9 @@ import { clockAlarm, type ClockOffsets } from './clock-offsets.ts';
 import { StampSource } from './stamp-source.ts';
 
 interface MemberClocksParts
-  extends Uses<'clock' | 'corrected' | 'engine' | 'failures' | 'hlc' | 'log' | 'options' | 'self'> {
+  extends Uses<'clock' | 'corrected' | 'engine' | 'failures' | 'hlc' | 'log' | 'options' | 'self' | 'timers'> {
+  readonly disk: DiskWatch;
+  readonly health: { readonly own: MemberHealth; readonly hasSteppedBack: boolean };
   readonly deletions: { readonly hasAny: boolean };
   readonly strategies: { readonly clockOffsets: Factory<typeof ClockOffsets> };
   readonly topology: () => PlacedTopology;
@@ -44,12 +48,15 @@ export class MemberClocks {
   }
 
   tick(): void {
-    const { deletions, hlc, options, topology } = this.#parts;
+    const { deletions, health, hlc, options, topology } = this.#parts;
     this.#alarm();
+    this.certain.advanceTo(this.offsets.reachedMs());
+    // Writes to a hung disk would only pile up.
+    if (health.hasSteppedBack) return;
+    if (health.own.slow && Number.isFinite(options.diskProbeMs)) this.stamps.renew();
     // A member accepts a client's stamp this far ahead only if it has seen such a stamp itself. So the next incarnation
     // must know it too.
     if (hlc.latest.ms > this.offsets.correctedMs() + options.maxAheadMs) this.stamps.remember(hlc.latest);
-    this.certain.advanceTo(this.offsets.reachedMs());
     // The certain time is stored only while some stored data depends on it.
     if (deletions.hasAny || topology().state.keyspaces.some(ownersOnly)) this.certain.persistIfDue();
   }

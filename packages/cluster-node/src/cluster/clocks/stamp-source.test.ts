@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { createCounters } from '../../base/counters.ts';
 import { defaultOptions } from '../../base/options.ts';
 import { StorageFailures } from '../../base/storage-failures.ts';
+import { VirtualTime } from '../../testing/virtual-time.ts';
 import { StampSource } from './stamp-source.ts';
 
 it('a closed stamp source writes no further ceiling, even if a deletion waits for a stamp on a full disk', async () => {
@@ -16,7 +17,16 @@ it('a closed stamp source writes no further ceiling, even if a deletion waits fo
   const counters = createCounters();
   const failures = new StorageFailures({ clock: corrected, log, counters, engine, fatal: () => undefined });
   const hlc = new HybridLogicalClock();
-  const stamps = new StampSource({ corrected, engine, failures, hlc, options: defaultOptions, self: 'a' });
+  const stamps = new StampSource({
+    corrected,
+    engine,
+    failures,
+    hlc,
+    options: defaultOptions,
+    self: 'a',
+    disk: { syncMs: 0 },
+    timers: new VirtualTime(),
+  });
   const told = () => undefined;
   stamps.issue(told, told, true);
   const closed = stamps.close();

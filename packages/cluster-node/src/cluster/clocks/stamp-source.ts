@@ -7,15 +7,24 @@ import type { StorageEngine } from '@kv/lsm-storage/core';
 import { compareStamps, maxStampMs, type Stamp, type Version } from '@kv/quorum';
 import { systemKey } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
+import type { DiskWatch } from '../../base/disk-watch.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { WriteFailure } from '../../base/storage-failures.ts';
 import { decodeWholeNumber, encodeWholeNumber } from '../../base/whole-number.ts';
-import { DurableCeiling } from './durable-ceiling.ts';
+import { DurableCeiling, type Waiting } from './durable-ceiling.ts';
 
 const ceilingKey = systemKey('clock-ceiling');
 const noRoom = "this member's disk is full, so it cannot issue a version; nothing was written: free some space";
 
-type StampSourceParts = Uses<'corrected' | 'engine' | 'failures' | 'hlc' | 'options' | 'self'>;
+const noAnswer =
+  "this member's disk does not answer, so it cannot issue a version; nothing was written: ask another one";
+/** The reserve is renewed when half of it is used. That write may wait for another sync before its own, and needs a margin. */
+const syncsInReserve = 6;
+const maxReserveMs = 20_000;
+
+interface StampSourceParts extends Uses<'corrected' | 'engine' | 'failures' | 'hlc' | 'options' | 'self' | 'timers'> {
+  readonly disk: Pick<DiskWatch, 'syncMs'>;
+}
 
 /** Invariant: every issued stamp has ms below the ceiling. */
 export class StampSource extends DurableCeiling {
@@ -37,21 +46,38 @@ export class StampSource extends DurableCeiling {
    * Calls `done` with a new version: at once if the ceiling is high enough, otherwise after it has been raised. If the
    * disk has no space for that, it calls `refused` with `DISK_FULL`, and a later call tries again.
    * @param makesRoom true for a deletion, which may use the storage engine's reserve on a full disk
+   * @param deadline in monotonic milliseconds; default: after `requestTimeoutMs`. If the disk has not answered by then, `refused` gets
+   *   `NOT_READY`
    */
-  issue(done: (version: Version) => void, refused: (error: RequestError) => void, makesRoom = false): void {
+  issue(
+    done: (version: Version) => void,
+    refused: (error: RequestError) => void,
+    makesRoom = false,
+    deadline?: number,
+  ): void {
     if (this.#closed) return;
-    const { hlc, corrected } = this.#parts;
+    const { hlc, corrected, options, timers } = this.#parts;
     const now = corrected.wallMs();
     const next = Math.max(now, hlc.latest.ms + 1);
     if (next < this.ceiling) {
       const { ms, counter } = hlc.issue(now);
       done({ ms, counter, actor: this.#actor });
     } else {
-      const covered = (): void => this.issue(done, refused, makesRoom);
+      const until = deadline ?? corrected.monotonicMs() + options.requestTimeoutMs;
+      const timer = timers.set(Math.max(0, until - corrected.monotonicMs()), () => {
+        this.waiting = this.waiting.filter((each) => each !== waiting);
+        refused(new RequestError('NOT_READY', noAnswer));
+      });
+      const covered = (): void => {
+        timer.cancel();
+        this.issue(done, refused, makesRoom, until);
+      };
       const failed = (failure: WriteFailure, cause: unknown): void => {
+        timer.cancel();
         if (failure === 'DISK_FULL') refused(new RequestError(failure, noRoom, { cause }));
       };
-      this.waiting.push({ number: next, covered, failed, makesRoom });
+      const waiting: Waiting = { number: next, covered, failed, makesRoom };
+      this.waiting.push(waiting);
     }
     this.#reserveAbove(next);
   }
@@ -64,6 +90,11 @@ export class StampSource extends DurableCeiling {
   remember(stamp: Stamp): void {
     if (compareStamps(stamp, this.#floor) <= 0 || this.#parts.failures.freeSpace.fullForMs !== undefined) return;
     this.#reserveAbove(stamp.ms);
+  }
+
+  /** Renews the reserve although nobody has asked for a stamp. On a slow disk this spares the first request after a pause its wait. */
+  renew(): void {
+    if (this.#parts.failures.freeSpace.fullForMs === undefined) this.#reserveAbove(this.#parts.hlc.latest.ms);
   }
 
   /** Stops issuing stamps, and lowers the ceiling so that the next incarnation starts right after the last stamp. */
@@ -82,7 +113,8 @@ export class StampSource extends DurableCeiling {
   #reserveAbove(ms: number): void {
     if (this.#closed) return;
     const now = this.#parts.corrected.wallMs();
-    const { stampReserveMs: reserveMs } = this.#parts.options;
+    const { disk, options } = this.#parts;
+    const reserveMs = Math.max(options.stampReserveMs, Math.min(syncsInReserve * disk.syncMs, maxReserveMs));
     this.reserve(Math.max(now + reserveMs / 2, ms), Math.max(now + reserveMs, ms + Math.max(1, reserveMs / 4)));
   }
 }

@@ -60,7 +60,7 @@ export function changeKeyspaces(
   };
   if (id === undefined) {
     const digits = Array.from({ length: 19 }, () => Math.floor(random.next() * 16).toString(16)).join('');
-    return clocks.stamps.issue(({ ms }) => begin(changeIdAt(ms, digits)), refused, true);
+    return clocks.stamps.issue(({ ms }) => begin(changeIdAt(ms, digits)), refused, true, deadline);
   }
   const ms = changeIdMs(id);
   if (ms === undefined) return refused(new RequestError('INVALID_CHANGE_ID', `${changeIdForm}, got ${id}`));

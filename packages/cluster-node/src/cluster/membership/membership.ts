@@ -14,6 +14,8 @@ import { ClusterNodeError } from '../../base/errors.ts';
 import type { MemberState } from '../../base/member-state.ts';
 import type { PeerRequests } from '../calls/peer-requests.ts';
 import type { MemberClocks } from '../clocks/member-clocks.ts';
+import type { Health } from '../health/health.ts';
+import { hasSteppedBack } from '../health/member-health.ts';
 import { isVacant, mayRejoin } from '../topology/places.ts';
 import type { PlacedTopology, Topology } from '../topology/topology.ts';
 import type { AddressBook } from './address-book.ts';
@@ -25,6 +27,7 @@ interface MembershipParts
   extends Uses<'clock' | 'counters' | 'fatal' | 'faults' | 'identity' | 'log' | 'options' | 'random' | 'self'> {
   readonly addresses: AddressBook;
   readonly clocks: MemberClocks;
+  readonly health: Health;
   readonly incarnations: Incarnations;
   readonly membership: Membership;
   readonly peers: PeerRequests;
@@ -118,9 +121,11 @@ export class Membership {
       this.#answering.add(from);
       this.#search.end(from);
     }
+    const { changes } = this;
     const effects = this.#gossiper.receive(from, message, clock.monotonicMs());
     if (announced !== undefined && !effects.some(({ type }) => type === 'refused')) this.#learnAddress(announced);
     this.#execute(effects, operationId);
+    if (this.changes !== changes) this.#parts.health.judge();
     if (message.type !== 'gossip-syn' && incarnations.isCheckedBy(from)) this.#check.checkedBy(from);
   }
 
@@ -137,7 +142,15 @@ export class Membership {
       const found = `${this.#nameOf(member)} listens at ${dialed} already`;
       return fatal(new ClusterNodeError('ADDRESS_TAKEN', `${found}: start this member with another address`));
     }
-    if (this.#check.hasStarted) incarnations.sendTo(member);
+    if (!this.#check.hasStarted) return;
+    incarnations.sendTo(member);
+    this.#parts.health.connected(member);
+  }
+
+  /** Called when a member, this one included, has stepped back or returned. */
+  healthChanged(): void {
+    this.changes += 1;
+    this.#gossiper.holdsHeartbeat = this.#parts.health.hasSteppedBack;
   }
 
   receiveIncarnations(from: string, message: IncarnationReport): void {
@@ -179,8 +192,8 @@ export class Membership {
   }
 
   stateOf(member: string): MemberState {
+    if (isVacant(member) || hasSteppedBack(this.#parts.health.of(member))) return 'down';
     if (member === this.#parts.self) return 'alive';
-    if (isVacant(member)) return 'down';
     return this.viewOf(member)?.liveness ?? (this.#silent.has(member) ? 'down' : 'unheard');
   }
 
@@ -193,9 +206,9 @@ export class Membership {
     return members.filter((member) => this.stateOf(member) !== 'down');
   }
 
-  /** Ranks a member for requests: 0 if it is believed alive, and higher the less likely it is to answer. */
+  /** Ranks a member for requests: 0 if it is believed alive and its disk is quick, and higher the less likely it is to answer soon. */
   suspicionOf(member: string): number {
-    return suspicion[this.stateOf(member)];
+    return suspicion[this.stateOf(member)] + (this.#parts.health.of(member)?.slow ? 0.5 : 0);
   }
 
   /** Returns the address for frames to the member, or an empty string if it is unknown. */

@@ -3,6 +3,7 @@
  * the new voters.
  */
 import type { TopologyMember, TopologyState } from '@kv/wire';
+import type { StateOf } from '../../base/member-state.ts';
 import { dataCentreOf, largestShare, rackOf } from './failure-domains.ts';
 import { emptyElastic } from './next-ring.ts';
 import { stayingOwners } from './places.ts';
@@ -103,3 +104,8 @@ export function withVotersFor(state: TopologyState, isAlive: (member: string) =>
  * lower, so that they stop when they learn of the recovery.
  */
 export const epochsAhead = 1_000_000;
+
+/** True if more than half of the voters are believed alive. */
+export function hearsMajority(voters: readonly string[], stateOf: StateOf): boolean {
+  return 2 * voters.filter((voter) => stateOf(voter) === 'alive').length > voters.length;
+}

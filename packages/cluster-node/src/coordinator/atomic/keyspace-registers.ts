@@ -67,7 +67,9 @@ export class KeyspaceRegisters implements Registers {
   }
 
   async newAttempt(): Promise<Version> {
-    const attempt = await new Promise<Version>((done, refused) => this.#parts.stamps.issue(done, refused));
+    const attempt = await new Promise<Version>((done, refused) =>
+      this.#parts.stamps.issue(done, refused, false, this.#deadline),
+    );
     this.#scope.run?.attempt(attempt);
     return attempt;
   }

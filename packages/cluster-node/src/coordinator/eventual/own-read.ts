@@ -20,12 +20,12 @@ export class OwnRead implements PeerRequest<ReplicaRead> {
   #reply: ReplicaReadReply | undefined;
   #hasFailed = false;
 
-  /** Starts the local read. Returns undefined if this member's answer would not be enough. */
+  /** Starts the local read. Returns undefined if this member's answer would not be enough, or its disk is slow. */
   static begin(
-    { self, peers }: CoordinatorDependencies,
+    { self, health, peers }: CoordinatorDependencies,
     { plan, deadline }: RequestContext<RequestPlan>,
   ): OwnRead | undefined {
-    if (plan.needed !== 1 || !plan.replicas.includes(self)) return undefined;
+    if (plan.needed !== 1 || !plan.replicas.includes(self) || health.own.slow) return undefined;
     const read = new OwnRead(self, plan, deadline);
     peers.ask(read);
     return read;

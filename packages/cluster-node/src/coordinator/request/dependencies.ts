@@ -6,6 +6,7 @@ import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { StampSource } from '../../cluster/clocks/stamp-source.ts';
 import type { TopologyFollower } from '../../cluster/consensus/topology-follower.ts';
+import type { Health } from '../../cluster/health/health.ts';
 import type { Membership } from '../../cluster/membership/membership.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { RequestCheckParts } from '../../replica/request-checks.ts';
@@ -17,6 +18,7 @@ export interface CoordinatorDependencies
     Uses<'codec' | 'deadlineClock' | 'dotActor' | 'durations' | 'traffic'> {
   readonly clocks: MemberClocks;
   readonly handshake: Handshake;
+  readonly health: Health;
   readonly replica: Replica;
   readonly stamps: StampSource;
   readonly strategies: {

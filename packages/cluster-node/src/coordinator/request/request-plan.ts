@@ -238,8 +238,8 @@ function neededAnswers(quorum: RequestedQuorum, { replicas }: TopologyKeyspace, 
 }
 
 /**
- * Sorts the owners into the order in which they are asked: `askFirst`, this member, members that are believed alive, then the
- * others. Within each group the lowest known latency comes first. The receiver of a handover comes last, because it
+ * Sorts the owners into the order in which they are asked: `askFirst`, this member, members that are believed alive, those with a
+ * slow disk (even this one), then the others. Within each group the lowest known latency comes first. The receiver of a handover comes last, because it
  * answers only once it has the whole range.
  * @param plan is changed in place, so it must not be shared with another request
  */
@@ -254,8 +254,8 @@ export function nearestFirst(
     let distance = Number.POSITIVE_INFINITY;
     if (replica === plan.askFirst) distance = -2;
     else if (replica !== plan.receiver) {
-      distance =
-        replica === self ? -1 : membership.suspicionOf(replica) * suspicionPenaltyMs + latencies.usualMs(replica, now);
+      const latencyMs = replica === self ? -1 : latencies.usualMs(replica, now);
+      distance = membership.suspicionOf(replica) * suspicionPenaltyMs + latencyMs;
     }
     let index = replicas.length;
     for (; index > 0 && (distances[index - 1] ?? 0) > distance; index -= 1) {

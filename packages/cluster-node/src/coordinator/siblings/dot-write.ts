@@ -81,7 +81,7 @@ export function writeWithDot(
     const recordKey = { ...plan.recordKey, deadlineMs: requestContext.deadline };
     replica.writeSibling(recordKey, { id: version, makesRoom: value === undefined }, change, forward, fail);
   };
-  stamps.issue(make, ({ code }) => fail(code), value === undefined);
+  stamps.issue(make, ({ code }) => fail(code), value === undefined, deadline);
 }
 
 /** Returns undefined for a deletion. */

@@ -1,6 +1,6 @@
 /**
  * Routes a sibling write to one owner, which assigns its dot (see dot-write.ts): this member if it is an owner, else
- * the nearest live one. An owner that refuses has done nothing, so the next one is asked. An owner that does not answer
+ * the nearest live one, but not one with a slow disk. An owner that refuses has done nothing, so the next one is asked. An owner that does not answer
  * may have made the write, so no other owner may be asked.
  */
 import { noCodec } from '@kv/lsm-storage/core';

@@ -81,7 +81,7 @@ export class StrongCoordinator {
     };
     if (change.operation !== undefined) return begin(change.operation);
     const { stamps } = this.#dependencies;
-    stamps.issue(begin, (error) => request.refused?.(error), change.record === tombstoneRecord);
+    stamps.issue(begin, (error) => request.refused?.(error), change.record === tombstoneRecord, request.deadline);
   }
 
   /** Forwards a step to the first live owner of its key. Returns false if this member must make the step itself. */

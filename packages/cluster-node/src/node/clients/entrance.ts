@@ -2,7 +2,7 @@
  * The entrance of a member. Every protocol takes a client's request through the same steps, and their rules exist only here:
  * - `refresh` asks the voters for the topology if the member does not know the keyspace;
  * - `admit` reserves memory for the request;
- * - `authorize` checks the rights of the caller;
+ * - `authorize` checks that the member has not stepped back, and the rights of the caller;
  * - `write` makes a put, a delete or a change, as the keyspace requires. Frames skip this step, because they
  *   name their operation.
  *
@@ -42,6 +42,7 @@ import type { BudgetShare, ClientBudget } from './byte-budget.ts';
 export interface DataMember {
   readonly topology: PlacedTopology;
   readonly admission: Admission;
+  readonly refusal?: string | undefined;
   refreshTopology(done: Refreshed): void;
   get(request: GetRequest, done: (result: GetResult) => void, refused?: Refused): void;
   put(request: PutRequest, done: (result: PutResult) => void, refused: Refused): void;
@@ -150,6 +151,9 @@ export class Entrance {
 
   /** @throws RequestError UNAUTHENTICATED, FORBIDDEN, NOT_READY; UNKNOWN_KEYSPACE for an unknown id, because grants use names */
   authorize(caller: Caller | undefined, keyspace: KeyspaceRef, operation: Operation): void {
+    const { refusal } = this.#member;
+    // The topology tells a client where the other members are.
+    if (refusal !== undefined && operation.type !== 'topology-request') throw new RequestError('NOT_READY', refusal);
     if (caller === undefined) return;
     const name = this.#nameOf(keyspace);
     if (operation.type !== 'atomic-change' && operation.type !== 'atomic-read') {

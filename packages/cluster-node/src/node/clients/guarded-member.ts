@@ -9,6 +9,9 @@ export function guardedMember(member: DataMember, access: Pick<AccessControl, 'c
     get topology() {
       return member.topology;
     },
+    get refusal() {
+      return member.refusal;
+    },
     refreshTopology: (done) => member.refreshTopology(done),
     get: (request, done, refused) => entrance.get(caller, request, done, refused),
     put: (request, done, refused) => entrance.put(caller, request, done, refused),

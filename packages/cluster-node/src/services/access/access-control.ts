@@ -10,6 +10,7 @@ import type { TopologyChanger, TopologyChangeResult } from '../../cluster/consen
 import type { Membership } from '../../cluster/membership/membership.ts';
 import type { Service } from '../../cluster/service.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import { hearsMajority } from '../../cluster/topology/voters.ts';
 import { type AccessChange, changeAccess } from './change-access.ts';
 
 /** The name in the caller's certificate, which allows everything; or the id of its token, with its address. */
@@ -55,11 +56,9 @@ export class AccessControl implements Service {
 
   tick(): void {
     const { topology, membership, corrected } = this.#parts;
-    const { voters } = topology().state;
-    const heard = voters.filter((voter) => membership.stateOf(voter) === 'alive');
-    const hearsMajority = 2 * heard.length > voters.length;
-    this.#hasHeard ||= hearsMajority;
-    if (hearsMajority) this.#cutOffSince = undefined;
+    const hears = hearsMajority(topology().state.voters, (voter) => membership.stateOf(voter));
+    this.#hasHeard ||= hears;
+    if (hears) this.#cutOffSince = undefined;
     else this.#cutOffSince ??= corrected.monotonicMs();
   }
 

@@ -1,0 +1,93 @@
+/**
+ * Sends this member's health to the others, and keeps theirs. A report goes to all members when it changes, and to one when it
+ * connects. Reports are also repeated in turn, because frames can be lost.
+ */
+import { features } from '@kv/wire';
+import type { HealthReport } from '@kv/wire/internal';
+import type { Uses } from '../../base/basics.ts';
+import type { Handshake } from '../calls/handshake.ts';
+import type { PeerRequests } from '../calls/peer-requests.ts';
+import type { PlacedTopology } from '../topology/topology.ts';
+import { hasSteppedBack, type MemberHealth } from './member-health.ts';
+
+export interface HealthReportsParts extends Uses<'clock' | 'self'> {
+  readonly handshake: Handshake;
+  readonly peers: PeerRequests;
+  readonly topology: () => PlacedTopology;
+}
+
+const repeatMs = 2000;
+/** A member that has stepped back repeats this to all. If it falls silent for this long, it has died or returned, and gossip knows which. */
+const steppedBackForMs = 3 * repeatMs;
+/** The free space is reported again when it has changed by this share of the disk. */
+const spaceStep = 0.005;
+
+export class HealthReports {
+  readonly #parts: HealthReportsParts;
+  readonly #received = new Map<string, { readonly health: MemberHealth; readonly at: number }>();
+  #sent: MemberHealth = { problems: [] };
+  #repeatAt = 0;
+  #turn = 0;
+
+  constructor(parts: HealthReportsParts) {
+    this.#parts = parts;
+  }
+
+  of(member: string): MemberHealth | undefined {
+    return this.#received.get(member)?.health;
+  }
+
+  receive(from: string, { problems, reason, slow, disk }: HealthReport): void {
+    const health = { problems, ...(reason && { reason }), ...(slow && { slow }), ...(disk && { disk }) };
+    this.#received.set(from, { health, at: this.#parts.clock.monotonicMs() });
+  }
+
+  connected(member: string): void {
+    // It was rolled back to an older release.
+    if (!this.#understands(member) && !hasSteppedBack(this.of(member))) this.#received.delete(member);
+    this.#sendTo(member);
+  }
+
+  /** Sends the report to the members that are due to get it. */
+  publish(own: MemberHealth): void {
+    const { clock, self, topology } = this.#parts;
+    const now = clock.monotonicMs();
+    const hasChanged = differs(own, this.#sent);
+    if (!hasChanged && now < this.#repeatAt) return;
+    if (hasChanged) this.#sent = own;
+    this.#repeatAt = now + repeatMs;
+    const others = topology().state.members.filter(({ id }) => id !== self);
+    this.#turn = (this.#turn + 1) % Math.max(1, others.length);
+    const due = hasChanged || hasSteppedBack(own) ? others : others.slice(this.#turn, this.#turn + 1);
+    for (const { id } of due) this.#sendTo(id);
+  }
+
+  /** Forgets former members, and the problems of those that stepped back and then fell silent. Returns true if it forgot any problems. */
+  expire(): boolean {
+    const { clock, topology } = this.#parts;
+    let hasExpired = false;
+    for (const [member, { health, at }] of this.#received) {
+      if (topology().member(member) === undefined) this.#received.delete(member);
+      else if (hasSteppedBack(health) && clock.monotonicMs() - at > steppedBackForMs) {
+        this.#received.set(member, { health: { problems: [], ...(health.disk && { disk: health.disk }) }, at });
+        hasExpired = true;
+      }
+    }
+    return hasExpired;
+  }
+
+  #understands(member: string): boolean {
+    return this.#parts.handshake.knowsFeature(member, features.release4, false);
+  }
+
+  #sendTo(member: string): void {
+    const { problems, reason, slow = false, disk } = this.#sent;
+    if (this.#understands(member)) this.#parts.peers.send(member, { type: 'health', problems, reason, slow, disk });
+  }
+}
+
+function differs(now: MemberHealth, sent: MemberHealth): boolean {
+  const moved = Math.abs((now.disk?.free ?? 0) - (sent.disk?.free ?? 0));
+  const hasOtherSpace = now.disk?.total !== sent.disk?.total || moved > spaceStep * (now.disk?.total ?? 0);
+  return now.reason !== sent.reason || now.slow !== sent.slow || hasOtherSpace;
+}

@@ -1,0 +1,21 @@
+/** The result of a member's judgement of itself. */
+import type { HealthProblem } from '@kv/wire/internal';
+import type { DiskSpace } from '../../base/ports.ts';
+
+export type { HealthProblem };
+
+export interface MemberHealth {
+  /** Empty if the member is healthy. */
+  readonly problems: readonly HealthProblem[];
+  /** The problems in words. Absent if there are none. */
+  readonly reason?: string;
+  /** Present if its disk answers, but slowly. That is no problem: other members take over the work that would wait for it. */
+  readonly slow?: true;
+  /** Absent if the member cannot query its disk. */
+  readonly disk?: DiskSpace;
+}
+
+/** True if the member serves nothing and counts as down, because its disk hangs or fails. */
+export function hasSteppedBack(health: Pick<MemberHealth, 'problems'> | undefined): boolean {
+  return health?.problems.some((problem) => problem === 'cannot-sync' || problem === 'cannot-read') === true;
+}

@@ -1,0 +1,43 @@
+/** A member's judgement of its own health. Only for members with the feature `release4`. */
+import { text } from '../layout/byte-strings.ts';
+import { list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
+import { boolean, choice, quantity } from '../layout/scalars.ts';
+
+/**
+ * - `cannot-sync`, `cannot-read`: its disk hangs or fails. The member has stepped back: it serves nothing, and counts as down.
+ * - `no-room`: it refuses writes, except deletions.
+ * - `no-majority`: it does not hear a majority of the voters.
+ * - `damaged`: it refuses the keys that it lost to disk damage, until it has restored them.
+ */
+export type HealthProblem = 'cannot-sync' | 'cannot-read' | 'no-room' | 'no-majority' | 'damaged';
+
+export interface HealthReport {
+  readonly type: 'health';
+  readonly problems: readonly HealthProblem[];
+  /** The problems in words, at most 1024 bytes. */
+  readonly reason?: string | undefined;
+  /** True if its disk answers, but slowly. */
+  readonly slow: boolean;
+  /** In bytes. Absent if the member cannot query its disk. */
+  readonly disk?: { readonly free: number; readonly total: number } | undefined;
+}
+
+const problem = choice<HealthProblem>({
+  'cannot-sync': 1,
+  'cannot-read': 2,
+  'no-room': 3,
+  'no-majority': 4,
+  damaged: 5,
+});
+
+export const healthMessages: MessageLayouts<HealthReport> = {
+  health: [
+    150,
+    {
+      problems: list(problem, 16),
+      reason: optional(text(1024)),
+      slow: boolean,
+      disk: optional(struct({ free: quantity, total: quantity })),
+    },
+  ],
+};
