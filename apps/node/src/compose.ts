@@ -21,7 +21,7 @@ import { type Origin, originOf } from './bootstrap/origin.ts';
 import { scalingPorts } from './config/autoscaling.ts';
 import type { Config } from './config/config.ts';
 import { isLoopback, type ListenAddress } from './config/listen-address.ts';
-import { checkMemoryBudget } from './config/memory-budget.ts';
+import { checkMemoryBudget, watchBudgetOf } from './config/memory-budget.ts';
 import { redisDatabasesOf } from './config/redis-options.ts';
 import { updateWeight } from './config/weight.ts';
 import { FrameServer } from './fronts/frames/frame-server.ts';
@@ -188,6 +188,7 @@ class Node implements RunningNode {
       founding: () => ({ clusterId, ...founder.record }),
       connections: () => this.#frames.connections + this.#redis.connections,
       closings: limiter.closings,
+      admitStream: (socket) => limiter.admitStream(socket),
       gate,
       access: gate && { callerOf: (incoming) => gate.callerOf(incoming), control: () => this.#serving().access },
       ...{ nameOf, copy, keptLog },
@@ -334,10 +335,12 @@ function needCertificateForTokens({ access }: ClusterNode): void {
   );
 }
 
-function optionsOf({ memoryBudget, requestBudget, refuseWhenCutOff, healAfter }: Config): Partial<ClusterNodeOptions> {
+function optionsOf(config: Config): Partial<ClusterNodeOptions> {
+  const { memoryBudget, requestBudget, refuseWhenCutOff, healAfter } = config;
   const requestBytes = requestBudget * mebibyte;
   return {
     ...{ requestBytes, requestBytesPerClient: requestBytes / 2 },
+    watchBytes: watchBudgetOf(config) * mebibyte,
     ...(refuseWhenCutOff !== undefined && { refuseCutOffAfterMs: refuseWhenCutOff }),
     ...(healAfter !== undefined && { removeDownAfterMs: healAfter }),
     storage: { memoryBudget: memoryBudget * mebibyte, readsInFlight: threadPool().readsInFlight },

@@ -1,3 +1,4 @@
 /** Names that only the packages of this workspace use. They may change in any release. */
 export type { AbsenceReply } from './messages/healing.ts';
 export type { HealthProblem, HealthReport } from './messages/health.ts';
+export type { Tenant } from './frames/frame.ts';

@@ -280,6 +280,7 @@ describe('the configuration', () => {
       'tlsCertificate',
       'tlsKey',
       'topology',
+      'watchBudget',
       'weight',
     ]);
   });

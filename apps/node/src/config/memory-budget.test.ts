@@ -1,6 +1,6 @@
 import os from 'node:os';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { checkMemoryBudget, defaultMemoryBudget } from './memory-budget.ts';
+import { checkMemoryBudget, defaultMemoryBudget, watchBudgetOf } from './memory-budget.ts';
 
 afterEach(() => vi.restoreAllMocks());
 
@@ -38,4 +38,13 @@ it('warns of a budget that does not fit into the share of the node', () => {
   expect(log.warn).not.toHaveBeenCalled();
   checkMemoryBudget({ memoryBudget: 2000, requestBudget: 64, nodesOnMachine: 2 }, log);
   expect(log.warn.mock.calls).toMatchObject([['memory-budget-too-large', { neededMib: 2256, availableMib: 2048 }]]);
+});
+
+it.each([
+  [1024, undefined, 256],
+  [65_536, undefined, 1024],
+  [1024, 2000, 2000],
+])('with %d MiB of memory and --watch-budget %s, watches get %d MiB', (machineMib, watchBudget, budget) => {
+  runOn(machineMib);
+  expect(watchBudgetOf({ memoryBudget: 16, requestBudget: 64, watchBudget })).toBe(budget);
 });

@@ -1,4 +1,4 @@
-/** The memory budget of the storage: its options, and its default, which follows the memory that the process may use. */
+/** The memory budgets of the storage and of watches: their options, and their defaults, which follow the memory that the process may use. */
 import os from 'node:os';
 import type { Log } from '@kv/cluster-node';
 import { z } from 'zod';
@@ -9,11 +9,14 @@ const leastMib = 16;
 const defaultShare = 1 / 4;
 /** The bookkeeping of the cache is on the heap of V8, which does not grow with the machine. */
 const mostDefaultMib = 16 * 1024;
+/** Watches are on that heap too. */
+const mostDefaultWatchMib = 1024;
 /** About what a busy node needs beside its budgets: code, the heap, worker threads. */
 const runtimeMib = 192;
 
 interface MemoryOptions {
   readonly memoryBudget: z.ZodOptional<z.ZodCoercedNumber>;
+  readonly watchBudget: z.ZodOptional<z.ZodCoercedNumber>;
   readonly nodesOnMachine: z.ZodOptional<z.ZodCoercedNumber>;
 }
 
@@ -30,6 +33,17 @@ export const memoryOptions: MemoryOptions = {
         'memory for memtables, block cache and indexes together, in MiB; ' +
         'if not given: a quarter of the memory of the machine or container',
     }),
+  watchBudget: z.coerce
+    .number({ error: 'must be a number of MiB' })
+    .int('must be a whole number of MiB')
+    .min(1, 'must be at least 1 MiB')
+    .max(65_536, 'must be at most 65536 MiB')
+    .optional()
+    .meta({
+      value: 'MIB',
+      description:
+        'most memory for watches and event streams, in MiB; if not given: a quarter of the memory, at most 1024',
+    }),
   nodesOnMachine: z.coerce
     .number({ error: 'must be a number' })
     .int('must be a whole number')
@@ -42,12 +56,18 @@ export const memoryOptions: MemoryOptions = {
 export interface MemoryConfig {
   readonly memoryBudget: number;
   readonly requestBudget: number;
+  readonly watchBudget?: number | undefined;
   readonly nodesOnMachine?: number | undefined;
 }
 
 /** In MiB. */
 export function defaultMemoryBudget(nodesOnMachine = 1): number {
   return Math.min(mostDefaultMib, Math.max(leastMib, Math.floor(availableMemory(nodesOnMachine) * defaultShare)));
+}
+
+/** In MiB. */
+export function watchBudgetOf({ watchBudget, nodesOnMachine }: MemoryConfig): number {
+  return watchBudget ?? Math.min(mostDefaultWatchMib, defaultMemoryBudget(nodesOnMachine));
 }
 
 /** Warns if the node may need more memory than it has. */

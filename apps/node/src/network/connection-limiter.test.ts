@@ -124,3 +124,20 @@ it('a node takes the limit of an address from its options', async () => {
   expect(connections.map(({ closed }) => closed)).toEqual([true, false, false]);
   await cluster.close();
 });
+
+it('event streams leave an eighth of the connections to requests, of all and of their address', () => {
+  const shared = new ConnectionLimiter({ max: 24, maxPerAddress: () => 16, closing: () => undefined });
+  const streamsFrom = (remoteAddress: string): Duplex[] => {
+    for (const streams: Duplex[] = []; ; ) {
+      const socket = Object.assign(new PassThrough(), { remoteAddress });
+      shared.admit(socket);
+      shared.begin(socket);
+      if (shared.admitStream(socket)) streams.push(socket);
+      else return socket.emit('close') ? streams : [];
+    }
+  };
+  const first = streamsFrom('10.0.0.1');
+  expect([first.length, streamsFrom('10.0.0.2').length]).toEqual([14, 7]);
+  for (const socket of first.slice(0, 3)) socket.emit('close');
+  expect(streamsFrom('10.0.0.1')).toHaveLength(3);
+});

@@ -2,7 +2,8 @@
  * Limits the number of connections, so that the node keeps file descriptors for its storage and for other members. At the limit a
  * new connection replaces an old one: first a connection that never sent a request, then the one that has been idle longest. So a
  * node can serve a thousand clients that send a request now and then, and an operator can always connect. Connections of one address
- * have a limit of their own, at which they replace only each other.
+ * have a limit of their own, at which they replace only each other. Event streams stay for hours and cannot be
+ * replaced, so they may not fill either limit.
  */
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -27,16 +28,23 @@ interface Admitted {
   readonly address: string;
   /** Requests in progress. */
   underWay: number;
+  isStream: boolean;
 }
 
 /** A new connection has this long to send a request before it counts as silent. */
 const graceMs = 20;
+
+/** Returns how many of so many connections may be event streams. */
+const maxStreams = (connections: number): number => connections - Math.min(1024, Math.floor(connections / 8));
 
 export class ConnectionLimiter {
   readonly #dependencies: ConnectionLimiterDependencies;
   readonly #open = new Map<Duplex, Admitted>();
   /** Open connections of each address. */
   readonly #ofAddress = new Map<string, number>();
+  /** Event streams of each address. */
+  readonly #streamsOfAddress = new Map<string, number>();
+  #streams = 0;
   readonly #closings = new Map<ClosingReason, number>();
   /** Connections in their first milliseconds without a request. */
   readonly #new = new Set<Duplex>();
@@ -62,8 +70,8 @@ export class ConnectionLimiter {
   admit(socket: Duplex): void {
     const { remoteAddress: address = 'unknown' } = socket as Socket;
     if (!this.#makeRoom(socket, address)) return;
-    this.#open.set(socket, { address, underWay: 0 });
-    this.#ofAddress.set(address, this.#countOf(address) + 1);
+    this.#open.set(socket, { address, underWay: 0, isStream: false });
+    count(this.#ofAddress, address, 1);
     this.#new.add(socket);
     // If the event loop was busy, the timer fires before Node reads what has arrived: wait until it has.
     setTimeout(() => setImmediate(() => this.#new.delete(socket) && this.#silent.add(socket)), graceMs);
@@ -92,6 +100,20 @@ export class ConnectionLimiter {
     if (admitted === undefined) return;
     admitted.underWay -= 1;
     if (admitted.underWay === 0) this.#idle.add(socket);
+  }
+
+  /** Counts the connection as an event stream until it closes. Returns false if that would leave too few for requests. */
+  admitStream(socket: Duplex): boolean {
+    const { max, maxPerAddress } = this.#dependencies;
+    const admitted = this.#open.get(socket);
+    if (admitted === undefined || admitted.isStream) return true;
+    const { address } = admitted;
+    if (this.#streams >= maxStreams(max)) return false;
+    if ((this.#streamsOfAddress.get(address) ?? 0) >= maxStreams(maxPerAddress?.(address) ?? Infinity)) return false;
+    admitted.isStream = true;
+    this.#streams += 1;
+    count(this.#streamsOfAddress, address, 1);
+    return true;
   }
 
   /** Closes a connection if there are too many. Returns false if it closed the new one. */
@@ -129,14 +151,22 @@ export class ConnectionLimiter {
   }
 
   #forget(socket: Duplex): void {
-    const address = this.#open.get(socket)?.address;
-    if (address === undefined) return;
+    const admitted = this.#open.get(socket);
+    if (admitted === undefined) return;
     this.#open.delete(socket);
-    const left = this.#countOf(address) - 1;
-    if (left > 0) this.#ofAddress.set(address, left);
-    else this.#ofAddress.delete(address);
+    count(this.#ofAddress, admitted.address, -1);
+    if (admitted.isStream) {
+      this.#streams -= 1;
+      count(this.#streamsOfAddress, admitted.address, -1);
+    }
     for (const unused of [this.#new, this.#silent, this.#idle]) unused.delete(socket);
   }
+}
+
+function count(counts: Map<string, number>, address: string, change: number): void {
+  const now = (counts.get(address) ?? 0) + change;
+  if (now > 0) counts.set(address, now);
+  else counts.delete(address);
 }
 
 /** Limits nothing. */

@@ -59,6 +59,11 @@ export class ClusterNodeOptions {
   /** The part of `requestBytes` that one connection may use. Lower: one client leaves more for the others. */
   readonly requestBytesPerClient: number = 32 * 1024 * 1024;
   /**
+   * The memory for the watches of this member's clients, of which one connection may use `requestBytesPerClient`.
+   * Default: as much again as `requestBytes`.
+   */
+  readonly watchBytes?: number | undefined;
+  /**
    * The limit of the send queue to one member. While the queue is longer, new requests to that member count as refused,
    * and replies to it carry no values. Keep it well below the limit at which the transport closes the link.
    */

@@ -4,6 +4,7 @@
  */
 import type { ConsistencyLevel, ReadFailure, Receipt, Version, WriteResult } from '@kv/quorum';
 import type { ChangeCondition, ChangeReply, ChangeTo } from '@kv/wire';
+import type { Tenant } from '@kv/wire/internal';
 import type { OpenedValue } from './record.ts';
 import type { Expiry } from './time-to-live.ts';
 
@@ -24,6 +25,8 @@ export interface RequestOptions {
   readonly isForWatch?: boolean | undefined;
   /** The parent span, in the form of `Span.traceparent`. Default: the request is not traced. */
   readonly traceparent?: string | undefined;
+  /** The client, from `BudgetShare.tenant`. Default: the request shares its turns at the disk with the member's own reads. */
+  readonly tenant?: Tenant | undefined;
 }
 
 export interface GetRequest extends RequestOptions {

@@ -88,6 +88,27 @@ describe('a member whose disk is slow', () => {
     expect(disk.waiting).not.toEqual([]);
   });
 
+  it.each([
+    ['itself', 0],
+    ['another coordinator', 1],
+  ])('lets a quiet client pass the bulk job of another that both send to %s', async (_, at) => {
+    const { cluster, disk, keys } = await coldCluster(1, 1);
+    const node = cluster.members[at]!.node!;
+    const ended: string[] = [];
+    const send = (owner: string, keys: readonly string[]) => {
+      const { tenant } = node.admission.client(owner);
+      for (const key of keys) node.get({ keyspace, key: bytes(key), tenant }, () => ended.push(owner));
+    };
+    disk.hold();
+    send('bulk', keys.slice(1));
+    await cluster.elapse(50);
+    send('quiet', keys.slice(0, 1));
+    await cluster.elapse(50);
+    disk.release();
+    await cluster.elapseUntil(() => ended.length === keys.length);
+    expect(ended.indexOf('quiet')).toBeLessThan(4);
+  });
+
   it('does not read for requests whose deadline has passed', async () => {
     const { cluster, member, disk, get, keys } = await coldCluster(1, 1);
     disk.hold();

@@ -146,11 +146,21 @@ export class Coordinator {
   }
 
   /** Serves a change that another member forwarded to this one, the first owner of the key. */
-  serveChange({ from, keyspaceId, deadline, traceparent }: InboundRequest, message: Change, reply: Reply): void {
+  serveChange(
+    { from, keyspaceId, deadline, traceparent, tenant }: InboundRequest,
+    message: Change,
+    reply: Reply,
+  ): void {
     const { topology, clock, self } = this.#dependencies;
     const refuse = ({ code, message: why }: RequestError): void => reply(refusal(code, why));
     const keyspace = topology().keyspaceById(keyspaceId)?.name ?? '';
-    const options = { keyspace, key: message.key, timeoutMs: Math.max(1, deadline - clock.monotonicMs()), traceparent };
+    const options = {
+      keyspace,
+      key: message.key,
+      timeoutMs: Math.max(1, deadline - clock.monotonicMs()),
+      traceparent,
+      tenant,
+    };
     try {
       this.change(changeRequest(message, options), (result) => reply(changeReply(result, true)), refuse, from ?? self);
     } catch (error) {
@@ -161,7 +171,7 @@ export class Coordinator {
 
   /** Serves a sibling write that was sent to this member as an owner of the key. */
   serveSibling(
-    { keyspaceId, deadline, traceparent }: InboundRequest,
+    { keyspaceId, deadline, traceparent, tenant }: InboundRequest,
     message: SiblingWriteRequest,
     reply: Reply,
   ): void {
@@ -175,7 +185,13 @@ export class Coordinator {
     const planAgain = (): RequestPlan => this.#planDot(keyspaceId, message, isMajority);
     const refused = ({ code, message: why }: RequestError): void => reply(refusal(code, why));
     const timeoutMs = Number.isFinite(deadline) ? deadline - clock.monotonicMs() : undefined;
-    const requestContext = this.#requestContext({ timeoutMs, traceparent }, planAgain, refused, deadlineClock(), plan);
+    const requestContext = this.#requestContext(
+      { timeoutMs, traceparent, tenant },
+      planAgain,
+      refused,
+      deadlineClock(),
+      plan,
+    );
     writeWithDot(this.#dependencies, requestContext, message, reply);
   }
 
@@ -252,7 +268,7 @@ export class Coordinator {
   }
 
   #requestContext(
-    { timeoutMs, traceparent }: Pick<RequestOptions, 'timeoutMs' | 'traceparent'>,
+    { timeoutMs, traceparent, tenant }: Pick<RequestOptions, 'timeoutMs' | 'traceparent' | 'tenant'>,
     planAgain: (id?: number) => RequestPlan,
     refused: Refused | undefined,
     nowMs = this.#dependencies.deadlineClock(),
@@ -261,6 +277,6 @@ export class Coordinator {
     const { clock, options } = this.#dependencies;
     const startedAt = clock.monotonicMs();
     const deadline = startedAt + Math.min(timeoutMs ?? options.requestTimeoutMs, maxTimeoutMs);
-    return { keyspaceId: plan.keyspace.id, plan, planAgain, startedAt, deadline, nowMs, traceparent, refused };
+    return { keyspaceId: plan.keyspace.id, plan, planAgain, startedAt, deadline, nowMs, traceparent, tenant, refused };
   }
 }

@@ -90,7 +90,7 @@ export class ClusterNode {
     this.repairs = new RequestedRepairs(parts);
     this.#ports = inputs.ports;
     this.#parts = parts;
-    this.admission = new Admission(parts.options, parts.counters);
+    this.admission = new Admission(parts.options, parts.counters, parts.self);
     this.entrance = new Entrance(this, parts.access);
     this.watches = new WatchEntrance(this.entrance, parts.watches);
     this.#clientServer = new ClientServer(parts, this.entrance, this.watches);
@@ -285,7 +285,7 @@ export class ClusterNode {
   }
 
   status(): NodeStatus {
-    return statusOf(this.#parts, this.admission.heldBytes);
+    return statusOf(this.#parts, this.admission);
   }
 
   /** Stops serving, closes the storage and saves the hash trees. Further calls return the same promise. */

@@ -122,9 +122,9 @@ function relay(parts: Parts, frame: TracedFrame, { coordinator, others, ...write
 /** A request from an unknown epoch waits for that topology. If the topology does not arrive, the request is refused. */
 function serve(parts: Parts, from: string, { header, message, traceparent }: TracedFrame): void {
   const { clock, follower, server } = parts;
-  const { keyspaceId, epoch, operationId, deadlineMs } = header;
+  const { keyspaceId, epoch, operationId, deadlineMs, tenant } = header;
   const deadline = deadlineMs === 0 ? Number.POSITIVE_INFINITY : clock.monotonicMs() + deadlineMs;
-  const request = { from, keyspaceId, epoch, message, deadline, traceparent, isRepair: false };
+  const request = { from, keyspaceId, epoch, message, deadline, traceparent, tenant, isRepair: false };
   const returnsValues = server.returnsValues(message);
   const begin = (): void => server.serve(request, (answer) => reply(parts, from, operationId, answer, returnsValues));
   if (keyspaceId === 0) begin();

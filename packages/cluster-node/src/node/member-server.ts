@@ -3,6 +3,7 @@ import { type AnswerTo, type Message, type Question, replyTypeOf } from '@kv/wir
 import type { Uses } from '../base/basics.ts';
 import type { StateOf } from '../base/member-state.ts';
 import type { Range, RecordKey, RequestedKey } from '../base/range.ts';
+import { flowOf } from '../base/tenants.ts';
 import { failureIn, type Handler, type InboundRequest, type Reply } from '../cluster/calls/handler.ts';
 import type { Service } from '../cluster/service.ts';
 import { ownersOnly } from '../cluster/topology/keyspace-settings.ts';
@@ -122,10 +123,11 @@ export class MemberServer {
 }
 
 /** If the message has no partition or key, those fields are undefined. Its handler does not read them. */
-function recordKeyOf({ keyspaceId, epoch, message, deadline, isRepair }: InboundRequest): RequestedKey {
+function recordKeyOf({ keyspaceId, epoch, message, deadline, tenant, isRepair }: InboundRequest): RequestedKey {
   const { partition, key } = message as Message & Pick<RecordKey, 'partition' | 'key'>;
   const background = isRepair || message.type === 'repair-write' || ('background' in message && message.background);
-  return { partition, keyspaceId, key, epoch, deadlineMs: deadline, background, latest: true };
+  const flow = flowOf(tenant, keyspaceId);
+  return { partition, keyspaceId, key, epoch, deadlineMs: deadline, flow, background, latest: true };
 }
 
 /** The total size of the byte arrays in a message, mainly keys and values. */

@@ -14,6 +14,7 @@ import type { PurgeDebt } from '../services/purge/purger.ts';
 import type { ScalingStatus } from '../services/scaling/scaling.ts';
 import type { WatchLoad } from '../services/watch/service.ts';
 import { type CanLose, canLose } from './can-lose.ts';
+import type { Admission } from './clients/admission.ts';
 import type { Parts } from './parts.ts';
 
 export interface NodeStatus {
@@ -63,6 +64,8 @@ export interface NodeStatus {
   readonly hints: readonly HintStatus[];
   /** Bytes that requests coordinated here hold at the moment. */
   readonly requestBytes: number;
+  /** Bytes that the watches of this member's clients hold. Absent in the status of an earlier release. */
+  readonly watchBytes?: number;
   /** Counts the watches of this member's clients. Absent in the status of an earlier release. */
   readonly watches?: WatchLoad;
   /** Absent in the status of an earlier release. */
@@ -90,7 +93,7 @@ export interface MemberStatus extends TopologyMember {
   readonly indirect?: true;
 }
 
-export function statusOf(parts: Parts, requestBytes: number): NodeStatus {
+export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): NodeStatus {
   const { identity, clock, clocks, repairer, health } = parts;
   const { cutOffForMs } = parts.access;
   const diskFullForMs = parts.failures.freeSpace.fullForMs;
@@ -128,7 +131,8 @@ export function statusOf(parts: Parts, requestBytes: number): NodeStatus {
     ...(purgeDebt !== undefined && { purgeDebt }),
     lostRanges: parts.losses.ranges.length,
     hints: hintStatus(parts),
-    requestBytes,
+    requestBytes: heldBytes,
+    watchBytes,
     watches: parts.watches.load,
     healing: parts.lostMembers.status(),
     scaling: parts.scaling.status(),

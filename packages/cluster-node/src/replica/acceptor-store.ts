@@ -180,6 +180,7 @@ export class AcceptorStore {
       const read = {
         needs: offered === undefined ? 'value' : 'meta',
         deadlineMs: recordKey.deadlineMs,
+        flow: recordKey.flow,
         background: recordKey.background,
       } as const;
       writeRecord(this.#dependencies, registers, recordKey, {

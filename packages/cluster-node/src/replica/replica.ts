@@ -132,7 +132,8 @@ export class Replica {
       if (needs === 'meta' || (value?.length ?? 0) >= (currentValue()?.length ?? 0)) throw lowSpace;
       return decision;
     };
-    const read = { needs, deadlineMs: recordKey.deadlineMs, background: recordKey.background } as const;
+    const { deadlineMs, flow, background } = recordKey;
+    const read = { needs, deadlineMs, flow, background } as const;
     writeRecord(this.#parts, versionedRecords, recordKey, { offer, decide, read, written, failed, declined });
   }
 

@@ -42,7 +42,11 @@ export function scanHandlers(parts: ScanHandlerParts): Handlers {
           return refusalOf(parts, request, intact) ?? (await scanReplica(parts, range, message, keyspace));
         };
         // Finding the first key of hundreds of ranges takes about a time slice.
-        replyWithRead(parts, () => openRanges.during(1 + message.others.length, () => slices.do(scan)), reply);
+        replyWithRead(
+          parts,
+          () => openRanges.during(1 + message.others.length, range.flow, () => slices.do(scan)),
+          reply,
+        );
       },
     },
     'group-compare': {

@@ -102,6 +102,7 @@ export function writeRecord(
   const options = journal && {
     needs: read.needs,
     deadlineMs: read.deadlineMs,
+    flow: read.flow,
     background: read.background,
     // Promises and purges change nothing that a reader sees.
     alongside(meta: Uint8Array) {

@@ -22,10 +22,10 @@ function scanJob(store: Store, { prefix }: Glob, run: Job['run'], rights: readon
   return { store, demand, isBarrier: true, needs: [{ keys: [prefix], rights }], run };
 }
 
-async function* pagesOf(store: Store, glob: Glob, start?: ScanPosition, limit = maxPage) {
+async function* pagesOf(store: Store, glob: Glob, { tenant }: Reservation, start?: ScanPosition, limit = maxPage) {
   let from = start;
   do {
-    const { keys, next } = await store.scan(bytesOf(glob.prefix), from, limit);
+    const { keys, next } = await store.scan(bytesOf(glob.prefix), from, limit, tenant);
     yield { keys: keys.map(textOf).filter((key) => glob.matches(key)), next };
     from = next;
   } while (from !== undefined);
@@ -52,7 +52,8 @@ function scan([cursor = '', ...words]: Arguments, { store }: Client): Job {
     if (!wantsStrings) return ['0', []];
     const { from, isRestarted } = positionOf(store, Number(cursor));
     const found: string[] = [];
-    for await (const { keys, next } of pagesOf(store, glob, from, Math.min(maxPage, Math.max(minPage, count)))) {
+    const limit = Math.min(maxPage, Math.max(minPage, count));
+    for await (const { keys, next } of pagesOf(store, glob, reservation, from, limit)) {
       collect(found, keys, reservation);
       // A client that alternates between servers would otherwise start the same shard for ever.
       const mustGoOn = isRestarted && next?.shard === from?.shard && found.length < maxRepeated;
@@ -66,15 +67,15 @@ function listKeys([pattern = '']: Arguments, { store }: Client): Job {
   const glob = new Glob(pattern);
   return scanJob(store, glob, async (reservation) => {
     const found: string[] = [];
-    for await (const { keys } of pagesOf(store, glob)) collect(found, keys, reservation);
+    for await (const { keys } of pagesOf(store, glob, reservation)) collect(found, keys, reservation);
     return found;
   });
 }
 
 function countKeys(_: Arguments, { store }: Client): Job {
-  return scanJob(store, everything, async () => {
+  return scanJob(store, everything, async (reservation) => {
     let count = 0;
-    for await (const { keys } of pagesOf(store, everything)) count += keys.length;
+    for await (const { keys } of pagesOf(store, everything, reservation)) count += keys.length;
     return count;
   });
 }
@@ -93,7 +94,7 @@ function flush(args: Arguments, { store }: Client): Job {
   const run: Job['run'] = async (reservation) => {
     let hasDeleted = false;
     try {
-      for await (const { keys } of pagesOf(store, everything)) {
+      for await (const { keys } of pagesOf(store, everything, reservation)) {
         await runKeyByKey(store, keys, planErase, reservation);
         hasDeleted ||= keys.length > 0;
       }

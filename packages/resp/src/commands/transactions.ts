@@ -4,6 +4,7 @@ import { needsLinearizable } from '../execution/executor.ts';
 import { type Plan, replyOf } from '../execution/plan.ts';
 import { parserLimits } from '../protocol/parser.ts';
 import { bytesOf, nullArray, ok, type Reply, ReplyError, status, valueBytesOf } from '../protocol/reply.ts';
+import type { Tenant } from '../store/store.ts';
 import type { Arguments, Client, Commands, Job, Transaction } from './command.ts';
 import { checkSizes, jobOf, maxAtomicKeys } from './jobs.ts';
 
@@ -80,15 +81,16 @@ function watch(args: Arguments, client: Client): Job {
   if (watched.size + keys.length > maxAtomicKeys) {
     throw new ReplyError(`a connection watches at most ${maxAtomicKeys} keys`);
   }
-  const remember = async (key: string): Promise<void> => {
+  const remember = async (key: string, tenant: Tenant | undefined): Promise<void> => {
     const readAt = store.now();
-    const [{ entry, version } = { entry: undefined, version: undefined }] = await store.read([bytesOf(key)]);
+    const [{ entry, version } = { entry: undefined, version: undefined }] = await store.read([bytesOf(key)], tenant);
     watched.set(key, { store, state: { hasValue: entry !== undefined, version, readAt } });
   };
-  const run: Job['run'] = async () => {
+  const run: Job['run'] = async ({ tenant }) => {
     if (!store.isLinearizable) throw needsLinearizable();
+    const reads = keys.map((key) => remember(key, tenant));
     // All reads must end first, or a late one would add its key after the next command.
-    const failed = (await Promise.allSettled(keys.map(remember))).find((read) => read.status === 'rejected');
+    const failed = (await Promise.allSettled(reads)).find((read) => read.status === 'rejected');
     if (failed !== undefined) throw failed.reason;
     client.hasFailedWatch = hasFailedWatch;
     return ok;

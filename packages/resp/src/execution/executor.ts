@@ -82,7 +82,7 @@ export class Executor {
     if ((await Promise.all(earlier)).includes(true) && performance.now() - startedAt > giveUpAfterMs) {
       throw new ReplyError('earlier commands for these keys could not be served; nothing was changed', 'TRYAGAIN');
     }
-    await this.#turns.begin();
+    await this.#turns.begin(reservation.tenant);
     try {
       return (await transact(this.#store, [plan], reservation))[0] ?? null;
     } finally {
@@ -93,13 +93,14 @@ export class Executor {
   async #drain(key: string, queue: Waiting[]): Promise<void> {
     this.#queues.set(key, queue);
     while (queue.length > 0) {
-      const turn = this.#turns.begin();
+      const turn = this.#turns.begin(queue[0]?.reservation.tenant);
       if (turn !== undefined) await turn;
       for (let batch = queue.splice(0, maxBatch); batch[0] !== undefined; ) {
         const plans = batch.map(({ plan }) => plan);
+        const { reservation } = batch[0];
         try {
-          const sums = plans.every(isSafeAddition) ? await this.#add(key, plans) : undefined;
-          const replies = sums ?? (await transact(this.#store, plans, batch[0].reservation));
+          const sums = plans.every(isSafeAddition) ? await this.#add(key, plans, reservation) : undefined;
+          const replies = sums ?? (await transact(this.#store, plans, reservation));
           batch.forEach(({ resolve }, index) => resolve(replies[index] ?? null));
           break;
         } catch (error) {
@@ -112,9 +113,9 @@ export class Executor {
   }
 
   /** Returns undefined, and changes nothing, if the store's shortcut does not apply. */
-  async #add(key: string, plans: readonly Plan[]): Promise<Reply[] | undefined> {
+  async #add(key: string, plans: readonly Plan[], { tenant }: Reservation): Promise<Reply[] | undefined> {
     const total = plans.reduce((sum, { adds = 0n }) => sum + adds, 0n);
-    const last = isSafe(total) ? await this.#store.add?.(bytesOf(key), Number(total)) : undefined;
+    const last = isSafe(total) ? await this.#store.add?.(bytesOf(key), Number(total), tenant) : undefined;
     if (last === undefined) return undefined;
     let sum = BigInt(last) - total;
     return plans.map(({ adds = 0n }) => (sum += adds));

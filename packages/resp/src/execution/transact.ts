@@ -14,11 +14,12 @@ export const smallBytes: number = 16 * 1024;
 
 /** Runs the plans in their order as one atomic step, and returns their replies. */
 export async function transact(store: Store, plans: readonly Plan[], reservation: Reservation): Promise<Reply[]> {
+  const { tenant } = reservation;
   let keys = keysToRead(plans);
   const startedAt = performance.now();
   let reserved = smallBytes;
   for (let attempt = 0; ; attempt++) {
-    const draft = new Draft(store, keys, keys.length === 0 ? [] : await store.read(keys.map(bytesOf)));
+    const draft = new Draft(store, keys, keys.length === 0 ? [] : await store.read(keys.map(bytesOf), tenant));
     const replies = plans.map((plan) => replyOf(plan, draft));
     if (draft.isIncomplete) {
       keys = [...new Set(plans.flatMap((plan) => plan.keys))];
@@ -28,7 +29,7 @@ export async function transact(store: Store, plans: readonly Plan[], reservation
     if (loadedBytes > reserved) reservation.grow(loadedBytes - reserved);
     reserved = Math.max(reserved, loadedBytes);
     const changes = draft.changes();
-    if (changes.length === 0 || (await store.commit(changes))) return replies;
+    if (changes.length === 0 || (await store.commit(changes, tenant))) return replies;
     if (performance.now() - startedAt > giveUpAfterMs) {
       throw new ReplyError(
         `other clients kept changing the keys for ${giveUpAfterMs} ms; nothing was changed`,

@@ -1,6 +1,11 @@
-/** Limits how much work runs at once. The rest waits in the order of its arrival. */
+import type { Tenant } from '../store/store.ts';
+
+type ByNumber<Value> = Map<number | undefined, Value>;
+
+/** Limits how much work runs at once. Of the work that waits, each owner gets a turn, and passes it round its connections. */
 export class Turns {
-  readonly #waiting: (() => void)[] = [];
+  /** By owner, then by connection. Both are in the order of their turns. */
+  readonly #waiting: ByNumber<ByNumber<(() => void)[]>> = new Map();
   #free: number;
 
   constructor(limit: number) {
@@ -8,15 +13,28 @@ export class Turns {
   }
 
   /** Returns a promise if the caller must wait. Call {@link end} once for each call. */
-  begin(): Promise<void> | undefined {
-    if (this.#free === 0) return new Promise((resolve) => this.#waiting.push(resolve));
-    this.#free -= 1;
-    return undefined;
+  begin(tenant?: Tenant): Promise<void> | undefined {
+    if (this.#free > 0) {
+      this.#free -= 1;
+      return undefined;
+    }
+    const connections = this.#waiting.get(tenant?.owner) ?? new Map<number | undefined, (() => void)[]>();
+    const queue = connections.get(tenant?.connection) ?? [];
+    this.#waiting.set(tenant?.owner, connections.set(tenant?.connection, queue));
+    return new Promise((resolve) => queue.push(resolve));
   }
 
   end(): void {
-    const next = this.#waiting.shift();
-    if (next === undefined) this.#free += 1;
-    else next();
+    for (const [owner, connections] of this.#waiting) {
+      for (const [connection, queue] of connections) {
+        queue.shift()?.();
+        connections.delete(connection);
+        if (queue.length > 0) connections.set(connection, queue);
+        this.#waiting.delete(owner);
+        if (connections.size > 0) this.#waiting.set(owner, connections);
+        return;
+      }
+    }
+    this.#free += 1;
   }
 }

@@ -1,5 +1,5 @@
 /** What a connection needs from the program that serves it. Only `databases` is required. */
-import type { Store } from './store.ts';
+import type { Store, Tenant } from './store.ts';
 
 export interface Host {
   /** By the number that `SELECT` names. A connection starts in database 0. */
@@ -41,6 +41,8 @@ export interface Budget {
 }
 
 export interface Reservation {
+  /** Default: commands wait in the order of their arrival. */
+  readonly tenant?: Tenant | undefined;
   /** Adds memory for values whose size was not known before. @throws ReplyError if there is no room */
   grow(bytes: number): void;
   release(): void;

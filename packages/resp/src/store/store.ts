@@ -39,7 +39,16 @@ export interface ScanPage {
   readonly next: ScanPosition | undefined;
 }
 
-/** One numbered database. Give all connections the same object, so that their commands for one key share a write. */
+/** Who sent a command. When commands must wait, the owners take turns, and so do the connections of each owner. */
+export interface Tenant {
+  readonly owner: number;
+  readonly connection: number;
+}
+
+/**
+ * One numbered database. Give all connections the same object, so that their commands for one key share a write.
+ * A request that serves several commands gets the `tenant` of the first.
+ */
 export interface Store<Version = unknown> {
   /** Keys have at least one byte. */
   readonly maxKeyBytes: number;
@@ -53,15 +62,15 @@ export interface Store<Version = unknown> {
   /** The clock for deadlines, in whole milliseconds since 1970. */
   now(): number;
   /** Returns the states that these keys had at one moment. */
-  read(keys: readonly Uint8Array[]): Promise<readonly KeyState<Version>[]>;
+  read(keys: readonly Uint8Array[], tenant?: Tenant): Promise<readonly KeyState<Version>[]>;
   /** Makes all changes or none. Returns false if a condition failed. Each key appears once. */
-  commit(changes: readonly Change<Version>[]): Promise<boolean>;
+  commit(changes: readonly Change<Version>[], tenant?: Tenant): Promise<boolean>;
   /**
    * A shortcut for counters, which never conflicts with other writers. It adds to a decimal integer, or to 0 if the key
    * has no value, keeps the deadline, and returns the sum. If the value or the sum is not a safe integer in its shortest
    * form, it changes nothing and returns undefined.
    */
-  add?(key: Uint8Array, by: number): Promise<number | undefined>;
+  add?(key: Uint8Array, by: number, tenant?: Tenant): Promise<number | undefined>;
   /** Lists up to `limit` keys, at most 1,024. `from` is undefined at the start. */
-  scan(prefix: Uint8Array, from: ScanPosition | undefined, limit: number): Promise<ScanPage>;
+  scan(prefix: Uint8Array, from: ScanPosition | undefined, limit: number, tenant?: Tenant): Promise<ScanPage>;
 }

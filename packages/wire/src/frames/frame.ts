@@ -3,7 +3,7 @@
  *
  *   u32 length · u8 type · u32 operationId · u64 epoch · u32 keyspaceId · u32 deadlineMs · u48 ms · u16 counter · body
  *
- * `length` counts the bytes after it. See docs/formats/frame.md.
+ * `length` counts the bytes after it. Between members a tenant may come before the type. See docs/formats/frame.md.
  */
 import type { Stamp } from '@kv/quorum';
 import { ByteReader } from '../bytes/byte-reader.ts';
@@ -18,6 +18,13 @@ import { checkEnd, written } from '../layout/layout.ts';
 import { u32, u64 } from '../layout/scalars.ts';
 import { straight } from '../layout/straight.ts';
 import { formatOfCode, formatOfType, type Message } from '../messages/message.ts';
+
+/** The client for which a request is made. Tenants take turns at the disk. Both numbers have 32 bits. */
+export interface Tenant {
+  /** Stands for the client's token or certificate, or else for its address. It is the same at every member. */
+  readonly owner: number;
+  readonly connection: number;
+}
 
 export interface FrameHeader {
   /**
@@ -36,6 +43,8 @@ export interface FrameHeader {
   readonly deadlineMs: number;
   /** The sender's hybrid logical clock when it sent the frame; the receiver merges it. */
   readonly stamp: Stamp;
+  /** In a request that a member makes for a client. Only to members with the feature `release4`. */
+  readonly tenant?: Tenant | undefined;
 }
 
 export interface Frame {
@@ -51,8 +60,13 @@ export const maxFrameBytes: number = 4 * 1024 * 1024;
 
 export const lengthFieldBytes = 4;
 
-const header = straight<FrameHeader>(
-  struct<FrameHeader>({ operationId: u32, epoch: u64, keyspaceId: u32, deadlineMs: u32, stamp }),
+/** Takes the place of the type, and announces a tenant. A wrapper like `traced` would copy every value once more. */
+const tenantCode = 170;
+
+type FixedHeader = Omit<FrameHeader, 'tenant'>;
+
+const header = straight<FixedHeader>(
+  struct<FixedHeader>({ operationId: u32, epoch: u64, keyspaceId: u32, deadlineMs: u32, stamp }),
   {
     read: (from) => ({
       operationId: from.u32(),
@@ -89,14 +103,14 @@ export function encodeFrame(
 function writeFrame(to: ByteWriter, frameHeader: FrameHeader, message: Message, maxBytes: number): void {
   const { type, code, specification, codec } = formatOfType(message.type);
   try {
-    begin(to, code, maxBytes);
+    begin(to, frameHeader.tenant, code, maxBytes);
     header.codec.write(to, frameHeader);
     codec.write(to, message);
     end(to, maxBytes);
   } catch {
     // A straight codec only detects that something is wrong. The layout reports what and where.
     try {
-      begin(to, code, maxBytes);
+      begin(to, frameHeader.tenant, code, maxBytes);
       header.write(to, frameHeader);
       specification.write(to, message);
       end(to, maxBytes);
@@ -107,9 +121,14 @@ function writeFrame(to: ByteWriter, frameHeader: FrameHeader, message: Message, 
   }
 }
 
-function begin(to: ByteWriter, code: number, maxBytes: number): void {
+function begin(to: ByteWriter, tenant: Tenant | undefined, code: number, maxBytes: number): void {
   to.begin(lengthFieldBytes + maxBytes);
   to.u32(0);
+  if (tenant !== undefined) {
+    to.u8(tenantCode);
+    to.u32(tenant.owner);
+    to.u32(tenant.connection);
+  }
   to.u8(code);
 }
 
@@ -138,7 +157,17 @@ export function decodeFrameIn(bytes: Uint8Array, start: number, end: number, max
   if (length !== reader.remaining) {
     throw malformed(`needed a frame of ${length} bytes after its length, got ${reader.remaining}`);
   }
-  const { type, specification, codec } = formatOfCode(reader.u8());
+  const code = reader.u8();
+  if (code !== tenantCode) return readFrame(code);
+  const tenant = { owner: reader.u32(), connection: reader.u32() };
+  const { header: fixed, message } = readFrame(reader.u8());
+  const { operationId, epoch, keyspaceId, deadlineMs, stamp } = fixed;
+  return { header: { operationId, epoch, keyspaceId, deadlineMs, stamp, tenant }, message };
+}
+
+/** Reads what follows the type. */
+function readFrame(code: number): Frame {
+  const { type, specification, codec } = formatOfCode(code);
   const { remaining } = reader;
   try {
     const frame = { header: header.codec.read(reader), message: codec.read(reader) };

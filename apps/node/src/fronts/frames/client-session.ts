@@ -76,7 +76,8 @@ export class ClientSession {
   }
 
   #balance(): void {
-    const maxBytes = Math.min(maxQueuedBytes, this.#budget.held + maxUncountedBytes);
+    const { held, watches } = this.#budget;
+    const maxBytes = Math.min(maxQueuedBytes, held + (watches?.held ?? 0) + maxUncountedBytes);
     const isFull = this.#requests >= maxRequests || this.#connection.queuedBytes > maxBytes;
     if (isFull) this.#awaitDrain();
     if (isFull === this.#paused) return;

@@ -33,7 +33,7 @@ import { authenticatedCaller, type HttpAccess, requireAuthentication } from './r
 import { routingPath } from './request/request-target.ts';
 import { followTraces } from './request/traces.ts';
 import { addScanRoutes } from './scans/scan-routes.ts';
-import { addWatchRoutes } from './watches/watch-routes.ts';
+import { addWatchRoutes, type WatchRoutesDependencies } from './watches/watch-routes.ts';
 
 export type HttpApp = Hono<{ Bindings: HttpBindings }> & {
   /** The server offers each request to the shortcut before it calls `fetch`. */
@@ -54,6 +54,7 @@ export interface HttpAppDependencies extends ClusterRoutesDependencies, MetricsD
   readonly refused?: () => void;
   readonly nameOf: KeyRoutesDependencies['nameOf'];
   readonly maxValueBytes: number;
+  readonly admitStream?: NonNullable<WatchRoutesDependencies['admitStream']>;
   /** Default: no backup can be made of this node. */
   readonly copy?: BackupRoutesDependencies['copy'];
   readonly keptLog?: KeptLog;

@@ -183,3 +183,17 @@ describe('a client that goes away while the voters are asked for a keyspace', ()
     expect(requestBytes()).toBe(0);
   });
 });
+
+it('event streams hold none of the memory for requests, and give their own back', async () => {
+  const watchBytes = () => cluster.node(0).member.admission.watchBytes;
+  const streams = Array.from({ length: 100 }, () => new RawConnection(port));
+  for (const stream of streams) await stream.write('GET /v1/keyspaces/default/watch/k HTTP/1.1\r\nhost: x\r\n\r\n');
+  await eventually(() => streams.every(({ text }) => text.includes('data: ')));
+  expect(streams.filter(({ text }) => !text.startsWith('HTTP/1.1 200'))).toEqual([]);
+  expect(requestBytes()).toBe(0);
+  // One token may hold two thirds of the largest default budget.
+  expect((20_000 * (await metric('kv_watch_bytes'))) / streams.length).toBeLessThan((2 / 3) * 2 ** 30);
+  expect((await send({ port, path: `${keys}/other`, method: 'PUT', body: Buffer.alloc(bytes) })).status).toBe(204);
+  for (const { socket } of streams) socket.destroy();
+  await eventually(() => watchBytes() === 0);
+});

@@ -73,7 +73,7 @@ export class ConnectionHost implements Guard, Budget {
         throw asReplyError(error);
       }
     };
-    return { grow, release: () => admitted.giveBack() };
+    return { tenant: admitted.tenant, grow, release: () => admitted.giveBack() };
   }
 
   hold(bytes: number): boolean {

@@ -20,6 +20,7 @@ import {
 import type { Version } from '@kv/quorum';
 import { type Change, type KeyState, ReplyError, type ScanPage, type ScanPosition, type Store } from '@kv/resp';
 import { type AtomicPart, type ChangeCondition, decodeScanCursor, encodeScanCursor, scanFilter } from '@kv/wire';
+import type { Tenant } from '@kv/wire/internal';
 import { redisKeyspace } from '../../config/redis-options.ts';
 import { asReplyError, unavailable, unknownOutcome } from './refusals.ts';
 import { ask, changeOnce, mayTryAgain, tryTimeoutMs as timeoutMs } from './retries.ts';
@@ -57,7 +58,7 @@ export class KeyspaceStore implements Store<Version> {
     return this.#opening;
   }
 
-  async read(keys: readonly Uint8Array[]): Promise<KeyState<Version>[]> {
+  async read(keys: readonly Uint8Array[], tenant?: Tenant): Promise<KeyState<Version>[]> {
     const { entrance } = this.#member;
     const { keyspace } = this;
     const [key] = keys;
@@ -65,8 +66,8 @@ export class KeyspaceStore implements Store<Version> {
     for (let tries = 1; ; tries++) {
       const result = await ask<GetResult | AtomicReadResult>((done, refused) => {
         if (key !== undefined && keys.length === 1)
-          entrance.get(undefined, { keyspace, key, timeoutMs }, done, refused);
-        else entrance.atomicRead(undefined, { keyspace, keys, timeoutMs }, done, refused);
+          entrance.get(undefined, { keyspace, key, timeoutMs, tenant }, done, refused);
+        else entrance.atomicRead(undefined, { keyspace, keys, timeoutMs, tenant }, done, refused);
       }).catch(refuse);
       if (result.outcome === 'found' || result.outcome === 'absent') return [stateOf(result)];
       if (result.outcome === 'read') return result.results.map(stateOf);
@@ -74,29 +75,29 @@ export class KeyspaceStore implements Store<Version> {
     }
   }
 
-  async commit(changes: readonly Change<Version>[]): Promise<boolean> {
+  async commit(changes: readonly Change<Version>[], tenant?: Tenant): Promise<boolean> {
     const parts = changes.map(partOf);
     const [{ key, condition, to } = {}] = parts;
-    if (parts.length > 1 || key === undefined || to === undefined) return this.#commitAtomically(parts);
-    if (condition?.type === 'none' && !this.isLinearizable) return this.#write(key, to);
-    return (await this.#change(key, to, condition)).outcome === 'applied';
+    if (parts.length > 1 || key === undefined || to === undefined) return this.#commitAtomically(parts, tenant);
+    if (condition?.type === 'none' && !this.isLinearizable) return this.#write(key, to, tenant);
+    return (await this.#change(key, to, tenant, condition)).outcome === 'applied';
   }
 
-  async add(key: Uint8Array, by: number): Promise<number | undefined> {
-    const result = await this.#change(key, { type: 'add', by, integer: true });
+  async add(key: Uint8Array, by: number, tenant?: Tenant): Promise<number | undefined> {
+    const result = await this.#change(key, { type: 'add', by, integer: true }, tenant);
     if (result.outcome === 'conflict') return undefined;
     if (result.count !== undefined) return result.count;
     throw new ReplyError('the number was added, but the key does not remember the sum; do not repeat it', 'UNKNOWN');
   }
 
-  async scan(prefix: Uint8Array, from: ScanPosition | undefined, limit: number): Promise<ScanPage> {
+  async scan(prefix: Uint8Array, from: ScanPosition | undefined, limit: number, tenant?: Tenant): Promise<ScanPage> {
     const { entrance } = this.#member;
     const { keyspace } = this;
     const keyspaceId = entrance.topology.keyspace(keyspace)?.id ?? 0;
     const after = from?.after && { after: from.after };
     const cursor =
       from && encodeScanCursor({ keyspaceId, filter: scanFilter({ prefix }), partition: from.shard, ...after });
-    const request = { keyspace, prefix, cursor, limit, values: false };
+    const request = { keyspace, prefix, cursor, limit, values: false, tenant };
     const startedAt = performance.now();
     for (let tries = 1; ; tries++) {
       const page = await ask<ScanResult>((done) => entrance.scan(undefined, request, done)).catch(refuse);
@@ -108,21 +109,31 @@ export class KeyspaceStore implements Store<Version> {
     }
   }
 
-  #change(key: Uint8Array, to: ChangeRequest['to'], condition?: ChangeCondition): ReturnType<typeof changeOnce> {
+  #change(
+    key: Uint8Array,
+    to: ChangeRequest['to'],
+    tenant: Tenant | undefined,
+    condition?: ChangeCondition,
+  ): ReturnType<typeof changeOnce> {
     const { keyspace } = this;
     const member = this.#member;
     return changeOnce(
       () => ask<Version>((done, refused) => member.issueVersion(done, refused, to.type === 'delete')),
       (operation) =>
         ask<ChangeResult>((done, refused) =>
-          member.entrance.change(undefined, { keyspace, key, to, condition, operation, timeoutMs }, done, refused),
+          member.entrance.change(
+            undefined,
+            { keyspace, key, to, condition, operation, timeoutMs, tenant },
+            done,
+            refused,
+          ),
         ),
     );
   }
 
   /** The member stamps the change, and repeats its steps until the deadline. */
-  async #commitAtomically(parts: readonly AtomicPart[]): Promise<boolean> {
-    const request = { keyspace: this.keyspace, parts };
+  async #commitAtomically(parts: readonly AtomicPart[], tenant: Tenant | undefined): Promise<boolean> {
+    const request = { keyspace: this.keyspace, parts, tenant };
     const startedAt = performance.now();
     for (let tries = 1; ; tries++) {
       const result = await ask<AtomicChangeResult>((done, refused) =>
@@ -135,13 +146,13 @@ export class KeyspaceStore implements Store<Version> {
   }
 
   /** Writes to an eventual keyspace. Its hints do the repeating. */
-  async #write(key: Uint8Array, to: Write): Promise<boolean> {
+  async #write(key: Uint8Array, to: Write, tenant: Tenant | undefined): Promise<boolean> {
     const { entrance } = this.#member;
     const { keyspace } = this;
     const { outcome } = await ask<PutResult>((done, refused) => {
-      if (to.type === 'delete') return entrance.delete(undefined, { keyspace, key }, done, refused);
+      if (to.type === 'delete') return entrance.delete(undefined, { keyspace, key, tenant }, done, refused);
       const { value, contentType, ttlMs, deadline } = to;
-      entrance.put(undefined, { keyspace, key, value, contentType, ttlMs, deadline }, done, refused);
+      entrance.put(undefined, { keyspace, key, value, contentType, ttlMs, deadline, tenant }, done, refused);
     }).catch(refuse);
     if (outcome === 'applied' || outcome === 'superseded') return true;
     throw (outcome === 'rejected' ? unavailable : unknownOutcome)('too-few-replicas');

@@ -1,5 +1,6 @@
 /** A handler serves one type of message, from other members and from this member itself. */
 import type { AnswerTo, Message, MessageType, Question } from '@kv/wire';
+import type { Tenant } from '@kv/wire/internal';
 import type { KeyspaceKind } from '../../base/keyspace-kind.ts';
 import type { RequestedKey } from '../../base/range.ts';
 
@@ -15,6 +16,8 @@ export interface InboundRequest {
   readonly deadline: number;
   /** The parent span, if the request is traced. */
   readonly traceparent: string | undefined;
+  /** The client for which the request is made, if there is one. */
+  readonly tenant?: Tenant | undefined;
   /**
    * True for this member's own repair, which may access lost keys in order to restore them. Remote requests cannot set
    * it.

@@ -99,6 +99,8 @@ export class LongPoll<Watched extends Watcher> {
 export class LongPolls<Watched extends Watcher> {
   readonly #parts: LongPollParts;
   readonly #polls = new Map<number, LongPoll<Watched>>();
+  /** By `PollOrigin.from`, so that the end of one connection does not visit the watchers of all others. */
+  readonly #byOrigin = new Map<unknown, Set<LongPoll<Watched>>>();
 
   constructor(parts: LongPollParts) {
     this.#parts = parts;
@@ -115,6 +117,7 @@ export class LongPolls<Watched extends Watcher> {
     while (this.#polls.has(id)) id += 1;
     const poll = new LongPoll(clock, id, origin, create);
     this.#polls.set(id, poll);
+    this.#byOrigin.set(origin.from, (this.#byOrigin.get(origin.from) ?? new Set<LongPoll<Watched>>()).add(poll));
     return poll;
   }
 
@@ -125,12 +128,17 @@ export class LongPolls<Watched extends Watcher> {
 
   close(poll: LongPoll<Watched>): void {
     poll.answer();
-    if (this.#polls.delete(poll.id)) poll.watcher.close();
+    if (!this.#polls.delete(poll.id)) return;
+    const { from } = poll.origin;
+    const others = this.#byOrigin.get(from);
+    others?.delete(poll);
+    if (others?.size === 0) this.#byOrigin.delete(from);
+    poll.watcher.close();
   }
 
   /** Ends the watchers of this origin. */
   closeFrom(from: unknown): void {
-    for (const poll of [...this.#polls.values()]) if (poll.origin.from === from) this.close(poll);
+    for (const poll of [...(this.#byOrigin.get(from) ?? [])]) this.close(poll);
   }
 
   closeAll(): void {

@@ -29,7 +29,7 @@ export type PeerFailure = 'refused' | 'unreachable';
 /** Exactly one of its two methods is called, or none if this member stops first. */
 export interface PeerRequest<Asking extends Question = Question>
   extends Pick<InboundRequest, 'keyspaceId' | 'deadline'>,
-    Partial<Pick<InboundRequest, 'epoch' | 'traceparent' | 'isRepair'>> {
+    Partial<Pick<InboundRequest, 'epoch' | 'traceparent' | 'tenant' | 'isRepair'>> {
   readonly to: string;
   readonly message: Asking;
   answered(answer: AnswerTo<Asking>): void;
@@ -44,7 +44,7 @@ interface OpenRequest {
 }
 
 /** The fields of the frame header, except the stamp. They default to 0, and the epoch to the current one. */
-type SendOptions = { readonly [Field in keyof Omit<FrameHeader, 'stamp'>]?: number | undefined } & {
+type SendOptions = { readonly [Field in keyof Omit<FrameHeader, 'stamp'>]?: FrameHeader[Field] | undefined } & {
   readonly traceparent?: string | undefined;
   /** True if a reply is expected. Default false. */
   readonly isAsked?: boolean;
@@ -91,8 +91,8 @@ export class PeerRequests {
     const { self, server } = this.#parts;
     const { to, message } = request;
     if (to === self) {
-      const { keyspaceId, epoch, deadline, traceparent, isRepair = false } = request;
-      const inbound = { from: undefined, keyspaceId, epoch, message, deadline, traceparent, isRepair };
+      const { keyspaceId, epoch, deadline, traceparent, tenant, isRepair = false } = request;
+      const inbound = { from: undefined, keyspaceId, epoch, message, deadline, traceparent, tenant, isRepair };
       return server.serve(inbound, (answer) => end(request, answer));
     }
     const reason = isVacant(to) ? 'NO_MEMBER' : 'key' in message && this.isFull(to) ? busy : undefined;
@@ -123,11 +123,11 @@ export class PeerRequests {
   }
 
   #sendRequest(request: PeerRequest, message: Message): void {
-    const { to, keyspaceId, epoch, deadline, traceparent } = request;
+    const { to, keyspaceId, epoch, deadline, traceparent, tenant } = request;
     const operationId = this.#open.nextId();
     this.#open.add({ operationId, request });
     const deadlineMs = Math.max(1, Math.ceil(deadline - this.#parts.clock.monotonicMs()));
-    this.send(to, message, { operationId, keyspaceId, epoch, deadlineMs, traceparent, isAsked: true });
+    this.send(to, message, { operationId, keyspaceId, epoch, deadlineMs, traceparent, tenant, isAsked: true });
   }
 
   /**
@@ -139,11 +139,11 @@ export class PeerRequests {
     request: Omit<PeerRequest<Asking>, 'answered' | 'failed' | 'deadline'> & { readonly deadline?: number },
   ): Promise<AnswerTo<Asking> | Refusal> {
     const { clock, options } = this.#parts;
-    const { to, keyspaceId, epoch, message, traceparent, isRepair = false } = request;
+    const { to, keyspaceId, epoch, message, traceparent, tenant, isRepair = false } = request;
     const { deadline = clock.monotonicMs() + options.requestTimeoutMs } = request;
     return new Promise((answered) => {
       const failed = (_: PeerFailure, code: string): void => answered({ type: 'error', code, message: '' });
-      this.ask<Asking>({ to, keyspaceId, epoch, message, deadline, traceparent, isRepair, answered, failed });
+      this.ask<Asking>({ to, keyspaceId, epoch, message, deadline, traceparent, tenant, isRepair, answered, failed });
     });
   }
 
@@ -151,7 +151,7 @@ export class PeerRequests {
   send(
     to: string,
     message: Message,
-    { operationId = 0, keyspaceId = 0, deadlineMs = 0, epoch, traceparent, isAsked = false }: SendOptions = {},
+    { operationId = 0, keyspaceId = 0, deadlineMs = 0, epoch, traceparent, tenant, isAsked = false }: SendOptions = {},
   ): void {
     const { transport, membership, handshake, clocks, topology, framePool } = this.#parts;
     const address = membership.addressOf(to);
@@ -159,7 +159,9 @@ export class PeerRequests {
     if (address === '') return;
     const trace = traceparent && traceFor(to, handshake, traceparent);
     const planned = epoch ?? topology().epoch;
-    const header = { operationId, keyspaceId, deadlineMs, epoch: planned, stamp: clocks.outgoingStamp() };
+    const known = tenant && handshake.knowsFeature(to, features.release4, false) ? tenant : undefined;
+    const stamp = clocks.outgoingStamp();
+    const header = { operationId, keyspaceId, deadlineMs, epoch: planned, stamp, tenant: known };
     const frame = encodeTraced(header, downgradeFor(to, handshake, message), trace, framePool);
     transport.send(to, address, frame, isAsked);
   }
@@ -204,9 +206,9 @@ export class PeerRequests {
 
 /** The relay may have forwarded the write. So a refusal of the second try no longer means that nothing was done. */
 function asRetry(request: PeerRequest): PeerRequest {
-  const { to, message, keyspaceId, epoch, deadline, traceparent } = request;
+  const { to, message, keyspaceId, epoch, deadline, traceparent, tenant } = request;
   return {
-    ...{ to, message, keyspaceId, epoch, deadline, traceparent },
+    ...{ to, message, keyspaceId, epoch, deadline, traceparent, tenant },
     answered: (answer) => request.answered(answer),
     failed: (_, reason) => request.failed('unreachable', reason),
   };

@@ -109,10 +109,10 @@ export class AtomicCoordinator implements Intents, Settler {
   }
 
   /** Serves a step that another member forwarded to this one, the first owner of the key. */
-  serveStep({ from, keyspaceId, deadline, traceparent }: InboundRequest, step: AtomicStep, reply: Reply): void {
+  serveStep({ from, keyspaceId, deadline, traceparent, tenant }: InboundRequest, step: AtomicStep, reply: Reply): void {
     const refuse = ({ code, message }: RequestError): void => reply(refusal(code, message));
     const limit = this.#parts.clock.monotonicMs() + maxTimeoutMs;
-    const registers = this.#registers({ keyspaceId, deadline: Math.min(deadline, limit), traceparent });
+    const registers = this.#registers({ keyspaceId, deadline: Math.min(deadline, limit), traceparent, tenant });
     try {
       const request = registers.requestFor(step.key, refuse, from);
       registers.make(request, step, false, (answer) => reply({ type: 'atomic-step-reply', ...answer }));
@@ -122,8 +122,8 @@ export class AtomicCoordinator implements Intents, Settler {
   }
 
   readPast(request: StrongRequest, found: RegisterReading, intent: PendingIntent): Promise<RegisterReading> {
-    const { keyspaceId, deadline, traceparent, plan } = request;
-    const registers = this.#registers({ keyspaceId, deadline, traceparent });
+    const { keyspaceId, deadline, traceparent, tenant, plan } = request;
+    const registers = this.#registers({ keyspaceId, deadline, traceparent, tenant });
     return this.#parts.strategies.readPastIntent(registers, plan.recordKey.key, found, intent);
   }
 
@@ -222,7 +222,7 @@ export class AtomicCoordinator implements Intents, Settler {
   }
 
   /** @throws RequestError NOT_READY, UNKNOWN_KEYSPACE, NOT_SUPPORTED */
-  #begin({ keyspace: name, timeoutMs, traceparent }: AtomicOptions): {
+  #begin({ keyspace: name, timeoutMs, traceparent, tenant }: AtomicOptions): {
     readonly keyspace: TopologyKeyspace;
     readonly registers: KeyspaceRegisters;
     readonly run: Run;
@@ -238,7 +238,11 @@ export class AtomicCoordinator implements Intents, Settler {
     }
     const deadline = clock.monotonicMs() + Math.min(timeoutMs ?? options.requestTimeoutMs, maxTimeoutMs);
     const run = this.attempts.newRun();
-    return { keyspace, run, registers: this.#registers({ keyspaceId: keyspace.id, deadline, traceparent, run }) };
+    return {
+      keyspace,
+      run,
+      registers: this.#registers({ keyspaceId: keyspace.id, deadline, traceparent, tenant, run }),
+    };
   }
 
   #registers(scope: Scope): KeyspaceRegisters {

@@ -19,7 +19,7 @@ import type { GetResult, RequestOptions } from '../../base/requests.ts';
 import { deadlineOf } from '../../base/time-to-live.ts';
 import { checkContentType, checkKey, checkValue, checkVersion } from '../request/request-checks.ts';
 
-export type AtomicOptions = Pick<RequestOptions, 'keyspace' | 'timeoutMs' | 'traceparent'>;
+export type AtomicOptions = Pick<RequestOptions, 'keyspace' | 'timeoutMs' | 'traceparent' | 'tenant'>;
 
 export interface AtomicChangeRequest extends AtomicOptions {
   /** 1 to 128, each for another key. Their keys and values have at most 1 MiB together. */

@@ -1,6 +1,7 @@
 /** Gives the protocol the registers of one keyspace: it plans each read and each step, and has the owners agree on it. */
 import { compareStamps, nextStamp, type Receipt, type Stamp, type Version } from '@kv/quorum';
 import { type AtomicStep, features, type RegisterValue, versionOfMeta } from '@kv/wire';
+import type { Tenant } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
@@ -37,6 +38,7 @@ export interface Scope {
   /** In monotonic milliseconds. Default: `requestTimeoutMs` from now. */
   readonly deadline?: number | undefined;
   readonly traceparent?: string | undefined;
+  readonly tenant?: Tenant | undefined;
   /** True if steps are not forwarded to the first owners of their keys. */
   readonly isHere?: boolean | undefined;
   /** Absent if the work makes no attempts of its own. */
@@ -75,9 +77,9 @@ export class KeyspaceRegisters implements Registers {
   }
 
   inBackground(work: (registers: Registers) => Promise<unknown>): void {
-    const { keyspaceId, traceparent, isHere, run } = this.#scope;
+    const { keyspaceId, traceparent, tenant, isHere, run } = this.#scope;
     const working = ignoringRefusal(
-      work(new KeyspaceRegisters(this.#shared, { keyspaceId, traceparent, isHere, run })),
+      work(new KeyspaceRegisters(this.#shared, { keyspaceId, traceparent, tenant, isHere, run })),
     );
     void run?.during(working);
   }
@@ -145,13 +147,24 @@ export class KeyspaceRegisters implements Registers {
   /** @throws RequestError NOT_READY, UNKNOWN_KEYSPACE, and for an invalid key */
   requestFor(key: Uint8Array, refused: Refused, forwardedBy?: string): StrongRequest {
     const { clock, deadlineClock, ready } = this.#parts;
-    const { keyspaceId, traceparent } = this.#scope;
+    const { keyspaceId, traceparent, tenant } = this.#scope;
     const planAgain = (): RequestPlan => {
       if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
       return this.#shared.plans.ofRequest({ keyspace: '', key }, { name: 'w' }, 'strong', keyspaceId);
     };
     const [startedAt, deadline, nowMs] = [clock.monotonicMs(), this.#deadline, deadlineClock()];
-    return { keyspaceId, plan: planAgain(), planAgain, startedAt, deadline, nowMs, traceparent, refused, forwardedBy };
+    return {
+      keyspaceId,
+      plan: planAgain(),
+      planAgain,
+      startedAt,
+      deadline,
+      nowMs,
+      traceparent,
+      tenant,
+      refused,
+      forwardedBy,
+    };
   }
 
   /** Compresses the step's value once, for any number of rounds. */

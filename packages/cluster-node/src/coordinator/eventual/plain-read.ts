@@ -91,12 +91,19 @@ export class PlainRead extends ReadDriver<Effect, StoredReadResult> {
 
   async #askOthers(first: string): Promise<OtherCopies> {
     const { machine, plan } = this;
-    const { deadline, nowMs } = this.requestContext;
+    const { deadline, nowMs, tenant } = this.requestContext;
     const { partition, keyspaceId, key } = plan.recordKey;
     const message = { type: 'replica-read', partition, key, want: 'value' } as const;
     const others: OtherCopies = { newest: undefined, allAnswered: true };
     const ask = async (to: string): Promise<void> => {
-      const answer = await this.dependencies.peers.call({ to, keyspaceId, epoch: plan.epoch, message, deadline });
+      const answer = await this.dependencies.peers.call({
+        to,
+        keyspaceId,
+        epoch: plan.epoch,
+        message,
+        deadline,
+        tenant,
+      });
       if (answer.type === 'error') others.allAnswered = false;
       if (answer.type === 'error' || machine !== this.machine) return;
       const held = heldIn(answer);

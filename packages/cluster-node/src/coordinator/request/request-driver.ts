@@ -11,6 +11,7 @@
  */
 import type { ReplicaPlan } from '@kv/quorum';
 import type { AnswerTo, Question, Sleeper } from '@kv/wire';
+import type { Tenant } from '@kv/wire/internal';
 import { RequestError } from '../../base/errors.ts';
 import type { PeerFailure, PeerRequest } from '../../cluster/calls/peer-requests.ts';
 import type { CoordinatorDependencies, RequestDriverDependencies } from './dependencies.ts';
@@ -35,6 +36,7 @@ export interface RequestContext<Plan extends ReplicaPlan> {
   readonly nowMs: number;
   /** The W3C trace context of the span that caused the request. */
   readonly traceparent?: string | undefined;
+  readonly tenant?: Tenant | undefined;
   /** If absent, a request whose keyspace was dropped ends as if its owners had refused. */
   readonly refused?: Refused | undefined;
 }
@@ -212,6 +214,7 @@ export class ReplicaCall implements PeerRequest {
   readonly epoch: number;
   readonly deadline: number;
   readonly traceparent: string | undefined;
+  readonly tenant: Tenant | undefined;
   readonly attempt: number;
   /** When the call was sent, in monotonic milliseconds. Only reads set it. */
   askedAt = 0;
@@ -224,6 +227,7 @@ export class ReplicaCall implements PeerRequest {
     this.epoch = driver.plan.epoch;
     this.deadline = deadline;
     this.traceparent = driver.requestContext.traceparent;
+    this.tenant = driver.requestContext.tenant;
     this.attempt = driver.attempt;
     this.#driver = driver;
   }

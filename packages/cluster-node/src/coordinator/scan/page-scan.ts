@@ -55,14 +55,14 @@ export class Scanner {
   page(request: ScanRequest, done: (result: PageResult) => void, pool?: FramePool): void {
     const { ready, topology, clock, clocks, codec, options, deadlineClock } = this.#parts;
     if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
-    const { timeoutMs = options.requestTimeoutMs, r, level, traceparent } = request;
+    const { timeoutMs = options.requestTimeoutMs, r, level, traceparent, tenant } = request;
     const plan = planScan(topology(), request);
     const kind = kindOf(plan.keyspace);
     if (kind === 'strong') refuseQuorum(plan.keyspace.name, { r, level });
     const startedAt = clock.monotonicMs();
     const page = new Page(this.#parts, {
       ...plan,
-      ...{ codec, pool, kind, startedAt, traceparent },
+      ...{ codec, pool, kind, startedAt, traceparent, tenant },
       nowMs: kind === 'siblings' ? clocks.offsets.cautiousMs() : deadlineClock(),
       quorum: { name: 'r', number: r, level },
       until: startedAt + Math.min(options.scanPageMs, timeoutMs / 2),

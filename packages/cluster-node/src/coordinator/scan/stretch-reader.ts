@@ -112,8 +112,17 @@ export class StretchReader {
     plan: ReplicaPlan,
     planAgain: () => ReplicaPlan,
   ): Promise<PartitionScanResult> {
-    const { keyspace, startedAt, deadline, nowMs, traceparent } = this.#page;
-    const requestContext = { keyspaceId: keyspace.id, plan, planAgain, startedAt, deadline, traceparent, nowMs };
+    const { keyspace, startedAt, deadline, nowMs, traceparent, tenant } = this.#page;
+    const requestContext = {
+      keyspaceId: keyspace.id,
+      plan,
+      planAgain,
+      startedAt,
+      deadline,
+      traceparent,
+      tenant,
+      nowMs,
+    };
     return new Promise((done) => new PartitionScan(this.#parts, requestContext, keyspace, message, done).start());
   }
 }

@@ -18,6 +18,7 @@ import {
 import { decodeContext, type Refusal, type SiblingValue, type SiblingWriteRequest, WireError } from '@kv/wire';
 import { refusal } from '../../base/refusals.ts';
 import type { PutResult } from '../../base/requests.ts';
+import { flowOf } from '../../base/tenants.ts';
 import { atOwner, type Reply, type Requirements } from '../../cluster/calls/handler.ts';
 import { memberOfActor } from '../../replica/dot-actor.ts';
 import { refusalOf } from '../../replica/request-checks.ts';
@@ -37,7 +38,7 @@ export function writeWithDot(
   reply: Reply,
 ): void {
   const { clock, counters, deadlineClock, replica, self, stamps } = dependencies;
-  const { keyspaceId, plan, startedAt, deadline, traceparent } = requestContext;
+  const { keyspaceId, plan, startedAt, deadline, traceparent, tenant } = requestContext;
   const { key, version } = message;
   const value = valueIn(message);
   let context: Context = new Map();
@@ -69,7 +70,16 @@ export function writeWithDot(
     new SetWrite(dependencies, requestContext, { version, record: made.record }, done).start();
   };
   const make = ({ ms: clockMs }: { readonly ms: number }): void => {
-    const request = { from: undefined, keyspaceId, epoch: plan.epoch, message, deadline, traceparent, isRepair: false };
+    const request = {
+      from: undefined,
+      keyspaceId,
+      epoch: plan.epoch,
+      message,
+      deadline,
+      traceparent,
+      tenant,
+      isRepair: false,
+    };
     // The topology may have changed since the request arrived.
     const refused = refusalOf(dependencies, request, dotRequirements);
     if (refused !== undefined) return fail(refused.code);
@@ -78,7 +88,7 @@ export function writeWithDot(
       if (value !== undefined && after !== set) checkSize(after, plan.keyspace.replicas);
       return after;
     };
-    const recordKey = { ...plan.recordKey, deadlineMs: requestContext.deadline };
+    const recordKey = { ...plan.recordKey, deadlineMs: deadline, flow: flowOf(tenant, keyspaceId) };
     replica.writeSibling(recordKey, { id: version, makesRoom: value === undefined }, change, forward, fail);
   };
   stamps.issue(make, ({ code }) => fail(code), value === undefined, deadline);

@@ -7,9 +7,15 @@ import type { ChangeRequest, ChangeResult, RequestOptions } from '../../base/req
 /** @throws RequestError NOT_SUPPORTED for a compressed value */
 export function changeRequest(
   { operation, condition, to, deadline }: Change,
-  { keyspace, key, timeoutMs, traceparent }: Pick<RequestOptions, 'keyspace' | 'key' | 'timeoutMs' | 'traceparent'>,
+  {
+    keyspace,
+    key,
+    timeoutMs,
+    traceparent,
+    tenant,
+  }: Pick<RequestOptions, 'keyspace' | 'key' | 'timeoutMs' | 'traceparent' | 'tenant'>,
 ): ChangeRequest {
-  if (to.type !== 'put') return { operation, condition, to, keyspace, key, timeoutMs, traceparent };
+  if (to.type !== 'put') return { operation, condition, to, keyspace, key, timeoutMs, traceparent, tenant };
   checkPlain(to);
   const { type, value, contentType, ttlMs } = to;
   return {
@@ -20,6 +26,7 @@ export function changeRequest(
     key,
     timeoutMs,
     traceparent,
+    tenant,
   };
 }
 

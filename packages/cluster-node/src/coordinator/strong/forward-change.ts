@@ -118,7 +118,7 @@ export function forwardToOwner(
   job: Forwardable<Change | AtomicStep>,
 ): boolean {
   const { self, membership, handshake, clock, alarm, peers } = dependencies;
-  const { keyspaceId, plan, deadline, traceparent } = job.request;
+  const { keyspaceId, plan, deadline, traceparent, tenant } = job.request;
   const now = clock.monotonicMs();
   const isRecent = (at: number | undefined): boolean => at !== undefined && now - at < linkDistrustMs;
   const isUp = (owner: string): boolean =>
@@ -171,6 +171,7 @@ export function forwardToOwner(
     epoch: plan.epoch,
     message,
     traceparent,
+    tenant,
     // Slightly earlier, so that the owner's own timeout reply arrives in time.
     deadline: deadline - totalMs / 10,
     answered: (reply) => {

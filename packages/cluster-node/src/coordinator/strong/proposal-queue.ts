@@ -219,6 +219,7 @@ export class ProposalQueue {
         epoch,
         deadline,
         traceparent,
+        tenant: batch[0]?.job.request.tenant,
         message: marksDeletion && message.type === 'prepare' ? { ...message, deletes } : message,
         answered: (reply) => {
           const now = clock.monotonicMs();

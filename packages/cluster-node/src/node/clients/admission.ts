@@ -5,18 +5,22 @@
  *
  * The size of a share:
  * - a write: its own bytes once, and once more for each copy that is sent;
- * - a read: the average size of recent reads, and then the size of its answer. Reserving the largest possible value
- *   would admit a hundred times fewer reads. A read whose value finds no room is refused late;
+ * - a read: the average size of its owner's recent reads, and then the size of its answer. Reserving the largest
+ *   possible value would admit a hundred times fewer reads. A read whose value finds no room is refused late;
  * - a page of a scan: the largest size of a page;
  * - the topology: its own bytes, even if there is no room, because a client needs it to find other members. While a
  *   client leaves many topologies unread, further ones count as reads.
+ *
+ * Watches stay for hours, so they have a budget of their own, and never take the room of requests.
  */
 import type { Counters } from '../../base/counters.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { ClusterNodeOptions } from '../../base/options.ts';
-import { BudgetShare, ByteBudget, type ClientBudget } from './byte-budget.ts';
+import { Tenants } from '../../base/tenants.ts';
+import { BudgetShare, ByteBudget, ClientBudget } from './byte-budget.ts';
 
-type AdmissionOptions = Pick<ClusterNodeOptions, 'requestBytes' | 'requestBytesPerClient' | 'scanPageBytes'>;
+type AdmissionOptions = Pick<ClusterNodeOptions, 'requestBytes' | 'requestBytesPerClient' | 'scanPageBytes'> &
+  Partial<Pick<ClusterNodeOptions, 'watchBytes'>>;
 
 /** The memory that a request holds in addition to its bytes: closures, timers, a receipt. */
 export const overheadBytes = 2048;
@@ -26,16 +30,25 @@ const minReadBytes = 16 * 1024;
 const newestShare = 1 / 32;
 /** For each connection. A client normally asks for one topology at a time, or for a few. */
 const maxUnreadTopologies = 16;
+/** Addresses and tokens come and go, so their averages are forgotten when there are this many. */
+const maxAverages = 1024;
 
 export class Admission extends ByteBudget {
+  readonly #watches: ByteBudget;
+  readonly #tenants: Tenants;
   readonly #scanPageBytes: number;
   readonly #counters: Counters;
   /** The shares that each connection's unread topology answers hold. */
   readonly #topologies = new WeakMap<ClientBudget, readonly BudgetShare[]>();
-  #meanReadBytes = minReadBytes;
+  /** The average size of a read, by `Tenant.owner`. With one average, an owner's large values would make others `BUSY`. */
+  readonly #meanReadBytes = new Map<number | undefined, { bytes: number }>();
 
-  constructor({ requestBytes, requestBytesPerClient, scanPageBytes }: AdmissionOptions, counters: Counters) {
-    super({ total: requestBytes, perClient: requestBytesPerClient });
+  /** @param self the member's id */
+  constructor(options: AdmissionOptions, counters: Counters, self = '') {
+    const { requestBytes, requestBytesPerClient: perClient, watchBytes, scanPageBytes } = options;
+    super({ total: requestBytes, perClient });
+    this.#watches = new ByteBudget({ total: watchBytes ?? requestBytes, perClient });
+    this.#tenants = new Tenants(self);
     this.#counters = counters;
     this.#scanPageBytes = scanPageBytes;
   }
@@ -43,6 +56,38 @@ export class Admission extends ByteBudget {
   /** Bytes that requests in progress hold. */
   get heldBytes(): number {
     return this.held;
+  }
+
+  /** Bytes that watches hold. */
+  get watchBytes(): number {
+    return this.#watches.held;
+  }
+
+  override client(owner?: string): ClientBudget {
+    return new ClientBudget(this, owner, this.#tenants.next(owner));
+  }
+
+  /** Returns the connection's part of the budget for watches. */
+  watchesOf(client: ClientBudget): ClientBudget {
+    return (client.watches ??= client.twinIn(this.#watches));
+  }
+
+  /**
+   * Admits a connection that does nothing but watch. Streams stay, so they leave room for the values that they deliver.
+   * @param bytes the memory of the idle stream
+   * @throws RequestError BUSY
+   */
+  stream(client: ClientBudget, bytes: number): BudgetShare {
+    const spare = Math.min(this.#watches.limits.total, this.limits.perClient) / 16;
+    if (!this.watchesOf(client).hasRoom(bytes + spare)) throw this.#busy('the watches', this.#watches);
+    return new BudgetShare(this.watchesOf(client), bytes);
+  }
+
+  /** Admits a poll of a watch. @throws RequestError BUSY */
+  poll(client: ClientBudget, bytes: number): BudgetShare {
+    const share = this.watchesOf(client).take(overheadBytes + bytes);
+    if (share === undefined) throw this.#busy('the watches', this.#watches);
+    return share;
   }
 
   /**
@@ -56,7 +101,7 @@ export class Admission extends ByteBudget {
 
   /** @throws RequestError BUSY */
   read(client: ClientBudget): BudgetShare {
-    return this.#take(client, overheadBytes + Math.max(minReadBytes, Math.ceil(this.#meanReadBytes)));
+    return this.#take(client, overheadBytes + Math.max(minReadBytes, Math.ceil(this.#meanRead(client).bytes)));
   }
 
   /** @throws RequestError BUSY */
@@ -75,7 +120,7 @@ export class Admission extends ByteBudget {
 
   /** Enlarges the share of an admitted read by that many more keys. @throws RequestError BUSY */
   moreReads(share: BudgetShare, keys: number): void {
-    if (keys > 0) this.grow(share, keys * (overheadBytes + Math.ceil(this.#meanReadBytes)));
+    if (keys > 0) this.grow(share, keys * (overheadBytes + Math.ceil(this.#meanRead(share).bytes)));
   }
 
   /** Adds the size of a scan page to an admitted request that also reads. @throws RequestError BUSY */
@@ -93,8 +138,18 @@ export class Admission extends ByteBudget {
    * @param keys the number of keys that were read
    */
   brought(share: BudgetShare, bytes: number, keys = 1): RequestError | undefined {
-    this.#meanReadBytes += (bytes / keys - this.#meanReadBytes) * newestShare;
+    const mean = this.#meanRead(share);
+    mean.bytes += (bytes / keys - mean.bytes) * newestShare;
     return share.resize(overheadBytes + bytes) ? undefined : this.#busy();
+  }
+
+  #meanRead({ tenant }: Pick<ClientBudget, 'tenant'>): { bytes: number } {
+    const means = this.#meanReadBytes;
+    let mean = means.get(tenant?.owner);
+    if (mean !== undefined) return mean;
+    if (means.size >= maxAverages) means.clear();
+    means.set(tenant?.owner, (mean = { bytes: minReadBytes }));
+    return mean;
   }
 
   #take(client: ClientBudget, bytes: number): BudgetShare {
@@ -103,9 +158,9 @@ export class Admission extends ByteBudget {
     return share;
   }
 
-  #busy(): RequestError {
+  #busy(users = 'the requests in progress', { held, limits }: ByteBudget = this): RequestError {
     this.#counters.busyRefusals += 1;
-    const used = `the requests in progress use ${this.held} of ${this.limits.total} bytes`;
+    const used = `${users} use ${held} of ${limits.total} bytes`;
     return new RequestError('BUSY', `${used}; nothing was done: try again later`);
   }
 }

@@ -6,6 +6,8 @@
  * most twice as much as it leaves to the owner's other connections. So others find room even if an owner never gives
  * anything back. One request alone always fits, however large it is.
  */
+import type { Tenant } from '@kv/wire/internal';
+
 export interface ByteBudgetLimits {
   /** For all clients together. */
   readonly total: number;
@@ -56,12 +58,22 @@ export class ByteBudget {
 export class ClientBudget {
   /** Bytes that the requests of this connection hold now. Only {@link add} changes this number. */
   held = 0;
+  /** Names the connection at the replicas. Only the connections of clients have one. */
+  readonly tenant: Tenant | undefined;
+  /** The connection's part of the budget for watches. `Admission` creates it for the first watch. */
+  watches: ClientBudget | undefined;
   readonly #whole: ByteBudget;
   readonly #owner: unknown;
 
-  constructor(whole: ByteBudget, owner?: string) {
+  constructor(whole: ByteBudget, owner?: string, tenant?: Tenant) {
+    this.tenant = tenant;
     this.#whole = whole;
     this.#owner = owner ?? this;
+  }
+
+  /** Returns a budget for the same owner, as a part of another whole. */
+  twinIn(whole: ByteBudget): ClientBudget {
+    return new ClientBudget(whole, typeof this.#owner === 'string' ? this.#owner : undefined);
   }
 
   /** Returns undefined if there is no room. */
@@ -106,6 +118,11 @@ export class BudgetShare {
 
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** Pass it with the request, so that its reads take turns with those of other clients. */
+  get tenant(): Tenant | undefined {
+    return this.#client.tenant;
   }
 
   /** Returns false, and changes nothing, if the share would grow and there is no room. */

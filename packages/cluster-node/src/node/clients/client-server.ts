@@ -63,8 +63,8 @@ const kinds: ReadonlyMap<Message['type'], RequestKind> = new Map([
   ['topology-request', 'topology'],
 ]);
 
-/** A header with the parent span for the requests to other members. */
-type TracedHeader = FrameHeader & Pick<RequestOptions, 'traceparent'>;
+/** A header with the parent span for the requests to other members, and with the tenant of its connection. */
+type TracedHeader = Omit<FrameHeader, 'operationId' | 'stamp'> & Pick<RequestOptions, 'traceparent'>;
 
 interface ClientServerParts
   extends KeyspaceChangeParts,
@@ -127,8 +127,9 @@ export class ClientServer {
     const handle = (): void => {
       try {
         entrance.authorize(caller, header.keyspaceId, message);
-        const traced =
-          traceparent === undefined ? header : { traceparent: span?.traceparent ?? traceparent, ...header };
+        const { epoch, keyspaceId, deadlineMs } = header;
+        const parent = span?.traceparent ?? traceparent;
+        const traced = { epoch, keyspaceId, deadlineMs, traceparent: parent, tenant: client.tenant };
         this.#handle(traced, message, answer, refuse, caller, client);
       } catch (error) {
         refuse(error);
@@ -170,16 +171,30 @@ export class ClientServer {
       case 'get': {
         const done = (result: StoredReadResult, nowMs: number): void => answer(this.#readReply(message, result, nowMs));
         const { key, r, sloppy } = message;
-        const { keyspace, timeoutMs, number, level, traceparent } = this.#optionsOf(header, r);
-        const request = { key, r: number, sloppy, level, keyspace, timeoutMs, traceparent };
+        const { keyspace, timeoutMs, number, level, traceparent, tenant } = this.#optionsOf(header, r);
+        const request = { key, r: number, sloppy, level, keyspace, timeoutMs, traceparent, tenant };
         return coordinator.getStored(request, done, refuse);
       }
       case 'put': {
         checkPlain(message);
         const { key, version, contentType, value, ttlMs, deadline, sloppy } = message;
-        const { keyspace, timeoutMs, number: w, level, traceparent } = this.#optionsOf(header, message.w);
+        const { keyspace, timeoutMs, number: w, level, traceparent, tenant } = this.#optionsOf(header, message.w);
         return coordinator.put(
-          { keyspace, key, version, contentType, value, ttlMs, deadline, w, level, sloppy, timeoutMs, traceparent },
+          {
+            keyspace,
+            key,
+            version,
+            contentType,
+            value,
+            ttlMs,
+            deadline,
+            w,
+            level,
+            sloppy,
+            timeoutMs,
+            traceparent,
+            tenant,
+          },
           wrote,
           refuse,
         );
@@ -198,8 +213,8 @@ export class ClientServer {
         );
       }
       case 'change': {
-        const { keyspace, timeoutMs, traceparent } = this.#optionsOf(header, undefined);
-        const request = changeRequest(message, { keyspace, key: message.key, timeoutMs, traceparent });
+        const { keyspace, timeoutMs, traceparent, tenant } = this.#optionsOf(header, undefined);
+        const request = changeRequest(message, { keyspace, key: message.key, timeoutMs, traceparent, tenant });
         return coordinator.change(request, (result) => answer(changeReply(result, message.wantCurrent)), refuse);
       }
       case 'atomic-change':
@@ -253,10 +268,10 @@ export class ClientServer {
     header: TracedHeader,
     message: Fields,
     conflict: ConflictRule = 'last-write-wins',
-  ): Fields & Pick<RequestOptions, 'keyspace' | 'timeoutMs' | 'traceparent'> {
-    const { keyspace, timeoutMs, level, traceparent } = this.#optionsOf(header, numberIn(message), conflict);
-    if (level === undefined) return { keyspace, timeoutMs, traceparent, ...message };
-    return { level, keyspace, timeoutMs, traceparent, ...noNumbers, ...message, ...noNumbers };
+  ): Fields & Pick<RequestOptions, 'keyspace' | 'timeoutMs' | 'traceparent' | 'tenant'> {
+    const { keyspace, timeoutMs, level, traceparent, tenant } = this.#optionsOf(header, numberIn(message), conflict);
+    if (level === undefined) return { keyspace, timeoutMs, traceparent, tenant, ...message };
+    return { level, keyspace, timeoutMs, traceparent, tenant, ...noNumbers, ...message, ...noNumbers };
   }
 
   /**
@@ -277,8 +292,8 @@ export class ClientServer {
     const quorum = number === undefined || mode === 'strong' ? undefined : unpackQuorum(number);
     const level =
       quorum && (quorum.level ?? levelOf(quorum.number, header.epoch, keyspace, this.#parts.topology().state));
-    const { traceparent } = header;
-    return { keyspace: name, timeoutMs, level, number: level === undefined ? number : undefined, traceparent };
+    const { traceparent, tenant } = header;
+    return { keyspace: name, timeoutMs, level, number: level === undefined ? number : undefined, traceparent, tenant };
   }
 
   #readReply({ want }: Get, result: StoredReadResult, nowMs: number): Message {

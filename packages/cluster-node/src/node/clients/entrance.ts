@@ -138,7 +138,7 @@ export class Entrance {
       case 'scan':
         return this.admission.scan(client);
       case 'poll':
-        return this.admission.write(client, bytes, 0);
+        return this.admission.poll(client, bytes);
       case 'topology':
         return this.admission.topology(client);
     }
@@ -266,15 +266,15 @@ export class Entrance {
     refused: Refused,
   ): void {
     // Each field is named: in Node 20 a spread followed by more fields can take microseconds.
-    const { keyspace, key, level, sloppy, timeoutMs, traceparent, w, context } = request;
+    const { keyspace, key, level, sloppy, timeoutMs, traceparent, tenant, w, context } = request;
     if (mode === 'strong' || condition !== undefined) {
-      const change = { keyspace, key, level, sloppy, timeoutMs, traceparent, condition, to };
+      const change = { keyspace, key, level, sloppy, timeoutMs, traceparent, tenant, condition, to };
       return this.change(caller, change, (result) => done({ mode: 'strong', result }), refused);
     }
     const written = (result: PutResult): void => done({ mode: 'eventual', result });
     if (to.type === 'delete') return this.delete(caller, request, written, refused);
     const { value, contentType, ttlMs } = to;
-    const put = { keyspace, key, level, sloppy, timeoutMs, traceparent, w, context, value, contentType, ttlMs };
+    const put = { keyspace, key, level, sloppy, timeoutMs, traceparent, tenant, w, context, value, contentType, ttlMs };
     this.put(caller, put, written, refused);
   }
 

@@ -1,6 +1,6 @@
 /**
  * The entrance for the long polls of watches, which all protocols share. Rights are checked when a poll arrives, and again before its
- * answer. A watcher's keys and waiting states count against the memory budget of its connection.
+ * answer. A watcher's keys and waiting states count against its connection's part of the budget for watches.
  */
 import type { Changes, ChangesReply, KeyPoll, RefusedKey, WatchReply } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
@@ -96,7 +96,8 @@ export class WatchEntrance {
       return refused(new RequestError('BUSY', `a connection may have ${maxWaitingPolls} polls waiting`));
     }
     this.#waiting.set(client, waiting() + 1);
-    steps.begin({ from: client, keyspaceId, memory: memoryOf(client) }, (reply) => {
+    const memory = memoryOf(this.#entrance.admission.watchesOf(client));
+    steps.begin({ from: client, keyspaceId, memory }, (reply) => {
       this.#waiting.set(client, waiting() - 1);
       const late = reply instanceof RequestError ? reply : refusalIn(() => check(reply));
       if (late === undefined) steps.done(reply as Reply);

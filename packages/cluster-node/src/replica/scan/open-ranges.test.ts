@@ -6,7 +6,7 @@ it('makes scans wait in order until there is room, which a failed scan gives bac
   const open = new OpenRanges();
   const failers: ((error: Error) => void)[] = [];
   const scans = [256, 256, 256, 200, 256, 1].map((ranges) =>
-    open.during(ranges, () => new Promise((_, fail) => failers.push(fail))),
+    open.during(ranges, undefined, () => new Promise((_, fail) => failers.push(fail))),
   );
   await setImmediate();
   expect(failers).toHaveLength(4);
@@ -14,4 +14,14 @@ it('makes scans wait in order until there is room, which a failed scan gives bac
   await expect(scans[0]).rejects.toThrow('damaged');
   await setImmediate();
   expect(failers).toHaveLength(6);
+});
+
+it('lets a scan pass those of another flow that wait', async () => {
+  const open = new OpenRanges();
+  const begun: number[] = [];
+  const flows = [...Array<number>(20).fill(1), 2];
+  await Promise.all(
+    flows.map((flow) => open.during(256, [flow], async () => void (await setImmediate(begun.push(flow))))),
+  );
+  expect(begun.indexOf(2)).toBe(6);
 });

@@ -2,18 +2,26 @@
  * Limits the ranges that group scans read at the same time. A scan holds a block of each sorted run for each of its
  * ranges, so a large group takes megabytes.
  */
+import { FairQueue, type Flow } from '@kv/lsm-storage/internal';
 import { maxGroupPartitions } from '@kv/wire';
 
 const maxOpen = 4 * maxGroupPartitions;
 
+interface WaitingScan {
+  readonly ranges: number;
+  readonly begin: () => void;
+}
+
 export class OpenRanges {
   #open = 0;
-  readonly #waiting: { readonly ranges: number; readonly begin: () => void }[] = [];
+  readonly #waiting = new FairQueue<WaitingScan>();
+  /** The scan whose turn it is. No smaller one overtakes it while it waits for room. */
+  #next: WaitingScan | undefined;
 
-  /** Runs a scan once there is room for its ranges. Scans begin in the order of their calls. */
-  async during<Result>(ranges: number, scan: () => Promise<Result>): Promise<Awaited<Result>> {
+  /** Runs a scan once there is room for its ranges. Flows take turns, and the scans of a flow begin in their order. */
+  async during<Result>(ranges: number, flow: Flow | undefined, scan: () => Promise<Result>): Promise<Awaited<Result>> {
     await new Promise<void>((begin) => {
-      this.#waiting.push({ ranges, begin });
+      this.#waiting.push({ ranges, begin }, flow);
       this.#beginWaiting();
     });
     try {
@@ -25,12 +33,10 @@ export class OpenRanges {
   }
 
   #beginWaiting(): void {
-    for (
-      let next = this.#waiting[0];
-      next !== undefined && this.#open + next.ranges <= maxOpen;
-      next = this.#waiting[0]
-    ) {
-      this.#waiting.shift();
+    while (this.#next !== undefined || this.#waiting.size > 0) {
+      const next = (this.#next ??= this.#waiting.shift());
+      if (this.#open + next.ranges > maxOpen) return;
+      this.#next = undefined;
       this.#open += next.ranges;
       next.begin();
     }

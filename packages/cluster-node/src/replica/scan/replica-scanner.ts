@@ -57,6 +57,7 @@ export async function scanReplica(
     values,
     ...shown,
     deadlineMs: range.deadlineMs,
+    flow: range.flow,
   });
   const entries: ScannedEntry[] = [];
   const answer = (truncated: boolean): ReplicaScanReply => {

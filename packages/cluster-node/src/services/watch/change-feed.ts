@@ -17,15 +17,18 @@ import { RequestError } from '../../base/errors.ts';
 import { memberWaitMs, type Watcher } from '../../cluster/calls/long-polls.ts';
 import { hasPrefix } from '../../replica/changes/journal.ts';
 import { askAgainMs, askMember, type AskMemberParts } from './ask-member.ts';
+import type { QuietFeeds, QuietWait } from './quiet-feeds.ts';
 import { readAgain, StateReader, type StateReaderParts, type WatchContext } from './state-reader.ts';
 
-export type ChangeFeedParts = AskMemberParts & StateReaderParts<KeyState>;
+export type ChangeFeedParts = AskMemberParts & StateReaderParts<KeyState> & { readonly quiet: QuietFeeds };
 
 /** One member's journal, as far as the feed has fetched it. */
 interface Source {
   fetched: JournalPosition;
   /** `idle`: it may be asked. `resting`: its last poll failed, or there was no memory for its entries. */
   state: 'idle' | 'asked' | 'resting';
+  /** Set while it is asked by the poll that quiet feeds share. */
+  shared: QuietWait | undefined;
   isFailing: boolean;
   /** When its recent entries would have ended at the rate of a busy journal, in monotonic milliseconds. */
   busyUntil: number;
@@ -52,6 +55,8 @@ export class ChangeFeed implements Watcher {
   readonly #reader: StateReader<KeyState>;
   readonly #sources = new Map<string, Source>();
   #cursor: ChangesCursor;
+  /** The number of sources that have `shared`. */
+  #sharing = 0;
   #isClosed = false;
 
   /** @throws RequestError BUSY */
@@ -100,18 +105,24 @@ export class ChangeFeed implements Watcher {
 
   tick(): void {
     this.#reader.tick();
-    this.#fetch();
+    if (this.#sharing !== this.#parts.topology().state.members.length) this.#fetch();
   }
 
   close(): void {
     this.#isClosed = true;
+    for (const { shared } of this.#sources.values()) shared?.cancel();
     this.#reader.close();
     this.#context.memory.give(feedBytes);
   }
 
   /** For each member: the position before its first entry that still waits for a read. */
   #positions(): ChangesCursor['positions'] {
-    const positions = new Map(Array.from(this.#sources, ([member, { fetched }]) => [member, { member, ...fetched }]));
+    const positions = new Map(
+      Array.from(this.#sources, ([member, { fetched, shared }]) => [
+        member,
+        { member, ...(shared?.position() ?? fetched) },
+      ]),
+    );
     for (const { signals, reading = [] } of this.#reader.open) {
       for (const { from, after = Number.POSITIVE_INFINITY } of [...signals, ...reading]) {
         const held = positions.get(from);
@@ -146,13 +157,28 @@ export class ChangeFeed implements Watcher {
     }
     if (this.#isClosed) return;
     source.isFailing = reply === undefined;
-    if (reply !== undefined && this.#accept(member, source, reply)) {
-      source.state = 'idle';
-      this.#fetch();
-    } else {
-      source.state = 'resting';
-      this.#parts.timers.set(askAgainMs, () => (source.state = 'idle'));
-    }
+    if (reply === undefined || !this.#accept(member, source, reply)) return this.#rest(source);
+    if (reply.entries.length === 0 && !this.hasGap && this.#share(member, source)) return;
+    source.state = 'idle';
+    this.#fetch();
+  }
+
+  /** Returns false if the feed cannot use the shared poll. */
+  #share(member: string, source: Source): boolean {
+    const journal = { member, keyspaceId: this.#context.keyspaceId, since: this.#cursor.since };
+    source.shared = this.#parts.quiet.wait(journal, this.prefix, source.fetched, (fetched, isFailing) => {
+      this.#sharing -= 1;
+      Object.assign(source, { fetched, isFailing, shared: undefined, state: 'idle' } satisfies Partial<Source>);
+      if (isFailing) this.#rest(source);
+      else this.#fetch();
+    });
+    if (source.shared !== undefined) this.#sharing += 1;
+    return source.shared !== undefined;
+  }
+
+  #rest(source: Source): void {
+    source.state = 'resting';
+    this.#parts.timers.set(askAgainMs, () => (source.state = 'idle'));
   }
 
   #mustPause(source: Source, entries: number): boolean {
@@ -186,5 +212,5 @@ export class ChangeFeed implements Watcher {
 }
 
 function idleAt(fetched: JournalPosition): Source {
-  return { fetched, state: 'idle', isFailing: false, busyUntil: 0 };
+  return { fetched, state: 'idle', shared: undefined, isFailing: false, busyUntil: 0 };
 }

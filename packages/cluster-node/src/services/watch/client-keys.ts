@@ -80,6 +80,7 @@ export class ClientKeys implements KeyWatcher<ReadState>, KeyListener {
   }
 
   tick(): void {
+    if (this.#deadlines.size === 0) return this.#reader.tick();
     const nowMs = this.#parts.deadlineClock();
     for (const [tracked, deadline] of this.#deadlines) {
       if (deadline > nowMs) continue;

@@ -16,9 +16,10 @@ import { BatchedReads, type BatchedReadsParts } from './batched-reads.ts';
 import { ChangePolls, type ChangePollsParts, type WatchClient } from './change-polls.ts';
 import { ClientKeys, type ClientKeysParts } from './client-keys.ts';
 import { OwnerSubscriptions } from './owner-subscriptions.ts';
+import { QuietFeeds } from './quiet-feeds.ts';
 import { SharedReads, type SharedReadsParts } from './shared-reads.ts';
 
-interface WatchesParts extends Omit<ChangePollsParts, 'reads'>, BatchedReadsParts, SharedReadsParts {}
+interface WatchesParts extends Omit<ChangePollsParts, 'reads' | 'quiet'>, BatchedReadsParts, SharedReadsParts {}
 
 /** Counts the watches of one member's clients. */
 export interface WatchLoad {
@@ -42,7 +43,8 @@ export class Watches implements Service {
     this.#parts = parts;
     this.#reads = new SharedReads(parts);
     this.#watcherParts = { ...parts, reads: this.#reads };
-    this.#changes = new ChangePolls({ ...parts, reads: new BatchedReads(parts, this.#reads) });
+    const quiet = new QuietFeeds(parts, () => this.#changes.feeds.size);
+    this.#changes = new ChangePolls({ ...parts, quiet, reads: new BatchedReads(parts, this.#reads) });
     this.#keys = new KeyPolls(parts);
   }
 

@@ -160,6 +160,7 @@ export class StateReader<State extends KeyState> {
   }
 
   tick(): void {
+    if (this.#open.size === 0) return;
     const now = this.#parts.clock.monotonicMs();
     for (const [tracked, { at }] of this.#retries) if (at <= now && !tracked.reading) this.#queue.add(tracked);
     this.#pump();

@@ -175,7 +175,7 @@ describe('the memory of watches', () => {
     let open = () => {};
     watcher.gate = new Promise((resolve) => (open = resolve));
     for (const key of keys) await cluster.put(b, key, 'x'.repeat(100_000));
-    expect(a.node?.admission.heldBytes).toBeLessThan(500_000);
+    expect(a.node?.admission.watchBytes).toBeLessThan(500_000);
     await Promise.all(keys.map((key) => cluster.put(b, key, 'last')));
     open();
     await cluster.elapse(1000);
@@ -189,7 +189,7 @@ describe('the memory of watches', () => {
     expect(watcher.seen).toContain('BUSY');
     expect(watcher.seen).toContain('k0=');
     watcher.gate = new Promise(() => {});
-    await cluster.elapseUntil(() => a.node?.admission.heldBytes === 0);
+    await cluster.elapseUntil(() => a.node?.admission.watchBytes === 0);
     await cluster.elapse(500);
     const types = new Set<string>();
     cluster.tap(({ type }) => types.add(type));

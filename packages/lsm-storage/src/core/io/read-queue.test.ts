@@ -30,6 +30,27 @@ describe('the queue of reads', () => {
     expect(queue.counts).toEqual({ diskReads: 1, diskReadMs: 5, droppedReads: 0 });
   });
 
+  it('gives turns to the first numbers of flows, and shares each turn between the second numbers', async () => {
+    const { begun, read, end } = disk(1);
+    void read('running');
+    for (const name of 'abc') void read(name, { flow: [1, 1] });
+    void read('d', { flow: [1, 2] });
+    for (const name of 'xy') void read(name, { flow: [2, 1] });
+    void read('-');
+    for (let reads = 0; reads < 7; reads++) await end(begun.at(-1)!);
+    expect(begun.slice(1).join('')).toBe('ax-dybc');
+  });
+
+  it('drops only the reads of flows that have their share of a full queue', async () => {
+    const { queue, read } = disk(1);
+    const queueMany = (count: number, flow: number[]) => {
+      const before = queue.waiting;
+      for (let reads = 0; reads < count; reads++) read('', { flow, deadlineMs: 1000 }).catch(() => undefined);
+      return queue.waiting - before;
+    };
+    expect([queueMany(5000, [1, 1]), queueMany(5000, [2, 1]), queueMany(5000, [1, 2])]).toEqual([4096, 2048, 1024]);
+  });
+
   it('leaves three quarters of its reads to requests, even if none waits', () => {
     const { begun, read } = disk(8);
     for (const name of 'abcd') void read(name, { background: true });

@@ -1,19 +1,25 @@
 /**
  * Schedules the reads that leave the calling thread. It limits the reads in flight, gives requests priority over
- * background work, and drops reads whose deadline has passed.
+ * background work, lets flows take turns, and drops reads whose deadline has passed.
  */
 
 import { StorageError } from '../base/errors.ts';
 import type { StorageFile } from '../ports/file-system.ts';
+import { FairQueue, type Flow } from './fair-queue.ts';
 
 export interface ReadOptions {
   /** If true, the read yields to foreground reads. Default false. */
   readonly background?: boolean | undefined;
   /**
    * The time on the engine's monotonic clock after which the result is useless. The read fails with `READ_DROPPED` if
-   * it has not started by then, or if the queue is full. Default: no deadline.
+   * it has not started by then, or if its flow has its share of a full queue. Default: no deadline.
    */
   readonly deadlineMs?: number | undefined;
+  /**
+   * Whose read this is, such as `[customer, connection]`. While reads wait for the disk, the customers take turns, and
+   * so do the connections of each customer. Default: all reads without a flow share one turn.
+   */
+  readonly flow?: Flow | undefined;
 }
 
 /** Reads off the calling thread, as {@link StorageFile.read} does. */
@@ -27,7 +33,10 @@ export type ReadFrom = 'disk' | DiskReader;
 /** Bypasses the queue. For jobs and verification, which have their own thread or rate limit. */
 export const unqueued: DiskReader = { read: (file, position, length, memory) => file.read(position, length, memory) };
 
-/** Bounds the memory of requests that arrive faster than the disk serves them. */
+/**
+ * Bounds the memory of requests that arrive faster than the disk serves them. A flow that has less than its share of
+ * these places may still queue, so that other flows cannot lock it out.
+ */
 const MAX_WAITING = 4096;
 /** Background work gets at most this share of the reads in flight. */
 const BACKGROUND_SHARE = 1 / 4;
@@ -37,29 +46,11 @@ interface QueuedRead {
   readonly deadlineMs: number;
   readonly resolve: (bytes: Uint8Array) => void;
   readonly reject: (error: unknown) => void;
-  next: QueuedRead | undefined;
 }
 
 /** The reads of one priority. */
-class Lane {
+class Lane extends FairQueue<QueuedRead> {
   inFlight = 0;
-  waiting = 0;
-  #first: QueuedRead | undefined;
-  #last: QueuedRead | undefined;
-
-  push(read: QueuedRead): void {
-    if (this.waiting++ === 0) this.#first = read;
-    else (this.#last as QueuedRead).next = read;
-    this.#last = read;
-  }
-
-  /** The lane must not be empty. */
-  shift(): QueuedRead {
-    const read = this.#first as QueuedRead;
-    this.#first = read.next;
-    if (--this.waiting === 0) this.#last = undefined;
-    return read;
-  }
 }
 
 export class ReadQueue {
@@ -87,7 +78,7 @@ export class ReadQueue {
   }
 
   get waiting(): number {
-    return this.#requests.waiting + this.#background.waiting;
+    return this.#requests.size + this.#background.size;
   }
 
   reader(options: ReadOptions | undefined): DiskReader {
@@ -98,11 +89,13 @@ export class ReadQueue {
   enqueue(begin: () => Promise<Uint8Array>, options: ReadOptions | undefined): Promise<Uint8Array> {
     const lane = options?.background === true ? this.#background : this.#requests;
     const deadlineMs = options?.deadlineMs ?? Infinity;
-    if (deadlineMs < Infinity && lane.waiting >= MAX_WAITING) {
+    if (deadlineMs < Infinity && lane.size >= MAX_WAITING && !lane.isWithinShare(options?.flow, MAX_WAITING)) {
       return Promise.reject(this.#dropped(`${MAX_WAITING} reads wait for the disk already`));
     }
     return new Promise((resolve, reject) => {
-      lane.push({ begin, deadlineMs, resolve, reject, next: undefined });
+      // A read that begins at once needs no place in the tree of flows.
+      const flow = this.inFlight < this.#limit ? undefined : options?.flow;
+      lane.push({ begin, deadlineMs, resolve, reject }, flow);
       this.#beginWaiting();
     });
   }
@@ -126,9 +119,9 @@ export class ReadQueue {
   /** Background work always gets one read, so that repair and rebalancing finish even on a disk that is never idle. */
   #nextLane(): Lane | undefined {
     if (this.inFlight >= this.#limit) return undefined;
-    const { waiting, inFlight } = this.#background;
+    const { size: waiting, inFlight } = this.#background;
     if (this.#hurried > 0 && waiting > 0) return this.#background;
-    if (this.#requests.waiting > 0 && (waiting === 0 || inFlight > 0 || this.#limit === 1)) return this.#requests;
+    if (this.#requests.size > 0 && (waiting === 0 || inFlight > 0 || this.#limit === 1)) return this.#requests;
     return waiting > 0 && inFlight < this.#limit * BACKGROUND_SHARE ? this.#background : undefined;
   }
 

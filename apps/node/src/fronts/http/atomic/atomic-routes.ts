@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { HttpBindings } from '@hono/node-server';
-import type { AtomicChangeResult, AtomicReadResult, BudgetShare, Entrance } from '@kv/cluster-node';
+import type { AtomicChangeResult, AtomicReadResult, BudgetShare, Entrance, RequestOptions } from '@kv/cluster-node';
 import { formatVersion, parseVersion, QuorumError, type Version } from '@kv/quorum';
 import type { AtomicPart, AtomicWrite, ChangeCondition } from '@kv/wire';
 import type { Hono } from 'hono';
@@ -25,7 +25,7 @@ import { atomicChangeSchema, type AtomicOperation, atomicReadSchema } from './at
 
 interface AtomicBody {
   readonly entrance: Entrance;
-  readonly options: { readonly keyspace: string; readonly timeoutMs: number; readonly traceparent: string | undefined };
+  readonly options: Pick<RequestOptions, 'keyspace' | 'timeoutMs' | 'traceparent' | 'tenant'>;
   readonly bytes: Uint8Array;
   readonly share: BudgetShare;
 }
@@ -75,7 +75,8 @@ async function readBody(env: HttpBindings, dependencies: KeyRoutesDependencies):
   const entrance = dependencies.entrance();
   await learnKeyspace(entrance, keyspace);
   const body = await readAdmittedBody(env, entrance, keyspace, dependencies.maxValueBytes);
-  return { entrance, options: { keyspace, timeoutMs, traceparent: traceparentOf(incoming) }, ...body };
+  const options = { keyspace, timeoutMs, traceparent: traceparentOf(incoming), tenant: body.share.tenant };
+  return { entrance, options, ...body };
 }
 
 /** Joins the check and the write of each key. @throws Problem */

@@ -38,7 +38,8 @@ export function addBatchRoutes(app: Hono<{ Bindings: HttpBindings }>, dependenci
     const { operations } = readOperationsBody(bytes, batchSchema);
     if (operations.some(({ type }) => type === 'get')) entrance.admission.scanToo(share);
     const grow = (more: number): void => entrance.admission.grow(share, more);
-    const options = { keyspace, timeoutMs, traceparent: traceparentOf(incoming), answerBytes: maxValueBytes, grow };
+    const traceparent = traceparentOf(incoming);
+    const options = { keyspace, timeoutMs, traceparent, tenant: share.tenant, answerBytes: maxValueBytes, grow };
     const run = new BatchRun({ entrance, caller: callerOf(incoming), nameOf, problemOf }, options);
     const headers = { 'content-type': 'application/json', 'cache-control': 'no-cache' };
     return new Response(`{"results":[${(await run.all(operations)).join(',\n')}]}\n`, { headers });

@@ -18,6 +18,7 @@ export interface BatchOptions {
   /** For the whole batch. An operation that has not started by then never starts. */
   readonly timeoutMs: number;
   readonly traceparent: string | undefined;
+  readonly tenant?: GetRequest['tenant'];
   /** No further get starts once the values that were read have this many bytes. */
   readonly answerBytes: number;
   /** Reserves memory beyond `answerBytes`, for gets that had already started. @throws RequestError BUSY */
@@ -77,10 +78,10 @@ export class BatchRun {
   }
 
   async #run(operation: BatchOperation): Promise<Success> {
-    const { keyspace, traceparent } = this.#options;
+    const { keyspace, traceparent, tenant } = this.#options;
     const key = readKeyForm(operation.key, operation.encoding);
     const { level, sloppy } = operation;
-    const placed = { keyspace, key, level, sloppy, timeoutMs: this.#remainingMs(), traceparent };
+    const placed = { keyspace, key, level, sloppy, timeoutMs: this.#remainingMs(), traceparent, tenant };
     if (operation.type === 'get') return this.#get({ ...placed, r: operation.r });
     const { entrance, caller, nameOf } = this.#dependencies;
     const context = operation.context === undefined ? undefined : readContext(operation.context);

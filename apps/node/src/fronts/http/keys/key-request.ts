@@ -16,6 +16,8 @@ import { decodeKey, keyAddress, parseRequestTarget } from '../request/request-ta
 import { traceparentOf } from '../request/traces.ts';
 
 export interface KeyRequest extends RequestOptions {
+  /** Set when the request is admitted. */
+  tenant: RequestOptions['tenant'];
   /** Undefined in a write, and for the keyspace's default. */
   readonly r: number | undefined;
   /** Undefined in a read, and for the keyspace's default. */
@@ -93,7 +95,8 @@ function readTarget(
   const context = quorum === 'w' ? contextOf(incoming) : undefined;
   const sloppy = booleanOf(parameters, 'sloppy');
   const timeoutMs = timeoutOf(parameters);
-  const request = { keyspace, key, r, w, level, context, sloppy, timeoutMs, traceparent: traceparentOf(incoming) };
+  const traceparent = traceparentOf(incoming);
+  const request = { keyspace, key, r, w, level, context, sloppy, timeoutMs, traceparent, tenant: undefined };
   return { request, parameters };
 }
 

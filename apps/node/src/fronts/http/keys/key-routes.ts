@@ -42,6 +42,7 @@ export function keyHandlers(dependencies: KeyRoutesDependencies): KeyHandlers {
       const entrance = dependencies.entrance();
       await learnKeyspace(entrance, request.keyspace);
       const share = admit(env, entrance, 'read', request.keyspace);
+      request.tenant = share.tenant;
       const result = await new Promise<GetResult>((resolve, reject) =>
         entrance.get(callerOf(env.incoming), request, resolve, reject),
       );
@@ -59,7 +60,8 @@ export function keyHandlers(dependencies: KeyRoutesDependencies): KeyHandlers {
       const entrance = dependencies.entrance();
       await learnKeyspace(entrance, request.keyspace);
       const { mode, condition } = readWriteMode(incoming, entrance, request);
-      const { bytes: value } = await readAdmittedBody(env, entrance, request.keyspace, maxValueBytes);
+      const { bytes: value, share } = await readAdmittedBody(env, entrance, request.keyspace, maxValueBytes);
+      request.tenant = share.tenant;
       const contentType = storedContentType(incoming.headers['content-type']);
       const to = { type: 'put', value, contentType, ttlMs } as const;
       return await write(entrance, incoming, { request, mode, condition, to });
@@ -71,7 +73,7 @@ export function keyHandlers(dependencies: KeyRoutesDependencies): KeyHandlers {
       const entrance = dependencies.entrance();
       await learnKeyspace(entrance, request.keyspace);
       const { mode, condition } = readWriteMode(incoming, entrance, request);
-      admit(env, entrance, 'write', request.keyspace);
+      request.tenant = admit(env, entrance, 'write', request.keyspace).tenant;
       return await write(entrance, incoming, { request, mode, condition, to: { type: 'delete' } });
     },
   };
@@ -102,10 +104,10 @@ export function addKeyRoutes(app: Hono<{ Bindings: HttpBindings }>, dependencies
     const { by, ttlMs, ...request } = readIncrementRequest(incoming);
     const entrance = dependencies.entrance();
     await learnKeyspace(entrance, request.keyspace);
-    admit(context.env, entrance, 'write', request.keyspace);
+    const { tenant } = admit(context.env, entrance, 'write', request.keyspace);
     const [condition, operation] = [readCondition(incoming), operationIn(incoming)];
     const to = { type: 'add', by, ...(ttlMs !== undefined && { ttlMs }) } as const;
-    const change: ChangeRequest = { ...request, to, condition, operation };
+    const change: ChangeRequest = { ...request, to, condition, operation, tenant };
     const result = await new Promise<ChangeResult>((resolve, reject) =>
       entrance.change(callerOf(incoming), change, resolve, reject),
     );

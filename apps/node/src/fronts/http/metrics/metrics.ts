@@ -94,6 +94,7 @@ export class NodeMetrics {
   readonly #diskFull: Gauge;
   readonly #diskBytes: Gauge<'kind'>;
   readonly #requestBytes: Gauge;
+  readonly #watchBytes: Gauge;
   readonly #watchedKeys: Gauge;
   readonly #changeFeeds: Gauge;
   readonly #repairDebt: Gauge<'member'>;
@@ -127,6 +128,7 @@ export class NodeMetrics {
       help: 'Bytes that requests coordinated here hold at the moment.',
       registers,
     });
+    this.#watchBytes = new Gauge({ name: 'kv_watch_bytes', help: 'Bytes that watches hold here.', registers });
     this.#watchedKeys = new Gauge({ name: 'kv_watched_keys', help: 'Keys that clients watch here.', registers });
     this.#changeFeeds = new Gauge({ name: 'kv_change_feeds', help: 'Watchers of a prefix here.', registers });
     this.#repairDebt = new Gauge({
@@ -212,6 +214,7 @@ export class NodeMetrics {
     const { counters, storage, members, repairDebt, purgeDebt, diskFullForMs, hints } = status;
     this.#recordClocks(status);
     this.#requestBytes.set(status.requestBytes);
+    this.#watchBytes.set(status.watchBytes ?? 0);
     this.#watchedKeys.set(status.watches?.keys ?? 0);
     this.#changeFeeds.set(status.watches?.feeds ?? 0);
     this.#diskFull.set(diskFullForMs === undefined ? 0 : 1);

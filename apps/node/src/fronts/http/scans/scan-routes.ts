@@ -25,8 +25,10 @@ export function addScanRoutes(app: Hono<{ Bindings: HttpBindings }>, dependencie
     const { encoding, ...request } = readPageRequest(incoming);
     const entrance = dependencies.entrance();
     await learnKeyspace(entrance, request.keyspace);
-    admit(context.env, entrance, 'scan', request.keyspace);
-    const result = await new Promise<ScanResult>((resolve) => entrance.scan(callerOf(incoming), request, resolve));
+    const { tenant } = admit(context.env, entrance, 'scan', request.keyspace);
+    const result = await new Promise<ScanResult>((resolve) =>
+      entrance.scan(callerOf(incoming), { tenant, ...request }, resolve),
+    );
     const headers = { 'content-type': 'application/json', 'cache-control': 'no-cache' };
     return new Response(pageAnswer(result, encoding, nameOf), { headers });
   });

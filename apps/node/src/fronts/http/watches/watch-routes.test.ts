@@ -122,9 +122,9 @@ describe('GET …/watch/{key}', () => {
   it('frees its memory when the client goes, and ends with an error when the node stops', async () => {
     const { admission } = cluster.node(2).member;
     const gone = await open(2, 'default/watch/a');
-    expect(admission.heldBytes).toBeGreaterThan(0);
+    expect(admission.watchBytes).toBeGreaterThan(0);
     await gone.close();
-    await expect.poll(() => admission.heldBytes, { timeout: 10_000 }).toBe(0);
+    await expect.poll(() => admission.watchBytes, { timeout: 10_000 }).toBe(0);
     const stream = await open(2, 'default/watch/a');
     await stream.next();
     await cluster.stopNode(2);

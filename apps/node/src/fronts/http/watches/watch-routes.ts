@@ -1,5 +1,6 @@
 /** Watches as server-sent events. A stream makes the same long polls as the SDK, one after the other. */
 import { createHash } from 'node:crypto';
+import type { Duplex } from 'node:stream';
 import type { HttpBindings } from '@hono/node-server';
 import { type Entrance, type Poller, RequestError, type WatchEntrance } from '@kv/cluster-node';
 import { formatVersion } from '@kv/quorum';
@@ -17,7 +18,7 @@ import { describeRoute } from 'hono-openapi';
 import type { Problem } from '../../../base/problem-details.ts';
 import { keyForm } from '../keys/json-forms.ts';
 import { contextText } from '../keys/key-answers.ts';
-import { admit, clientOf, type EntranceDependencies, learnKeyspace } from '../request/admission.ts';
+import { clientOf, type EntranceDependencies, learnKeyspace } from '../request/admission.ts';
 import { encodingOf, readParameters } from '../request/parameters.ts';
 import { onceEnded } from '../request/request-end.ts';
 import { decodeKey, keyParameter, keyspaceOf } from '../request/request-target.ts';
@@ -28,6 +29,8 @@ import { describeChanges, describeWatch } from './watch-openapi.ts';
 export interface WatchRoutesDependencies extends EntranceDependencies {
   readonly watches: () => WatchEntrance;
   readonly problemOf: (error: unknown) => Problem;
+  /** Returns false if one more stream would leave too few connections for requests. Default: no limit. */
+  readonly admitStream?: (socket: Duplex) => boolean;
 }
 
 /** The operation whose rights a stream needs. Each poll checks them again. */
@@ -38,6 +41,8 @@ type Poll = (watches: WatchEntrance, poller: Poller) => Promise<EventBatch>;
 
 /** An idle stream has a comment this often. */
 const waitMs = 5000;
+/** The memory of an idle stream without its watcher: socket, parser, request and response. */
+const streamBytes = 18 * 1024;
 /** A stream of changes remembers when its values expire, in this much memory. */
 const maxDeadlineBytes = 2 * 1024 * 1024;
 
@@ -76,14 +81,18 @@ async function openStream(
   const [entrance, watches] = [dependencies.entrance(), dependencies.watches()];
   entrance.authorize(dependencies.callerOf(env.incoming), keyspace, operation);
   await learnKeyspace(entrance, keyspace);
-  const share = admit(env, entrance, 'read', keyspace);
   const client = clientOf(env.incoming, entrance.admission);
+  const share = entrance.admission.stream(client, streamBytes);
   const poller = { caller: dependencies.callerOf(env.incoming), client, keyspace };
   let hasEnded = false;
   onceEnded(env, () => {
     hasEnded = true;
     watches.release(client);
+    share.giveBack();
   });
+  if (dependencies.admitStream?.(env.incoming.socket) === false) {
+    throw new RequestError('BUSY', 'this node keeps its remaining connections for requests: watch at another node');
+  }
   // A poll after the end would create a watcher for nobody.
   const never = (): Promise<never> => new Promise(() => undefined);
   return eventStream(() => (hasEnded ? never() : poll(watches, poller)), share, dependencies.problemOf);

@@ -1,0 +1,37 @@
+/**
+ * Names the client for which a request is made, so that a client with many requests cannot starve one with few. The
+ * coordinator passes the tenant to every replica that it asks. There the reads that wait for the disk take turns.
+ */
+import type { Flow } from '@kv/lsm-storage/internal';
+import { crc32 } from '@kv/wire';
+import type { Tenant } from '@kv/wire/internal';
+
+/** V8 stores numbers of up to 30 bits without an allocation. */
+const mask = 2 ** 30 - 1;
+
+export class Tenants {
+  #connection: number;
+
+  /** @param self the member's id. Each member numbers its connections from another start, so that replicas tell them apart */
+  constructor(self: string) {
+    this.#connection = numberOf(self);
+  }
+
+  /** Returns the tenant of a new connection. All connections without an owner share the owner 0. */
+  next(owner = ''): Tenant {
+    this.#connection = (this.#connection + 1) & mask;
+    return { owner: numberOf(owner), connection: this.#connection };
+  }
+}
+
+/**
+ * Owners take turns first, then the keyspaces of an owner, then the connections. The keyspace tells applications
+ * without tokens apart even over HTTP, where a bulk job has hundreds of connections.
+ */
+export function flowOf(tenant: Tenant | undefined, keyspaceId: number): Flow | undefined {
+  return tenant && [tenant.owner, keyspaceId, tenant.connection];
+}
+
+function numberOf(name: string): number {
+  return crc32(Uint8Array.from(name, (character) => character.charCodeAt(0))) & mask;
+}

@@ -1,0 +1,49 @@
+import { describe, expect, it } from 'vitest';
+import { createCounters } from '../../base/counters.ts';
+import { defaultOptions } from '../../base/options.ts';
+import { Admission } from './admission.ts';
+
+const mebibyte = 1024 * 1024;
+
+function timesAdmitted(admit: () => unknown): number {
+  for (let times = 0; ; times++) {
+    try {
+      admit();
+    } catch (error) {
+      expect(error).toMatchObject({ code: 'BUSY' });
+      return times;
+    }
+  }
+}
+
+describe('admission', () => {
+  it('does not reserve for the reads of one owner what the large values of another need', () => {
+    const admission = new Admission(defaultOptions, createCounters());
+    const [bulk, quiet] = [admission.client('bulk'), admission.client('quiet')];
+    for (let reads = 0; reads < 200; reads++) {
+      const share = admission.read(bulk);
+      admission.brought(share, mebibyte);
+      share.giveBack();
+    }
+    expect(timesAdmitted(() => admission.read(bulk))).toBeLessThan(40);
+    expect(timesAdmitted(() => admission.read(quiet))).toBeGreaterThan(1000);
+  });
+
+  it('gives requests the same room, however many streams are open', () => {
+    const [idle, watched] = [0, 1].map(() => new Admission(defaultOptions, createCounters())) as [Admission, Admission];
+    const first = watched.client();
+    watched.stream(first, 20_000);
+    expect(timesAdmitted(() => watched.stream(watched.client(), 20_000))).toBeGreaterThan(3000);
+    const writesAt = (admission: Admission) => timesAdmitted(() => admission.write(admission.client(), 1000, 3));
+    expect(writesAt(watched)).toBe(writesAt(idle));
+    // The streams have left room for the largest value.
+    expect(watched.watchesOf(first).take(mebibyte)).toBeDefined();
+  });
+
+  it('names an owner alike at all members, and each connection differently', () => {
+    const [a, b] = ['a', 'b'].map((self) => new Admission(defaultOptions, createCounters(), self));
+    const tenants = [a!.client('x'), a!.client('x'), b!.client('x'), b!.client('y')].map(({ tenant }) => tenant!);
+    expect(tenants.map(({ owner }) => owner === tenants[0]!.owner)).toEqual([true, true, true, false]);
+    expect(new Set(tenants.map(({ connection }) => connection)).size).toBe(4);
+  });
+});

@@ -1,0 +1,2 @@
+/** Names that only the packages of this workspace use. They may change in any release. */
+export { FairQueue, type Flow } from './io/fair-queue.ts';

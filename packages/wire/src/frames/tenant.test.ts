@@ -1,0 +1,24 @@
+import { expect, it } from 'vitest';
+import { decodeFrame, decodeTraced, encodeFrame, encodeTraced } from './frame.ts';
+
+const plain = { operationId: 7, epoch: 1, keyspaceId: 1, deadlineMs: 5, stamp: { ms: 0, counter: 0 } };
+const header = { ...plain, tenant: { owner: 0x01020304, connection: 0xfffffffe } };
+const message = { type: 'replica-read', partition: 3, key: Uint8Array.of(1), want: 'value' } as const;
+const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex');
+
+it('a tenant comes between the length and the type', () => {
+  const frame = encodeFrame(header, message);
+  expect(hex(frame.subarray(4))).toBe(`aa01020304fffffffe${hex(encodeFrame(plain, message).subarray(4))}`);
+  expect(decodeFrame(frame)).toEqual({ header, message });
+});
+
+it('a traced request keeps its tenant', () => {
+  const traceparent = `00-${'1'.repeat(32)}-${'2'.repeat(16)}-01`;
+  expect(decodeTraced(encodeTraced(header, message, traceparent))).toEqual({ header, message, traceparent });
+});
+
+it('a second tenant is refused', () => {
+  const frame = encodeFrame(header, message);
+  frame[13] = 0xaa;
+  expect(() => decodeFrame(frame)).toThrow(expect.objectContaining({ code: 'UNKNOWN_MESSAGE' }));
+});
