@@ -57,6 +57,7 @@ export { StoreReads, type LookupOptions } from './read/store-reads.ts';
 export type { RecoveryReport, RecoveryStop } from './recovery/recovery-report.ts';
 export type { Loss } from './repair/losses.ts';
 export { repair, type RepairPorts, type RepairReport } from './repair/repair.ts';
+export type { Scrub, ScrubPosition, ScrubStep } from './repair/scrub.ts';
 export type { VerifyOptions, VerifyReport } from './repair/verify.ts';
 export type { StorageStats } from './stats.ts';
 export { StorageEngine } from './storage-engine.ts';

@@ -33,6 +33,7 @@ import { StoreReads } from './read/store-reads.ts';
 import { recover, type RecoveredStore } from './recovery/recover.ts';
 import type { RecoveryReport } from './recovery/recovery-report.ts';
 import { cutOut, type Loss, lossOf } from './repair/losses.ts';
+import { Scrub } from './repair/scrub.ts';
 import { type VerifyDependencies, type VerifyOptions, type VerifyReport, verifyStore } from './repair/verify.ts';
 import { statsOf, type StorageStats } from './stats.ts';
 import type { StoreVersion } from './store/store-version.ts';
@@ -46,6 +47,8 @@ export class StorageEngine extends StoreReads {
   readonly recovery: RecoveryReport;
   /** Archives the commit log, for backups of the writes after a checkpoint. */
   readonly keptLog: KeptLog;
+  /** Verifies the checksums of all files in short steps, for a pass in the background. */
+  readonly scrub: Scrub;
   protected override readonly clock: StorageClock;
   protected override readonly underWay: ReadsUnderWay = new ReadsUnderWay();
   protected override readonly readQueue: ReadQueue;
@@ -89,6 +92,7 @@ export class StorageEngine extends StoreReads {
       readOnly: options.readOnly,
       assertOpen: () => this.assertOpen(),
     };
+    this.scrub = new Scrub({ ...ports, ...this.#verifying }, reader);
     this.#checkpoints = new Checkpoints({
       ...ports,
       store,

@@ -5,6 +5,7 @@ import type { BlockPointer } from '../entries/versioned-entry.ts';
 import { FILE_HEADER_BYTES } from '../io/file-header.ts';
 import { type Pace, pacedReads } from '../io/pacer.ts';
 import { ReadAhead } from '../io/read-ahead.ts';
+import type { DiskReader } from '../io/read-queue.ts';
 import type { StorageFile } from '../ports/file-system.ts';
 import type { Gap } from '../ports/run-damage.ts';
 import type { BlockFile } from './block-file.ts';
@@ -24,6 +25,8 @@ export interface WalkOptions {
   readonly end?: number;
   /** Limits the read rate. */
   readonly pace?: Pace | undefined;
+  /** Default: the reads bypass the queue. */
+  readonly reader?: DiskReader;
   /** Byte ranges to skip unread, in ascending order and within the bounds. */
   readonly gaps?: readonly Gap[];
 }
@@ -31,6 +34,7 @@ export interface WalkOptions {
 export class BlockWalk {
   readonly #file: BlockFile;
   readonly #source: StorageFile;
+  readonly #disk: DiskReader | undefined;
   readonly #end: number;
   readonly #gaps: readonly Gap[];
   #gapsPassed = 0;
@@ -38,7 +42,9 @@ export class BlockWalk {
   #reader: ReadAhead;
   #position: number;
 
-  constructor(file: BlockFile, { start = FILE_HEADER_BYTES, end = file.end, pace, gaps = [] }: WalkOptions = {}) {
+  constructor(file: BlockFile, options: WalkOptions = {}) {
+    const { start = FILE_HEADER_BYTES, end = file.end, pace, gaps = [] } = options;
+    this.#disk = options.reader;
     this.#file = file;
     this.#source = pace === undefined ? file.file : pacedReads(file.file, pace);
     this.#position = start;
@@ -57,11 +63,11 @@ export class BlockWalk {
     this.#jump();
     const position = this.#position;
     if (position === this.#end) return undefined;
-    const header = await this.#reader.read(position, BLOCK_HEADER_BYTES);
+    const header = await this.#reader.read(position, BLOCK_HEADER_BYTES, this.#disk);
     const storedLength = storedLengthOf(header);
     const end = position + BLOCK_HEADER_BYTES + storedLength;
     if (header.length < BLOCK_HEADER_BYTES || end > this.#limit) this.#damaged('a block does not end where blocks end');
-    const block = await this.#reader.read(position, BLOCK_HEADER_BYTES + storedLength);
+    const block = await this.#reader.read(position, BLOCK_HEADER_BYTES + storedLength, this.#disk);
     const pointer = { position, storedLength };
     checkBlock(block, pointer, this.#file.number, this.#file.path);
     const kind = kindOf(block) ?? this.#damaged('a block is of an unknown kind');

@@ -135,6 +135,12 @@ export class CommitLog {
     return [...this.#older];
   }
 
+  /** The sealed segments and the newest one, with the bytes that it has so far. */
+  get all(): readonly Segment[] {
+    const active = this.#active;
+    return active === undefined ? this.sealed : [...this.#older, { number: active.number, bytes: active.bytes }];
+  }
+
   /** Seals the newest segment, creates the next one and returns its number. Its first entry will be `nextSequence`. */
   beginSegment(nextSequence: number): Promise<number> {
     const begun = this.#beginning.then(() => this.#begin(nextSequence));

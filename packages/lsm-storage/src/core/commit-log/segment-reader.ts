@@ -40,6 +40,8 @@ export type SegmentEnd =
       readonly laterFrame: number | undefined;
     };
 
+export type ReadableFile = Pick<StorageFile, 'size' | 'read'>;
+
 /** Bytes read at a time. */
 export const CHUNK_BYTES: number = 1024 * 1024;
 
@@ -48,7 +50,7 @@ export const CHUNK_BYTES: number = 1024 * 1024;
  * frame refers to is not returned to it.
  */
 export async function readSegment(
-  file: StorageFile,
+  file: ReadableFile,
   segment: number,
   visit: (frame: Frame) => void,
   pool?: SlabPool,
@@ -57,7 +59,7 @@ export async function readSegment(
 }
 
 class SegmentReader {
-  readonly #file: StorageFile;
+  readonly #file: ReadableFile;
   readonly #segment: number;
   readonly #bytes: number;
   readonly #pool: SlabPool | undefined;
@@ -67,7 +69,7 @@ class SegmentReader {
   #chunkStart = 0;
   #unsynced = false;
 
-  constructor(file: StorageFile, segment: number, bytes: number, pool: SlabPool | undefined) {
+  constructor(file: ReadableFile, segment: number, bytes: number, pool: SlabPool | undefined) {
     this.#file = file;
     this.#segment = segment;
     this.#bytes = bytes;

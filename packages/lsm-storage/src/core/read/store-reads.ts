@@ -74,6 +74,19 @@ export abstract class StoreReads {
     return this.#lookUpSync(metaOf, key, now);
   }
 
+  /** Estimates the bytes on disk of a key range, without memtables. Its reads give way to requests. */
+  async estimateBytes(from: Uint8Array, to: Uint8Array | undefined): Promise<number> {
+    this.assertOpen();
+    const { version } = this;
+    const reader = this.readQueue.reader({ background: true });
+    const sum = async (): Promise<number> => {
+      let bytes = 0;
+      for (const run of version.runs) bytes += await run.approximateBytes({ from, to }, reader);
+      return bytes;
+    };
+    return this.underWay.during(() => version.heldDuring(sum()));
+  }
+
   /** Like `getMeta`, but reads as `get` does. */
   readMeta(key: Uint8Array, now?: number, options?: LookupOptions): MaybePromise<EntryMeta | undefined> {
     return this.#lookUp(metaOf, key, now, this.readQueue.reader(options), options?.latest);

@@ -168,6 +168,15 @@ export class SortedRun {
     return findLoss({ number, largestKey, blocks: this.#blocks, file: this.#file, codec: this.#use.codec }, pace);
   }
 
+  get file(): BlockFile {
+    return this.#file;
+  }
+
+  /** The number of pages of its index. */
+  get pages(): number {
+    return this.#blocks.pages;
+  }
+
   /** Its footer, as it was when the run was opened. */
   get footer(): RunFooter {
     return runFooterOf(this.#file);

@@ -89,6 +89,10 @@ export class ValueFile {
     return new ValueFile(description, file, use);
   }
 
+  get file(): BlockFile {
+    return this.#file;
+  }
+
   /** Returns a copy of the value, as all reads do. */
   read(pointer: ValuePointer, from: 'disk'): Uint8Array;
   read(pointer: ValuePointer, from: ReadFrom): MaybePromise<Uint8Array>;

@@ -1,0 +1,187 @@
+/**
+ * Verifies the checksums of a store in short steps, so that a pass may take days. Between two steps it holds no file,
+ * which would keep compactions from freeing space.
+ *
+ * A pass reads the log, and then the runs and value files from the highest number to the lowest. So it ends although
+ * new files appear, and two numbers say how far it has come.
+ */
+
+import { CorruptionError, isDamage, StorageError } from '../base/errors.ts';
+import type { BlockFile, BlockFileName } from '../block-file/block-file.ts';
+import { BlockWalk } from '../block-file/block-walk.ts';
+import type { Segment } from '../commit-log/commit-log.ts';
+import { type ReadableFile, readSegment } from '../commit-log/segment-reader.ts';
+import { FILE_HEADER_BYTES } from '../io/file-header.ts';
+import { segmentFileName } from '../io/file-names.ts';
+import type { DiskReader } from '../io/read-queue.ts';
+import { withFile } from '../io/with-file.ts';
+import type { StorageFile } from '../ports/file-system.ts';
+import type { StoragePorts } from '../ports/storage-ports.ts';
+import { runFile } from '../sorted-run/run-footer.ts';
+import type { StoreVersion } from '../store/store-version.ts';
+import { valueFile } from '../value-file/value-file.ts';
+import type { VerifyDependencies } from './verify.ts';
+
+/** Where a pass continues. It stays valid when the store is opened again. */
+export interface ScrubPosition {
+  /** The number of a run or value file. If that file is gone, the pass continues with the next lower one. */
+  readonly file: number;
+  /** The offset of the next block; 0 at the start of the file. Past a run's last block, it counts the pages of its index. */
+  readonly offset: number;
+}
+
+export interface ScrubStep {
+  /** `undefined` if the pass is complete. */
+  readonly next: ScrubPosition | undefined;
+  /** The bytes that this step has read. */
+  readonly bytes: number;
+  /** The first damage of each damaged file. The pass skips the rest of such a file. */
+  readonly damage: readonly CorruptionError[];
+}
+
+interface ScrubbedFile {
+  readonly name: BlockFileName;
+  readonly blocks: BlockFile;
+  /** The number of its index pages in the manifest. */
+  readonly pages: number;
+}
+
+/** A little less than a `BlockWalk` reads ahead, so that most steps need one read. */
+const STEP_BYTES = 480 * 1024;
+
+export class Scrub {
+  readonly #use: VerifyDependencies & Pick<StoragePorts, 'manifest'>;
+  readonly #reader: DiskReader;
+
+  constructor(use: VerifyDependencies & Pick<StoragePorts, 'manifest'>, reader: DiskReader) {
+    this.#use = use;
+    this.#reader = reader;
+  }
+
+  /** Verifies about half a megabyte, or the whole log. Its reads give way to requests. @param from default: a new pass */
+  async step(from?: ScrubPosition): Promise<ScrubStep> {
+    const { assertOpen, store, underWay } = this.#use;
+    assertOpen();
+    if (from === undefined) return underWay.during(() => this.#verifyLog());
+    return underWay.during(() => store.current.heldDuring(this.#verifyPart(store.current, from)));
+  }
+
+  /** The size of the files that a pass has not read yet. @param from default: a new pass */
+  bytesLeft(from?: ScrubPosition): number {
+    const { log, store } = this.#use;
+    let bytes = from === undefined ? log.bytes : 0;
+    for (const { blocks } of filesOf(store.current)) {
+      if (from === undefined || blocks.number < from.file) bytes += blocks.bytes;
+      else if (blocks.number === from.file) bytes += Math.max(0, blocks.bytes - from.offset);
+    }
+    return bytes;
+  }
+
+  /** True if the store still uses this file. @param path as `CorruptionError.file` names it */
+  has(path: string): boolean {
+    return this.isInLog(path) || filesOf(this.#use.store.current).some(({ name }) => name.path === path);
+  }
+
+  /** True if this file is a segment of the log. A flush then makes it needless, because its entries are in memory too. */
+  isInLog(path: string): boolean {
+    return this.#use.log.all.some(({ number }) => segmentFileName(number) === path);
+  }
+
+  async #verifyLog(): Promise<ScrubStep> {
+    const { log, store } = this.#use;
+    const { bytes, all } = log;
+    const damage: CorruptionError[] = [];
+    for (const segment of all) {
+      const path = segmentFileName(segment.number);
+      const found = await tryTwice(path, () => this.#verifySegment(segment));
+      // A segment is removed once its entries are flushed.
+      if (found instanceof CorruptionError && this.isInLog(path)) damage.push(found);
+    }
+    return { next: startOfFile(filesOf(store.current), Infinity), bytes, damage };
+  }
+
+  #verifySegment({ number, bytes }: Segment): Promise<void> {
+    return withFile(this.#use.fileSystem, segmentFileName(number), 'read', async (file) => {
+      const end = await readSegment(queuedPrefix(file, bytes, this.#reader), number, () => undefined);
+      const intact = end.kind === 'complete' ? end.bytes : end.position;
+      if (intact >= bytes) return;
+      throw new CorruptionError(file.path, intact, end.kind === 'broken' ? end.what : 'the end of the segment is gone');
+    });
+  }
+
+  async #verifyPart(version: StoreVersion, from: ScrubPosition): Promise<ScrubStep> {
+    const files = filesOf(version);
+    const file = files.find(({ name }) => name.number === from.file);
+    const nextFile = startOfFile(files, from.file);
+    if (file === undefined) return { next: nextFile, bytes: 0, damage: [] };
+    const { name, blocks, pages } = file;
+    const part = await tryTwice(name.path, () =>
+      from.offset < blocks.end ? this.#verifyBlocks(file, from.offset) : this.#verifyPage(file, from.offset),
+    );
+    if (part instanceof CorruptionError) return { next: nextFile, bytes: 0, damage: [part] };
+    const next = part.offset < blocks.end + pages ? { file: from.file, offset: part.offset } : nextFile;
+    return { next, bytes: part.bytes, damage: [] };
+  }
+
+  async #verifyBlocks({ name, blocks }: ScrubbedFile, offset: number): Promise<Part> {
+    if (offset === 0) await blocks.checkEnds(name);
+    const walk = new BlockWalk(blocks, { start: Math.max(offset, FILE_HEADER_BYTES), reader: this.#reader });
+    while (walk.position - offset < STEP_BYTES && (await walk.next()) !== undefined);
+    return { offset: walk.position, bytes: walk.position - offset };
+  }
+
+  /** A damaged page counts as damage of its run, because a rewrite of the run replaces it. */
+  async #verifyPage({ name, blocks }: ScrubbedFile, offset: number): Promise<Part> {
+    const { manifest } = this.#use;
+    const number = offset - blocks.end;
+    try {
+      const { index, filter } = await (manifest.loadPage?.(name.number, number) ?? manifest.page(name.number, number));
+      return { offset: offset + 1, bytes: index.length + filter.length };
+    } catch (cause) {
+      if (!isDamage(cause)) throw cause;
+      throw new CorruptionError(name.path, 0, `page ${number} of its index in the manifest cannot be read`, { cause });
+    }
+  }
+}
+
+/** A verified part of a file: the offset after it, and its size. */
+interface Part {
+  readonly offset: number;
+  readonly bytes: number;
+}
+
+function filesOf({ runs, valueFiles }: StoreVersion): ScrubbedFile[] {
+  return [
+    ...runs.map(({ file, pages }) => ({ name: runFile(file.number), blocks: file, pages })),
+    ...Array.from(valueFiles.values(), ({ file }) => ({ name: valueFile(file.number), blocks: file, pages: 0 })),
+  ];
+}
+
+/** Returns the start of the file with the highest number below `below`. */
+function startOfFile(files: readonly ScrubbedFile[], below: number): ScrubPosition | undefined {
+  const file = files.reduce(
+    (highest, { name }) => (name.number < below ? Math.max(highest, name.number) : highest),
+    -1,
+  );
+  return file < 0 ? undefined : { file, offset: 0 };
+}
+
+/** Returns the damage only if a second read meets it too: a disk may misread once without having lost anything. */
+async function tryTwice<T>(path: string, read: () => Promise<T>): Promise<T | CorruptionError> {
+  const attempt = (): Promise<T | CorruptionError> =>
+    read().catch((error: unknown) => {
+      if (error instanceof CorruptionError) return error;
+      if (!(error instanceof StorageError) || (error.code !== 'IO_ERROR' && error.code !== 'NOT_FOUND')) throw error;
+      return new CorruptionError(path, 0, 'it cannot be read', { cause: error });
+    });
+  const first = await attempt();
+  return first instanceof CorruptionError ? attempt() : first;
+}
+
+/** The first `bytes` of a file, read through the queue. The log may append to the file meanwhile. */
+function queuedPrefix(file: StorageFile, bytes: number, reader: DiskReader): ReadableFile {
+  return {
+    size: async () => Math.min(bytes, await file.size()),
+    read: (position, length, memory) => reader.read(file, position, length, memory),
+  };
+}
