@@ -27,6 +27,8 @@ tests:
       - { series: 'kv_disk_bytes{job="kv", instance="a", kind="total"}', values: '100+0x60' }
       - { series: 'kv_storage_stalled_ms_total{job="kv", instance="a"}', values: '0+12000x60' }
       - { series: 'kv_damaged_reads_total{job="kv", instance="a"}', values: '0+0x30 1+0x30' }
+      - { series: 'kv_scrub_age_seconds{job="kv", instance="a"}', values: '1300000+60x60' }
+      - { series: 'kv_scrub_interval_seconds{job="kv", instance="a"}', values: '604800+0x60' }
       - { series: 'kv_lost_ranges{job="kv", instance="a"}', values: '2+0x60' }
       - { series: 'kv_hints_oldest_seconds{job="kv", instance="a", owner="b"}', values: '6000+60x60' }
       - { series: 'kv_repair_debt_seconds{job="kv", instance="a", member="b"}', values: '3000+60x60' }
@@ -54,6 +56,7 @@ tests:
           - { labels: '{alertname="KvDiskNearlyFull"}', value: 1 }
           - { labels: '{alertname="KvDiskSlow"}', value: 1 }
           - { labels: '{alertname="KvDiskDamaged"}', value: 1 }
+          - { labels: '{alertname="KvScrubOverdue"}', value: 1 }
           - { labels: '{alertname="KvRangesLost"}', value: 1 }
           - { labels: '{alertname="KvHintsOld"}', value: 1 }
           - { labels: '{alertname="KvRepairBehind"}', value: 1 }
@@ -92,6 +95,8 @@ tests:
       - { series: 'kv_request_duration_seconds_bucket{job="kv", instance="a", operation="write", outcome="applied", le="+Inf"}', values: '0+6000x29 _ 0+6000x29' }
       - { series: 'kv_disk_full{job="kv", instance="a"}', values: '0+0x60' }
       - { series: 'kv_damaged_reads_total{job="kv", instance="a"}', values: '0+0x60' }
+      - { series: 'kv_scrub_age_seconds{job="kv", instance="a"}', values: '1300000+60x60' }
+      - { series: 'kv_scrub_interval_seconds{job="kv", instance="a"}', values: '0+0x60' }
       - { series: 'kv_hints_oldest_seconds{job="kv", instance="a", owner="b"}', values: '0+0x9 0+60x9 _x40' }
       - { series: 'kv_repair_debt_seconds{job="kv", instance="a", member="b"}', values: '70+0x9 70+60x9 70+0x39' }
       - { series: 'kv_clock_correction_seconds{job="kv", instance="a"}', values: '0.004+0x60' }

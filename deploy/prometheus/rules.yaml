@@ -116,6 +116,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot read a part of its data'
           runbook: docs/operations/failure-modes.md#data-on-a-disk-is-damaged
+      - alert: KvScrubOverdue
+        expr: kv_scrub_age_seconds > 2 * (kv_scrub_interval_seconds > 0)
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} has not verified all its files for {{ $value | humanizeDuration }}'
+          runbook: docs/operations/repair.md#the-weekly-scrub
       - alert: KvRangesLost
         expr: kv_lost_ranges > 0
         for: 15m

@@ -336,13 +336,14 @@ function needCertificateForTokens({ access }: ClusterNode): void {
 }
 
 function optionsOf(config: Config): Partial<ClusterNodeOptions> {
-  const { memoryBudget, requestBudget, refuseWhenCutOff, healAfter } = config;
+  const { memoryBudget, requestBudget, refuseWhenCutOff, healAfter, scrubInterval } = config;
   const requestBytes = requestBudget * mebibyte;
   return {
     ...{ requestBytes, requestBytesPerClient: requestBytes / 2 },
     watchBytes: watchBudgetOf(config) * mebibyte,
     ...(refuseWhenCutOff !== undefined && { refuseCutOffAfterMs: refuseWhenCutOff }),
     ...(healAfter !== undefined && { removeDownAfterMs: healAfter }),
+    ...(scrubInterval !== undefined && { scrubIntervalMs: scrubInterval }),
     storage: { memoryBudget: memoryBudget * mebibyte, readsInFlight: threadPool().readsInFlight },
   };
 }

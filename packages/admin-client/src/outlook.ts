@@ -22,6 +22,7 @@ interface Plan {
   readonly secondsLeft?: number | undefined;
   readonly waitingFor: readonly string[];
   readonly stalled?: { readonly seconds: number; readonly because: string } | undefined;
+  readonly waitingForRoom?: { readonly because: string } | undefined;
 }
 
 /** Leaves out the lines for which the node gives no data. */
@@ -69,7 +70,8 @@ function describeHealing({ maintenanceMs, members }: Healing): string[] {
   return [`maintenance: no member is removed for ${time(maintenanceMs)}`];
 }
 
-export function describePlan({ state, copies, bytesLeft, secondsLeft, waitingFor, stalled }: Plan): string[] {
+export function describePlan(plan: Plan): string[] {
+  const { state, copies, bytesLeft, secondsLeft, waitingFor, stalled, waitingForRoom } = plan;
   if (state === 'still') return [];
   const about = [
     ...(bytesLeft === undefined ? [] : [describeBytes(bytesLeft)]),
@@ -80,7 +82,9 @@ export function describePlan({ state, copies, bytesLeft, secondsLeft, waitingFor
   const what = state === 'paused' ? 'the move of copies is paused' : 'copies move';
   const stall =
     stalled === undefined ? [] : [`no progress for ${describeSeconds(stalled.seconds)}: ${stalled.because}`];
-  return [`${what}: ${copies.left} of ${copies.left + copies.moved} left${size}${waiting}`, ...stall];
+  const isNews = waitingForRoom !== undefined && waitingForRoom.because !== stalled?.because;
+  const room = isNews ? [`paused for lack of room: ${waitingForRoom.because}`] : [];
+  return [`${what}: ${copies.left} of ${copies.left + copies.moved} left${size}${waiting}`, ...room, ...stall];
 }
 
 export function describeSeconds(seconds: number): string {

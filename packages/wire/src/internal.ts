@@ -2,3 +2,5 @@
 export type { AbsenceReply } from './messages/healing.ts';
 export type { HealthProblem, HealthReport } from './messages/health.ts';
 export type { Tenant } from './frames/frame.ts';
+export { type DiskRoom, maxMeasuredRanges, type RoomReport } from './messages/room.ts';
+export { type ScrubRecord, scrubRecord } from './records/scrub-record.ts';

@@ -9,6 +9,7 @@ import { type Plan, reportDryRun, reportMove } from './plan.ts';
 export interface MoveOptions {
   readonly ca?: string;
   readonly 'dry-run': boolean;
+  readonly 'ignore-room': boolean;
   readonly wait: boolean;
 }
 
@@ -34,11 +35,14 @@ export async function changeMember(
   const endpoint = findEndpoint(options.ca);
   const { address } = await findNode(endpoint, kv);
   const isDry = options['dry-run'];
-  const search = new URLSearchParams({ ...query, ...(isDry && { dry: 'true' }) }).toString();
+  const flags = { ...(isDry && { dry: 'true' }), ...(options['ignore-room'] && { 'ignore-room': 'true' }) };
+  const search = new URLSearchParams({ ...query, ...flags }).toString();
   const path = `/v1/cluster/members/${encodeURIComponent(name)}${suffix}${search && `?${search}`}`;
   const answer = await askMember(endpoint, address, { method, path, body, timeoutMs }).catch(
     ({ message, code }: CommandError) => {
-      throw new CommandError(`${refused}: ${message}`, code);
+      const hint =
+        code === 'NO_ROOM' ? '. With --ignore-room the move begins anyway, and pauses before a disk is full' : '';
+      throw new CommandError(`${refused}: ${message}${hint}`, code);
     },
   );
   return isDry ? reportDryRun(answer as Plan) : reportMove(endpoint, begun, { wait: options.wait, kv });

@@ -35,7 +35,13 @@ export function reportPlan(plan: Plan): Report {
 export function reportDryRun(plan: Plan): Report {
   const size = plan.bytesLeft === undefined ? '' : `, about ${describeBytes(plan.bytesLeft)}`;
   const summary = `${plan.copies.left} copies would move${size}; nothing was changed`;
+  const unchecked = plan.room?.unchecked ?? [];
+  if (unchecked.length > 0) warn(describeUnchecked(unchecked));
   return { text: [...formatShares(plan), '', summary].join('\n'), json: plan };
+}
+
+export function describeUnchecked(names: readonly string[]): string {
+  return `the room of ${names.join(', ')} was not checked: that needs an answer, and release 0.4.0 or later`;
 }
 
 function formatShares({ members }: Plan): string[] {
@@ -80,9 +86,11 @@ export function awaitStill(given: Endpoint): Promise<Plan> {
       const plan = await readPlan(endpoint);
       const isShareDue = members.some(({ change }) => change === 'joining');
       if (plan.state === 'still' && !(isShareDue && performance.now() - started < shareWithinMs)) return plan;
-      const obstacle = plan.state === 'paused' ? 'the move is paused' : plan.stalled?.because;
-      if (obstacle !== undefined && obstacle !== warned) warn(`still waiting: ${obstacle}`);
-      warned = obstacle;
+      const obstacle = plan.state === 'paused' ? 'the move is paused' : (plan.waitingForRoom ?? plan.stalled)?.because;
+      // The figures in a sentence about room change all the time.
+      const cause = plan.waitingForRoom?.names.join() ?? obstacle;
+      if (cause !== undefined && cause !== warned) warn(`still waiting: ${obstacle}`);
+      warned = cause;
       show(progressOf(plan));
     }
   });

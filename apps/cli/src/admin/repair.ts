@@ -19,7 +19,7 @@ export interface RepairResult {
 }
 
 export interface RepairOptions {
-  /** Sends a request for `/v1/cluster/repair`. @throws CommandError */
+  /** Sends the request that begins the work, or asks for its progress. @throws CommandError */
   readonly ask: (address: string, method: 'POST' | 'GET') => Promise<unknown>;
   readonly show: (progress: Progress) => void;
   /** It gives up after this time without progress. */
@@ -94,6 +94,6 @@ function resultOf(runs: readonly Run[]): RepairResult {
   };
 }
 
-function sum(numbers: readonly number[]): number {
+export function sum(numbers: readonly number[]): number {
   return numbers.reduce((all, each) => all + each, 0);
 }

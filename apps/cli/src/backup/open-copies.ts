@@ -78,6 +78,11 @@ export class OpenCopies {
     }
   }
 
+  /** The copies that can be read, and the store with the writes from their logs. */
+  get stores(): StorageEngine[] {
+    return [...this.#copies.map(({ store }) => store), this.#later].filter((store) => store !== undefined);
+  }
+
   /** One line for each copy that is damaged. */
   get damages(): string[] {
     return this.#copies.flatMap(({ member, damage }) =>
@@ -115,10 +120,9 @@ export class OpenCopies {
         `keyspace ${name} is not restored: ${tooFew}. ${this.#remedy(replicas)}`,
         'BACKUP_DAMAGED',
       );
-    const stores = [...open.map(({ store }) => store), this.#later].filter((store) => store !== undefined);
     const damagedIn = new Map<number, Set<number>>();
     return {
-      stores,
+      stores: this.stores,
       unreadable: ({ store, partition, error }) => {
         const copy = open[store];
         if (copy === undefined || !isDamage(error)) throw error;

@@ -17,6 +17,8 @@ export interface BackedUpStores extends Pick<BackupDocument, 'partitions'>, Pick
   readonly stopped?: AbortSignal;
   /** Is told how many values are written so far. */
   readonly onProgress?: (written: number) => void;
+  /** Resolves when the cluster has room for a batch of this size. */
+  readonly awaitRoom?: ((bytes: number) => Promise<void>) | undefined;
 }
 
 const maxOperations = 1000;
@@ -102,6 +104,7 @@ async function writeValues(
   let bytes = 0;
   let operations: BatchOperation<Uint8Array>[] = [];
   const write = async (): Promise<void> => {
+    await from.awaitRoom?.(bytes);
     from.stopped?.throwIfAborted();
     for (const [index, outcome] of (await to.batch(operations)).entries()) {
       if (outcome.ok) written += 1;

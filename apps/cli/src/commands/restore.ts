@@ -5,10 +5,11 @@ import { type Endpoint, findEndpoint } from '../admin/endpoint.ts';
 import type { BackedUpKeyspace } from '../backup/backup-document.ts';
 import { chooseBackup, type ChosenBackup } from '../backup/choose-backup.ts';
 import { keysToOpen, type PrivateKeys } from '../backup/encryption.ts';
-import { copiesFor } from '../backup/keyspace-copies.ts';
+import { copiesFor, type Destination, type KeyspaceCopies } from '../backup/keyspace-copies.ts';
 import { readStatus } from '../backup/members.ts';
 import { OpenCopies } from '../backup/open-copies.ts';
 import { countValues, type RestoredKeyspace, restoreKeyspace } from '../backup/restore-keyspace.ts';
+import { bytesByMember, checkDisks, pauseForRoom, roomAt, sizeOf } from '../backup/restore-room.ts';
 import { openTarget, type Target, type TargetOptions } from '../backup/target.ts';
 import { makeTemporaryFolder } from '../backup/temporary-folder.ts';
 import type { Invocation, Report } from '../command-line/command.ts';
@@ -16,6 +17,7 @@ import { CommandError, usageError } from '../terminal/command-error.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { printable } from '../terminal/printable.ts';
 import { type Progress, withProgress } from '../terminal/progress.ts';
+import { warn } from '../terminal/say.ts';
 import { untilStopped } from '../terminal/until-stopped.ts';
 
 interface Options extends TargetOptions {
@@ -27,11 +29,12 @@ interface Options extends TargetOptions {
   readonly keyspace: readonly string[];
   readonly as?: string;
   readonly 'dry-run': boolean;
+  readonly 'ignore-room': boolean;
   readonly yes: boolean;
 }
 
 export async function run({ options, usage }: Invocation<Options>): Promise<Report> {
-  const { as, 'dry-run': isDry } = options;
+  const { as, 'dry-run': isDry, 'ignore-room': ignoresRoom } = options;
   if (as !== undefined) checkNewName(as, options.keyspace);
   if (!options.from) throw usageError(`say where the backup is: write ${usage}`);
   const at = options.at === undefined ? undefined : readTime(options.at);
@@ -50,7 +53,7 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Repo
     }
     const { damages, results } = await untilStopped((stopped) =>
       withProgress((show) =>
-        restoreAll(to, target, backup, { keyspaces, keys, endpoint, stopped, as, present, isDry, show }),
+        restoreAll(to, target, backup, { keyspaces, keys, endpoint, stopped, as, present, isDry, ignoresRoom, show }),
       ),
     );
     const left = (await to.keyspaces.list()).filter(isRestoring).map((each) => each.name);
@@ -135,6 +138,7 @@ interface RestoreOptions {
   /** The names of the keyspaces in the cluster. */
   readonly present: readonly string[];
   readonly isDry: boolean;
+  readonly ignoresRoom: boolean;
   readonly show: (progress: Progress) => void;
 }
 
@@ -151,7 +155,7 @@ async function restoreAll(
   client: KvClient,
   target: Target,
   backup: ChosenBackup,
-  { keyspaces, keys, endpoint, stopped, as, present, isDry, show }: RestoreOptions,
+  { keyspaces, keys, endpoint, stopped, as, present, isDry, ignoresRoom, show }: RestoreOptions,
 ): Promise<{ readonly damages: readonly string[]; readonly results: readonly KeyspaceResult[] }> {
   const { partitions } = backup.document;
   const temporary = await makeTemporaryFolder();
@@ -160,14 +164,29 @@ async function restoreAll(
   try {
     show({ text: `fetching backup ${backup.name}` });
     const opened = (copies = await OpenCopies.open(target, backup, { folder: temporary.path, stopped, keys }));
+    const placementOf = (keyspace: BackedUpKeyspace, cluster: Destination): KeyspaceCopies => {
+      const name = as ?? keyspace.name;
+      // A copy under a new name goes to the data centres of the original.
+      return copiesFor({ ...opened.withDataCentres(keyspace), ...(present.includes(name) && { name }) }, cluster);
+    };
+    const checkRoomOfDisks = async (): Promise<(bytes: number) => Promise<void>> => {
+      const cluster = await readStatus(endpoint);
+      const planned = keyspaces.map(async (keyspace) => {
+        return { ...placementOf(keyspace, cluster), bytes: await sizeOf(opened.stores, keyspace, partitions) };
+      });
+      const needed = bytesByMember(await Promise.all(planned), cluster.members);
+      const readRoom = roomAt(endpoint);
+      const warning = checkDisks(needed, await readRoom());
+      if (warning !== undefined) warn(warning);
+      return pauseForRoom([...needed.keys()], readRoom, { stopped, warn });
+    };
+    const awaitRoom = ignoresRoom ? undefined : await checkRoomOfDisks();
     for (const keyspace of keyspaces) {
       const name = as ?? keyspace.name;
       const replaces = present.includes(name);
       const onProgress = (values: number): void => show({ text: `keyspace ${name}: ${values} values` });
-      const from = { ...opened.copiesOf(keyspace), partitions, stopped, onProgress };
-      // A copy under a new name goes to the data centres of the original.
-      const placed = { ...opened.withDataCentres(keyspace), ...(replaces && { name }) };
-      const { lacking, ...placement } = copiesFor(placed, await readStatus(endpoint));
+      const from = { ...opened.copiesOf(keyspace), partitions, stopped, onProgress, awaitRoom };
+      const { lacking, ...placement } = placementOf(keyspace, await readStatus(endpoint));
       const restored = isDry
         ? { written: await countValues(from, keyspace), crowded: [], behind: [] }
         : await restoreKeyspace(client, from, { ...keyspace, name }, placement, replaces || as === undefined);

@@ -76,6 +76,7 @@ export const backups: Section = {
         keyspace: { ...list('NAME', 'restore only this keyspace, and replace what it holds now'), short: 'k' },
         as: text('NAME', 'with one --keyspace: restore it under this name, beside the present one'),
         'dry-run': flag('read the backup and say what it would restore, but change nothing'),
+        'ignore-room': flag('write even if a member seems to lack room, and do not pause for it'),
         ...keyFile,
         ...aws,
         yes: { ...yes, help: 'do not ask before --as replaces a keyspace' },

@@ -2,7 +2,12 @@ import { define, type Section } from '../command-line/command.ts';
 import { ca, flag, text, textOr, wait } from '../command-line/options.ts';
 
 const acceptDataLoss = flag('go on even if acknowledged writes may be lost');
-const move = { 'dry-run': flag('show which copies would move, and change nothing'), wait, ca };
+const move = {
+  'dry-run': flag('show which copies would move, and change nothing'),
+  'ignore-room': flag('begin even if a member seems to lack room for its new copies'),
+  wait,
+  ca,
+};
 
 export const members: Section = {
   title: 'Members and their copies',
@@ -119,14 +124,16 @@ export const members: Section = {
     }),
     define({
       name: 'repair',
-      summary: 'compare all copies now, and repair the differences',
+      summary: 'verify and compare all copies now, and repair the differences',
       about: [
-        'Members do this all the time, each range about once a minute. This command makes them do it at once, and ends when every copy has all writes from before it. It must reach every member.',
+        'First every member reads all its files, and heals the damage that it finds. Then the members compare their copies. The command ends when every copy has all writes from before it. It must reach every member.',
+        'Members do both by themselves: they verify their files once a week, and compare each range about once a minute.',
         'If a member is down, the others repair each other, and the exit code is 1. After Ctrl-C the members go on.',
       ],
-      forms: ['[--keyspace NAME]'],
+      forms: ['[--keyspace NAME] [--skip-verify]'],
       options: {
-        keyspace: { ...text('NAME', 'repair only this keyspace'), short: 'k' },
+        keyspace: { ...text('NAME', 'compare only this keyspace'), short: 'k' },
+        'skip-verify': flag('only compare the copies, and do not read all files first'),
         timeout: textOr('5m', 'DURATION', 'give up after this time without progress'),
         ca,
       },

@@ -67,6 +67,7 @@ export interface Plan {
   readonly bytesLeft?: number;
   readonly secondsLeft?: number;
   readonly waitingFor: readonly string[];
+  readonly waitingForRoom?: { readonly because: string };
   readonly stalled?: { readonly seconds: number; readonly because: string };
 }
 

@@ -24,7 +24,7 @@ function Move({ plan, session: { connection, caller } }: { readonly plan: Plan; 
   const [isAsking, setAsking] = useState(false);
   const change = (name: string): void =>
     action.run(() => connection.json(`v1/cluster/plan/${name}`, { method: 'POST' }));
-  const { state, copies, bytesLeft, secondsLeft, waitingFor, stalled } = plan;
+  const { state, copies, bytesLeft, secondsLeft, waitingFor, waitingForRoom, stalled } = plan;
   const isPaused = state === 'paused';
   const all = copies.moved + copies.left;
   const left = [bytesLeft && formatBytes(bytesLeft), secondsLeft && formatDuration(secondsLeft * 1000)].filter(Boolean);
@@ -51,7 +51,8 @@ function Move({ plan, session: { connection, caller } }: { readonly plan: Plan; 
         <progress aria-label="Copies moved" max={all} value={copies.moved} />
         {left.length > 0 && <p class="muted">About {left.join(' and ')} left.</p>}
         {waitingFor.length > 0 && <Notice tone="warning">The move waits for {formatNames(waitingFor)}.</Notice>}
-        {stalled && (
+        {waitingForRoom && <Notice tone="warning">Paused for lack of room: {waitingForRoom.because}.</Notice>}
+        {stalled && stalled.because !== waitingForRoom?.because && (
           <Notice tone="warning">
             No step for {formatDuration(stalled.seconds * 1000)}. {asSentence(stalled.because)}
           </Notice>

@@ -46,6 +46,7 @@ export const problemTypes = {
   NAME_TAKEN: { status: 409, title: 'There is a member of this name already' },
   ADDRESS_TAKEN: { status: 409, title: 'There is a member at this address already' },
   TOO_MANY_MEMBERS: { status: 409, title: 'There are too many members' },
+  NO_ROOM: { status: 409, title: 'A member lacks room for its new copies' },
   TOO_FEW_MEMBERS: { status: 409, title: 'Too few members would be left' },
   MEMBER_DOWN: { status: 409, title: 'This cannot be while a member is down' },
   MEMBER_LEFT: { status: 409, title: 'This member has left the cluster' },

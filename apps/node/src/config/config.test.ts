@@ -275,6 +275,7 @@ describe('the configuration', () => {
       'replace',
       'requestBudget',
       'restored',
+      'scrubInterval',
       'starter',
       'tlsCa',
       'tlsCertificate',

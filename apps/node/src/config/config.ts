@@ -184,6 +184,11 @@ const options = z.strictObject({
       value: 'TIME',
       description: 'remove a member that has been down for this time, and restore its copies; `30m` is recommended',
     }),
+  scrubInterval: text
+    .transform((given) => (given === 'off' ? Number.POSITIVE_INFINITY : parseDuration(given)))
+    .refine((ms) => ms >= 1000, { error: 'must be off, or a time of at least 1s, such as 7d' })
+    .optional()
+    .meta({ value: 'TIME', description: 'read and verify all files once in this time, or `off`: `7d` if not given' }),
   ...autoscalingOptions,
   logFile: text.optional().meta({ value: 'FILE', description: 'append the log there instead of to standard output' }),
   logLevel: z

@@ -1,5 +1,6 @@
 /** The files, credentials and answers of a node that the command `kv` reads or writes. */
 export { encodeFounding, foundingFile, readFounding } from '../bootstrap/founding-file.ts';
+export type { roomSchema, scrubSchema } from '../fronts/http/cluster/disk-routes.ts';
 export type { planSchema, ringSchema } from '../fronts/http/cluster/plan-schema.ts';
 export type { repairSchema } from '../fronts/http/cluster/repair-routes.ts';
 export { keyspaceSchema, type StatusView } from '../fronts/http/cluster/status-schema.ts';

@@ -92,6 +92,8 @@ export const countedBy = {
     'Writes refused because what they wrote may have been deleted and purged since.',
   ],
   damagedReads: ['kv_damaged_reads_total', "Failed reads of this node's own storage."],
+  scrubPasses: ['kv_scrub_passes_total', 'Whole passes in which this node verified all its files.'],
+  scrubbedBytes: ['kv_scrubbed_bytes_total', 'Bytes that this node read to verify its files.'],
   lossesCutOut: [
     'kv_damaged_files_cut_total',
     "Damaged files of this node's storage from which the damaged part was removed.",

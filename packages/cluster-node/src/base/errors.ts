@@ -63,6 +63,7 @@ export type RequestErrorCode =
   | 'MEMBERS_TOO_OLD'
   | 'UNKNOWN_MEMBER'
   | 'TOO_FEW_MEMBERS'
+  | 'NO_ROOM'
   | 'MEMBER_DOWN'
   | 'MEMBER_LEFT'
   | 'NOTHING_MOVES'

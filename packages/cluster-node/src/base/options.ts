@@ -105,6 +105,11 @@ export class ClusterNodeOptions {
    */
   readonly healAfterMs: number = maxTimeoutMs + 1000;
   /**
+   * The member reads and verifies all its files once in this interval; `Infinity` turns that off. Shorter: damage is
+   * found sooner, more reads.
+   */
+  readonly scrubIntervalMs: number = 7 * 24 * 3_600_000;
+  /**
    * The size of one owner's reply to a scan. Higher: fewer messages. Lower: less memory for entries that the page does
    * not use.
    */

@@ -144,18 +144,23 @@ export class FreeSpace {
     }
   }
 
+  /** The free bytes below which this member refuses new data. */
+  reserveOf({ total }: DiskSpace): number {
+    return Math.min(2 * this.#parts.engine.stats().memtableBytes + mergeBytes, total * maxReservedShare);
+  }
+
   /**
    * The error with which to refuse new data when the disk is nearly full; `undefined` while there is enough space. The
    * storage engine needs the reserve to flush its memtables and to compact. A disk that is filled to the last byte
    * cannot recover.
    */
   get lowSpaceError(): StorageError | undefined {
-    const { diskSpace, clock, engine } = this.#parts;
+    const { diskSpace, clock } = this.#parts;
     if (diskSpace === undefined) return undefined;
     const at = clock.monotonicMs();
     if (at - this.#lastCheck.at >= checkEveryMs) {
       const { free, total } = diskSpace();
-      const needed = Math.min(2 * engine.stats().memtableBytes + mergeBytes, total * maxReservedShare);
+      const needed = this.reserveOf({ free, total });
       const found = `the disk has ${free} bytes left, and ${Math.ceil(needed)} are kept for deletions`;
       this.#lastCheck = { at, lowSpaceError: free >= needed ? undefined : new StorageError('DISK_FULL', found) };
     }

@@ -349,7 +349,7 @@ describe('a disk with little space left', () => {
     await cluster.elapse(5000);
     const movingAtA = () => a.node?.topology.state.elastic?.moving.length;
     expect(movingAtA()).toBeGreaterThan(0);
-    expect([isCopied, times(d, 'disk-full'), d.fatal]).toEqual([false, 1, undefined]);
+    expect([isCopied, times(d, 'move-paused'), d.fatal]).toEqual([false, 1, undefined]);
     expect(await cluster.put(a, 'other', 'value')).toMatchObject({ outcome: 'applied' });
     free = 100 * mebibyte;
     for (let turns = 0; movingAtA() !== 0 && turns < 400; turns += 1) await cluster.elapse(100);

@@ -37,6 +37,8 @@ import type { BackupBarrier } from '../services/backup/backup-barrier.ts';
 import type { LostMembers } from '../services/lost-members/lost-members.ts';
 import type { MemberChange } from '../services/rebalance/member-change.ts';
 import type { MovePlans } from '../services/rebalance/move-plans.ts';
+import type { Room } from '../services/room/room.ts';
+import type { Scrubber } from '../services/scrub/scrubber.ts';
 import { Admission } from './clients/admission.ts';
 import type { ClientBudget } from './clients/byte-budget.ts';
 import { ClientServer, type Reply } from './clients/client-server.ts';
@@ -64,6 +66,8 @@ export class ClusterNode {
   readonly plans: MovePlans;
   readonly healing: Pick<LostMembers, 'status' | 'announceMaintenance'>;
   readonly repairs: RequestedRepairs;
+  readonly scrubs: Pick<Scrubber, 'request' | 'progress'>;
+  readonly room: Pick<Room, 'ofMembers'>;
   readonly copies: BackupBarrier;
   /** See `Membership.refused`. */
   readonly refused = (code: string, epoch: number): void => this.#parts.membership.refused(code, epoch);
@@ -88,6 +92,8 @@ export class ClusterNode {
     this.plans = parts.plans;
     this.healing = parts.lostMembers;
     this.repairs = new RequestedRepairs(parts);
+    this.scrubs = parts.scrubber;
+    this.room = parts.room;
     this.#ports = inputs.ports;
     this.#parts = parts;
     this.admission = new Admission(parts.options, parts.counters, parts.self);

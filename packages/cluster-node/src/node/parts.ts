@@ -71,7 +71,9 @@ import { purgeService } from '../services/purge/service.ts';
 import { MovePlans } from '../services/rebalance/move-plans.ts';
 import { Rebalancer } from '../services/rebalance/rebalancer.ts';
 import { rebalanceService } from '../services/rebalance/service.ts';
+import { Room } from '../services/room/room.ts';
 import { Scaling } from '../services/scaling/scaling.ts';
+import { Scrubber } from '../services/scrub/scrubber.ts';
 import { TransferThrottle } from '../services/throttle/transfer-throttle.ts';
 import type { Watches } from '../services/watch/service.ts';
 import { MemberServer } from './member-server.ts';
@@ -179,6 +181,9 @@ export class Parts extends PartsBase implements Basics {
   readonly watches: Watches = this.strategies.watches(this);
   /** All incoming ranges share this throttle. */
   readonly throttle: TransferThrottle = new TransferThrottle(this);
+  readonly room: Room = new Room(this);
+  readonly healer: Healer = new Healer(this);
+  readonly scrubber: Scrubber = new Scrubber(this);
   readonly rebalancer: Rebalancer = new Rebalancer(this);
   readonly scaling: Scaling = new Scaling(this, this.inputs.ports.autoscaler);
   readonly activity: ActivityReports = new ActivityReports(this, this.inputs.ports.release);
@@ -198,7 +203,9 @@ export class Parts extends PartsBase implements Basics {
     purgeService(this),
     this.keySignals,
     this.watches,
-    new Healer(this),
+    this.healer,
+    this.scrubber,
+    this.room,
     rebalanceService(this),
     this.lostMembers,
     this.scaling,

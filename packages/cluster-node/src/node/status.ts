@@ -12,6 +12,7 @@ import { type HintStatus, hintStatus } from '../services/handoff/hinted-handoff.
 import type { HealingStatus } from '../services/lost-members/lost-members.ts';
 import type { PurgeDebt } from '../services/purge/purger.ts';
 import type { ScalingStatus } from '../services/scaling/scaling.ts';
+import type { ScrubStatus } from '../services/scrub/scrubber.ts';
 import type { WatchLoad } from '../services/watch/service.ts';
 import { type CanLose, canLose } from './can-lose.ts';
 import type { Admission } from './clients/admission.ts';
@@ -60,6 +61,10 @@ export interface NodeStatus {
   readonly purgeDebt?: PurgeDebt;
   /** Ranges with damaged data on this member's disk that are not restored from their other owners yet. */
   readonly lostRanges: number;
+  /** How far this member has verified its files. Absent in the status of an earlier release. */
+  readonly scrub?: ScrubStatus;
+  /** The names of the members at which moving copies wait for room on the disk. Absent if there are none. */
+  readonly waitingForRoom?: readonly string[];
   /** For each owner: the hints stored here, and those replayed or dropped since this member started. */
   readonly hints: readonly HintStatus[];
   /** Bytes that requests coordinated here hold at the moment. */
@@ -100,6 +105,7 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
   const disk = parts.failures.freeSpace.space;
   const repairDebt = repairer.debt();
   const purgeDebt = parts.purger.debt();
+  const waitingForRoom = parts.room.waiting()?.names;
   const ready = parts.ready() && !health.hasSteppedBack;
   const topology = parts.topology();
   const { clusterId, partitions, members, keyspaces } = topology.state;
@@ -130,6 +136,8 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
     caughtUp: ready && repairer.caughtUp,
     ...(purgeDebt !== undefined && { purgeDebt }),
     lostRanges: parts.losses.ranges.length,
+    scrub: parts.scrubber.status(),
+    ...(waitingForRoom !== undefined && { waitingForRoom }),
     hints: hintStatus(parts),
     requestBytes: heldBytes,
     watchBytes,

@@ -10,6 +10,7 @@ import { type PurgeMessage, purgeMessages } from './purge.ts';
 import { type RebalanceMessage, rebalanceMessages } from './rebalance.ts';
 import { type RegisterMessage, registerMessages } from './register.ts';
 import { type ReplicaMessage, replicaMessages } from './replica.ts';
+import { type RoomMessage, roomMessages } from './room.ts';
 import { type ScalingMessage, scalingMessages } from './scaling.ts';
 import { type ReplicaScanMessage, replicaScanMessages } from './scan.ts';
 import { type TopologyRegisterMessage, topologyRegisterMessages } from './topology-register.ts';
@@ -29,6 +30,7 @@ export type MemberMessage =
   | ReplicaMessage
   | ReplicaScanMessage
   | ReplicaWatchMessage
+  | RoomMessage
   | ScalingMessage
   | TopologyRegisterMessage
   | TreeMessage;
@@ -46,6 +48,7 @@ export const memberMessages: MessageLayouts<MemberMessage> = {
   ...replicaMessages,
   ...replicaScanMessages,
   ...replicaWatchMessages,
+  ...roomMessages,
   ...scalingMessages,
   ...topologyRegisterMessages,
   ...treeMessages,

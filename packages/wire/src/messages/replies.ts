@@ -28,6 +28,7 @@ const replyTypes = {
   'purge-raise': 'purge-reply',
   'copy-range': 'copied-range',
   'hand-over': 'handed-over',
+  'room-request': 'room-report',
   'load-told': 'scaling-told',
   'absence-query': 'absence-reply',
   'activity-request': 'activity-report',

@@ -19,6 +19,7 @@ import {
   vacant,
 } from '../index.ts';
 import { activityMessages } from './activity-arbitraries.test.ts';
+import { roomMessages } from './room-arbitraries.test.ts';
 import { atomicMessages, atomicState } from './atomic-arbitraries.test.ts';
 import {
   bytes,
@@ -268,6 +269,7 @@ const foundSibling = record({ version, ...contentFields });
 export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Message, { type: Type }>> } = {
   ...activityMessages,
   ...atomicMessages,
+  ...roomMessages,
   ...watchMessages,
   hello: record({
     type: fc.constant('hello'),

@@ -15,6 +15,7 @@ import { addBatchRoutes } from './batches/batch-routes.ts';
 import { addClusterRoutes, type ClusterRoutesDependencies } from './cluster/cluster-routes.ts';
 import { addFoundingRoute } from './cluster/founding-route.ts';
 import { addFramesRoute } from './cluster/frames-route.ts';
+import { addDiskRoutes, type DiskRoutesDependencies } from './cluster/disk-routes.ts';
 import { addMaintenanceRoutes, type MaintenanceRoutesDependencies } from './cluster/maintenance-routes.ts';
 import { addMemberRoutes, type MemberRoutesDependencies } from './cluster/member-routes.ts';
 import { addPlanRoutes, type PlanRoutesDependencies } from './cluster/plan-routes.ts';
@@ -46,6 +47,7 @@ export interface HttpAppDependencies extends ClusterRoutesDependencies, MetricsD
     ReturnType<AccessRoutesDependencies['member']> &
     ReturnType<ActivityRouteDependencies['member']> &
     ReturnType<BackupRoutesDependencies['member']> &
+    ReturnType<DiskRoutesDependencies['member']> &
     ReturnType<RepairRoutesDependencies['member']> &
     ReturnType<MaintenanceRoutesDependencies['member']> &
     ReturnType<MemberRoutesDependencies['member']> &
@@ -113,6 +115,7 @@ export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
   addMaintenanceRoutes(app, dependencies);
   addPlanRoutes(app, dependencies);
   addRepairRoutes(app, dependencies);
+  addDiskRoutes(app, dependencies);
   if (copy !== undefined && lastBackup !== undefined) addBackupRoutes(app, { member, copy, lastBackup });
   if (keptLog !== undefined) addLogRoutes(app, keptLog);
   addRemovalRoute(app, dependencies);

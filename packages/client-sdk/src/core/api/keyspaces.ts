@@ -117,7 +117,7 @@ export class Keyspaces {
   }
 
   /**
-   * @throws KvError UNKNOWN_KEYSPACE, INVALID_KEYSPACE, and as {@link create}; KEYSPACE_RESIZING, MEMBER_DOWN, MEMBERS_TOO_OLD where the number
+   * @throws KvError UNKNOWN_KEYSPACE, INVALID_KEYSPACE, and as {@link create}; KEYSPACE_RESIZING, MEMBER_DOWN, MEMBERS_TOO_OLD, NO_ROOM where the number
    *   of replicas cannot change now
    */
   alter(

@@ -189,6 +189,7 @@ const lasting: ReadonlySet<string> = new Set<KvErrorCode>([
   'KEYSPACE_EXISTS',
   'KEYSPACE_FIXED',
   'KEYSPACE_RESIZING',
+  'NO_ROOM',
   'MEMBER_DOWN',
   'MEMBERS_TOO_OLD',
   'INVALID_KEYSPACE',

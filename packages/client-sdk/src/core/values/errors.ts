@@ -25,7 +25,7 @@ import type { Sibling } from './siblings.ts';
  *   names the value, and `raw` holds the bytes.
  * - `SCHEMA`: the keyspace's schema refuses the value; `cause` holds its issues, and a stored value also sets `key` and `raw`.
  * - `KEYSPACE_EXISTS`, `KEYSPACE_FIXED`, `INVALID_KEYSPACE`, `TOO_MANY_KEYSPACES`: keyspaces cannot be changed like this.
- * - `KEYSPACE_RESIZING`, `MEMBER_DOWN`, `MEMBERS_TOO_OLD`: a keyspace cannot get another number of replicas now.
+ * - `KEYSPACE_RESIZING`, `MEMBER_DOWN`, `MEMBERS_TOO_OLD`, `NO_ROOM`: a keyspace cannot get another number of replicas now.
  *   `MEMBERS_TOO_OLD` also refuses an atomic call while a member runs an earlier release.
  * - `CONFIRMATION_NEEDED`: this erases a keyspace: pass its name once more as `confirm`.
  * - `INVALID_LIMIT`, `INVALID_CURSOR`: an option of a scan is wrong. A cursor is valid for one keyspace, prefix, range and order only.
@@ -78,6 +78,7 @@ export type KvErrorCode =
   | 'KEYSPACE_EXISTS'
   | 'KEYSPACE_FIXED'
   | 'KEYSPACE_RESIZING'
+  | 'NO_ROOM'
   | 'MEMBER_DOWN'
   | 'MEMBERS_TOO_OLD'
   | 'INVALID_KEYSPACE'

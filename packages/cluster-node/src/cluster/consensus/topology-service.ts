@@ -23,7 +23,12 @@ import type { TopologyChanger, TopologyChangeResult } from './topology-changer.t
 export interface KeyspaceChangeParts extends Uses<'clock' | 'random' | 'ready'> {
   readonly agree: TopologyChanger['agree'];
   readonly clocks: MemberClocks;
+  readonly room: {
+    readonly isKnown: boolean;
+    refusalOf(next: TopologyState, timeoutMs: number): Promise<RequestError | undefined>;
+  };
   readonly stateOf: StateOf;
+  readonly store: TopologyStore;
 }
 
 export interface KeyspaceChangeRequest {
@@ -43,7 +48,7 @@ const changeIdForm = 'a change has a UUID of version 7 in lowercase as its id';
 
 /** @throws RequestError NOT_READY */
 export function changeKeyspaces(
-  { agree, clock, clocks, random, ready, stateOf }: KeyspaceChangeParts,
+  { agree, clock, clocks, random, ready, room, stateOf, store }: KeyspaceChangeParts,
   { id, change, timeoutMs }: KeyspaceChangeRequest,
   done: (result: TopologyChangeResult) => void,
 ): void {
@@ -56,7 +61,10 @@ export function changeKeyspaces(
       if (change.kind === 'alter' && changed.elastic !== current.elastic) checkMoves(current, stateOf);
       return changed;
     };
-    agree(next, deadline - clock.monotonicMs(), done);
+    const decide = (): void => agree(next, deadline - clock.monotonicMs(), done);
+    const planned = change.kind === 'alter' && room.isKnown ? withNewMoves(store.current.state, next) : undefined;
+    if (planned === undefined) return decide();
+    void room.refusalOf(planned, timeoutMs).then((error) => (error === undefined ? decide() : refused(error)));
   };
   if (id === undefined) {
     const digits = Array.from({ length: 19 }, () => Math.floor(random.next() * 16).toString(16)).join('');
@@ -74,6 +82,20 @@ export function changeKeyspaces(
     throw error;
   }
   begin(rememberedId(id, ms, change));
+}
+
+/** Returns the next topology if it moves copies. A refusal is left to the voters, whose topology may be newer. */
+function withNewMoves(
+  state: TopologyState,
+  next: (current: TopologyState) => TopologyState,
+): TopologyState | undefined {
+  try {
+    const changed = next(state);
+    return changed.elastic === state.elastic ? undefined : changed;
+  } catch (error) {
+    if (error instanceof RequestError) return undefined;
+    throw error;
+  }
 }
 
 export interface TopologyHandlerParts extends Uses<'failures' | 'ready'> {

@@ -102,6 +102,11 @@ export class Healer implements Service {
     this.#parts = parts;
   }
 
+  /** The number of damaged files that are being cut, or wait for it. */
+  get filesLeft(): number {
+    return this.#parts.failures.damagedFiles.size + Number(this.#cutting);
+  }
+
   tick(): void {
     this.#checkCompactions();
     void this.#cutNext();

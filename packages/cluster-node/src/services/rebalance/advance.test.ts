@@ -123,6 +123,19 @@ describe('copies on their way to another ring', () => {
     expect(Math.max(...steps)).toBe(32);
   });
 
+  it('do not begin at a member without room, and those that wait there hold up no others', () => {
+    const facts = { isUp: () => true, isAway: () => false, hasDone: () => false };
+    const stepsTo = ({ elastic }: TopologyState, to: number) => elastic!.moving.filter(({ step }) => step?.to === to);
+    const state = joined(clusterOf(3, 256), 4);
+    const lacking = { ...facts, lacksRoom: (member: string) => member === idOf(4) };
+    expect(stepsTo(advance(new RingTopology(state), lacking), 3)).toEqual([]);
+    const begun = new RingTopology(advance(new RingTopology(state), facts));
+    expect(advance(begun, facts)).toBe(begun.state);
+    const next = advance(begun, lacking);
+    expect(next).not.toBe(begun.state);
+    expect(stepsTo(next, 3)).toEqual(stepsTo(begun.state, 3));
+  });
+
   it('wait while moves are paused, and only what is copied by then is handed over', () => {
     const state = joined(clusterOf(3, 64), 1);
     const facts = { isUp: () => true, isAway: () => false, hasDone: () => false };

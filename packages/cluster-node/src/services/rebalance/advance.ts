@@ -16,6 +16,8 @@ export interface MoveFacts {
   readonly isAway: (member: string) => boolean;
   /** True if the member has reported this progress for the range's step that began in the epoch `since`. */
   readonly hasDone: (member: string, range: Range, since: number, what: MoveReport['done']) => boolean;
+  /** True while the member receives no copies, because its disk lacks room. Default: false. */
+  readonly lacksRoom?: (member: string) => boolean;
 }
 
 /**
@@ -37,6 +39,8 @@ export function advance(topology: PlacedTopology, facts: MoveFacts): TopologySta
   const count = ({ from = vacant, to = vacant }: Partial<MoveStep> = {}): void => {
     for (const member of [from, to]) busy.set(member, (busy.get(member) ?? 0) + 1);
   };
+  const waitsForRoom = ({ phase, to = vacant }: Partial<MoveStep> = {}): boolean =>
+    phase === 'copying' && facts.lacksRoom?.(idOf(to)) === true;
   const hasDoneIn =
     (range: Range): Situation['hasDone'] =>
     (member, since, what) =>
@@ -44,7 +48,8 @@ export function advance(topology: PlacedTopology, facts: MoveFacts): TopologySta
   for (const range of elastic.moving) {
     // A step that ends in this epoch makes room for another one in the same epoch.
     const ends = range.step?.phase === 'handing-over' && isOver(range, hasDoneIn(range));
-    if (range.step !== undefined && !ends) count(range.step);
+    // A step that waits for room must not hold up the others, which may be the ones that free it.
+    if (range.step !== undefined && !ends && !waitsForRoom(range.step)) count(range.step);
   }
 
   /**
@@ -73,6 +78,7 @@ export function advance(topology: PlacedTopology, facts: MoveFacts): TopologySta
     const isStopped = elastic.paused && phase === 'copying' && facts.hasDone(idOf(to), range, since, 'nothing');
     const next = isStopped ? { owners: range.owners } : nextPlaces(range, situation);
     if (next === range) return isInPlace(range, goal) ? [] : [range];
+    if (step === undefined && waitsForRoom(next.step)) return [range];
     if (step === undefined) count(next.step);
     if (next.owners.length !== range.owners.length) fenced.add(keyspaceId);
     return isInPlace(next, goal) ? [] : [{ partition, keyspaceId, ...next }];

@@ -16,6 +16,11 @@ import { copiesWanted, stayingOwners } from '../../cluster/topology/places.ts';
 import { type MemberConfig, nextName } from '../../cluster/topology/topology-config.ts';
 import { deadNamed, memberNamed, recovered, type RemovalOptions, withoutDead, withoutMembers } from './removal.ts';
 
+interface RoomOptions {
+  /** True makes the change even if a member seems to lack room for its new copies. The move still pauses before it fills a disk. */
+  readonly ignoreRoom?: boolean | undefined;
+}
+
 export type MemberChange =
   | (RemovalOptions & {
       readonly kind: 'join';
@@ -32,11 +37,12 @@ export type MemberChange =
        */
       readonly formerly?: string | undefined;
     })
-  | { readonly kind: 'leave'; readonly name: string }
+  | (RoomOptions & { readonly kind: 'leave'; readonly name: string })
   /** Changes a member's share of the data. `weight` is its capacity relative to the other members. */
-  | { readonly kind: 'weigh'; readonly name: string; readonly weight: number }
+  | (RoomOptions & { readonly kind: 'weigh'; readonly name: string; readonly weight: number })
   /** Removes a member that is down for good. `alongWith` names further such members, which go in the same epoch. */
-  | (RemovalOptions & { readonly kind: 'remove'; readonly name: string; readonly alongWith?: readonly string[] })
+  | (RemovalOptions &
+      RoomOptions & { readonly kind: 'remove'; readonly name: string; readonly alongWith?: readonly string[] })
   /** Removes all lost members when most voters are lost for good. `lost` has the names of these members. */
   | (RemovalOptions & { readonly kind: 'recover'; readonly lost: readonly string[] });
 

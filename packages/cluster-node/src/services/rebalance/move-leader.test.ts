@@ -140,6 +140,7 @@ it('a member that leads again forgets which members were silent when it led befo
   const topology = new RingTopology(begunToJoin());
   let [now, isFirstUp, epochs] = [0, false, 0];
   const moveLeader = new MoveLeader({
+    room: { isLacking: () => false },
     self: idOf(2),
     clock: { monotonicMs: () => now, wallMs: () => now },
     topology: () => topology,
@@ -164,6 +165,7 @@ it('a member that leads again recomputes the ring, also for the same member: it 
   let state: TopologyState = { ...first, members: [...first.members, memberOf(4)], elastic: emptyElastic };
   let [isFirstUp, answer] = [false, (): void => undefined];
   const moveLeader = new MoveLeader({
+    room: { isLacking: () => false },
     ...{ self: idOf(2), ready: () => true, stateOf: () => 'alive' },
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
     topology: () => new RingTopology(state),
@@ -193,6 +195,7 @@ function leaderFrom(first: TopologyState) {
   const time = { now: 0 };
   let [epochs, state] = [0, first];
   const moveLeader = new MoveLeader({
+    room: { isLacking: () => false },
     self: idOf(1),
     clock: { monotonicMs: () => time.now, wallMs: () => time.now },
     topology: () => new RingTopology(state),
@@ -239,6 +242,7 @@ it('an idle leader scans for due steps four times a second, however often member
   const topology = new RingTopology(begunToJoin());
   let [now, looks] = [0, 0];
   const moveLeader = new MoveLeader({
+    room: { isLacking: () => false },
     self: idOf(1),
     clock: { monotonicMs: () => now, wallMs: () => now },
     topology: () => topology,

@@ -16,6 +16,7 @@ import { isLeaving } from '../../cluster/topology/places.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { withVotersFor } from '../../cluster/topology/voters.ts';
+import type { Room } from '../room/room.ts';
 import { advance, type MoveFacts } from './advance.ts';
 import { withoutIdle } from './member-change.ts';
 import { isOver } from './next-places.ts';
@@ -27,6 +28,7 @@ export interface MoveLeaderParts extends Uses<'clock' | 'ready' | 'self' | 'slic
   readonly handshake: Handshake;
   readonly leader: () => string | undefined;
   readonly incarnations: Incarnations;
+  readonly room: Pick<Room, 'isLacking'>;
   readonly stateOf: StateOf;
   readonly topology: () => PlacedTopology;
 }
@@ -196,6 +198,7 @@ export class MoveLeader {
       isUp,
       isAway: (member) => silentMs(member) >= awayMs,
       hasDone: this.#hasDone,
+      lacksRoom: (member) => this.#parts.room.isLacking(member),
     };
     const departures = {
       // A member that never started keeps no hints, and cannot say so. A member that is down may have met only other members, and may still

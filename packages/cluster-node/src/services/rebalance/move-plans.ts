@@ -15,9 +15,10 @@ import { emptyElastic, growRing, withRing } from '../../cluster/topology/next-ri
 import { copiesWanted, hasWholeCopy } from '../../cluster/topology/places.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import type { Room, RoomCheck } from '../room/room.ts';
 import { changeMembers, changeMembersInSteps, type MemberChange } from './member-change.ts';
 import type { Rebalancer } from './rebalancer.ts';
-import { explainStall, stalledAfterMs } from './stall.ts';
+import { explainStall, type StallFacts, stalledAfterMs } from './stall.ts';
 
 export interface MovePlan {
   readonly epoch: number;
@@ -41,6 +42,10 @@ export interface MovePlan {
   readonly waitingFor: readonly string[];
   /** Present once no step has begun or ended for 30 s, unless the moves are paused. `because` is a sentence for people. */
   readonly stalled?: { readonly seconds: number; readonly because: string };
+  /** Present while members receive no copies, because their disks lack room. */
+  readonly waitingForRoom?: { readonly names: readonly string[]; readonly because: string };
+  /** Only in a dry run that was checked against room. */
+  readonly room?: RoomCheck;
 }
 
 export interface MemberPlan {
@@ -59,6 +64,7 @@ interface MovePlansParts extends Uses<'clock' | 'engine' | 'ready' | 'self' | 's
   readonly changer: TopologyChanger;
   readonly handshake: Handshake;
   readonly rebalancer: Rebalancer;
+  readonly room: Room;
   readonly stateOf: StateOf;
   readonly topology: () => PlacedTopology;
 }
@@ -102,10 +108,12 @@ export class MovePlans {
     // The rings before and after are the same if lost copies are restored, or if a keyspace changes its number of
     // copies.
     const seen = this.#first === undefined ? 0 : movedSince(this.#first);
-    const plan = { ...described, copies: { left, moved: Math.max(moved, seen), ideal } };
+    const waitingForRoom = this.#parts.room.waiting();
+    const copies = { left, moved: Math.max(moved, seen), ideal };
+    const plan = { ...described, copies, ...(waitingForRoom !== undefined && { waitingForRoom }) };
     const stalled = this.#stallOf(plan);
     if (stalled !== undefined) return { ...plan, stalled };
-    if (this.#begun === undefined) return plan;
+    if (this.#begun === undefined || waitingForRoom !== undefined) return plan;
     const lately = movedSince(this.#begun.topology);
     const tookMs = this.#parts.clock.monotonicMs() - this.#begun.ms;
     return lately > 0 ? { ...plan, secondsLeft: Math.round((tookMs * left) / lately / 1000) } : plan;
@@ -130,17 +138,18 @@ export class MovePlans {
 
   /** Describes the moves that this change would cause. Rejects with the RequestError that the change would get. */
   async preview(change: MemberChange): Promise<MovePlan> {
-    const { handshake, slices, topology } = this.#parts;
+    const { handshake, room, slices, topology } = this.#parts;
     const { state } = topology();
     const next = await this.#changed(state, change);
     handshake.checkReaders(state, next);
-    const grown = await slices.run(growRing(next));
-    return this.#describe(new RingTopology(withRing(next, grown)));
+    const grown = withRing(next, await slices.run(growRing(next)));
+    const checked = this.#needsRoom(change) && { room: await room.check(change.kind === 'leave' ? grown : next) };
+    return { ...this.#describe(new RingTopology(grown)), ...checked };
   }
 
   /** See `ClusterNode.changeMembers`. */
   changeMembers(change: MemberChange, timeoutMs: number, done: Done): void {
-    const { addresses, agree, changer, clock, stateOf, topology } = this.#parts;
+    const { addresses, agree, changer, clock, room, slices, stateOf, topology } = this.#parts;
     const deadline = clock.monotonicMs() + timeoutMs;
     const next = (current: TopologyState): TopologyState => {
       // A new server may take an address that a member has left, and must learn where the members are now.
@@ -153,9 +162,24 @@ export class MovePlans {
       if (change.kind === 'recover') void changer.recover(change.lost, next, leftMs).then(done);
       else agree(next, leftMs, done);
     };
+    const decideIfRoom = async (changed: TopologyState): Promise<void> => {
+      if (!this.#needsRoom(change)) return decide();
+      // A leaving member keeps its share at first: the leader changes the ring in a later epoch.
+      const planned = change.kind === 'leave' ? withRing(changed, await slices.run(growRing(changed))) : changed;
+      const error = await room.refusalOf(planned, deadline - clock.monotonicMs());
+      if (error === undefined) decide();
+      else done({ outcome: 'refused', error });
+    };
     // `next` runs synchronously when the voters have answered, so the ring is computed ahead, in time slices. An error
     // here is ignored, because the voters' topology may allow the change.
-    void this.#changed(topology().state, change).then(decide, decide);
+    void this.#changed(topology().state, change).then(decideIfRoom, decide);
+  }
+
+  /** A joining server cannot be asked yet, and a recovery must go on with the disks that are left. */
+  #needsRoom(change: MemberChange): boolean {
+    return (
+      change.kind !== 'join' && change.kind !== 'recover' && change.ignoreRoom !== true && this.#parts.room.isKnown
+    );
   }
 
   /** @throws RequestError NOT_READY */
@@ -169,12 +193,13 @@ export class MovePlans {
     this.#parts.agree((current) => changePlan(current, change), timeoutMs, done);
   }
 
-  #stallOf({ state, waitingFor }: MovePlan): MovePlan['stalled'] {
+  #stallOf({ state, waitingFor, waitingForRoom }: MovePlan): MovePlan['stalled'] {
     const { clock, rebalancer, stateOf, topology } = this.#parts;
     const ms = clock.monotonicMs() - this.#progress.ms;
     if (state !== 'moving' || ms < stalledAfterMs) return undefined;
     const isUp = (member: string): boolean => stateOf(member) === 'alive';
-    const because = explainStall(topology(), { isUp, waitingFor, failureOf: (range) => rebalancer.failureOf(range) });
+    const facts: StallFacts = { isUp, waitingFor, waitingForRoom, failureOf: (range) => rebalancer.failureOf(range) };
+    const because = explainStall(topology(), facts);
     return { seconds: Math.round(ms / 1000), because };
   }
 

@@ -40,6 +40,7 @@ import { emptyOffer, writeRecord } from '../../replica/write-record.ts';
 import { compareRange } from '../anti-entropy/exchange-driver.ts';
 import type { RecordCopy } from '../anti-entropy/record-copy.ts';
 import type { Repairer } from '../anti-entropy/repairer.ts';
+import type { Room } from '../room/room.ts';
 import { smallPageBytes, type TransferThrottle } from '../throttle/transfer-throttle.ts';
 
 export interface RangeCopyDependencies
@@ -52,6 +53,7 @@ export interface RangeCopyDependencies
   readonly records: RecordCopy;
   readonly repairer: Repairer;
   readonly replica: Replica;
+  readonly room: Pick<Room, 'shortage'>;
   readonly incomingRanges: IncomingRanges;
   readonly topology: () => PlacedTopology;
   readonly trees: RangeTrees;
@@ -104,7 +106,7 @@ export class RangeCopy {
 
   /** Copies all pages, starting after the last key that is already here. */
   async copyPages(from: string, isFirstAttempt: boolean): Promise<void> {
-    const { counters, throttle, failures } = this.#dependencies;
+    const { counters, throttle, room } = this.#dependencies;
     // The last attempt failed, and this one may fail too. So it queues behind the other ranges.
     let comesLast = !isFirstAttempt;
     let after = await this.#lastKey();
@@ -113,9 +115,8 @@ export class RangeCopy {
     try {
       for (let isLast = false; !isLast; ) {
         const page = await throttle.giveWay(async () => {
-          // The disk's reserve applies as it does to clients' writes: the storage engine needs some room itself.
-          const { lowSpaceError: missing } = failures.freeSpace;
-          if (missing !== undefined) throw missing;
+          const { shortage } = room;
+          if (shortage !== undefined) throw new Interrupted(shortage);
           const next = await this.#askPage(from, { keys: [], maxBytes: throttle.pageBytes, ...(after && { after }) });
           if (after === undefined) counters.copiesTaken += 1;
           await written;

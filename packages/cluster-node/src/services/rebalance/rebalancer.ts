@@ -12,6 +12,7 @@ import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Deletions } from '../../replica/ranges/deletions.ts';
 import { recordsIn } from '../../replica/ranges/range-records.ts';
 import type { HintStore } from '../handoff/hint-store.ts';
+import type { Room } from '../room/room.ts';
 import { MoveLeader, type MoveLeaderParts } from './move-leader.ts';
 import type { RangeReceiver, RangeReceiverDependencies } from './range-receiver.ts';
 import type { RangeSenderParts } from './range-sender.ts';
@@ -20,6 +21,7 @@ import { stalledAfterMs } from './stall.ts';
 export interface RebalancerParts extends RangeSenderParts, MoveLeaderParts, RangeReceiverDependencies, Uses<'faults'> {
   readonly deletions: Deletions;
   readonly hints: HintStore;
+  readonly room: Room;
   readonly strategies: { readonly rangeReceiver: Factory<typeof RangeReceiver> };
 }
 

@@ -24,6 +24,7 @@ async function turnsFor(ask: (plans: MovePlans) => Promise<unknown>, stateOfSeco
   const clock = { monotonicMs: () => (now = Math.min(100, now + 10)), wallMs: () => now };
   const ready = (): boolean => true;
   const plans = new MovePlans({
+    room: { isKnown: false },
     ...{ self: idOf(1), clock, ready, slices: new TimeSlices({ clock, ready, timers }) },
     topology: () => topology,
     addresses: { applyTo: (state: object) => state },

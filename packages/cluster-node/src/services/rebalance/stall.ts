@@ -14,6 +14,7 @@ export interface StallFacts {
   readonly isUp: (member: string) => boolean;
   /** The names of unreachable members that take part in a move. */
   readonly waitingFor: readonly string[];
+  readonly waitingForRoom?: { readonly because: string } | undefined;
   /** Why this member's own part of the range's step fails, if it does. */
   readonly failureOf: (range: MovingRange) => string | undefined;
 }
@@ -29,6 +30,7 @@ export function explainStall(topology: PlacedTopology, facts: StallFacts): strin
     return `a majority of the voters must agree on each step, but there is no answer from ${silent.join(', ')}`;
   }
   if (waitingFor.length > 0) return `there is no answer from ${waitingFor.join(', ')}: start, replace or remove them`;
+  if (facts.waitingForRoom !== undefined) return facts.waitingForRoom.because;
   if (elastic.moving.length > 0) return explainSteps(topology, facts);
   const [leaver = 0] = elastic.leaving.toSorted((a, b) => Number(owners.includes(b)) - Number(owners.includes(a)));
   const { id = '', name = '' } = members[leaver] ?? {};

@@ -18,6 +18,7 @@ let topology: PlacedTopology = new RingTopology(first);
 function startedPlans(): MovePlans {
   const stats = { memtableBytes: 0, runBytes: 0, valueBytes: 0, garbageBytes: 0 };
   return new MovePlans({
+    room: { waiting: () => undefined },
     self: idOf(1),
     clock: { monotonicMs: () => now, wallMs: () => now },
     topology: () => topology,

@@ -63,6 +63,15 @@ export const dryParameter = {
   description: 'Nothing is changed: the answer is the plan that would follow.',
 } as const;
 
+export const ignoreRoomParameter = {
+  name: 'ignore-room',
+  in: 'query',
+  schema: { type: 'boolean' },
+  description:
+    'Makes the change even if a member seems to lack room for its new copies. Without it the answer is `NO_ROOM` then. ' +
+    'The move still pauses before it fills a disk.',
+} as const;
+
 const describeJoin: DescribeRouteOptions = {
   summary: 'A server becomes a member',
   description:
@@ -96,6 +105,7 @@ const describeLeave: DescribeRouteOptions = {
   tags: ['cluster'],
   parameters: [
     { name: 'name', in: 'path', required: true, schema: { type: 'string' }, description: 'The name of the member.' },
+    ignoreRoomParameter,
     timeoutParameter,
     dryParameter,
   ],
@@ -117,6 +127,7 @@ const describeWeigh: DescribeRouteOptions = {
   tags: ['cluster'],
   parameters: [
     { name: 'name', in: 'path', required: true, schema: { type: 'string' }, description: 'The name of the member.' },
+    ignoreRoomParameter,
     timeoutParameter,
     dryParameter,
   ],
@@ -156,11 +167,11 @@ export function addMemberRoutes(app: Hono<{ Bindings: HttpBindings }>, { member 
   /** Changes a present member. A dry run changes nothing. @returns the plan of a dry run, else undefined */
   const change = async (
     incoming: IncomingMessage,
-    read: () => Promise<MemberChange>,
+    read: () => Promise<Extract<MemberChange, { kind: 'leave' | 'weigh' }>>,
   ): Promise<ReturnType<typeof viewPlan> | undefined> => {
-    const { timeoutMs, parameters } = readParameters(incoming, ['timeout', 'dry']);
+    const { timeoutMs, parameters } = readParameters(incoming, ['timeout', 'dry', 'ignore-room']);
     const isDry = booleanOf(parameters, 'dry');
-    const asked = await read();
+    const asked = { ...(await read()), ignoreRoom: booleanOf(parameters, 'ignore-room') };
     const here = member();
     if (isDry) return viewPlan(await here.plans.preview(asked));
     const result = await new Promise<TopologyChangeResult>((done) => here.changeMembers(asked, timeoutMs, done));

@@ -36,6 +36,19 @@ export const planSchema = z
     stalled: z.object({ seconds: count, because: z.string() }).optional().meta({
       description: 'For how long no step has begun or ended, and why. Absent for the first 30 s, and while paused.',
     }),
+    waitingForRoom: z
+      .object({ names: z.array(z.string()).readonly(), because: z.string() })
+      .optional()
+      .meta({
+        description: 'Members that receive no copies until their disks have room again.',
+      }),
+    room: z
+      .object({ unchecked: z.array(z.string()).readonly() })
+      .optional()
+      .meta({
+        description:
+          'In a dry run that fits: `unchecked` names the members that get data and did not say how much room they have.',
+      }),
   })
   .meta({ description: 'Which copies move, or would move.' });
 

@@ -9,7 +9,7 @@ import { describeRoute, type DescribeRouteOptions } from 'hono-openapi';
 import { Problem } from '../../../base/problem-details.ts';
 import { jsonAnswer, problemResponses, timeoutParameter } from '../openapi/openapi-parts.ts';
 import { booleanOf, readParameters } from '../request/parameters.ts';
-import { dryParameter, type MemberRoutesDependencies } from './member-routes.ts';
+import { dryParameter, ignoreRoomParameter, type MemberRoutesDependencies } from './member-routes.ts';
 import { planSchema, viewPlan } from './plan-schema.ts';
 import { requireDecided } from './topology-answers.ts';
 
@@ -34,6 +34,7 @@ const describeRemoval: DescribeRouteOptions = {
   parameters: [
     { name: 'name', in: 'path', required: true, schema: { type: 'string' }, description: 'The name of the member.' },
     acceptsLossParameter,
+    ignoreRoomParameter,
     timeoutParameter,
     dryParameter,
   ],
@@ -78,9 +79,15 @@ export function addRemovalRoute(app: Hono<{ Bindings: HttpBindings }>, { member 
   };
 
   app.post('/v1/cluster/members/:name/remove', describeRoute(describeRemoval), async (context) => {
-    const { parameters, timeoutMs } = readParameters(context.env.incoming, [acceptsLoss, 'timeout', 'dry']);
+    const { parameters, timeoutMs } = readParameters(context.env.incoming, [
+      acceptsLoss,
+      'ignore-room',
+      'timeout',
+      'dry',
+    ]);
     const acceptDataLoss = booleanOf(parameters, acceptsLoss);
-    const change = { kind: 'remove', name: context.req.param('name'), acceptDataLoss } as const;
+    const ignoreRoom = booleanOf(parameters, 'ignore-room');
+    const change = { kind: 'remove', name: context.req.param('name'), acceptDataLoss, ignoreRoom } as const;
     if (booleanOf(parameters, 'dry')) return context.json(viewPlan(await member().plans.preview(change)));
     await decide(change, timeoutMs);
     return context.body(null, 202);

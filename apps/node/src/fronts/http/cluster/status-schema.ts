@@ -2,6 +2,7 @@
 import type { NodeStatus } from '@kv/cluster-node';
 import { consistencyLevels } from '@kv/quorum';
 import { z } from 'zod';
+import { scrubStatusSchema } from './disk-routes.ts';
 import { healingSchema } from './maintenance-routes.ts';
 import { scalingSchema } from './scaling-route.ts';
 
@@ -203,6 +204,10 @@ export const statusSchema = z.object({
     }),
   lostRanges: count.meta({
     description: 'Ranges with damaged data on its disk that are not restored from their other owners yet.',
+  }),
+  scrub: scrubStatusSchema.optional(),
+  waitingForRoom: z.array(z.string()).readonly().optional().meta({
+    description: 'Names of the members that receive no copies until their disks have room again.',
   }),
   hints: z
     .array(

@@ -52,6 +52,8 @@ function askFor(method: string, write: DataMember['delete']): Promise<Response> 
     changeMembers: nothing,
     status: nothing as never,
     repairs: {} as ClusterNode['repairs'],
+    scrubs: {} as ClusterNode['scrubs'],
+    room: {} as ClusterNode['room'],
     healing: {} as ClusterNode['healing'],
     plans: {} as ClusterNode['plans'],
     activity: {} as ClusterNode['activity'],

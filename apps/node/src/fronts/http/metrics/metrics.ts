@@ -100,6 +100,8 @@ export class NodeMetrics {
   readonly #repairDebt: Gauge<'member'>;
   readonly #purgeDebt: Gauge<'member' | 'reason'>;
   readonly #lostRanges: Gauge;
+  readonly #scrubAge: Gauge;
+  readonly #scrubInterval: Gauge;
   readonly #clockCorrection: Gauge;
   readonly #clockOffset: Gauge<'member'>;
   readonly #hints: Readonly<Record<'count' | 'bytes' | 'oldestAgeMs', Gauge<'owner'>>>;
@@ -152,6 +154,16 @@ export class NodeMetrics {
       name: 'kv_disk_bytes',
       help: 'Bytes of the disk that holds the data folder: `free` and `total`.',
       labelNames: ['kind'],
+      registers,
+    });
+    this.#scrubAge = new Gauge({
+      name: 'kv_scrub_age_seconds',
+      help: 'Time since this node last finished verifying all its files; before the first time, since it started.',
+      registers,
+    });
+    this.#scrubInterval = new Gauge({
+      name: 'kv_scrub_interval_seconds',
+      help: 'How often this node verifies all its files; 0 if it does so only on request.',
       registers,
     });
     this.#lostRanges = new Gauge({
@@ -220,6 +232,8 @@ export class NodeMetrics {
     this.#diskFull.set(diskFullForMs === undefined ? 0 : 1);
     this.#diskBytes.reset();
     for (const [kind, bytes] of Object.entries<number>({ ...status.disk })) this.#diskBytes.set({ kind }, bytes);
+    this.#scrubAge.set((status.scrub?.ageMs ?? 0) / 1000);
+    this.#scrubInterval.set((status.scrub?.intervalMs ?? 0) / 1000);
     this.#lostRanges.set(status.lostRanges);
     const nameOf = (id: string): string => members.find((member) => member.id === id)?.name ?? id;
     for (const metric of [...Object.values(this.#hints), this.#hintsDropped]) metric.reset();

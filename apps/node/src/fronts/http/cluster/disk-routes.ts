@@ -1,0 +1,91 @@
+/** `POST` and `GET /v1/cluster/scrub`: this node verifies its files now. `GET /v1/cluster/room`: the room on all disks. */
+import type { HttpBindings } from '@hono/node-server';
+import type { ClusterNode } from '@kv/cluster-node';
+import type { Hono } from 'hono';
+import { describeRoute } from 'hono-openapi';
+import { z } from 'zod';
+import { jsonAnswer, problemResponses } from '../openapi/openapi-parts.ts';
+import { readParameters } from '../request/parameters.ts';
+
+export interface DiskRoutesDependencies {
+  /** @throws RequestError NOT_READY while there is no member */
+  readonly member: () => Pick<ClusterNode, 'room' | 'scrubs'>;
+}
+
+const count = z.number().int().nonnegative();
+
+export const scrubStatusSchema = z
+  .object({
+    ageMs: count.meta({
+      description: 'Since the last whole pass ended; before the first one, since the node started.',
+    }),
+    intervalMs: count.optional().meta({ description: 'Absent if passes run only on request.' }),
+    bytesLeft: count
+      .optional()
+      .meta({ description: 'What the present pass has still to read. Absent between passes.' }),
+  })
+  .meta({ description: 'How far the node has verified its files.' });
+
+export const scrubSchema = scrubStatusSchema.extend({
+  generation: count.meta({ description: 'Of this node. If it changes, the node has forgotten the request.' }),
+  bytes: count.meta({ description: 'What the present or last pass has read.' }),
+  damagedFiles: count.meta({ description: 'Files in which the present or last pass has found damage.' }),
+  healing: z.object({ files: count, ranges: count }).meta({ description: 'What is still being healed.' }),
+  unhealed: z.array(z.string()).readonly().meta({ description: 'Damaged files that this node cannot heal.' }),
+});
+
+export const roomSchema = z.object({
+  members: z.array(
+    z.object({
+      name: z.string(),
+      spareBytes: count.optional().meta({
+        description: 'What moves and restores may add to its disk. Absent if it is silent or runs an earlier release.',
+      }),
+    }),
+  ),
+});
+
+export function addDiskRoutes(app: Hono<{ Bindings: HttpBindings }>, { member }: DiskRoutesDependencies): void {
+  app.post(
+    '/v1/cluster/scrub',
+    describeRoute({
+      summary: 'This node verifies all its files now',
+      description: 'It heals the damage that it finds. To verify the whole cluster, send it to every member.',
+      operationId: 'beginScrub',
+      tags: ['cluster'],
+      responses: { 202: jsonAnswer('The pass has begun.', scrubSchema), ...problemResponses([400, 503]) },
+    }),
+    (context) => {
+      readParameters(context.env.incoming, []);
+      return context.json(member().scrubs.request(), 202);
+    },
+  );
+
+  app.get(
+    '/v1/cluster/scrub',
+    describeRoute({
+      summary: 'How far this node has verified its files',
+      operationId: 'getScrub',
+      tags: ['cluster'],
+      responses: { 200: jsonAnswer('Its progress.', scrubSchema), ...problemResponses([400, 503]) },
+    }),
+    (context) => {
+      readParameters(context.env.incoming, []);
+      return context.json(member().scrubs.progress());
+    },
+  );
+
+  app.get(
+    '/v1/cluster/room',
+    describeRoute({
+      summary: 'How much more data each member can take',
+      operationId: 'getRoom',
+      tags: ['cluster'],
+      responses: { 200: jsonAnswer('The room of each member.', roomSchema), ...problemResponses([400, 503]) },
+    }),
+    async (context) => {
+      readParameters(context.env.incoming, []);
+      return context.json({ members: await member().room.ofMembers() });
+    },
+  );
+}

@@ -1,0 +1,219 @@
+/**
+ * Keeps moves from filling a disk. A plan is checked before it begins, with estimates of the sizes of its ranges. And
+ * since estimates err and data grows, a member stops receiving copies while its free space is below `DiskRoom.kept`.
+ */
+import { features, type TopologyState } from '@kv/wire';
+import { type DiskRoom, maxMeasuredRanges, type RoomReport } from '@kv/wire/internal';
+import type { Uses } from '../../base/basics.ts';
+import { RequestError } from '../../base/errors.ts';
+import type { StateOf } from '../../base/member-state.ts';
+import type { Range } from '../../base/range.ts';
+import type { Handlers } from '../../cluster/calls/handler.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
+import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { Service } from '../../cluster/service.ts';
+import { RingTopology } from '../../cluster/topology/ring-topology.ts';
+import { awaitsCopies, growthIn, holdersOf, sizesFrom } from './growth.ts';
+import { describeBytes, measureRanges, ownRoom, type OwnRoomParts } from './own-room.ts';
+
+interface RoomParts extends OwnRoomParts, Uses<'diskSpace' | 'log' | 'timers'> {
+  readonly handshake: Handshake;
+  readonly peers: PeerRequests;
+  readonly stateOf: StateOf;
+}
+
+export interface RoomCheck {
+  /** The names of the members that get more data, and whose room is not known: they are silent, or run an earlier release. */
+  readonly unchecked: readonly string[];
+}
+
+export interface MemberRoom {
+  readonly name: string;
+  /** The bytes that moves and restores may add to its disk. Absent if the member did not say. */
+  readonly spareBytes?: number;
+}
+
+/** How long a check waits for the members. They measure ranges for half of this time. */
+const askWithinMs = 2000;
+const announceEveryMs = 1000;
+/** A member that has not repeated its `room-lacking` for this long has room again. */
+const lackingForMs = 3500;
+/** A refusal names at most this many members, because it must fit into a frame. */
+const maxNamed = 5;
+
+export class Room implements Service {
+  readonly handlers: Handlers = {
+    'room-request': {
+      serve: ({ ranges }, _, reply, { deadline }) => void this.#report(ranges, deadline).then(reply),
+    },
+    'room-lacking': {
+      serve: (room, _target, _reply, { from }) => {
+        if (from !== undefined) this.#lacking.set(from, { room, at: this.#parts.clock.monotonicMs() });
+      },
+    },
+  };
+  readonly #parts: RoomParts;
+  /** The members at which copies wait for room, this one included, and when they last said so. */
+  readonly #lacking = new Map<string, { readonly room: DiskRoom; readonly at: number }>();
+  #announceAt = 0;
+
+  constructor(parts: RoomParts) {
+    this.#parts = parts;
+  }
+
+  /** False if this member cannot query its disk. It then checks no plan, because the others run on the same kind of host. */
+  get isKnown(): boolean {
+    return this.#parts.diskSpace !== undefined;
+  }
+
+  /** The reason why this member must receive no copy now; `undefined` if it has room. */
+  get shortage(): string | undefined {
+    const room = ownRoom(this.#parts);
+    return room === undefined || room.free >= room.kept ? undefined : `the receiver ${describeShortage(room)}`;
+  }
+
+  /** True while copies wait for room on this member's disk. */
+  isLacking(member: string): boolean {
+    return this.#lacking.has(member);
+  }
+
+  /** The members at which copies wait for room, and a sentence about them. `undefined` if there are none. */
+  waiting(): { readonly names: readonly string[]; readonly because: string } | undefined {
+    const { members, elastic } = this.#parts.topology().state;
+    const waiting = members.flatMap(({ id, name }) => {
+      const lacking = this.#lacking.get(id);
+      return lacking === undefined ? [] : [{ name, found: `${name} ${describeShortage(lacking.room)}` }];
+    });
+    if (waiting.length === 0 || (elastic?.moving.length ?? 0) === 0) return undefined;
+    const found = waiting.map((each) => each.found).join('; ');
+    const because = `${found}. The move goes on by itself when there is room: add a server, or free some space`;
+    return { names: waiting.map(({ name }) => name), because };
+  }
+
+  tick(): void {
+    const { clock, log, peers, self, topology } = this.#parts;
+    const now = clock.monotonicMs();
+    if (now < this.#announceAt) return;
+    this.#announceAt = now + announceEveryMs;
+    for (const [id, { at }] of this.#lacking) if (id !== self && now - at > lackingForMs) this.#lacking.delete(id);
+    const room = (topology().state.elastic?.moving.length ?? 0) > 0 ? ownRoom(this.#parts) : undefined;
+    if (room === undefined || room.free >= room.kept || !awaitsCopies(self, topology())) {
+      if (this.#lacking.delete(self)) log.info('move-resumed');
+      return;
+    }
+    if (!this.#lacking.has(self)) log.warn('move-paused', { freeBytes: room.free, keptBytes: room.kept });
+    this.#lacking.set(self, { room, at: now });
+    for (const id of this.#reachable()) if (id !== self) peers.send(id, { type: 'room-lacking', ...room });
+  }
+
+  /** Asks all members for their room. */
+  async ofMembers(): Promise<MemberRoom[]> {
+    const { members } = this.#parts.topology().state;
+    const reports = await this.#ask(new Map(this.#reachable().map((id) => [id, []])), askWithinMs);
+    return members.map(({ id, name }) => {
+      const disk = reports.get(id)?.disk;
+      return { name, ...(disk !== undefined && { spareBytes: spareOf(disk) }) };
+    });
+  }
+
+  /**
+   * Checks that the members have room for the moves of a topology. It never refuses a member that gains no more than
+   * it does by the present moves, so that a plan can relieve a full member.
+   * @param timeoutMs the time for the whole change, of which the check takes at most half
+   * @throws RequestError NO_ROOM
+   */
+  async check(next: TopologyState, timeoutMs: number = Number.POSITIVE_INFINITY): Promise<RoomCheck> {
+    const present = this.#parts.topology();
+    const planned = new RingTopology(next, present);
+    const asked = this.#rangesToMeasure(next.elastic?.moving ?? []);
+    const reports = await this.#ask(asked, Math.min(askWithinMs, timeoutMs / 2));
+    const sizeOf = sizesFrom(
+      [...asked].flatMap(([id, ranges]) => {
+        const sizes = reports.get(id)?.sizes ?? [];
+        return ranges.slice(0, sizes.length).map((range, at) => [range, sizes[at] ?? 0] as const);
+      }),
+    );
+    const [before, after] = [growthIn(present, sizeOf), growthIn(planned, sizeOf)];
+    const unchecked: string[] = [];
+    const short: string[] = [];
+    for (const { id, name } of next.members) {
+      const bytes = after.get(id) ?? 0;
+      if (bytes <= 0 || bytes <= (before.get(id) ?? 0)) continue;
+      const disk = reports.get(id)?.disk;
+      if (disk === undefined || Number.isNaN(bytes)) unchecked.push(name);
+      else if (bytes > spareOf(disk)) {
+        short.push(`${name} would get about ${describeBytes(bytes)}, and has room for ${describeBytes(spareOf(disk))}`);
+      }
+    }
+    if (short.length === 0) return { unchecked };
+    const more = short.length > maxNamed ? [`${short.length - maxNamed} more members lack room`] : [];
+    const found = [...short.slice(0, maxNamed), ...more].join('; ');
+    throw new RequestError('NO_ROOM', `${found}: add a server first, or free some space`);
+  }
+
+  /** Like {@link check}, before a real change. Resolves to the refusal if there is one, and logs the unchecked members. */
+  async refusalOf(next: TopologyState, timeoutMs: number): Promise<RequestError | undefined> {
+    try {
+      const { unchecked } = await this.check(next, timeoutMs);
+      if (unchecked.length > 0) this.#parts.log.warn('room-not-checked', { members: unchecked.join(', ') });
+      return undefined;
+    } catch (error) {
+      if (error instanceof RequestError) return error;
+      throw error;
+    }
+  }
+
+  /** Gives each range to one member that has it. Every member that can answer gets an entry, since all are asked for their room. */
+  #rangesToMeasure(moving: readonly Range[]): Map<string, Range[]> {
+    const asked = new Map<string, Range[]>(this.#reachable().map((id) => [id, []]));
+    // In the order of partitions, so that a member that runs out of time has measured a part of every keyspace.
+    for (const { partition, keyspaceId } of moving.toSorted((a, b) => a.partition - b.partition)) {
+      const lists = holdersOf({ partition, keyspaceId }, this.#parts.topology()).map((id) => asked.get(id));
+      const [shortest] = lists.filter((list) => list !== undefined).sort((a, b) => a.length - b.length);
+      if (shortest !== undefined && shortest.length < maxMeasuredRanges) shortest.push({ partition, keyspaceId });
+    }
+    return asked;
+  }
+
+  #reachable(): string[] {
+    const { handshake, stateOf, topology } = this.#parts;
+    const answers = (id: string): boolean =>
+      ['alive', 'suspect'].includes(stateOf(id)) && handshake.knowsFeature(id, features.release4, false);
+    return topology().state.members.flatMap(({ id }) => (answers(id) ? [id] : []));
+  }
+
+  /** Returns the reports that arrive in time. */
+  async #ask(asked: ReadonlyMap<string, readonly Range[]>, withinMs: number): Promise<Map<string, RoomReport>> {
+    const { clock, peers, timers } = this.#parts;
+    const deadline = clock.monotonicMs() + withinMs;
+    const reports = new Map<string, RoomReport>();
+    const calls = [...asked].map(async ([to, ranges]) => {
+      const answer = await peers.call({ to, keyspaceId: 0, message: { type: 'room-request', ranges }, deadline });
+      if (answer.type !== 'error') reports.set(to, answer);
+    });
+    // A call to this member itself does not end at its deadline, and its disk may hang.
+    await new Promise<void>((resolve) => {
+      const timer = timers.set(withinMs, resolve);
+      void Promise.all(calls).then(() => {
+        timer.cancel();
+        resolve();
+      });
+    });
+    return reports;
+  }
+
+  async #report(ranges: readonly Range[], deadline: number): Promise<RoomReport> {
+    const now = this.#parts.clock.monotonicMs();
+    const sizes = await measureRanges(this.#parts, ranges, now + Math.min(askWithinMs, deadline - now) / 2);
+    const disk = ownRoom(this.#parts);
+    return { type: 'room-report', ...(disk !== undefined && { disk }), sizes };
+  }
+}
+
+function spareOf({ free, kept }: DiskRoom): number {
+  return Math.max(0, free - kept);
+}
+
+function describeShortage({ free, kept }: DiskRoom): string {
+  return `has ${describeBytes(free)} free, and keeps ${describeBytes(kept)} for writes`;
+}

@@ -1,0 +1,252 @@
+/**
+ * Reads all files of this member once in each `scrubIntervalMs`, and hands damage to the healer. Otherwise a block that
+ * nobody reads could rot unnoticed, until the other copies are gone too.
+ */
+import { type BatchOperation, type CorruptionError, type ScrubPosition, StorageError } from '@kv/lsm-storage/core';
+import { systemKey } from '@kv/wire';
+import { type ScrubRecord, scrubRecord } from '@kv/wire/internal';
+import type { Uses } from '../../base/basics.ts';
+import { RequestError } from '../../base/errors.ts';
+import type { Timer } from '../../base/ports.ts';
+import type { Service } from '../../cluster/service.ts';
+
+export interface ScrubStatus {
+  /** Milliseconds since the last whole pass ended. Before the first one: since the member started. */
+  readonly ageMs: number;
+  /** Absent if passes run only on request. */
+  readonly intervalMs?: number;
+  /** The bytes that the present pass has still to read. Absent between passes. */
+  readonly bytesLeft?: number;
+}
+
+export interface ScrubProgress extends ScrubStatus {
+  /** A request lives in memory, so it is lost if this number changes. */
+  readonly generation: number;
+  /** The bytes that the present or last pass has read. */
+  readonly bytes: number;
+  /** The files in which the present or last pass has found damage. */
+  readonly damagedFiles: number;
+  /** The damaged files and the ranges that are still being healed. */
+  readonly healing: { readonly files: number; readonly ranges: number };
+  /** The damaged files that this member cannot heal. */
+  readonly unhealed: readonly string[];
+}
+
+export interface ScrubberParts
+  extends Uses<'clock' | 'counters' | 'engine' | 'failures' | 'faults' | 'log' | 'options' | 'ready' | 'timers'> {
+  readonly healer: { readonly filesLeft: number };
+  readonly identity: { readonly generation: number };
+  readonly losses: { readonly ranges: readonly unknown[] };
+  readonly throttle: { busyForMs(): number };
+}
+
+interface Pass {
+  /** `undefined` before the first step. */
+  next: ScrubPosition | undefined;
+  readonly isRequested: boolean;
+  /** The rate at which the pass takes half of the interval, in bytes per second. */
+  readonly neededRate: number;
+}
+
+const recordKey = systemKey('scrub');
+const mebibyte = 1024 * 1024;
+/** In bytes per second. `busy` limits a periodic pass while this member serves requests. */
+const rates = { lowest: mebibyte, busy: 4 * mebibyte, busyOnRequest: 32 * mebibyte, idle: 128 * mebibyte };
+/** A member that has just started rebuilds its hash trees and fills its cache first. */
+const afterStartMs = 600_000;
+/** A restart repeats at most this much of a pass. A shorter pass stores nothing, so a small idle store never writes. */
+const storeEveryMs = 300_000;
+const retryMs = 10_000;
+
+export class Scrubber implements Service {
+  readonly #parts: ScrubberParts;
+  /** The files in which the present or last pass has found damage. */
+  readonly #damaged = new Set<string>();
+  /** The bytes that the present or last pass has read. */
+  #bytes = 0;
+  #pass: Pass | undefined;
+  /** This and the following times are monotonic milliseconds. */
+  #begunAt: number;
+  #verifiedAt: number;
+  #dueAt: number;
+  #storedAt: number;
+  #hasRecord: boolean;
+  #isReading = false;
+  /** Defined during the pause after a step. */
+  #pause: Timer | undefined;
+  #flushes = 0;
+
+  constructor(parts: ScrubberParts) {
+    const { clock, engine, options } = parts;
+    const bytes = engine.getSync(recordKey);
+    const stored = bytes && scrubRecord.decode(bytes);
+    const now = clock.monotonicMs();
+    const monotonic = (wallMs: number): number => now - Math.max(0, clock.wallMs() - wallMs);
+    this.#parts = parts;
+    this.#hasRecord = stored !== undefined;
+    this.#storedAt = now;
+    this.#begunAt = stored === undefined ? now : monotonic(stored.begunAtMs);
+    this.#verifiedAt = stored === undefined ? now : monotonic(stored.verifiedAtMs);
+    const earliest = now + Math.min(afterStartMs, options.scrubIntervalMs);
+    this.#dueAt = stored === undefined ? earliest : Math.max(earliest, this.#begunAt + options.scrubIntervalMs);
+    if (stored?.next !== undefined && this.#isPeriodic) this.#pass = this.#newPass(stored.next, false);
+  }
+
+  tick(): void {
+    if (this.#pass === undefined && this.#isPeriodic && this.#parts.clock.monotonicMs() >= this.#dueAt) {
+      this.#begin(false);
+    }
+    void this.#step();
+  }
+
+  stop(): void {
+    this.#pause?.cancel();
+    this.#pause = undefined;
+  }
+
+  ownRecords(): BatchOperation[] {
+    return this.#hasRecord ? [{ type: 'put', key: recordKey, value: scrubRecord.encode(this.#record()) }] : [];
+  }
+
+  /** Begins a quick pass from the start, in place of one that is under way. @throws RequestError NOT_READY */
+  request(): ScrubProgress {
+    this.#checkReady();
+    this.#begin(true);
+    this.#endPause();
+    return this.progress();
+  }
+
+  /** @throws RequestError NOT_READY */
+  progress(): ScrubProgress {
+    const { engine, healer, identity, losses } = this.#parts;
+    this.#checkReady();
+    const files = healer.filesLeft + this.#flushes;
+    return {
+      ...this.status(),
+      generation: identity.generation,
+      bytes: this.#bytes,
+      damagedFiles: this.#damaged.size,
+      healing: { files, ranges: losses.ranges.length },
+      // Healing replaces a damaged file, so one that is still in use afterwards was not healed.
+      unhealed: files > 0 ? [] : [...this.#damaged].filter((file) => engine.scrub.has(file)),
+    };
+  }
+
+  status(): ScrubStatus {
+    const { clock, engine, options } = this.#parts;
+    const pass = this.#pass;
+    return {
+      ageMs: Math.round(clock.monotonicMs() - this.#verifiedAt),
+      ...(this.#isPeriodic && { intervalMs: options.scrubIntervalMs }),
+      ...(pass !== undefined && { bytesLeft: engine.scrub.bytesLeft(pass.next) }),
+    };
+  }
+
+  get #isPeriodic(): boolean {
+    return Number.isFinite(this.#parts.options.scrubIntervalMs);
+  }
+
+  #checkReady(): void {
+    if (!this.#parts.ready()) throw new RequestError('NOT_READY', 'this member does not serve at the moment');
+  }
+
+  #begin(isRequested: boolean): void {
+    const now = this.#parts.clock.monotonicMs();
+    if (this.#pass === undefined) this.#storedAt = now;
+    this.#begunAt = now;
+    this.#bytes = 0;
+    this.#damaged.clear();
+    this.#pass = this.#newPass(undefined, isRequested);
+  }
+
+  #newPass(next: ScrubPosition | undefined, isRequested: boolean): Pass {
+    const { engine, options } = this.#parts;
+    return { next, isRequested, neededRate: (2000 * engine.scrub.bytesLeft()) / options.scrubIntervalMs };
+  }
+
+  /** Runs one step, and schedules the next one. If this member is not ready by then, a later tick continues. */
+  async #step(): Promise<void> {
+    const { clock, counters, engine, faults, ready, timers } = this.#parts;
+    const pass = this.#pass;
+    if (pass === undefined || this.#isReading || this.#pause !== undefined || !ready()) return;
+    this.#isReading = true;
+    const startedAt = clock.monotonicMs();
+    let pauseMs = retryMs;
+    try {
+      const { next, bytes, damage } = await engine.scrub.step(pass.next);
+      counters.scrubbedBytes += bytes;
+      this.#bytes += bytes;
+      for (const error of damage) this.#heal(error);
+      // The first step reads the whole log, which was written lately and is in the page cache.
+      const pacedBytes = pass.next === undefined ? 0 : bytes;
+      if (this.#pass === pass && ready()) this.#advance(pass, next);
+      pauseMs = (1000 * pacedBytes) / this.#rateOf(this.#pass ?? pass) - (clock.monotonicMs() - startedAt);
+    } catch (error) {
+      if (error instanceof StorageError && error.code === 'CLOSED') return;
+      faults.report('scrub-interrupted', { reason: String(error) });
+    }
+    this.#isReading = false;
+    if (ready()) this.#pause = timers.set(Math.max(0, pauseMs), () => this.#endPause());
+  }
+
+  #endPause(): void {
+    this.#pause?.cancel();
+    this.#pause = undefined;
+    void this.#step();
+  }
+
+  #rateOf({ isRequested, neededRate }: Pass): number {
+    const isBusy = this.#parts.throttle.busyForMs() > 0;
+    if (isRequested) return isBusy ? rates.busyOnRequest : rates.idle;
+    return Math.min(isBusy ? rates.busy : rates.idle, Math.max(rates.lowest, neededRate));
+  }
+
+  #heal(error: CorruptionError): void {
+    const { engine, failures } = this.#parts;
+    this.#damaged.add(error.file);
+    failures.readFailed(error);
+    if (!engine.scrub.isInLog(error.file)) return;
+    // No other owner is needed: the memtables have all that the log has.
+    failures.damagedFiles.delete(error.file);
+    this.#flushes += 1;
+    failures.trackWrite(engine.flush().finally(() => (this.#flushes -= 1)));
+  }
+
+  #advance(pass: Pass, next: ScrubPosition | undefined): void {
+    const { clock, counters, log, options } = this.#parts;
+    const now = clock.monotonicMs();
+    if (next !== undefined) {
+      pass.next = next;
+      if (now - this.#storedAt >= storeEveryMs) this.#store();
+      return;
+    }
+    this.#pass = undefined;
+    this.#verifiedAt = now;
+    this.#dueAt = this.#begunAt + options.scrubIntervalMs;
+    counters.scrubPasses += 1;
+    log.info('scrub-ended', {
+      bytes: this.#bytes,
+      damagedFiles: this.#damaged.size,
+      afterMs: Math.round(now - this.#begunAt),
+    });
+    // A quick pass over a large store is stored too, or a slow one would follow each restart.
+    if (this.#hasRecord || this.#bytes >= (rates.lowest * storeEveryMs) / 1000) this.#store();
+  }
+
+  #store(): void {
+    const { clock, engine, failures } = this.#parts;
+    this.#storedAt = clock.monotonicMs();
+    if (failures.freeSpace.fullForMs !== undefined) return;
+    this.#hasRecord = true;
+    failures.trackWrite(engine.batch(this.ownRecords()));
+  }
+
+  #record(): ScrubRecord {
+    const { clock } = this.#parts;
+    const wall = (at: number): number => Math.max(0, Math.round(clock.wallMs() - (clock.monotonicMs() - at)));
+    const pass = this.#pass;
+    // A pass that has not finished the log yet continues with the newest file.
+    const next = pass && (pass.next ?? { file: Number.MAX_SAFE_INTEGER, offset: 0 });
+    return { begunAtMs: wall(this.#begunAt), verifiedAtMs: wall(this.#verifiedAt), ...(next && { next }) };
+  }
+}
