@@ -6,6 +6,7 @@ import { elasticSuite } from './elastic/elastic-suite.ts';
 import { growthSuite } from './growth/growth-suite.ts';
 import { joinSuite } from './elastic/join-suite.ts';
 import { overloadSuite } from './overload/overload-suite.ts';
+import { scrubSuite } from './scrub/scrub-suite.ts';
 import { storageSuite } from './storage/storage-suite.ts';
 import { runSuite } from './suite.ts';
 
@@ -15,6 +16,7 @@ const suites = new Map([
   ['growth', { usage: growthSuite.usage, run: (argv: readonly string[]) => runSuite(growthSuite, argv) }],
   ['elastic', { usage: elasticSuite.usage, run: (argv: readonly string[]) => runSuite(elasticSuite, argv) }],
   ['join', { usage: joinSuite.usage, run: (argv: readonly string[]) => runSuite(joinSuite, argv) }],
+  ['scrub', { usage: scrubSuite.usage, run: (argv: readonly string[]) => runSuite(scrubSuite, argv) }],
   ['overload', { usage: overloadSuite.usage, run: (argv: readonly string[]) => runSuite(overloadSuite, argv) }],
   ['command', { usage: commandSuite.usage, run: (argv: readonly string[]) => runSuite(commandSuite, argv) }],
 ]);
