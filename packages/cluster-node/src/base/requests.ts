@@ -106,6 +106,11 @@ export interface ChangeRequest extends RequestOptions {
    * one, and each try is a separate change.
    */
   readonly operation?: Version | undefined;
+  /**
+   * True if the caller answers a conflict at once with a new change, whose `operation` has the same actor. The conflict
+   * is then reported when it is the caller's turn, and other writers of the key wait a moment for that change.
+   */
+  readonly wantsTurn?: boolean | undefined;
 }
 
 type Replied<Outcome> = Omit<Extract<ChangeReply, { readonly outcome: Outcome }>, 'type' | 'current'>;

@@ -342,15 +342,20 @@ describe('members that all want the same key', () => {
     expect(await read(b, 'counter')).toBe('16');
   });
 
-  it('are queued at one member, and refused as busy if the queue is full', async () => {
-    const changes = Array.from({ length: 140 }, (_, i) => ask(a, 'key', `${i}`, { timeoutMs: 60_000 }));
+  it('are queued at one member, and made in their order', async () => {
+    const changes = Array.from({ length: 400 }, (_, i) => ask(a, 'key', `${i}`, { timeoutMs: 60_000 }));
+    expect(new Set((await together(changes)).map(({ outcome }) => outcome))).toEqual(new Set(['applied']));
+    expect(await read(b)).toBe('399');
+  });
+
+  it('are refused as busy if 64 MiB of them are queued', async () => {
+    const value = 'x'.repeat(1_000_000);
+    const changes = Array.from({ length: 70 }, () => ask(a, 'key', value, { timeoutMs: 60_000 }));
     const outcomes = (await together(changes)).map((result) =>
       result.outcome === 'unavailable' ? result.reason : result.outcome,
     );
-    expect(outcomes.filter((outcome) => outcome === 'applied')).toHaveLength(129);
-    expect(outcomes.filter((outcome) => outcome === 'busy')).toHaveLength(11);
-    expect(a.node?.counters.busyRefusals).toBe(11);
-    expect(await read(b)).toBe('128');
+    expect(outcomes).toEqual([...Array<string>(67).fill('applied'), 'busy', 'busy', 'busy']);
+    expect(a.node?.counters.busyRefusals).toBe(3);
   });
 });
 

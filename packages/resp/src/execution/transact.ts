@@ -29,7 +29,9 @@ export async function transact(store: Store, plans: readonly Plan[], reservation
     if (loadedBytes > reserved) reservation.grow(loadedBytes - reserved);
     reserved = Math.max(reserved, loadedBytes);
     const changes = draft.changes();
-    if (changes.length === 0 || (await store.commit(changes, tenant))) return replies;
+    // A turn delays the other writers, so it is claimed only after a conflict. The attempt after a claim uses the turn.
+    const wantsTurn = attempt % 2 === 1;
+    if (changes.length === 0 || (await store.commit(changes, tenant, wantsTurn))) return replies;
     if (performance.now() - startedAt > giveUpAfterMs) {
       throw new ReplyError(
         `other clients kept changing the keys for ${giveUpAfterMs} ms; nothing was changed`,
@@ -37,6 +39,6 @@ export async function transact(store: Store, plans: readonly Plan[], reservation
       );
     }
     // Random, so that two servers do not keep defeating each other.
-    if (attempt > 0) await sleep(Math.random() * Math.min(maxPauseMs, 2 ** attempt));
+    if (attempt > 0 && !wantsTurn) await sleep(Math.random() * Math.min(maxPauseMs, 2 ** attempt));
   }
 }

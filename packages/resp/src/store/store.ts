@@ -63,8 +63,12 @@ export interface Store<Version = unknown> {
   now(): number;
   /** Returns the states that these keys had at one moment. */
   read(keys: readonly Uint8Array[], tenant?: Tenant): Promise<readonly KeyState<Version>[]>;
-  /** Makes all changes or none. Returns false if a condition failed. Each key appears once. */
-  commit(changes: readonly Change<Version>[], tenant?: Tenant): Promise<boolean>;
+  /**
+   * Makes all changes or none. Returns false if a condition failed. Each key appears once.
+   * @param wantsTurn true if the caller will try again at once. If a condition fails, the store may then make other
+   *   writers of the keys wait for that try.
+   */
+  commit(changes: readonly Change<Version>[], tenant?: Tenant, wantsTurn?: boolean): Promise<boolean>;
   /**
    * A shortcut for counters, which never conflicts with other writers. It adds to a decimal integer, or to 0 if the key
    * has no value, keeps the deadline, and returns the sum. If the value or the sum is not a safe integer in its shortest

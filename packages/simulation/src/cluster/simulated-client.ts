@@ -283,7 +283,12 @@ function requestOf(intent: OperationIntent, version: Version | undefined, deadli
 function changeOf(intent: OperationIntent, key: Uint8Array, operation: Version | undefined): Message {
   const { condition = { type: 'none' } } = intent;
   const to = changeTo(intent);
-  return { type: 'change', key, ...(operation !== undefined && { operation }), condition, to, wantCurrent: false };
+  // Every other stamped change claims a turn if it has a conflict. The client may or may not use that turn.
+  const wants =
+    operation !== undefined && operation.ms % 2 === 0
+      ? ({ wantCurrent: true, wantsTurn: true } as const)
+      : { wantCurrent: false };
+  return { type: 'change', key, ...(operation !== undefined && { operation }), condition, to, ...wants };
 }
 
 function changeTo(intent: OperationIntent): ChangeTo {

@@ -4,7 +4,7 @@ import { longBytes } from '../layout/byte-strings.ts';
 import { mapped, type MessageLayouts, oneOf, optional, struct, trailing } from '../layout/composites.ts';
 import { type Content, content, contentType, key, meta, readVersion, version, writeVersion } from '../layout/fields.ts';
 import type { Layout } from '../layout/layout.ts';
-import { boolean, choice, constant, finite, u48 } from '../layout/scalars.ts';
+import { choice, constant, finite, u48 } from '../layout/scalars.ts';
 import { type Draft, has, isGiven, straight, type StraightLayout } from '../layout/straight.ts';
 import { readReceipt, receipt, writeReceipt } from './receipt.ts';
 
@@ -58,6 +58,11 @@ export interface Change {
   readonly to: ChangeTo;
   /** True if the reply to a conflict should include the current value. */
   readonly wantCurrent: boolean;
+  /**
+   * After a conflict, the sender will compute a new value at once. The key then waits a moment for its next change.
+   * Only with `wantCurrent`, and for nodes with the feature `release4`.
+   */
+  readonly wantsTurn?: true;
   /** When the value expires, as in a put. */
   readonly deadline?: number;
 }
@@ -184,16 +189,32 @@ const changeTo = straight<ChangeTo>(
   },
 );
 
+const wants = choice<Wants>({ nothing: 0, current: 1, turn: 2 });
+type Wants = 'nothing' | 'current' | 'turn';
+type LaidChange = Omit<Change, 'wantCurrent' | 'wantsTurn'> & { readonly wants: Wants };
+
+function wantsOf({ wantCurrent, wantsTurn }: Change): Wants {
+  return wantCurrent ? (wantsTurn ? 'turn' : 'current') : 'nothing';
+}
+
 const change = straight<Change>(
-  struct<Change>({
-    type: constant('change'),
-    key,
-    operation: optional(version),
-    condition: changeCondition,
-    to: changeTo,
-    wantCurrent: boolean,
-    deadline: trailing(u48),
-  }),
+  mapped<Change, LaidChange>(
+    struct<LaidChange>({
+      type: constant('change'),
+      key,
+      operation: optional(version),
+      condition: changeCondition,
+      to: changeTo,
+      wants,
+      deadline: trailing(u48),
+    }),
+    (message) => ({ ...message, wants: wantsOf(message) }),
+    ({ wants: wanted, ...rest }) => ({
+      ...rest,
+      wantCurrent: wanted !== 'nothing',
+      ...(wanted === 'turn' && { wantsTurn: true }),
+    }),
+  ),
   {
     read(from) {
       const its = key.read(from);
@@ -203,8 +224,11 @@ const change = straight<Change>(
         key: its,
         condition: changeCondition.codec.read(from),
         to: changeTo.codec.read(from),
-        wantCurrent: boolean.read(from),
+        wantCurrent: false,
       };
+      const wanted = wants.read(from);
+      message.wantCurrent = wanted !== 'nothing';
+      if (wanted === 'turn') message.wantsTurn = true;
       if (operation !== undefined) message.operation = operation;
       if (from.remaining > 0) message.deadline = from.u48();
       return message;
@@ -214,7 +238,7 @@ const change = straight<Change>(
       if (isGiven(to, message.operation)) writeVersion(to, message.operation);
       changeCondition.codec.write(to, message.condition);
       changeTo.codec.write(to, message.to);
-      boolean.write(to, message.wantCurrent);
+      wants.write(to, wantsOf(message));
       if (message.deadline !== undefined) to.u48(message.deadline);
     },
   },

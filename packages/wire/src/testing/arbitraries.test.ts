@@ -424,8 +424,8 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
       ),
       wantCurrent: fc.boolean(),
     },
-    { operation: version, deadline: u48 },
-  ),
+    { operation: version, deadline: u48, wantsTurn: fc.constant(true as const) },
+  ).filter(({ wantCurrent, wantsTurn }) => wantCurrent || !wantsTurn),
   'change-reply': fc.oneof(
     record({ ...changeReply, outcome: fc.constant('applied' as const), version }, { count: finite }),
     record(

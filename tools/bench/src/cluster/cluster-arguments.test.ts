@@ -21,6 +21,7 @@ describe('the command line', () => {
       'compare-and-set-1',
       'increment-hot',
       'atomic-2',
+      'atomic-hot',
       'scan-page',
       'watch-latency',
       'watch-fanout',

@@ -75,12 +75,12 @@ export class KeyspaceStore implements Store<Version> {
     }
   }
 
-  async commit(changes: readonly Change<Version>[], tenant?: Tenant): Promise<boolean> {
+  async commit(changes: readonly Change<Version>[], tenant?: Tenant, wantsTurn = false): Promise<boolean> {
     const parts = changes.map(partOf);
     const [{ key, condition, to } = {}] = parts;
     if (parts.length > 1 || key === undefined || to === undefined) return this.#commitAtomically(parts, tenant);
     if (condition?.type === 'none' && !this.isLinearizable) return this.#write(key, to, tenant);
-    return (await this.#change(key, to, tenant, condition)).outcome === 'applied';
+    return (await this.#change(key, to, tenant, condition, wantsTurn)).outcome === 'applied';
   }
 
   async add(key: Uint8Array, by: number, tenant?: Tenant): Promise<number | undefined> {
@@ -114,6 +114,7 @@ export class KeyspaceStore implements Store<Version> {
     to: ChangeRequest['to'],
     tenant: Tenant | undefined,
     condition?: ChangeCondition,
+    wantsTurn = false,
   ): ReturnType<typeof changeOnce> {
     const { keyspace } = this;
     const member = this.#member;
@@ -123,7 +124,7 @@ export class KeyspaceStore implements Store<Version> {
         ask<ChangeResult>((done, refused) =>
           member.entrance.change(
             undefined,
-            { keyspace, key, to, condition, operation, timeoutMs, tenant },
+            { keyspace, key, to, condition, wantsTurn, operation, timeoutMs, tenant },
             done,
             refused,
           ),

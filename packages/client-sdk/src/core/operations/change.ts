@@ -36,6 +36,7 @@ export type ChangeAnswer =
 export interface KeyChange extends Written {
   readonly condition: ChangeCondition;
   readonly wantCurrent: boolean;
+  readonly wantsTurn?: boolean;
 }
 
 export const changes: WriteKind<KeyChange, ChangeAnswer> = {
@@ -46,7 +47,16 @@ export const changes: WriteKind<KeyChange, ChangeAnswer> = {
 /** @param operation identifies the change, and is the same in every attempt */
 function changeMessage(change: KeyChange, operation: Version, expiry: Expiry): Change {
   const { key, value, condition, wantCurrent } = change;
-  return { type: 'change', key, operation, condition, to: toOf(value, operation), wantCurrent, ...expiry };
+  const message: Change = {
+    type: 'change',
+    key,
+    operation,
+    condition,
+    to: toOf(value, operation),
+    wantCurrent,
+    ...expiry,
+  };
+  return change.wantsTurn === true ? { ...message, wantsTurn: true } : message;
 }
 
 function toOf(value: KeyChange['value'], operation: Version): ChangeTo {
@@ -119,6 +129,10 @@ const failureCodes: Readonly<Record<ChangeFailure, KvErrorCode>> = {
 };
 
 function failure(code: KvErrorCode, reason: ChangeFailure, receipt: Receipt): KvError {
-  const message = `needed ${receipt.needed} of the key's owners to agree, got ${receipt.got} (${reason})`;
-  return new KvError(code, message, { receipt });
+  const { needed, got } = receipt;
+  const cause =
+    got < needed
+      ? `needed ${needed} of the key's owners to agree, got ${got}`
+      : 'the change waited for its turn behind other changes of the key';
+  return new KvError(code, `${cause} (${reason})`, { receipt });
 }

@@ -6,7 +6,7 @@
  * A method may throw at once or reject later, so `await` it inside the `try`.
  */
 import type { RequestedQuorum, Version } from '@kv/quorum';
-import type { ChangeCondition, ConflictRule, Message, Scan, ScanReply, TopologyKeyspace } from '@kv/wire';
+import type { ConflictRule, Message, Scan, ScanReply, TopologyKeyspace } from '@kv/wire';
 import { type CallContext, within } from '../routing/call-context.ts';
 import type { KeyspaceSeeker } from '../routing/keyspace-seeker.ts';
 import type { Judge, Request } from '../routing/request.ts';
@@ -144,7 +144,7 @@ export class KeyspaceCall {
   change(
     key: Uint8Array,
     value: KeyChange['value'],
-    asked: { readonly condition: ChangeCondition; readonly wantCurrent: boolean },
+    asked: Pick<KeyChange, 'condition' | 'wantCurrent' | 'wantsTurn'>,
     options: CallOptions,
   ): Promise<ChangeAnswer> {
     const route = this.#route(key, { name: 'w' }, options);

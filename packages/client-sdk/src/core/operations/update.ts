@@ -62,10 +62,12 @@ export async function update(
     }
     const condition = current === undefined ? absent : ({ type: 'version', version: current.version } as const);
     const expiring = value && { ...value, ...expiryOf(current, options) };
-    const answer = await call.change(key, expiring, { condition, wantCurrent: true }, options);
+    // A turn delays the other writers, so it is claimed only after a conflict. The try after a claim uses the turn.
+    const wantsTurn = conflicts % 2 === 1;
+    const answer = await call.change(key, expiring, { condition, wantCurrent: true, wantsTurn }, options);
     if (answer.outcome === 'applied') return applied(writtenBy(answer, value === undefined));
     if (required.type !== 'none') throw conflictError(answer);
-    await pause(ports, conflicts, callContext);
+    if (!wantsTurn) await pause(ports, conflicts, callContext);
     if (callContext.deadline - ports.clock.monotonicMs() < 1) throw outrun(answer);
     ({ current, receipt } = currentIn(answer) ?? (await read(call, job)));
   }

@@ -1,6 +1,6 @@
 import { features, type KeyspaceChange, type Message, packQuorum } from '@kv/wire';
 import { expect, it } from 'vitest';
-import { understoodWith } from './older-nodes.ts';
+import { understoodWith, withoutRelease4 } from './older-nodes.ts';
 
 const all = Object.values(features).reduce((bits, feature) => bits | feature, 0);
 const old = all & ~features.centres;
@@ -34,4 +34,17 @@ it('a node without intents gets no atomic request', () => {
     expect(() => understoodWith(all & ~features.intents, message)).toThrow('has no atomic changes and reads');
     expect(understoodWith(all, message)).toBe(message);
   }
+});
+
+it('a node of release 0.3.0 gets no claim of a turn', () => {
+  const change = {
+    type: 'change',
+    key: Uint8Array.of(1),
+    condition: { type: 'absent' },
+    to: { type: 'delete' },
+    wantCurrent: true,
+  } as const;
+  const claim = { ...change, wantsTurn: true } as const;
+  expect(withoutRelease4(all & ~features.release4, claim)).toEqual(change);
+  expect(withoutRelease4(all, claim)).toBe(claim);
 });

@@ -4,7 +4,7 @@ import { KvError } from '../values/errors.ts';
 
 /**
  * Adapts a message to a node with these features. The build for the web leaves this out, because only releases from 0.3.0 on take
- * WebSockets. So a feature of a later release needs a function that both builds use.
+ * WebSockets. So a feature of a later release goes into {@link withoutRelease4}.
  * @throws Error if the adapted message would mean something else
  */
 export function understoodWith(known: number, message: Message): Message {
@@ -43,6 +43,13 @@ export function understoodWith(known: number, message: Message): Message {
   // This node counts the time to live from the arrival of the request.
   const { deadline: _, ...rest } = understood;
   return rest;
+}
+
+/** Adapts a message to a node of release 0.3.0. Both builds use it. */
+export function withoutRelease4(known: number, message: Message): Message {
+  if (message.type !== 'change' || (known & features.release4) !== 0) return message;
+  const { wantsTurn: _, ...change } = message;
+  return change;
 }
 
 /** Returns the part of a trace that a node with these features accepts, or undefined if it accepts none. */

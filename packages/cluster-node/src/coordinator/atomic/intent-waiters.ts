@@ -4,6 +4,9 @@
  *
  * An older request aborts a younger one's attempt at once, and a younger one waits (wound-wait, Rosenkrantz et al.
  * 1978). So no requests wait for each other in a circle, and only an expiry aborts the oldest while its coordinator lives.
+ *
+ * A release wakes only the oldest waiters. Waking all would cost a round for every 31 of them, and all but one would
+ * wait again.
  */
 import { compareVersions, sameVersion, type Version } from '@kv/quorum';
 import type { Intent } from '@kv/wire';
@@ -42,10 +45,16 @@ interface Waiter {
 /** The waiters of one key. */
 interface Line {
   readonly recordKey: RecordKey;
-  readonly intent: Intent;
-  readonly waiters: Set<Waiter>;
+  /** The latest intent that blocked a request. */
+  intent: Intent;
+  /** When that intent first blocked one, in monotonic milliseconds. */
+  since: number;
+  /** The oldest first. */
+  readonly waiters: Waiter[];
+  /** The number of woken requests that have not had their round yet. */
+  trying: number;
   /** This member's current action on the intent. The steps that abort a younger attempt may be stuck at a dead member. */
-  readonly busy: Set<'wound' | 'look'>;
+  busy: Set<'wound' | 'look'>;
   timer?: Timer;
 }
 
@@ -66,20 +75,21 @@ export class IntentWaiters {
     const { clock, counters, timers } = this.#parts;
     const { plan, forwardedBy } = request;
     const line = this.#lineFor(plan.recordKey, intent);
+    const { waiters } = line;
     const leftMs = Math.max(0, request.deadline - clock.monotonicMs());
     const deadline = timers.set(leftMs, () => this.#leave(line, waiter, false));
     const waiter: Waiter = { priority, forwardedBy, deadline, retry };
-    line.waiters.add(waiter);
+    waiters.splice(waiters.findLastIndex((other) => comparePriorities(other.priority, priority) <= 0) + 1, 0, waiter);
     counters.intentWaits += 1;
     this.#reassure(forwardedBy);
-    if (comparePriorities(priority, intent) >= 0) return;
+    if (comparePriorities((waiters[0] ?? waiter).priority, intent) >= 0) return;
     this.#once(line, 'wound', () => this.#settler.wound(line.recordKey, intent));
   }
 
-  /** Lets the requests that wait for this attempt at a key try again. */
+  /** Lets the oldest requests that wait for this attempt at a key try again. */
   wake(recordKey: RecordKey, attempt: Version): void {
     const line = this.#lines.size === 0 ? undefined : this.#lines.get(nameOfKey(recordKey));
-    if (line !== undefined && sameVersion(line.intent.attempt, attempt)) this.#end(line);
+    if (line?.trying === 0 && sameVersion(line.intent.attempt, attempt)) this.#wakeOldest(line);
   }
 
   /**
@@ -88,49 +98,78 @@ export class IntentWaiters {
    */
   dismiss(member: string): void {
     for (const line of [...this.#lines.values()]) {
-      for (const waiter of line.waiters) if (waiter.forwardedBy === member) this.#leave(line, waiter, true);
+      for (const waiter of line.waiters.filter(({ forwardedBy }) => forwardedBy === member))
+        this.#leave(line, waiter, true);
     }
   }
 
   #leave(line: Line, waiter: Waiter, isDismissed: boolean): void {
-    waiter.deadline.cancel();
-    line.waiters.delete(waiter);
-    if (line.waiters.size === 0) this.#end(line);
-    waiter.retry(isDismissed);
+    const index = line.waiters.indexOf(waiter);
+    if (index < 0) return;
+    this.#take(line, index, 1);
+    waiter.retry(isDismissed, () => undefined);
+  }
+
+  #take(line: Line, start: number, count: number): Waiter[] {
+    const taken = line.waiters.splice(start, count);
+    for (const { deadline } of taken) deadline.cancel();
+    if (taken.length > 0 && line.waiters.length === 0) {
+      this.#lines.delete(nameOfKey(line.recordKey));
+      line.timer?.cancel();
+    }
+    return taken;
   }
 
   #lineFor(recordKey: RecordKey, intent: Intent): Line {
-    const name = nameOfKey(recordKey);
+    const [name, since] = [nameOfKey(recordKey), this.#parts.clock.monotonicMs()];
     const known = this.#lines.get(name);
-    if (known !== undefined && sameVersion(known.intent.attempt, intent.attempt)) return known;
-    // The key has changed hands at another member.
-    if (known !== undefined) this.#end(known);
-    const line: Line = { recordKey, intent, waiters: new Set(), busy: new Set() };
+    if (known !== undefined) {
+      return sameVersion(known.intent.attempt, intent.attempt)
+        ? known
+        : Object.assign(known, { intent, since, busy: new Set() });
+    }
+    const line: Line = { recordKey, intent, since, waiters: [], trying: 0, busy: new Set() };
     this.#lines.set(name, line);
     this.#lookLater(line);
     return line;
   }
 
-  /** The oldest waiter tries first. */
-  #end(line: Line): void {
-    const name = nameOfKey(line.recordKey);
-    if (this.#lines.get(name) === line) this.#lines.delete(name);
-    line.timer?.cancel();
-    const waiters = [...line.waiters].sort((a, b) => comparePriorities(a.priority, b.priority));
-    line.waiters.clear();
-    for (const { deadline } of waiters) deadline.cancel();
-    for (const { retry } of waiters) retry(false);
+  /**
+   * Wakes the waiters up to the second atomic change. The first takes the key, and the second reports the new intent by
+   * waiting again. If none of them waits again, the key is still free, and the next ones follow.
+   */
+  #wakeOldest(line: Line): void {
+    const freed = line.intent;
+    let attempts = 0;
+    const last = line.waiters.findIndex(
+      ({ priority }) => !sameVersion(priority.attempt, priority.operation) && ++attempts === 2,
+    );
+    const woken = this.#take(line, 0, last < 0 ? line.waiters.length : last + 1);
+    let [left, isAnyBlocked] = [woken.length, false];
+    line.trying += left;
+    const tried = (isBlocked: boolean): void => {
+      isAnyBlocked ||= isBlocked;
+      line.trying -= 1;
+      left -= 1;
+      if (left > 0 || isAnyBlocked) return;
+      // Requests may fail within the call, and a long line must not become a deep stack.
+      void Promise.resolve().then(() => line.intent === freed && this.#wakeOldest(line));
+    };
+    for (const { retry } of woken) retry(false, tried);
   }
 
   #lookLater(line: Line): void {
-    const { recordKey, intent, waiters } = line;
-    line.timer = this.#parts.timers.set(lookMs, () => {
+    const { clock, timers } = this.#parts;
+    line.timer = timers.set(lookMs, () => {
+      const { recordKey, intent, since, waiters } = line;
       this.#lookLater(line);
       for (const { forwardedBy } of waiters) this.#reassure(forwardedBy);
+      // The key changes hands, so its holder lives.
+      if (clock.monotonicMs() - since < lookMs / 2) return;
       this.#once(line, 'look', async () => {
         if (await this.#settler.isHeld(recordKey, intent.attempt))
           await this.#settler.settleIfAbandoned(recordKey, intent);
-        else this.#end(line);
+        else if (line.intent === intent) this.#wakeOldest(line);
       });
     });
   }

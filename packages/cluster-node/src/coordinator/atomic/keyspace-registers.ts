@@ -135,8 +135,9 @@ export class KeyspaceRegisters implements Registers {
       wakeWaiters();
       done({ receipt, ...result });
     };
+    const endsAttempt = !('operation' in action);
     const withdraw = strong.propose(
-      { request, change, bytes, deletes: !('operation' in action), done: ended },
+      { request, change, bytes, deletes: endsAttempt, turn: endsAttempt ? 'passes' : undefined, done: ended },
       { operation: 'operation' in action ? action.operation : attempt, attempt },
     );
     // The waiters line up right behind the release, so that no newcomer takes the key before them.

@@ -6,7 +6,7 @@ import type { ChangeRequest, ChangeResult, RequestOptions } from '../../base/req
 
 /** @throws RequestError NOT_SUPPORTED for a compressed value */
 export function changeRequest(
-  { operation, condition, to, deadline }: Change,
+  { operation, condition, to, deadline, wantsTurn }: Change,
   {
     keyspace,
     key,
@@ -15,12 +15,13 @@ export function changeRequest(
     tenant,
   }: Pick<RequestOptions, 'keyspace' | 'key' | 'timeoutMs' | 'traceparent' | 'tenant'>,
 ): ChangeRequest {
-  if (to.type !== 'put') return { operation, condition, to, keyspace, key, timeoutMs, traceparent, tenant };
+  if (to.type !== 'put') return { operation, condition, wantsTurn, to, keyspace, key, timeoutMs, traceparent, tenant };
   checkPlain(to);
   const { type, value, contentType, ttlMs } = to;
   return {
     operation,
     condition,
+    wantsTurn,
     to: { type, value, contentType, ttlMs, deadline },
     keyspace,
     key,

@@ -59,8 +59,11 @@ export interface RegisterReading {
 /** The request with the lower operation gets the key first. The attempt breaks a tie. */
 export type Priority = Pick<Intent, 'operation' | 'attempt'>;
 
-/** @param isDismissed true if the request must end, because the member that forwarded it seems dead */
-export type Retry = (isDismissed: boolean) => void;
+/**
+ * @param isDismissed true if the request must end, because the member that forwarded it seems dead
+ * @param tried called when the request has had its round: with true if it waits for an intent again
+ */
+export type Retry = (isDismissed: boolean, tried: (isBlocked: boolean) => void) => void;
 
 /** Helps a request for a single key that has found the intent of an atomic change. See ../atomic. */
 export interface Intents {

@@ -15,6 +15,8 @@ const decoder = new TextDecoder();
 export interface PlannedChange extends Pick<KeyChange, 'condition' | 'record' | 'sumIn'> {
   /** The client's stamp. If undefined, the client cannot retry the change, and this member stamps it. */
   readonly operation: Version | undefined;
+  /** See `ChangeRequest`. */
+  readonly wantsTurn?: boolean | undefined;
   /** The size of the value. */
   readonly bytes: number;
   /** Builds the message that forwards the change, with its stamp. Absent if the condition is a function, which cannot be sent. */
@@ -31,7 +33,7 @@ export interface PlannedChange extends Pick<KeyChange, 'condition' | 'record' | 
  */
 export function planChange(
   { codec, options }: Uses<'codec' | 'options'>,
-  { operation, condition = { type: 'none' }, key, to }: ChangeRequest,
+  { operation, condition = { type: 'none' }, key, to, wantsTurn }: ChangeRequest,
   keyspace: TopologyKeyspace,
   nowMs: number,
 ): PlannedChange {
@@ -48,11 +50,13 @@ export function planChange(
             condition,
             to: toForward(to),
             wantCurrent: true,
+            ...(wantsTurn === true && { wantsTurn }),
           } as const;
           return to.type !== 'put' || deadline === undefined ? change : { ...change, deadline };
         };
-  const needs = featureFor(condition, to);
-  if (to.type === 'delete') return { operation, condition, record: tombstoneRecord, bytes: 0, message, needs };
+  const needs = wantsTurn === true ? features.release4 : featureFor(condition, to);
+  if (to.type === 'delete')
+    return { operation, condition, record: tombstoneRecord, bytes: 0, message, needs, wantsTurn };
   if (to.type === 'add') {
     const record = sumsOf(to, deadline, codec);
     return { operation, condition, record, bytes: 0, message, needs, sumIn: (held) => numberIn(held, codec) };
@@ -61,7 +65,7 @@ export function planChange(
   checkValue(value, options.maxValueBytes);
   checkContentType(contentType);
   const record = valueRecords({ contentType, value, deadline }, keyspace.compressed ? codec : noCodec);
-  return { operation, condition, record, bytes: value.length, message, needs, deadline };
+  return { operation, condition, record, bytes: value.length, message, needs, deadline, wantsTurn };
 }
 
 function featureFor(condition: KeyChange['condition'], to: ChangeRequest['to']): number | undefined {

@@ -1,7 +1,6 @@
 /**
  * Queues the changes that this member proposes, per key: two concurrent rounds would only outbid each other. The
- * changes that arrive during a round are batched into the next one. The queue is bounded in changes per key, and in
- * bytes over all keys.
+ * changes that arrive during a round are batched into the next one. The queues of all keys share a limit of bytes.
  */
 import {
   type Change,
@@ -57,9 +56,9 @@ interface Waiting extends Sleeper {
   held: RegisterValue | undefined;
 }
 
-/** The queue length per key. A higher limit means longer waits and fewer refusals. */
-const maxWaiting = 128;
 const maxWaitingBytes = 64 * 1024 * 1024;
+/** About the memory of a queued change without its value. */
+const overheadBytes = 2048;
 /**
  * A register can remember the operations of two rounds of this size, so a change whose answer is lost can be retried.
  */
@@ -127,12 +126,12 @@ export class ProposalQueue {
   }
 
   run(job: Proposal): void {
-    const { request, bytes } = job;
+    const { request } = job;
+    const bytes = job.bytes + overheadBytes;
     const { alarm, counters } = this.#dependencies;
     const key = nameOfKey(request.plan.recordKey);
     const round = this.#rounds.get(key);
-    const hasRoom =
-      round === undefined || (round.queued.length < maxWaiting && this.#waitingBytes + bytes <= maxWaitingBytes);
+    const hasRoom = round === undefined || this.#waitingBytes + bytes <= maxWaitingBytes;
     const failure = !this.isReachable(request.plan) ? 'too-few-voters' : hasRoom ? undefined : 'busy';
     if (failure === 'busy') counters.busyRefusals += 1;
     if (failure !== undefined) return job.done(failure, emptyReceipt(request.plan));
@@ -170,7 +169,7 @@ export class ProposalQueue {
     const { ballots, clock, random, timers } = this.#dependencies;
     const round = new Round(waiting, clock.monotonicMs());
     const { batch, plan } = round;
-    for (const { job } of batch) this.#waitingBytes -= job.bytes;
+    for (const { job } of batch) this.#waitingBytes -= job.bytes + overheadBytes;
     this.#rounds.set(key, round);
     const last = this.#lastRounds.take(key, plan.epoch);
     const { proposer, above } = ballots.next();
@@ -292,7 +291,7 @@ export class ProposalQueue {
     const queue = isInBatch ? batch : queued;
     queue.splice(queue.indexOf(expired), 1);
     this.#dependencies.alarm.delete(expired);
-    if (!isInBatch) this.#waitingBytes -= job.bytes;
+    if (!isInBatch) this.#waitingBytes -= job.bytes + overheadBytes;
     job.done('deadline', isInBatch ? round.receipt() : emptyReceipt(job.request.plan));
   }
 }

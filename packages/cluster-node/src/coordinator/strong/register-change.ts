@@ -57,6 +57,8 @@ export type ChangeOutcome =
   /** An atomic change holds the key. Nothing was done, and nothing is remembered. */
   | { readonly outcome: 'blocked'; readonly intent: PendingIntent };
 
+export type ConflictOutcome = Extract<ChangeOutcome, { outcome: 'conflict' }>;
+
 type ChangeStep = Change<RegisterValue, ChangeOutcome>;
 type Applied = Extract<ChangeMemory, { outcome: 'applied' }>;
 type Conflict = Extract<ChangeMemory, { outcome: 'conflict' }>;
@@ -118,6 +120,16 @@ export function changeOnce(change: KeyChange): (current: RegisterValue | undefin
 export function withoutExpired(current: RegisterValue | undefined, nowMs: number): RegisterValue | undefined {
   if (current === undefined || !isExpired(current, nowMs) || pendingIntentIn(current) !== undefined) return current;
   return { ...current, ...tombstoneRecord(versionOfMeta(current.meta)) };
+}
+
+/** Returns the conflict of a condition with a register whose value has not expired, or undefined if the condition holds. */
+export function conflictWith(
+  condition: RequestCondition,
+  live: RegisterValue | undefined,
+): ConflictOutcome | undefined {
+  if (holdsFor(condition, live?.meta)) return undefined;
+  if (live === undefined || isTombstoneMeta(live.meta)) return { outcome: 'conflict' };
+  return { outcome: 'conflict', version: versionOfMeta(live.meta), current: { meta: live.meta, value: live.value } };
 }
 
 /** @param meta of the key's value or tombstone, if it has one */

@@ -6,8 +6,9 @@
  * majority holds the same value (strong-read.ts). Otherwise a full round confirms a value first.
  *
  * An atomic change of several keys (../atomic) may hold a key with an intent. Changes wait for it, and reads look past it.
+ * A writer that has lost a compare-and-set may claim the key's next turn (key-turns.ts).
  */
-import { type Version, zeroStamp } from '@kv/quorum';
+import { type Receipt, type Version, zeroStamp } from '@kv/quorum';
 import { type AtomicStep, features, type Intent, type RegisterValue, versionOfMeta } from '@kv/wire';
 import { changeCounters, countAnswer, countStoredRead } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
@@ -19,20 +20,24 @@ import { appliedResult } from './change-messages.ts';
 import type {
   Priority,
   RegisterReading,
+  Retry,
   StampedChange,
   StrongDependencies,
   StrongRequest,
   Withdraw,
 } from './dependencies.ts';
 import { forward, type Forwardable, forwardToOwner, type LinkTimes } from './forward-change.ts';
+import { KeyTurns } from './key-turns.ts';
 import type { PlannedChange } from './plan-change.ts';
 import { emptyReceipt, type Proposal, ProposalQueue } from './proposal-queue.ts';
-import { type ChangeOutcome, withoutExpired } from './register-change.ts';
+import { type ChangeOutcome, type ConflictOutcome, conflictWith, withoutExpired } from './register-change.ts';
 import { StrongRead } from './strong-read.ts';
 
 /** A proposal whose `change` calls `block`, and changes nothing, if it must wait for an intent. */
 export interface Blockable extends Omit<Proposal, 'change'> {
   readonly change: (current: RegisterValue | undefined, block: (intent: Intent) => void) => RegisterValue | undefined;
+  /** A step that ends an atomic change passes all turns, and a claim begins one. Default: it waits for the present turn. */
+  readonly turn?: 'passes' | 'claims' | undefined;
 }
 
 const oldest: Version = { ...zeroStamp, actor: '0'.repeat(32) };
@@ -42,6 +47,7 @@ const expiryPriority: Priority = { operation: oldest, attempt: oldest };
 export class StrongCoordinator {
   readonly #dependencies: StrongDependencies;
   readonly #queue: ProposalQueue;
+  readonly #turns: KeyTurns;
   readonly #links: LinkTimes = {
     lostAt: new Map(),
     answeredAt: new Map(),
@@ -62,6 +68,7 @@ export class StrongCoordinator {
   constructor(dependencies: StrongDependencies) {
     this.#dependencies = dependencies;
     this.#queue = new ProposalQueue(dependencies);
+    this.#turns = new KeyTurns(dependencies, this.#queue);
   }
 
   /** See {@link ProposalQueue.roundMs}. */
@@ -126,9 +133,12 @@ export class StrongCoordinator {
         // The owners must agree on the expiry, and cannot before the intent is gone.
         if (clock.monotonicMs() >= request.deadline) return done({ failure: 'deadline', receipt }, nowMs);
         const blocker = pendingIntentIn(value);
-        const again = (): void => this.readCommitted(request, done);
-        if (blocker === undefined) again();
-        else atomic.wait(request, blocker, expiryPriority, again);
+        if (blocker === undefined) return this.readCommitted(request, done);
+        const again: Retry = (_, tried) => {
+          this.readCommitted(request, done);
+          tried(false);
+        };
+        atomic.wait(request, blocker, expiryPriority, again);
       };
       atomic.readPast(request, found, intent).then(finish, (error: unknown) => {
         if (!(error instanceof RequestError)) throw error;
@@ -208,19 +218,47 @@ export class StrongCoordinator {
         if (change.operation === undefined && !isProposed) this.change(request, change, done, true);
         else answer({ outcome: 'unknown', reason: isProposed ? 'outbid' : 'forgotten', receipt });
       } else if (made.outcome === 'conflict') {
-        const { current, ...conflict } = made;
-        const opened = current && openRecord(current, codec, nowMs);
-        answer({ receipt, ...conflict, ...(opened !== undefined && { current: opened }) });
+        if (change.wantsTurn !== true) return report(made, receipt);
+        const lost = made;
+        withdraw = this.#claimTurn({ request, change, operation }, nowMs, (fresh) => report(fresh ?? lost, receipt));
       }
     };
+    const report = ({ current, ...conflict }: ConflictOutcome, receipt: Receipt): void => {
+      const opened = current && openRecord(current, codec, nowMs);
+      answer({ receipt, ...conflict, ...(opened !== undefined && { current: opened }) });
+    };
     const proposal = { request, change: make, bytes, deletes: record === tombstoneRecord, done: ended };
-    return this.propose(proposal, { operation, attempt: operation });
+    let withdraw: Withdraw | undefined;
+    const withdrawFirst = this.propose(proposal, { operation, attempt: operation });
+    return () => (withdraw ?? withdrawFirst)();
+  }
+
+  /**
+   * Waits for the turn of a change that had a conflict, and reads the key again.
+   * @param done gets the conflict with the present value, or nothing if the turn has not come or the condition holds now
+   */
+  #claimTurn(
+    { request, change: { condition }, operation }: Omit<StampedChange, 'done'>,
+    nowMs: number,
+    done: (conflict?: ConflictOutcome) => void,
+  ): Withdraw {
+    let live: RegisterValue | undefined;
+    const change: Blockable['change'] = (current, block) => {
+      live = withoutExpired(current, nowMs);
+      const intent = pendingIntentIn(live);
+      if (intent !== undefined) block(intent);
+      return live;
+    };
+    const ended: Proposal['done'] = (failure) =>
+      done(failure === undefined ? conflictWith(condition, live) : undefined);
+    const claim = { request, change, bytes: 0, deletes: false, turn: 'claims', done: ended } as const;
+    return this.propose(claim, { operation, attempt: operation });
   }
 
   /** Runs a proposal, and repeats it for as long as an intent blocks it. */
   propose(proposal: Blockable, priority: Priority): Withdraw {
     const { atomic, clock } = this.#dependencies;
-    const { request, bytes, deletes } = proposal;
+    const { request, bytes, deletes, turn } = proposal;
     let blocker: Intent | undefined;
     const block = (intent: Intent): void => void (blocker = intent);
     const change: Proposal['change'] = (current) => {
@@ -233,18 +271,30 @@ export class StrongCoordinator {
       isEnded = true;
       proposal.done(failure, receipt);
     };
+    let tried: Parameters<Retry>[1] | undefined;
     const done: Proposal['done'] = (failure, receipt) => {
-      const intent = blocker;
-      blocker = undefined;
+      const [intent, report] = [blocker, tried];
+      blocker = tried = undefined;
       // Full disks refuse to confirm the intent, yet let it be aborted. A commit counts only once it is confirmed.
       const mayWait = failure === undefined || (failure === 'too-few-voters' && intent?.state === 'pending');
-      if (isEnded || intent === undefined || !mayWait) return end(failure, receipt);
-      atomic.wait(request, intent, priority, (isDismissed) => {
-        if (isDismissed || clock.monotonicMs() >= request.deadline) end('deadline', receipt);
-        else if (!isEnded) this.#queue.run({ request, change, bytes, deletes, done });
-      });
+      const isBlocked = !isEnded && intent !== undefined && mayWait;
+      if (!isBlocked) end(failure, receipt);
+      else {
+        atomic.wait(request, intent, priority, (isDismissed, onTried) => {
+          tried = onTried;
+          if (isDismissed || isEnded || clock.monotonicMs() >= request.deadline) done('deadline', receipt);
+          else run();
+        });
+      }
+      report?.(isBlocked);
     };
-    this.#queue.run({ request, change, bytes, deletes, done });
+    const timeOut = (): void => done('deadline', emptyReceipt(request.plan));
+    const begin = (): void => (isEnded ? timeOut() : this.#queue.run({ request, change, bytes, deletes, done }));
+    const run = (): void => {
+      if (turn === 'passes') begin();
+      else this.#turns.enter({ request, operation: priority.operation, isClaim: turn === 'claims', begin, timeOut });
+    };
+    run();
     return () => {
       if (isEnded) return false;
       isEnded = true;

@@ -31,6 +31,8 @@ export interface OrderedClient extends Client {
   increment(key: string): Promise<boolean | undefined>;
   /** Reads two counters, and moves 1 between them in one step. @returns false if one of them had changed meanwhile */
   transfer(from: string, to: string): Promise<boolean>;
+  /** Writes a row and adds one to a counter, in one step without checks. Absent if the system cannot add. */
+  saveAndCount?(row: string, counter: string): Promise<unknown>;
   readCounter(key: string): Promise<number>;
   /** Reads up to `count` entries of a group from the key on. @returns how many */
   readPage(group: string, from: string, count: number): Promise<number>;

@@ -79,6 +79,10 @@ export class OurClient implements OrderedClient {
     }
   }
 
+  saveAndCount(row: string, counter: string): Promise<unknown> {
+    return this.#counters.atomic().set(row, 1).increment(counter).commit();
+  }
+
   async readCounter(key: string): Promise<number> {
     return (await this.#counters.get(key)) ?? 0;
   }

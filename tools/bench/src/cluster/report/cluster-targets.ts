@@ -42,6 +42,7 @@ export const targets: readonly ClusterTarget[] = [
   { workload: 'get-one-tls', valueBytes: 100, against: 'plain', must: 0.7, aim: 0.9, unit: '×' },
   { workload: 'increment-hot', valueBytes: 100, against: 'etcd', must: 5, aim: 20, unit: '×' },
   { workload: 'atomic-2', valueBytes: 100, against: 'etcd', must: 0.5, aim: 1, unit: '×' },
+  { workload: 'atomic-hot', valueBytes: 100, against: 'atomic-2', figure: 'speed', must: 0.5, aim: 1, unit: '×' },
 ];
 
 export function hasTarget(workload: string, valueBytes: number): boolean {

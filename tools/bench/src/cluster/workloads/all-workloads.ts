@@ -2,6 +2,7 @@
 import type { Caller, ReadLevel } from '../clients/client.ts';
 import { diskEngines, type EngineName, securedEngines } from '../engines.ts';
 import { httpGet, httpPut } from './http.ts';
+import { atomicHot } from './atomic-hot.ts';
 import { incrementHot } from './increment-hot.ts';
 import { respWorkloads } from './resp.ts';
 import { orderedScans } from './scan-ordered.ts';
@@ -107,6 +108,7 @@ export const workloads: readonly Workload[] = [
   ...withOneToo(compareAndSet),
   incrementHot,
   transfers,
+  atomicHot,
   { ...scanPage, callers: manyCallers },
   ...watches,
   ycsb('a', 0.5),

@@ -230,7 +230,11 @@ export function changeFailed(
 ): Problem {
   const { needed, got } = receipt;
   const meant = outcome === 'unknown' ? 'the change may have been made' : 'nothing was changed';
-  const detail = `needed ${needed} of the key's owners to agree, got ${got}: ${failureDetails[reason]}; ${meant}`;
+  const cause =
+    got < needed
+      ? `needed ${needed} of the key's owners to agree, got ${got}`
+      : 'the change waited for its turn behind other changes of the key';
+  const detail = `${cause}: ${failureDetails[reason]}; ${meant}`;
   const members = { outcome, ...receiptMembers(receipt, nameOf) };
   const isFull = outcome === 'unavailable' && diskIsFullEverywhere(receipt.replicas);
   // BUSY promises that nothing was done, so an unknown outcome must not use it.
