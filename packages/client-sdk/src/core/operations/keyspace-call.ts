@@ -123,6 +123,11 @@ export class KeyspaceCall {
     return this.#read(message, judgeScan, route);
   }
 
+  /** The deadline of a value that is written now; Infinity for a time to live of 0, and NaN if the nodes tell no time. */
+  deadlineAfter(ttlMs: number): number {
+    return ttlMs === 0 ? Infinity : (this.#dependencies.clock.deadlineAfter(ttlMs) ?? NaN);
+  }
+
   /**
    * In an eventual keyspace: rewrites a value that was just read, with a new time to live. The stamp lies in the past,
    * so that writes since the read win over it, and so do writes that the read missed.

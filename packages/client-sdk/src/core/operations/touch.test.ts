@@ -1,5 +1,5 @@
 import { compareVersions } from '@kv/quorum';
-import { features, type Message, packQuorum } from '@kv/wire';
+import { encodeRecordMeta, features, type Message, packQuorum } from '@kv/wire';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { aVersion, found, writeReply } from '../../testing/fake-answers.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
@@ -79,6 +79,25 @@ describe('touch', () => {
     });
     expect(await cluster.settle(values.touch('a', { ttlMs: 1 }))).toBe(false);
     expect(puts()).toHaveLength(1);
+  });
+
+  it('ends when a touch that began later has won', async () => {
+    for (const node of cluster.nodes) node.features |= features.deadlines;
+    values = (await cluster.connect()).keyspace();
+    const winner = { ...aVersion, ms: 5 };
+    const content = { contentType: 'text/plain', codec: 0, rawLength: stored.length };
+    cluster.everywhere((message, node) => {
+      if (message.type !== 'get') return writeReply(cluster, 'superseded', { winner })(message, node);
+      // The first two reads find earlier touches.
+      const deadline =
+        puts().length < 2
+          ? cluster.time.clock.wallMs() + 1000
+          : (puts()[1]?.deadline ?? cluster.time.clock.wallMs() + 9000);
+      const meta = encodeRecordMeta({ kind: 'value', version: aVersion, deadline, ...content });
+      return { type: 'get-reply', found: 'found', meta, value: stored, receipt: cluster.receipt(2, 2) };
+    });
+    expect(await cluster.settle(values.touch('a', { ttlMs: 9000 }))).toBe(true);
+    expect(puts()).toHaveLength(2);
   });
 
   it('of a key without a value writes nothing', async () => {

@@ -3,7 +3,7 @@ import { answersNeeded, type ConsistencyLevel, majority } from '@kv/quorum';
 import { isCentreLevel } from '@kv/wire';
 import { refuseCondition } from '../values/conditions.ts';
 import { KvError } from '../values/errors.ts';
-import type { Conditions, ReadOptions, WriteOptions } from '../values/options.ts';
+import { checkedTtl, type Conditions, type ReadOptions, type WriteOptions } from '../values/options.ts';
 import type { EncodedValue } from '../values/value.ts';
 import type { KeyspaceCall } from './keyspace-call.ts';
 import type { CurrentValue } from './update.ts';
@@ -35,9 +35,14 @@ export async function touch(call: KeyspaceCall, key: Uint8Array, options: TouchO
   refuseCondition(call.keyspace, options);
   const careful = { ...options, ...carefulRead(level, replicas) };
   const isExplicit = options.r !== undefined || options.level !== undefined;
-  for (let reading: TouchOptions = isExplicit ? options : careful; ; reading = careful) {
-    const found = await call.read(key, reading);
+  const wantedMs = checkedTtl(options.ttlMs ?? ttlMs);
+  const earliest = call.deadlineAfter(wantedMs);
+  for (let tries = 0; ; tries += 1) {
+    const found = await call.read(key, isExplicit && tries === 0 ? options : careful);
     if (!found.found) return false;
+    // Another touch has set a deadline that this call could have set. Many touches of one key would else compete for ever.
+    const { deadline = Infinity } = found;
+    if (tries > 0 && deadline >= earliest && deadline <= call.deadlineAfter(wantedMs)) return true;
     // If another write won, its time to live started before this call's. So the loop touches that value too.
     if ((await call.rewrite(key, found, options)).outcome === 'applied') return true;
   }

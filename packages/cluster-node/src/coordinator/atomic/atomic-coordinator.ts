@@ -131,6 +131,10 @@ export class AtomicCoordinator implements Intents, Settler {
     this.#shared.waiters.wait(request, intent, priority, retry);
   }
 
+  reassure(member: string | undefined): void {
+    this.#shared.waiters.reassure(member);
+  }
+
   /** Returns the register of a key, with its intent. It rejects like the methods of {@link KeyspaceRegisters}. */
   readRegister({ keyspaceId, key }: RecordKey): Promise<RegisterReading> {
     return this.#registers({ keyspaceId }).read(key);

@@ -81,7 +81,7 @@ export class IntentWaiters {
     const waiter: Waiter = { priority, forwardedBy, deadline, retry };
     waiters.splice(waiters.findLastIndex((other) => comparePriorities(other.priority, priority) <= 0) + 1, 0, waiter);
     counters.intentWaits += 1;
-    this.#reassure(forwardedBy);
+    this.reassure(forwardedBy);
     if (comparePriorities((waiters[0] ?? waiter).priority, intent) >= 0) return;
     this.#once(line, 'wound', () => this.#settler.wound(line.recordKey, intent));
   }
@@ -163,7 +163,7 @@ export class IntentWaiters {
     line.timer = timers.set(lookMs, () => {
       const { recordKey, intent, since, waiters } = line;
       this.#lookLater(line);
-      for (const { forwardedBy } of waiters) this.#reassure(forwardedBy);
+      for (const { forwardedBy } of waiters) this.reassure(forwardedBy);
       // The key changes hands, so its holder lives.
       if (clock.monotonicMs() - since < lookMs / 2) return;
       this.#once(line, 'look', async () => {
@@ -181,7 +181,7 @@ export class IntentWaiters {
   }
 
   /** A member that hears nothing of a forwarded change makes it itself, and would outbid this one on a busy key. */
-  #reassure(member: string | undefined): void {
+  reassure(member: string | undefined): void {
     const { clock, peers } = this.#parts;
     const now = clock.monotonicMs();
     if (member === undefined || now - (this.#reassuredAt.get(member) ?? Number.NEGATIVE_INFINITY) < lookMs / 2) return;

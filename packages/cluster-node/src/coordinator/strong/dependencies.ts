@@ -73,4 +73,6 @@ export interface Intents {
    * Calls `retry` once: when the intent may be gone, and by the deadline of the request at the latest.
    */
   wait(request: StrongRequest, intent: Intent, priority: Priority, retry: Retry): void;
+  /** Tells a member that the changes which it has forwarded wait here, so that it does not make them itself. */
+  reassure(member: string | undefined): void;
 }

@@ -128,3 +128,16 @@ it('waiting changes whose checks fail do not hold up those behind them', async (
   await until(() => failing.every(({ result }) => result?.outcome === 'conflict'));
   expect(holder.result?.outcome).toBe('applied');
 });
+
+it('a claim that is repeated through the other nodes gets one turn', async () => {
+  await run(increment(first, 0));
+  const startedAt = now();
+  const claims = [1, 2, 3].flatMap((client) => {
+    const operation = { ms: cluster.time.wallMs(), counter: 0, actor: `${client}`.padStart(32, 'c') };
+    return cluster.members.map((at) =>
+      ask(at, client, { to: seven, condition: { type: 'version', version: outdated }, wantsTurn: true, operation }),
+    );
+  });
+  await run(Promise.all(claims));
+  expect(now() - startedAt).toBeLessThan(300);
+});

@@ -5,11 +5,11 @@
  *
  * Turns exist only in the memory of the proposer. They decide who goes first, and never whether a change is correct.
  */
-import { sameVersion, type Version } from '@kv/quorum';
+import { compareVersions, type Version } from '@kv/quorum';
 import type { Uses } from '../../base/basics.ts';
 import type { Timer } from '../../base/ports.ts';
 import { nameOfKey } from '../../base/range.ts';
-import type { StrongRequest } from './dependencies.ts';
+import type { Intents, StrongRequest } from './dependencies.ts';
 
 /** Longer: slower and more distant writers can use their turns. Shorter: a turn that is not used delays the others less. */
 const minTurnMs = 100;
@@ -27,65 +27,80 @@ export interface Writer {
   readonly timeOut: () => void;
 }
 
-interface Turn {
-  /** The operation of the claim. */
-  readonly holder: Version;
-  readonly timer: Timer;
+/** The writers of a key, from its first claim until no claim is left. */
+interface Line {
   /** In the order of their arrival, each with the timer of its deadline. */
   readonly waiting: Map<Writer, Timer>;
+  /** The latest operations that got a turn, the present one last. A client that waits repeats its request through other nodes. */
+  readonly served: Version[];
+  /** Ends the present turn. */
+  timer?: Timer;
+}
+
+const maxServed = 64;
+
+interface TurnParts extends Uses<'clock' | 'timers'> {
+  readonly atomic: Pick<Intents, 'reassure'>;
 }
 
 export class KeyTurns {
-  readonly #parts: Uses<'clock' | 'timers'>;
+  readonly #parts: TurnParts;
   readonly #rounds: { readonly roundMs: number };
-  readonly #turns = new Map<string, Turn>();
+  readonly #lines = new Map<string, Line>();
 
-  constructor(parts: Uses<'clock' | 'timers'>, rounds: { readonly roundMs: number }) {
+  constructor(parts: TurnParts, rounds: { readonly roundMs: number }) {
     this.#parts = parts;
     this.#rounds = rounds;
   }
 
   enter(writer: Writer): void {
     const { request, operation, isClaim } = writer;
-    if (this.#turns.size === 0 && !isClaim) return writer.begin();
+    if (this.#lines.size === 0 && !isClaim) return writer.begin();
     const key = nameOfKey(request.plan.recordKey);
-    const turn = this.#turns.get(key);
-    if (turn === undefined) return isClaim ? this.#grant(key, writer, new Map()) : writer.begin();
-    if (sameVersion(operation, turn.holder)) return writer.begin();
-    if (!isClaim && operation.actor === turn.holder.actor) {
+    const line = this.#lines.get(key);
+    if (line === undefined && !isClaim) return writer.begin();
+    if (line === undefined) return this.#grant(key, { waiting: new Map(), served: [] }, [writer]);
+    // A repeated request has had its conflict, so it changes nothing.
+    if (line.served.some((served) => compareVersions(served, operation) === 0)) return writer.begin();
+    const holder = line.served.at(-1);
+    if (!isClaim && operation.actor === holder?.actor && compareVersions(operation, holder) > 0) {
+      line.timer?.cancel();
       writer.begin();
-      return this.#end(key, turn);
+      return this.#endTurn(key, line);
     }
     const { clock, timers } = this.#parts;
-    const { waiting } = turn;
     const timeOut = (): void => {
-      waiting.delete(writer);
+      line.waiting.delete(writer);
       writer.timeOut();
     };
-    waiting.set(writer, timers.set(Math.max(0, request.deadline - clock.monotonicMs()), timeOut));
+    line.waiting.set(writer, timers.set(Math.max(0, request.deadline - clock.monotonicMs()), timeOut));
   }
 
-  #grant(key: string, writer: Writer, waiting: Turn['waiting']): void {
+  /** @param claims of one operation */
+  #grant(key: string, line: Line, claims: readonly Writer[]): void {
     const turnMs = Math.min(maxTurnMs, Math.max(minTurnMs, roundsInTurn * this.#rounds.roundMs));
-    const timer = this.#parts.timers.set(turnMs, () => this.#end(key, turn));
-    const turn: Turn = { holder: writer.operation, timer, waiting };
-    this.#turns.set(key, turn);
-    writer.begin();
+    this.#lines.set(key, line);
+    if (line.served.push((claims[0] as Writer).operation) > maxServed) line.served.shift();
+    line.timer?.cancel();
+    line.timer = this.#parts.timers.set(turnMs, () => this.#endTurn(key, line));
+    for (const claim of claims) claim.begin();
   }
 
-  #end(key: string, turn: Turn): void {
-    const { timer, waiting } = turn;
-    // A change that fails at once may have ended the turn already.
-    if (this.#turns.get(key) !== turn) return;
-    timer.cancel();
+  #endTurn(key: string, line: Line): void {
+    const { waiting } = line;
     const writers = [...waiting.keys()];
-    const [passing, next] = [writers.filter(({ isClaim }) => !isClaim), writers.find(({ isClaim }) => isClaim)];
-    for (const writer of next === undefined ? passing : [...passing, next]) {
+    const next = writers.find(({ isClaim }) => isClaim)?.operation;
+    const passing = writers.filter(({ isClaim }) => !isClaim);
+    const claims = writers.filter(
+      ({ isClaim, operation }) => isClaim && next && compareVersions(operation, next) === 0,
+    );
+    for (const writer of [...passing, ...claims]) {
       waiting.get(writer)?.cancel();
       waiting.delete(writer);
     }
-    if (next === undefined) this.#turns.delete(key);
+    for (const { request } of waiting.keys()) this.#parts.atomic.reassure(request.forwardedBy);
+    if (next === undefined && this.#lines.get(key) === line) this.#lines.delete(key);
     for (const writer of passing) writer.begin();
-    if (next !== undefined) this.#grant(key, next, waiting);
+    if (next !== undefined) this.#grant(key, line, claims);
   }
 }
