@@ -14,6 +14,8 @@ export interface MoveFacts {
   readonly isUp: (member: string) => boolean;
   /** True if the member has been silent for so long that no step waits for it. */
   readonly isAway: (member: string) => boolean;
+  /** See {@link Situation.mayHoldRequests}. */
+  readonly mayHoldRequests?: boolean;
   /** True if the member has reported this progress for the range's step that began in the epoch `since`. */
   readonly hasDone: (member: string, range: Range, since: number, what: MoveReport['done']) => boolean;
   /** True while the member receives no copies, because its disk lacks room. Default: false. */
@@ -65,7 +67,7 @@ export function advance(topology: PlacedTopology, facts: MoveFacts): TopologySta
     const goal = topology.targetOwners(keyspace, partition).map((id) => indexes.get(id) ?? vacant);
     const mayBegin = (member: number): boolean => !elastic.paused && (busy.get(member) ?? 0) < maxSteps;
     const situation: Situation = {
-      ...{ epoch, goal },
+      ...{ epoch, goal, mayHoldRequests: facts.mayHoldRequests === true },
       isUp: (member) => facts.isUp(idOf(member)) && (step !== undefined || mayBegin(member)),
       isAway: (member) => facts.isAway(idOf(member)),
       hasDone: hasDoneIn(range),

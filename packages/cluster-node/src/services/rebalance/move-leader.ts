@@ -6,12 +6,13 @@ import { features, type MoveReport, type MovesTold, type TopologyState } from '@
 import type { Uses } from '../../base/basics.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import { numberOfRange } from '../../base/range.ts';
+import type { Steps } from '../../base/time-slices.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { TopologyChanger } from '../../cluster/consensus/topology-changer.ts';
 import type { Incarnations } from '../../cluster/membership/incarnations.ts';
 import { maxRanges } from '../../cluster/topology/change-keyspace.ts';
 import { copiesOf, countCopies } from '../../cluster/topology/data-centres.ts';
-import { emptyElastic, growRing, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
+import { emptyElastic, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
 import { isLeaving } from '../../cluster/topology/places.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
@@ -20,6 +21,7 @@ import type { Room } from '../room/room.ts';
 import { advance, type MoveFacts } from './advance.ts';
 import { withoutIdle } from './member-change.ts';
 import { isOver } from './next-places.ts';
+import { evenRing, growRingPast, isEven, type RingChange } from './partial-ring.ts';
 
 type Next = (current: TopologyState) => TopologyState;
 
@@ -29,6 +31,8 @@ export interface MoveLeaderParts extends Uses<'clock' | 'ready' | 'self' | 'slic
   readonly leader: () => string | undefined;
   readonly incarnations: Incarnations;
   readonly room: Pick<Room, 'isLacking'>;
+  /** If it acts, joins go on while a member is down. An operator who adds a server can remove or replace that member instead. */
+  readonly scaling?: { readonly acts: boolean };
   readonly stateOf: StateOf;
   readonly topology: () => PlacedTopology;
 }
@@ -62,9 +66,20 @@ export class MoveLeader {
   #scanAt = 0;
   /** The members and the numbers of copies for which the ring was last computed. */
   #computedFor = '';
+  /** True since a join has left the shares uneven. Every member tracks this, because it may lead later. */
+  #isPartial = false;
+  /** The number of members on the ring of the last topology. */
+  #ringSize = Number.POSITIVE_INFINITY;
 
   constructor(parts: MoveLeaderParts) {
     this.#parts = parts;
+  }
+
+  /** Call it with the first topology, and with each new one. */
+  follow({ state }: PlacedTopology): void {
+    const { size } = new Set(state.owners);
+    this.#isPartial = (this.#isPartial || size > this.#ringSize) && !isEven(state);
+    this.#ringSize = size;
   }
 
   /** Records a member's progress report. */
@@ -92,7 +107,7 @@ export class MoveLeader {
     if (this.#isBusy || now < this.#scanAt || (now < this.#nextAt && !this.#isHalfOver(state))) return;
     this.#trackSilence(state, now);
     if (state.elastic === undefined) return this.#correctFirstLayout(current, now);
-    if (this.#changeRing(state)) return;
+    if (this.#changeRing(state) || this.#completeShares(state)) return;
     const next = this.#steps(current, now).find((step) => step(state) !== state);
     if (next === undefined) this.#scanAt = now + rescanMs;
     else this.#agree(next);
@@ -171,22 +186,49 @@ export class MoveLeader {
       .filter(({ id }, index) => isMisplaced(id, index))
       .map(({ id }) => id)
       .join();
+    const down = this.#growsPastDown(state)
+      ? state.members.flatMap(({ id }, at) => (ringMembers.has(at) && !isUp(id) ? [id] : []))
+      : [];
     // A leaving member keeps its share while too few others could hold the copies. So the numbers of copies are part of
     // the input.
-    const input = names && JSON.stringify([names, state.keyspaces.map((each) => copiesOf(state, each))]);
+    const input = names && JSON.stringify([names, down, state.keyspaces.map((each) => copiesOf(state, each))]);
     if (input === this.#computedFor) return false;
     this.#computedFor = input;
     if (names === '') return false;
+    this.#agreeOnRing(state, growRingPast(down, state, isUp));
+    return true;
+  }
+
+  #growsPastDown({ elastic = emptyElastic }: TopologyState): boolean {
+    return this.#parts.scaling?.acts === true && elastic.leaving.length === 0;
+  }
+
+  /**
+   * Gives the members that joined while others were down the rest of their share, once all are back.
+   * @returns true if the next epoch is for that ring
+   */
+  #completeShares(state: TopologyState): boolean {
+    if (!this.#isPartial || !this.#growsPastDown(state) || state.elastic?.moving.length !== 0) return false;
+    if (state.members.some(({ id }) => this.#parts.stateOf(id) !== 'alive')) return false;
+    // One attempt is enough, and an operator may cancel its moves.
+    this.#agreeOnRing(state, evenRing(state), () => (this.#isPartial = false));
+    return true;
+  }
+
+  #agreeOnRing(state: TopologyState, steps: Steps<RingChange | undefined>, onProposed?: () => void): void {
     this.#isBusy = true;
-    void this.#parts.slices.run(growRing(state, isUp)).then((grown) =>
+    void this.#parts.slices.run(steps).then((ring) => {
+      if (ring === undefined) return void (this.#isBusy = false);
       this.#agree((current) => {
-        if (current.epoch === state.epoch) return withRing(current, grown);
+        if (current.epoch === state.epoch) {
+          onProposed?.();
+          return withRing(current, ring);
+        }
         // Another epoch was agreed on meanwhile. The next tick computes the ring again.
         this.#computedFor = '';
         return current;
-      }),
-    );
-    return true;
+      });
+    });
   }
 
   /** The functions that compute the next epoch. The first one that changes anything is used: moves go before voters and members. */
@@ -199,6 +241,7 @@ export class MoveLeader {
       isAway: (member) => silentMs(member) >= awayMs,
       hasDone: this.#hasDone,
       lacksRoom: (member) => this.#parts.room.isLacking(member),
+      mayHoldRequests: this.#growsPastDown(topology.state),
     };
     const departures = {
       // A member that never started keeps no hints, and cannot say so. A member that is down may have met only other members, and may still

@@ -23,6 +23,8 @@ export interface Situation {
   readonly isAway: (member: number) => boolean;
   /** True if the member has reported this progress for the step that began in the epoch `since`. */
   readonly hasDone: (member: number, since: number, what: 'copied' | 'taken') => boolean;
+  /** True if a handover may hold up requests, because the owner that would answer meanwhile is away. Default: false. */
+  readonly mayHoldRequests?: boolean;
   /** True if both members are in the same data centre. Default: all members are. */
   readonly areTogether?: (one: number, other: number) => boolean;
   /** True if both members are in the same rack. Default: no two are. */
@@ -132,9 +134,12 @@ function canFill(owners: readonly number[], answers: (member: number) => boolean
 /**
  * True if the range can do without this place during the handover, when neither sender nor receiver serves it. With
  * three or more places a majority must be up without them, so that no request fails. With fewer places the gap cannot
- * be avoided.
+ * be avoided, nor can it while an owner stays away.
  */
-function canSpare(owners: readonly number[], from: number, { isUp }: Situation): boolean {
+function canSpare(owners: readonly number[], from: number, situation: Situation): boolean {
+  const { isUp, isAway, mayHoldRequests = false } = situation;
   const others = owners.filter((owner) => owner !== from && owner !== vacant && isUp(owner));
-  return owners.length < 3 || others.length >= majority(owners.length);
+  if (owners.length < 3 || others.length >= majority(owners.length)) return true;
+  const isSettled = owners.every((owner) => owner !== vacant && (isUp(owner) || isAway(owner)));
+  return mayHoldRequests && isSettled && isUp(from) && others.length + 1 >= majority(owners.length);
 }

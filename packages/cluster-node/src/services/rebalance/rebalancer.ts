@@ -45,6 +45,7 @@ export class Rebalancer {
   /** Starts a receiver for each step in which this member receives, and stops the receivers whose steps have ended. */
   follow(topology: PlacedTopology): void {
     const { self, trees, deletions, losses, store, strategies } = this.#parts;
+    this.#moveLeader.follow(topology);
     const hasCopy = (range: Range): boolean => trees.of(range) !== undefined;
     deletions.retain(hasCopy);
     losses.follow(topology, hasCopy);
