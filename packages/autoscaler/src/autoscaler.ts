@@ -1,20 +1,14 @@
 /**
- * Adds as many members as the load needs once a measure has been above its target for a while. Removes one member at a
- * time, after a longer delay, if the others would stay well below every target. Each change restarts the measurement.
+ * Adds as many members as the load needs once a measure has been above its target for a while, unless more members
+ * would not help. Removes one member at a time, after a longer delay, if the others would stay well below every target.
+ * Each change restarts the measurement.
  */
 import { type AutoscalerOptions, withCurrentNames } from './deprecated.ts';
+import { figures, inSeconds, ofAll, ofOne, percent } from './describe.ts';
+import { History, meanOf, type Slot, slotsToAdd, type Utilisation } from './history.ts';
 import { type AutoscalerConfig, type Measure, measures, settle, type Settled } from './options.ts';
-import type { Decision, MemberLoad, Situation } from './situation.ts';
+import type { Decision, Situation } from './situation.ts';
 
-/** The average utilisation during one time slot, where 1 is the target. */
-interface Slot {
-  readonly until: number;
-  readonly samples: number;
-  readonly full: Readonly<Record<Measure, number>>;
-}
-
-/** `outAfterMs` is divided into this many slots. Anything shorter than a slot is noise. */
-const slotsToAdd = 6;
 /** A condition is lasting if it holds in this fraction of the slots. */
 const lasting = 0.9;
 /** Once a member is spare, this lower fraction keeps it so. Without this hysteresis the decision would oscillate. */
@@ -26,135 +20,169 @@ const stillLasting = 0.8;
 const maxAfterwards = 0.8;
 /** A shortage below a hundredth of one member's capacity does not count. */
 const minShortage = 0.01;
+/** A single member may have this multiple of a target, because load is never quite even. */
+const maxAboveTarget = 4 / 3;
+/** These measures cannot exceed 1. */
+const fractions: readonly Measure[] = ['loop', 'disk', 'diskLoad'];
+/** These measures do not say how many members are missing, so they add one at a time. */
+const symptoms: readonly Measure[] = ['latencyMs', 'refused'];
 
 export class Autoscaler {
   readonly #options: Settled;
   /** Measures that have a target. */
   readonly #targeted: readonly Measure[];
-  readonly #slotMs: number;
-  readonly #slotsToRemove: number;
-  #slots: Slot[] = [];
+  readonly #history: History;
+  /** The measures for which one member was added as a trial, with their utilisation before that. */
+  readonly #trials = new Map<Measure, Utilisation>();
+  /** The number of live members, and of those that are down. */
   #members = 0;
+  #down = 0;
+  /** When the measurement last began anew. */
+  #sinceMs = 0;
   #hasSpare = false;
 
   /** @throws RangeError */
   constructor(options: AutoscalerConfig | AutoscalerOptions) {
     this.#options = settle(withCurrentNames(options));
     this.#targeted = measures.filter((measure) => Number.isFinite(this.#options[measure]));
-    this.#slotMs = this.#options.outAfterMs / slotsToAdd;
-    this.#slotsToRemove = Math.ceil(this.#options.inAfterMs / this.#slotMs);
+    this.#history = new History(this.#options);
   }
 
   /** Call this about once a second. */
-  decide({ nowMs, loads, copies = 1, waitingFor }: Situation): Decision {
-    const { length: members } = loads;
-    if (waitingFor !== undefined || members !== this.#members) this.#slots = [];
-    this.#members = members;
-    if (waitingFor !== undefined) return { members, rule: 'waits', because: waitingFor };
+  decide(situation: Situation): Decision {
+    const { nowMs, loads, down = 0, waitingFor } = situation;
+    if (waitingFor !== undefined || loads.length !== this.#members || down !== this.#down) {
+      this.#history.clear();
+      this.#sinceMs = nowMs;
+    }
+    this.#members = loads.length;
+    this.#down = down;
+    if (waitingFor !== undefined) return { members: loads.length + down, rule: 'waits', because: waitingFor };
+    const { members, rule, because } = this.#decideForLive(situation);
+    const note = down === 0 ? '' : `; ${down === 1 ? '1 member is' : `${down} members are`} down`;
+    return { members: members + down, rule, because: because + note };
+  }
+
+  /** Here and below, `members` counts only live members. */
+  #decideForLive(situation: Situation): Decision {
+    const { nowMs, loads, copies = 1 } = situation;
+    const members = this.#members;
     const minMembers = Math.max(this.#options.minMembers, copies);
     const maxMembers = Math.max(this.#options.maxMembers, minMembers);
     const allowed = Math.min(maxMembers, Math.max(minMembers, members));
-    if (allowed !== members) {
-      return {
-        members: allowed,
-        rule: 'bounds',
-        because: `there are to be ${minMembers} to ${maxMembers} members, not ${members}`,
-      };
-    }
-    this.#measure(nowMs, loads);
-    return this.#add(maxMembers) ?? this.#remove(minMembers) ?? this.#stay();
+    const isWhole = this.#down === 0;
+    // A member that is down may only be restarting.
+    const isMissing = allowed > members && nowMs - this.#sinceMs >= this.#options.outAfterMs;
+    const because = `there are to be ${minMembers} to ${maxMembers} members, not ${members}`;
+    const bounded = { members: allowed, rule: 'bounds', because } as const;
+    if (isWhole && allowed !== members) return bounded;
+    this.#history.record(nowMs, loads);
+    const added = this.#add(situation, maxMembers);
+    if (isMissing && (added?.members ?? 0) < allowed) return bounded;
+    return added ?? (isWhole ? this.#remove(minMembers) : undefined) ?? this.#stay();
   }
 
-  #measure(nowMs: number, loads: readonly MemberLoad[]): void {
-    const last = this.#slots.at(-1);
-    // There was a gap in the calls, so the old slots are stale.
-    if (last !== undefined && nowMs >= last.until + this.#slotMs) this.#slots = [];
-    const isWithin = last !== undefined && nowMs < last.until;
-    const { until, samples, full } = isWithin ? last : { until: nowMs + this.#slotMs, samples: 0, full: undefined };
-    const average = (measure: Measure): number => {
-      const sum = loads.reduce((before, load) => before + load[measure], 0);
-      const now = sum / loads.length / this.#options[measure];
-      return ((full?.[measure] ?? 0) * samples + now) / (samples + 1);
-    };
-    const averages = Object.fromEntries(measures.map((measure) => [measure, average(measure)])) as Slot['full'];
-    if (isWithin) this.#slots.pop();
-    this.#slots.push({ until, samples: samples + 1, full: averages });
-    const needed = Number.isFinite(this.#slotsToRemove) ? this.#slotsToRemove : slotsToAdd;
-    // One more is kept, because the current slot does not count yet.
-    this.#slots = this.#slots.slice(-(needed + 1));
-  }
-
-  /** True if the condition held in most of the latest slots. */
-  #lasted(slots: number, isSo: (full: Slot['full']) => boolean, part = lasting): boolean {
-    const latest = this.#slots.slice(0, -1).slice(-slots);
-    return latest.length === slots && latest.filter(({ full }) => isSo(full)).length >= part * slots;
-  }
-
-  #add(maxMembers: number): Decision | undefined {
+  #add(situation: Situation, maxMembers: number): Decision | undefined {
     const members = this.#members;
-    const exceeded = this.#targeted.filter((measure) => this.#lasted(slotsToAdd, (full) => full[measure] > 1));
-    const needs = exceeded.map((measure) => ({ measure, needed: this.#neededFor(measure) }));
-    const [first] = needs.sort((a, b) => b.needed - a.needed);
-    if (first === undefined) return undefined;
-    const because = `${this.#describe(first.measure)} for ${inSeconds(this.#options.outAfterMs)}`;
-    if (members === maxMembers)
-      return { members, rule: 'bounds', because: `${because}, but ${maxMembers} members are the most` };
-    return { members: Math.min(maxMembers, first.needed), rule: first.measure, because };
+    const needs = this.#targeted.flatMap((measure) => this.#judge(measure, situation) ?? []);
+    const [first] = needs.sort((a, b) => b.members - a.members);
+    if (first === undefined || first.members === members) return first;
+    if (members < maxMembers) return { ...first, members: Math.min(maxMembers, first.members) };
+    return { members, rule: 'bounds', because: `${first.because}, but ${maxMembers} members are the most` };
+  }
+
+  /** Returns what this measure alone asks for, or undefined if it is within its target and its limit. */
+  #judge(measure: Measure, situation: Situation): Decision | undefined {
+    const members = this.#members;
+    const limit = this.#limitOf(measure);
+    const lasted = (isSo: (utilisation: Utilisation) => boolean): boolean =>
+      this.#history.lasted(slotsToAdd, lasting, (slot) => isSo(slot[measure]));
+    const isHigh = lasted(({ mean }) => mean > 1);
+    if (!isHigh && !lasted(({ peak }) => peak > limit)) {
+      if (lasted(({ mean, peak }) => mean <= 1 && peak <= limit)) this.#trials.delete(measure);
+      return undefined;
+    }
+    const described = isHigh ? this.#describe(measure) : this.#describeBusiest(measure, situation);
+    const because = `${described} for ${inSeconds(this.#options.outAfterMs)}`;
+    const { hotSpot } = situation;
+    if (hotSpot !== undefined && this.#isHot(measure, hotSpot.share, situation)) {
+      const cause = `${hotSpot.name} gets ${percent(hotSpot.share)} of the requests`;
+      return { members, rule: 'hot', because: `${because}, but more servers would not help: ${cause}` };
+    }
+    // The cause may be one slow disk or one greedy client. Without this check, it would grow the cluster to its maximum.
+    const isTrial = !isHigh || measure === 'refused';
+    if (isTrial && !this.#tryOneMore(measure)) {
+      const advice = 'more servers would not help: the last one did not';
+      return { members, rule: 'uneven', because: `${because}, but ${advice}` };
+    }
+    const needed = Math.ceil(this.#history.recent[measure].mean * members - minShortage);
+    return { members: Math.max(members + 1, symptoms.includes(measure) ? 0 : needed), rule: measure, because };
+  }
+
+  /** The utilisation that no single member should exceed. For a fraction, it is at most halfway from the target to 1. */
+  #limitOf(measure: Measure): number {
+    // A member measures the latency of the others, so its own figure says nothing about itself.
+    if (measure === 'latencyMs') return Number.POSITIVE_INFINITY;
+    const halfway = Math.max(1, (1 + 1 / this.#options[measure]) / 2);
+    return fractions.includes(measure) ? Math.min(maxAboveTarget, halfway) : maxAboveTarget;
+  }
+
+  /** True if the hot spot alone keeps its owners above the target, and all other members are within it. */
+  #isHot(measure: Measure, share: number, { copies = 1 }: Situation): boolean {
+    if (measure === 'disk') return false;
+    const sorted = this.#history.recent[measure].members.toSorted((a, b) => b - a);
+    const [hot, spread] = [share / copies, (1 - share) / this.#members];
+    const causedByHot = ((sorted[0] ?? 0) * hot) / (hot + spread);
+    return hot >= spread && causedByHot > 1 && meanOf(sorted.slice(copies)) <= 1;
   }
 
   /**
-   * Load and data divide evenly among members. Latency need not fall with more members, so it adds only one at a time.
+   * Notes a trial. Returns false instead if the last one failed: as many members are above the limit as before, and the
+   * busiest one got less than half of the relief that even load would give.
    */
-  #neededFor(measure: Measure): number {
-    const needed = Math.ceil(this.#recently(measure) * this.#members - minShortage);
-    return measure === 'latencyMs' ? this.#members + 1 : Math.max(this.#members + 1, needed);
+  #tryOneMore(measure: Measure): boolean {
+    const now = this.#history.recent[measure];
+    const before = this.#trials.get(measure) ?? now;
+    const overloaded = ({ members }: Utilisation): number =>
+      members.filter((each) => each > this.#limitOf(measure)).length;
+    const expected = before.members.length / now.members.length;
+    const hasFailed =
+      expected < 1 && overloaded(now) >= overloaded(before) && now.peak > (before.peak * (1 + expected)) / 2;
+    if (!hasFailed) this.#trials.set(measure, now);
+    return !hasFailed;
   }
 
   #remove(minMembers: number): Decision | undefined {
     const left = this.#members - 1;
     if (left < minMembers) return undefined;
     const bearable = (maxAfterwards * left) / this.#members;
-    const isSpare = (full: Slot['full']): boolean => this.#targeted.every((measure) => full[measure] <= bearable);
-    this.#hasSpare = this.#lasted(this.#slotsToRemove, isSpare, this.#hasSpare ? stillLasting : lasting);
+    const peaks = this.#targeted.map((measure) => ({ measure, peak: bearable * this.#limitOf(measure) }));
+    const isSpare = (slot: Slot): boolean =>
+      peaks.every(({ measure, peak }) => slot[measure].mean <= bearable && slot[measure].peak <= peak);
+    const { slotsToRemove } = this.#history;
+    this.#hasSpare = this.#history.lasted(slotsToRemove, this.#hasSpare ? stillLasting : lasting, isSpare);
     if (!this.#hasSpare) return undefined;
     const because = `${left} members would have been below ${maxAfterwards * 100} % of every target for ${inSeconds(this.#options.inAfterMs)}`;
     return { members: left, rule: 'spare', because };
   }
 
   #stay(): Decision {
-    const [fullest = 'loop'] = this.#targeted.toSorted((a, b) => this.#recently(b) - this.#recently(a));
+    const { recent } = this.#history;
+    const [fullest = 'loop'] = this.#targeted.toSorted((a, b) => recent[b].mean - recent[a].mean);
     return { members: this.#members, rule: 'steady', because: this.#describe(fullest) };
   }
 
-  /** The average over the last `outAfterMs`, or over the time measured so far. */
-  #recently(measure: Measure): number {
-    const latest = this.#slots.slice(0, -1).slice(-slotsToAdd);
-    const slots = latest.length === 0 ? this.#slots : latest;
-    return slots.reduce((sum, { full }) => sum + full[measure], 0) / slots.length;
-  }
-
   #describe(measure: Measure): string {
-    const target = this.#options[measure];
-    const full = this.#recently(measure);
-    const place = full > 1 ? 'above' : 'within';
-    return `${descriptions[measure](full * target)}, ${place} the target of ${figures[measure](target)}`;
+    const [target, figure] = [this.#options[measure], figures[measure]];
+    const average = this.#history.recent[measure].mean;
+    const place = average > 1 ? 'above' : 'within';
+    return `${ofAll[measure](figure(average * target))}, ${place} the target of ${figure(target)}`;
   }
-}
 
-const percent = (part: number): string => `${Math.round(part * 100)} %`;
-const figures: Readonly<Record<Measure, (value: number) => string>> = {
-  operations: (value) => String(Math.round(value)),
-  loop: percent,
-  disk: percent,
-  latencyMs: (value) => `${Math.round(value)} ms`,
-};
-const descriptions: Readonly<Record<Measure, (value: number) => string>> = {
-  operations: (value) => `${figures.operations(value)} operations a second for each member`,
-  loop: (value) => `event loops at work ${figures.loop(value)} of the time`,
-  disk: (value) => `disks ${figures.disk(value)} full`,
-  latencyMs: (value) => `slow reads of ${figures.latencyMs(value)}`,
-};
-
-function inSeconds(ms: number): string {
-  return `${Math.round(ms / 1000)} s`;
+  #describeBusiest(measure: Measure, { loads }: Situation): string {
+    const [target, figure] = [this.#options[measure], figures[measure]];
+    const { members, peak } = this.#history.recent[measure];
+    const name = loads[members.indexOf(peak)]?.name ?? 'one member';
+    return `${ofOne[measure](name, figure(peak * target))}, above the limit of ${figure(this.#limitOf(measure) * target)}`;
+  }
 }

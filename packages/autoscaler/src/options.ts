@@ -1,5 +1,5 @@
 /** The measures of a member's load. Each can have a target. */
-export const measures = ['operations', 'loop', 'disk', 'latencyMs'] as const;
+export const measures = ['operations', 'loop', 'disk', 'latencyMs', 'diskLoad', 'refused'] as const;
 export type Measure = (typeof measures)[number];
 
 /** The targets are for each member, on average. A measure without one is ignored. */
@@ -15,11 +15,15 @@ export interface AutoscalerConfig extends Partial<Readonly<Record<Measure, numbe
 export type Settled = Readonly<Record<Measure | 'minMembers' | 'maxMembers' | 'outAfterMs' | 'inAfterMs', number>>;
 
 const ignored = Number.POSITIVE_INFINITY;
+/** Loads may lack these measures, so their default targets do not count as a target. */
+const optional: readonly Measure[] = ['diskLoad', 'refused'];
 const defaults = {
   operations: ignored,
   loop: 0.6,
   disk: 0.7,
   latencyMs: ignored,
+  diskLoad: 0.6,
+  refused: 0.01,
   outAfterMs: 60_000,
   inAfterMs: 300_000,
 };
@@ -34,7 +38,7 @@ export function settle(options: AutoscalerConfig): Settled {
       `the minimum and maximum of members must be whole numbers with 1 ≤ minimum ≤ maximum, got ${minMembers} and ${maxMembers}`,
     );
   }
-  if (!measures.some((name) => Number.isFinite(settled[name])))
+  if (!measures.some((name) => Number.isFinite(optional.includes(name) ? options[name] : settled[name])))
     throw new RangeError('needed a target for some measure');
   const wrong = [...measures, 'outAfterMs' as const].find((name) => !(settled[name] > 0));
   if (wrong !== undefined) throw new RangeError(`${wrong} must be above 0, got ${settled[wrong]}`);

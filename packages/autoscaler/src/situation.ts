@@ -11,30 +11,41 @@ export interface MemberLoad {
   readonly disk: number;
   /** The 99th percentile of read latency. */
   readonly latencyMs: number;
+  /** How busy its disk is, 0 to 1. Default 0. */
+  readonly diskLoad?: number | undefined;
+  /** The fraction of its requests that it refuses because it is busy. Default 0. */
+  readonly refused?: number | undefined;
+  /** What a decision calls this member. */
+  readonly name?: string | undefined;
 }
 
 export interface Situation {
   /** From a monotonic clock. */
   readonly nowMs: number;
-  /** One for each member. */
+  /** One for each live member, always in the same order. */
   readonly loads: readonly MemberLoad[];
+  /** The number of members that are down. They have no load and do not count for the bounds, but stay members. Default 0. */
+  readonly down?: number | undefined;
+  /** The key or group of keys with the most requests, which cannot be divided among members, and its fraction of all requests. */
+  readonly hotSpot?: { readonly name: string; readonly share: number } | undefined;
   /** The highest number of copies of any key. There are never fewer members than this. Default 1. */
   readonly copies?: number | undefined;
   /**
-   * Why nothing may change now, for example because a member is down or a rebalance runs. Measurements so far are
+   * Why nothing may change now, for example because a rebalance runs. Measurements so far are
    * discarded.
    */
   readonly waitingFor?: string | undefined;
 }
 
 export interface Decision {
-  /** How many members there should be. */
+  /** How many members there should be, including those that are down. */
   readonly members: number;
   /**
    * The reason: the name of a measure that stayed above its target; `spare` if fewer members would do; `bounds` if
    * `minMembers`, `maxMembers` or `copies` decide; `steady` if all is well; `waits` if `waitingFor` is set.
+   * More members would not help if it is `hot` (the hot spot causes the load) or `uneven` (the last new member did not).
    */
-  readonly rule: Measure | 'spare' | 'bounds' | 'steady' | 'waits';
+  readonly rule: Measure | 'spare' | 'bounds' | 'steady' | 'waits' | 'hot' | 'uneven';
   /** The reason in words, with the figures. */
   readonly because: string;
 }

@@ -4,3 +4,4 @@ export type { HealthProblem, HealthReport } from './messages/health.ts';
 export type { Tenant } from './frames/frame.ts';
 export { type DiskRoom, maxMeasuredRanges, type RoomReport } from './messages/room.ts';
 export { type ScrubRecord, scrubRecord } from './records/scrub-record.ts';
+export type { HotSpot } from './messages/scaling.ts';

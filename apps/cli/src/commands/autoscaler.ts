@@ -1,19 +1,28 @@
 /** `kv autoscaler`: shows how many members the cluster wants, and why. */
-import type { StatusView } from '@kv/node/formats';
+import type { AutoscalerView } from '@kv/node/formats';
 import { askAny } from '../admin/ask.ts';
 import { findEndpoint } from '../admin/endpoint.ts';
 import type { Invocation, Report } from '../command-line/command.ts';
 import { printable } from '../terminal/printable.ts';
 
 export async function run({ options }: Invocation<{ readonly ca?: string }>): Promise<Report> {
-  const scaling = (await askAny(findEndpoint(options.ca), 'GET', '/v1/cluster/autoscaler')) as StatusView['scaling'];
-  const { members, wanted, decidedBy = 'the cluster', decision } = scaling;
+  const scaling = (await askAny(findEndpoint(options.ca), 'GET', '/v1/cluster/autoscaler')) as AutoscalerView;
+  const { members, wanted, decidedBy = 'the cluster', decision, hotSpot } = scaling;
   const lines = [
     `the cluster has ${members} members, and wants ${wanted}`,
     decision === undefined
       ? 'there is no decision yet'
       : `${decidedBy} ${decision.acts ? 'chooses' : 'would choose'} ${decision.members}: ${decision.because}`,
+    ...(hotSpot === undefined ? [] : [describeHotSpot(hotSpot)]),
     ...(decision?.acts === false ? ['the nodes run without --autoscale, so the cluster only gives advice'] : []),
   ];
   return { text: lines.map((line) => printable(line)).join('\n'), json: scaling };
+}
+
+function describeHotSpot({ type, key, encoding, truncated }: NonNullable<AutoscalerView['hotSpot']>): string {
+  const what = type === 'key' ? 'key' : 'hash tag';
+  if (key === undefined) return `you need the right to scan this ${what} to see its name`;
+  const name = `${type === 'key' ? key : `{${key}}`}${truncated ? '…' : ''}${encoding ? ` (${encoding})` : ''}`;
+  const advice = type === 'key' ? 'cache it in the clients, or split it' : 'spread its keys over several tags';
+  return `the hot ${what} is ${name}: ${advice}`;
 }

@@ -3,6 +3,7 @@ export { encodeFounding, foundingFile, readFounding } from '../bootstrap/foundin
 export type { roomSchema, scrubSchema } from '../fronts/http/cluster/disk-routes.ts';
 export type { planSchema, ringSchema } from '../fronts/http/cluster/plan-schema.ts';
 export type { repairSchema } from '../fronts/http/cluster/repair-routes.ts';
+export type { AutoscalerView } from '../fronts/http/cluster/scaling-route.ts';
 export { keyspaceSchema, type StatusView } from '../fronts/http/cluster/status-schema.ts';
 export type { KeptSegments, LogSegment } from '../backups/kept-log.ts';
 export { clientNamePattern, holderOf, isOfMember, uriOf } from '../security/certificate-holder.ts';

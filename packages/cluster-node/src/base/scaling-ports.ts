@@ -7,14 +7,19 @@ export type MemberLoad = Omit<LoadTold, 'type'>;
 export interface ScalingSituation {
   /** Monotonic milliseconds. */
   readonly nowMs: number;
-  readonly loads: readonly MemberLoad[];
+  /** One for each live member. */
+  readonly loads: readonly (MemberLoad & { readonly name?: string })[];
+  /** The number of members that are down. A decision counts them too. */
+  readonly down?: number;
+  /** The key or hash tag with the most requests, and its fraction of them. The name does not reveal the key. */
+  readonly hotSpot?: { readonly name: string; readonly share: number };
   /** The highest number of copies of any key. */
   readonly copies: number;
   /** The reason why the number of members must not change now; `undefined` if it may. */
   readonly waitingFor: string | undefined;
 }
 
-export type ScalingDecision = Omit<ScalingTold, 'type' | 'acts'>;
+export type ScalingDecision = Omit<ScalingTold, 'type' | 'acts' | 'hotSpot'>;
 
 export interface ScalingPorts {
   /** Called once a second at the leader. `Autoscaler` of `@kv/autoscaler` is such a policy. */

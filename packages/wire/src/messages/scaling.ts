@@ -2,9 +2,22 @@
  * The load that each member reports once a second to the member that runs the autoscaler, and the autoscaler's
  * decision.
  */
-import { text } from '../layout/byte-strings.ts';
-import type { MessageLayouts } from '../layout/composites.ts';
-import { boolean, quantity, u16 } from '../layout/scalars.ts';
+import { shortBytes, text } from '../layout/byte-strings.ts';
+import { type MessageLayouts, struct, trailing } from '../layout/composites.ts';
+import { boolean, quantity, u16, u32 } from '../layout/scalars.ts';
+import { maxSampledKeyBytes } from './activity.ts';
+
+/** A key or hash tag that gets many requests. */
+export interface HotSpot {
+  readonly keyspaceId: number;
+  readonly partition: number;
+  /** The beginning of the key, or of one key with the hash tag. */
+  readonly key: Uint8Array;
+  /** True if the requests go to many keys with the hash tag of `key`. */
+  readonly isTag: boolean;
+  /** Its fraction of all requests. */
+  readonly share: number;
+}
 
 export interface LoadTold {
   readonly type: 'load-told';
@@ -16,6 +29,11 @@ export interface LoadTold {
   readonly disk: number;
   /** The 99th percentile of read latency; 0 if there were no reads. */
   readonly latencyMs: number;
+  /** How busy its disk is, 0 to 1. This field and the next ones need the feature `release4`, and each needs those before it. */
+  readonly diskLoad?: number;
+  /** The fraction of its requests that it refused as `BUSY`. */
+  readonly refused?: number;
+  readonly hotSpot?: HotSpot;
 }
 
 /** Answers `load-told`. */
@@ -29,11 +47,34 @@ export interface ScalingTold {
   readonly rule: string;
   /** The reason in a sentence with figures, at most 1024 bytes. */
   readonly because: string;
+  /** Present if more members would not help because of it. Needs the feature `release4`. */
+  readonly hotSpot?: HotSpot;
 }
 
 export type ScalingMessage = LoadTold | ScalingTold;
 
+const hotSpot = trailing(
+  struct<HotSpot>({
+    keyspaceId: u32,
+    partition: u16,
+    key: shortBytes(0, maxSampledKeyBytes),
+    isTag: boolean,
+    share: quantity,
+  }),
+);
+
 export const scalingMessages: MessageLayouts<ScalingMessage> = {
-  'load-told': [100, { operations: quantity, loop: quantity, disk: quantity, latencyMs: quantity }],
-  'scaling-told': [101, { acts: boolean, members: u16, rule: text(64), because: text(1024) }],
+  'load-told': [
+    100,
+    {
+      operations: quantity,
+      loop: quantity,
+      disk: quantity,
+      latencyMs: quantity,
+      diskLoad: trailing(quantity),
+      refused: trailing(quantity),
+      hotSpot,
+    },
+  ],
+  'scaling-told': [101, { acts: boolean, members: u16, rule: text(64), because: text(1024), hotSpot }],
 };

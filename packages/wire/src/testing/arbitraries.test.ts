@@ -41,6 +41,7 @@ import {
   value,
   version,
 } from './field-arbitraries.test.ts';
+import { quantity, scalingMessages } from './scaling-arbitraries.test.ts';
 import { watchMessages } from './watch-arbitraries.test.ts';
 
 export * from './field-arbitraries.test.ts';
@@ -58,8 +59,6 @@ const state = record({
 });
 const few = { maxLength: 8 };
 const nodes = fc.array(u32, { maxLength: 40 });
-
-const quantity = fc.double({ min: 0, max: 1e300, noNaN: true });
 
 const keyspace: Arbitrary<TopologyKeyspace> = record(
   {
@@ -528,20 +527,7 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
     ),
     hintsLeft: u32,
   }),
-  'load-told': record({
-    type: fc.constant('load-told'),
-    operations: quantity,
-    loop: quantity,
-    disk: quantity,
-    latencyMs: quantity,
-  }),
-  'scaling-told': record({
-    type: fc.constant('scaling-told'),
-    acts: fc.boolean(),
-    members: u16,
-    rule: fc.string({ maxLength: 16 }),
-    because: fc.string({ maxLength: 256 }),
-  }),
+  ...scalingMessages,
   'absence-query': record({ type: fc.constant('absence-query'), members: fc.array(uuid, few) }),
   'absence-reply': record({ type: fc.constant('absence-reply'), hasDamage: fc.boolean() }, { dueInMs: u32 }),
   'healing-verdict': record({

@@ -119,7 +119,7 @@ export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
   if (copy !== undefined && lastBackup !== undefined) addBackupRoutes(app, { member, copy, lastBackup });
   if (keptLog !== undefined) addLogRoutes(app, keptLog);
   addRemovalRoute(app, dependencies);
-  addScalingRoute(app, dependencies);
+  addScalingRoute(app, { ...withEntrance, status: dependencies.status });
   addMetricsRoute(app, dependencies);
   addOpenApiRoute(app);
   app.notFound((context) => withoutRoute(app, context.req.method, context.req.path));

@@ -2,7 +2,9 @@
  * Finds the keys with the most requests. It draws a few hundred requests a second at random and counts their keys, so its
  * memory and its cost do not grow with the load or with the number of keys.
  */
+import { hashTag } from '@kv/hash-ring';
 import { copyFew, crc32, type KeyCount, maxSampledKeyBytes, type SampledKey } from '@kv/wire';
+import type { HotSpot } from '@kv/wire/internal';
 import type { RecordKey } from '../../base/range.ts';
 
 /** If a second has more samples than this, the chance of a request to be drawn is halved, and the count begins again. */
@@ -58,6 +60,36 @@ export class HotKeys {
 
   /** The hottest first. */
   hottest(limit: number): KeyCount[] {
+    const all = this.#sums();
+    const minRequests = minShare * all.reduce((sum, { requests }) => sum + requests, 0);
+    // Under a light load every request is drawn, and then small counts are exact.
+    const isHot = ({ samples, requests }: Drawn): boolean =>
+      requests >= minRequests && (samples >= minSamples || samples === requests);
+    return all
+      .filter(isHot)
+      .sort((a, b) => b.requests - a.requests)
+      .slice(0, limit);
+  }
+
+  /** Returns the key or hash tag with the most requests in this partition. `share` is its fraction of all requests. */
+  hotSpotIn(partition: number): HotSpot | undefined {
+    const all = this.#sums();
+    const tags = new Map<number, { readonly first: Drawn; requests: number }>();
+    for (const drawn of all.filter((each) => each.partition === partition).sort((a, b) => b.requests - a.requests)) {
+      const identity = identityOfKey({ keyspaceId: drawn.keyspaceId, hash: crc32(hashTag(drawn.key)) });
+      const tag = tags.get(identity) ?? { first: drawn, requests: 0 };
+      tag.requests += drawn.requests;
+      tags.set(identity, tag);
+    }
+    const [hottest] = [...tags.values()].sort((a, b) => b.requests - a.requests);
+    if (hottest === undefined) return undefined;
+    const { keyspaceId, key, requests } = hottest.first;
+    const share = hottest.requests / all.reduce((sum, each) => sum + each.requests, 0);
+    return { keyspaceId, partition, key, isTag: 2 * requests <= hottest.requests, share };
+  }
+
+  /** One entry for each key, over all seconds. */
+  #sums(): Drawn[] {
     const sums = new Map<number, Drawn>();
     for (const second of [...this.#earlier, this.#current]) {
       for (const [identity, drawn] of second) {
@@ -71,15 +103,7 @@ export class HotKeys {
         }
       }
     }
-    const all = [...sums.values()];
-    const minRequests = minShare * all.reduce((sum, { requests }) => sum + requests, 0);
-    // Under a light load every request is drawn, and then small counts are exact.
-    const isHot = ({ samples, requests }: Drawn): boolean =>
-      requests >= minRequests && (samples >= minSamples || samples === requests);
-    return all
-      .filter(isHot)
-      .sort((a, b) => b.requests - a.requests)
-      .slice(0, limit);
+    return [...sums.values()];
   }
 
   #draw({ keyspaceId, partition, key }: RecordKey, isWrite: boolean): void {

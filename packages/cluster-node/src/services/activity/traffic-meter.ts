@@ -1,5 +1,6 @@
 /** Measures the requests that this member coordinates: by keyspace since its start, and in detail for the last seconds. */
 import type { ActivityReport, ActivitySamples, OperationKind, TrafficCounts, WorkCounts } from '@kv/wire';
+import type { HotSpot } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { AnsweredRequest, RequestClass, RequestRecorder } from '../../base/count-requests.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
@@ -39,6 +40,8 @@ const earlierSeconds = 4;
 /** More than a reader is shown, because the counts of several members are added. */
 const reportedKeys = 40;
 const reportedPartitions = 64;
+/** A partition with a smaller share of the requests is not searched for a hot spot. */
+const minHotShare = 0.05;
 
 export class TrafficMeter implements RequestRecorder, Service {
   readonly #parts: TrafficMeterParts;
@@ -125,6 +128,16 @@ export class TrafficMeter implements RequestRecorder, Service {
       partitions: partitions.sort((a, b) => b.requests - a.requests).slice(0, reportedPartitions),
       slow: this.#slow.slowest().map((request) => ({ ...request, atMs: corrected(request.atMs) })),
     };
+  }
+
+  /** Returns the hottest key or hash tag of the partition that had the most requests in the last whole second. */
+  hotSpot(): HotSpot | undefined {
+    let [hottest, most, all] = [0, 0, 0];
+    for (const [partition, requests] of this.#earlier.at(-1)?.partitions ?? []) {
+      all += requests;
+      if (requests > most) [hottest, most] = [partition, requests];
+    }
+    return most > minHotShare * all ? this.#keys.hotSpotIn(hottest) : undefined;
   }
 
   #beginSecond(): Second {

@@ -8,20 +8,21 @@ import type { TestMember } from '../../testing/test-member.ts';
 /** A policy that wants the number that the test sets, and records its inputs and callers. */
 class Policy {
   members = 3;
+  rule = 'load';
   /** The ports of members that start from now on. */
   acts = true;
   asked: { readonly by: string; readonly situation: ScalingSituation }[] = [];
 
-  start(acts: boolean): Promise<TestCluster> {
+  start(acts: boolean, settings = {}): Promise<TestCluster> {
     this.acts = acts;
     const decide =
       (by: string) =>
       (situation: ScalingSituation): ScalingDecision => {
         this.asked.push({ by, situation });
-        return { members: this.members, rule: 'load', because: 'the test wants it' };
+        return { members: this.members, rule: this.rule, because: 'the test wants it' };
       };
     const scaling = ({ id }: TestMember) => ({ policy: { decide: decide(id) }, acts: this.acts, loop: () => 0.25 });
-    return TestCluster.start({ turn, scaling });
+    return TestCluster.start({ turn, scaling, ...settings });
   }
 
   get last(): ScalingSituation | undefined {
@@ -171,18 +172,80 @@ describe('the wanted number of members', () => {
     await cluster.close();
   });
 
-  it('waits while a member is down, and is decided by another one if that was the leader', async () => {
+  it('is decided by another member if the leader dies, and counts the dead one', async () => {
     const policy = new Policy();
     const cluster = await policy.start(true);
     await cluster.elapse(2000);
     await cluster.kill(cluster.members[0]!);
-    policy.members = 5;
     await cluster.elapse(20_000);
-    expect(policy.asked.at(-1)).toMatchObject({
-      by: cluster.members[1]!.id,
-      situation: { waitingFor: 'node-1 is down' },
-    });
-    expect(scalingOf(cluster)[2]).toMatchObject({ wanted: 3, decidedBy: 'node-2', decision: { members: 3 } });
+    policy.members = 4;
+    await cluster.elapse(3000);
+    const situation = { waitingFor: undefined, down: 1, loads: [{ name: 'node-2' }, { name: 'node-3' }] };
+    expect(policy.asked.findLast((each) => each.situation.waitingFor === undefined)?.situation).toMatchObject(
+      situation,
+    );
+    expect(scalingOf(cluster)[2]).toMatchObject({ members: 3, wanted: 4, decidedBy: 'node-2' });
+    await cluster.kill(cluster.members[2]!);
+    await cluster.elapse(20_000);
+    expect(policy.last?.waitingFor).toBe('a majority of the voters does not answer');
     await cluster.close();
   });
+
+  it('waits for a member that is down during announced maintenance', async () => {
+    const policy = new Policy();
+    const cluster = await policy.start(true);
+    await cluster.elapse(2000);
+    cluster.members[0]!.node?.healing.announceMaintenance(60_000, 5000, () => undefined);
+    await cluster.kill(cluster.members[2]!);
+    await cluster.elapse(20_000);
+    expect(policy.last?.waitingFor).toBe('node-3 is down during maintenance');
+    await cluster.close();
+  });
+
+  it('is decided again when a dead member that it counted is removed', async () => {
+    const policy = new Policy();
+    policy.members = 4;
+    const cluster = await policy.start(true, { members: 4 });
+    await cluster.kill(cluster.members[3]!);
+    await cluster.elapse(20_000);
+    policy.members = 5;
+    await cluster.elapse(3000);
+    expect(scalingOf(cluster)[0]).toMatchObject({ members: 4, wanted: 5 });
+    policy.members = 4;
+    await cluster.changeMembers(cluster.members[0]!, { kind: 'remove', name: 'node-4' });
+    await cluster.elapse(10_000);
+    expect(scalingOf(cluster)[0]).toMatchObject({ members: 3, wanted: 4 });
+    await cluster.close();
+  });
+});
+
+it.each([
+  ['key', () => 'session:1', false],
+  ['hash tag', (count: number) => `{shop}:${count}`, true],
+])('the policy learns of a hot %s, but only the status has its name', async (what, keyOf, isTag) => {
+  const policy = new Policy();
+  policy.rule = 'hot';
+  const cluster = await policy.start(false);
+  await cluster.elapse(2000);
+  for (let count = 0; count < 100; count += 1) {
+    await cluster.get(cluster.members[1 + (count % 2)]!, count % 5 === 0 ? `cold ${count}` : keyOf(count));
+  }
+  expect(policy.last?.hotSpot?.name).toMatch(new RegExp(`^one ${what} in partition \\d+ of keyspace default$`));
+  expect(policy.last?.hotSpot?.share).toBeCloseTo(0.8, 1);
+  const { hotSpot } = scalingOf(cluster)[2]!;
+  expect(hotSpot).toMatchObject({ keyspaceId: 1, isTag });
+  expect(Buffer.from(hotSpot!.key).toString()).toMatch(isTag ? /^\{shop\}:/ : /^session:1$/);
+  await cluster.close();
+});
+
+it('the policy learns how many requests a member refuses', async () => {
+  const policy = new Policy();
+  const cluster = await policy.start(false);
+  await cluster.elapse(2000);
+  cluster.members[1]!.queuedBytes.set(cluster.members[0]!.id, 2 ** 40).set(cluster.members[2]!.id, 2 ** 40);
+  await expect(cluster.put(cluster.members[1]!, 'key', 'value')).rejects.toMatchObject({ code: 'BUSY' });
+  cluster.members[1]!.queuedBytes.clear();
+  await cluster.elapse(3000);
+  expect(policy.asked.map(({ situation }) => situation.loads.map(({ refused }) => refused))).toContainEqual([0, 1, 0]);
+  await cluster.close();
 });

@@ -4,9 +4,9 @@
  * sees a single number.
  */
 import { features, type LoadTold, type Message, type ScalingTold, type TopologyState } from '@kv/wire';
+import type { HotSpot } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
-import type { RequestCounter } from '../../base/count-requests.ts';
-import type { MemberState, StateOf } from '../../base/member-state.ts';
+import type { StateOf } from '../../base/member-state.ts';
 import { refusal } from '../../base/refusals.ts';
 import type { MemberLoad, ScalingDecision, ScalingPorts } from '../../base/scaling-ports.ts';
 import type { Handlers } from '../../cluster/calls/handler.ts';
@@ -15,16 +15,18 @@ import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { TopologyChanger } from '../../cluster/consensus/topology-changer.ts';
 import type { Service } from '../../cluster/service.ts';
 import { emptyElastic } from '../../cluster/topology/next-ring.ts';
-import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import type { LostMembers } from '../lost-members/lost-members.ts';
+import { hottestOf } from './hot-spot.ts';
+import { LoadMeter, type LoadMeterParts } from './load-meter.ts';
+import { downMembers, reasonToWait } from './reason-to-wait.ts';
 
-interface ScalingParts
-  extends Uses<'clock' | 'counters' | 'diskSpace' | 'durations' | 'engine' | 'faults' | 'latencies' | 'log' | 'self'> {
+interface ScalingParts extends LoadMeterParts, Uses<'faults' | 'log'> {
   readonly agree: TopologyChanger['agree'];
   readonly handshake: Handshake;
   readonly leader: () => string | undefined;
+  readonly lostMembers: LostMembers;
   readonly peers: PeerRequests;
   readonly stateOf: StateOf;
-  readonly topology: () => PlacedTopology;
 }
 
 /** The autoscaler's state, as one member knows it. */
@@ -36,7 +38,9 @@ export interface ScalingStatus {
   /** The name of the deciding member. Absent if no voter is alive. */
   readonly decidedBy?: string;
   /** Absent if this member knows of no recent decision. */
-  readonly decision?: Decided;
+  readonly decision?: Omit<Decided, 'hotSpot'>;
+  /** The key or hash tag because of which more members would not help. Show it only to those who may list this key. */
+  readonly hotSpot?: HotSpot;
 }
 
 type Decided = Omit<ScalingTold, 'type'>;
@@ -59,14 +63,15 @@ export class Scaling implements Service {
   };
   readonly #parts: ScalingParts;
   readonly #ports: ScalingPorts | undefined;
-  /** The count of clients' requests at the last measurement of the load. */
-  #requests: Timed<number>;
+  readonly #meter: LoadMeter;
   /** The last load of each member. Only the leader has them. */
   readonly #loads = new Map<string, Timed<MemberLoad>>();
   #decision: Timed<Decided> | undefined;
   #nextAt = 0;
   /** The wanted number, and when it last changed. */
   #wanted: Timed<number> = { at: 0, value: 0 };
+  /** The number of members at the last decision. */
+  #members = 0;
   #logged = '';
   #isAgreeing = false;
 
@@ -74,7 +79,12 @@ export class Scaling implements Service {
   constructor(parts: ScalingParts, ports: ScalingPorts | undefined) {
     this.#parts = parts;
     this.#ports = ports;
-    this.#requests = this.#countRequests();
+    this.#meter = new LoadMeter(parts);
+  }
+
+  /** True if the cluster changes its size by itself. */
+  get acts(): boolean {
+    return this.#ports?.acts === true;
   }
 
   tick(): void {
@@ -82,7 +92,7 @@ export class Scaling implements Service {
     const now = clock.monotonicMs();
     if (this.#ports === undefined || now < this.#nextAt) return;
     this.#nextAt = now + everyMs;
-    const load = this.#load(this.#ports);
+    const load = { ...this.#meter.measure(), loop: this.#ports.loop() };
     const decider = leader();
     if (decider === self) {
       this.#loads.set(self, { at: now, value: load });
@@ -95,7 +105,9 @@ export class Scaling implements Service {
     const answered = ({ type: _, ...value }: ScalingTold): void => {
       this.#decision = { at: clock.monotonicMs(), value };
     };
-    const message = { type: 'load-told', ...load } as const;
+    const { operations, loop, disk, latencyMs } = load;
+    const known = this.#isCurrent(decider) ? load : { operations, loop, disk, latencyMs };
+    const message = { type: 'load-told', ...known } as const;
     peers.ask({ to: decider, keyspaceId: 0, message, deadline: now + everyMs, answered, failed: () => undefined });
   }
 
@@ -103,8 +115,9 @@ export class Scaling implements Service {
     const { self, clock, leader } = this.#parts;
     if (from === undefined || leader() !== self) return reply(refusal('NOT_READY', 'another member decides'));
     this.#loads.set(from, { at: clock.monotonicMs(), value: load });
-    if (this.#decision === undefined) reply(refusal('NOT_READY', 'this member has not decided anything yet'));
-    else reply({ type: 'scaling-told', ...this.#decision.value });
+    if (this.#decision === undefined) return reply(refusal('NOT_READY', 'this member has not decided anything yet'));
+    const { hotSpot, ...decision } = this.#decision.value;
+    reply({ type: 'scaling-told', ...decision, ...(hotSpot !== undefined && this.#isCurrent(from) && { hotSpot }) });
   }
 
   status(): ScalingStatus {
@@ -113,60 +126,47 @@ export class Scaling implements Service {
     const members = countStaying(state);
     const decidedBy = topology().member(leader() ?? '')?.name;
     const { at = Number.NEGATIVE_INFINITY, value } = this.#decision ?? {};
-    const decision = clock.monotonicMs() - at < keptMs ? value : undefined;
-    return {
-      members,
-      // If the latest decision differs, the agreed number is about to be withdrawn.
-      wanted: decision !== undefined && decision.members === state.elastic?.wanted ? decision.members : members,
-      ...(decidedBy !== undefined && { decidedBy }),
-      ...(decision !== undefined && { decision }),
-    };
+    const undecided = { members, wanted: members, ...(decidedBy !== undefined && { decidedBy }) };
+    if (value === undefined || clock.monotonicMs() - at >= keptMs) return undecided;
+    const { hotSpot, ...decision } = value;
+    // If the latest decision differs, the agreed number is about to be withdrawn.
+    const wanted = decision.members === state.elastic?.wanted ? decision.members : members;
+    return { ...undecided, wanted, decision, ...(hotSpot !== undefined && { hotSpot }) };
   }
 
-  /** The load of this member since the last call. */
-  #load({ loop }: ScalingPorts): MemberLoad {
-    const { self, engine, diskSpace, latencies, topology } = this.#parts;
-    const { at, value } = this.#requests;
-    this.#requests = this.#countRequests();
-    const done = this.#requests.value - value;
-    const { runBytes, valueBytes, segmentBytes } = engine.stats();
-    const own = runBytes + valueBytes + segmentBytes;
-    const others = topology().state.members.filter(({ id }) => id !== self);
-    const known = others.flatMap(({ id }) => latencies.percentileMs(id) ?? []).sort((a, b) => a - b);
-    return {
-      operations: (done * 1000) / Math.max(1, this.#requests.at - at),
-      loop: loop(),
-      // Only the space that this member could use counts: more members would not shrink the files of other programs.
-      disk: diskSpace === undefined ? 0 : own / Math.max(1, own + diskSpace().free),
-      // The median over the other members: one slow member is no sign of overload.
-      latencyMs: done === 0 ? 0 : (known[Math.floor(known.length / 2)] ?? 0),
-    };
-  }
-
-  #countRequests(): Timed<number> {
-    const { clock, counters, durations } = this.#parts;
-    const names = Object.keys(durations) as RequestCounter[];
-    return { at: clock.monotonicMs(), value: names.reduce((sum, name) => sum + counters[name], 0) };
+  #isCurrent(member: string): boolean {
+    return this.#parts.handshake.knowsFeature(member, features.release4, false);
   }
 
   #decide({ policy, acts }: ScalingPorts, state: TopologyState, now: number): void {
-    const loads = state.members.flatMap(({ id }) => {
-      const report = this.#loads.get(id);
-      return report === undefined || now - report.at >= keptMs ? [] : [report.value];
+    const { lostMembers, stateOf, topology } = this.#parts;
+    const down = downMembers(state, stateOf);
+    const loads = state.members.flatMap((member) => {
+      const report = this.#loads.get(member.id);
+      const isMissing = report === undefined || now - report.at >= keptMs || down.includes(member);
+      return isMissing ? [] : [{ ...report.value, name: member.name }];
     });
     const copies = Math.max(1, ...state.keyspaces.map(({ replicas }) => replicas));
-    const silent = loads.length < state.members.length ? 'some members have not told their load yet' : undefined;
-    const waitingFor = this.#reasonToWait(state) ?? silent;
-    const decision = policy.decide({ nowMs: now, loads, copies, waitingFor });
+    const isComplete = loads.length + down.length === state.members.length;
+    const silent = isComplete ? undefined : 'some members have not told their load yet';
+    const isExpected = down.length > 0 && lostMembers.status().maintenanceMs !== undefined;
+    const maintained = isExpected ? `${down[0]?.name} is down during maintenance` : undefined;
+    const waitingFor = maintained ?? reasonToWait(topology(), stateOf) ?? silent;
+    const hotSpot = hottestOf(loads);
+    const hot = hotSpot && { hotSpot: { name: this.#nameOf(hotSpot), share: hotSpot.share } };
+    const decision = policy.decide({ nowMs: now, loads, down: down.length, copies, waitingFor, ...hot });
     const members = countStaying(state);
     const { wanted } = state.elastic ?? emptyElastic;
     const last = this.#decision?.value;
     // Until a member starts to leave, a lower number stays wanted only while the policy confirms it.
     const isConfirmed = waitingFor !== undefined || decision.members === wanted;
-    const isUnderWay = last !== undefined && last.members === wanted && isConfirmed;
+    // A higher number has counted the members that were down. It is too high once one of them is removed.
+    const isOutdated = members < this.#members && wanted > members;
+    this.#members = members;
+    const isUnderWay = last !== undefined && last.members === wanted && isConfirmed && !isOutdated;
     // While the policy has to wait, it may have counted only some of the members.
     const decided = isUnderWay ? last : waitingFor === undefined ? decision : { ...decision, members };
-    this.#decision = { at: now, value: { acts, ...decided } };
+    this.#decision = { at: now, value: { acts, ...decided, ...(decided.rule === 'hot' && hotSpot && { hotSpot }) } };
     this.#logDecision(decided, members, acts);
     if (wanted !== this.#wanted.value) this.#wanted = { at: now, value: wanted };
     // The wanted number is withdrawn if the member that decided on it has restarted, or if members no longer act on
@@ -180,19 +180,10 @@ export class Scaling implements Service {
     if (next !== wanted) this.#want(state, next);
   }
 
-  /** Returns the reason why the policy must wait, or undefined if the cluster is stable. */
-  #reasonToWait({ members, owners, elastic = emptyElastic }: TopologyState): string | undefined {
-    const { stateOf } = this.#parts;
-    const away = members.find(({ id }) => stateOf(id) !== 'alive');
-    if (away !== undefined) return `${away.name} is ${stateNames[stateOf(away.id)]}`;
-    const [leaver] = elastic.leaving;
-    if (leaver !== undefined) return `${members[leaver]?.name} leaves`;
-    const ringMembers = new Set(owners);
-    const newcomer = members.find((_, index) => !ringMembers.has(index));
-    if (newcomer !== undefined) return `${newcomer.name} is about to get its part of the data`;
-    if (elastic.moving.length > 0) return elastic.paused ? 'the move of copies is paused' : 'copies move';
-    if (elastic.wanted <= members.length) return undefined;
-    return `${elastic.wanted} members are wanted, and there are ${members.length}`;
+  /** The name of a key may be a secret, and everybody who may read the status or the log sees the reason of a decision. */
+  #nameOf({ keyspaceId, partition, isTag }: HotSpot): string {
+    const keyspace = this.#parts.topology().keyspaceById(keyspaceId)?.name ?? keyspaceId;
+    return `one ${isTag ? 'hash tag' : 'key'} in partition ${partition} of keyspace ${keyspace}`;
   }
 
   #logDecision({ members: wanted, rule, because }: ScalingDecision, members: number, acts: boolean): void {
@@ -217,10 +208,3 @@ export class Scaling implements Service {
 function countStaying({ members, elastic = emptyElastic }: TopologyState): number {
   return members.length - elastic.leaving.length;
 }
-
-const stateNames: Readonly<Record<MemberState, string>> = {
-  alive: 'alive',
-  suspect: 'silent',
-  down: 'down',
-  unheard: 'yet to start',
-};

@@ -91,7 +91,7 @@ function highest<Item>(items: Item[], measure: (item: Item) => number): Item[] {
   return items.sort((a, b) => measure(b) - measure(a)).slice(0, shown);
 }
 
-function shownKey({ key, truncated }: SampledKey): ShownKey {
+export function shownKey({ key, truncated }: Omit<SampledKey, 'keyspaceId'>): ShownKey {
   if (!truncated) return keyForm(key, undefined);
   // The cut may have split a character of up to four bytes.
   const forms = [0, 1, 2, 3].map((dropped) => keyForm(key.subarray(0, key.length - dropped), undefined));

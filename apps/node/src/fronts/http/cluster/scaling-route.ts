@@ -1,10 +1,14 @@
 /** `GET /v1/cluster/autoscaler`: how many members the cluster wants, and why. */
 import type { HttpBindings } from '@hono/node-server';
 import type { NodeStatus } from '@kv/cluster-node';
+import { hashTag } from '@kv/hash-ring';
+import { maxSampledKeyBytes } from '@kv/wire';
 import type { Hono } from 'hono';
 import { describeRoute } from 'hono-openapi';
 import { z } from 'zod';
 import { Problem } from '../../../base/problem-details.ts';
+import type { ActivityRouteDependencies } from '../activity/activity-route.ts';
+import { shownKey } from '../activity/view-samples.ts';
 import { jsonAnswer, problemResponses } from '../openapi/openapi-parts.ts';
 import { readParameters } from '../request/parameters.ts';
 
@@ -34,9 +38,50 @@ export const scalingSchema = z
   })
   .meta({ description: 'How many members the cluster wants.' });
 
+const autoscalerSchema = scalingSchema.extend({
+  hotSpot: z
+    .object({
+      type: z.enum(['key', 'hash-tag']),
+      keyspace: z.string(),
+      partition: count,
+      share: z.number().meta({ description: 'Its fraction of all requests.' }),
+      key: z
+        .string()
+        .optional()
+        .meta({ description: 'The key, or the hash tag. Absent if the caller may not scan it.' }),
+      encoding: z.literal('base64url').optional().meta({ description: 'Present if the key is not UTF-8.' }),
+      truncated: z.literal(true).optional().meta({ description: 'The key may be longer than these 256 bytes.' }),
+    })
+    .optional()
+    .meta({ description: 'The key or hash tag because of which more members would not help.' }),
+});
+
+export type AutoscalerView = z.input<typeof autoscalerSchema>;
+
+interface ScalingRouteDependencies extends ActivityRouteDependencies {
+  readonly status: () => NodeStatus | undefined;
+}
+
+/** The name of a key may be a secret, so the status leaves it out. */
+export function withoutHotSpot({ hotSpot: _, ...scaling }: NodeStatus['scaling']): z.input<typeof scalingSchema> {
+  return scaling;
+}
+
+export function viewAutoscaler(
+  { scaling, keyspaces }: Pick<NodeStatus, 'scaling' | 'keyspaces'>,
+  mayList: (keyspace: string, key: Uint8Array) => boolean,
+): AutoscalerView {
+  const keyspace = keyspaces.find(({ id }) => id === scaling.hotSpot?.keyspaceId)?.name;
+  if (scaling.hotSpot === undefined || keyspace === undefined) return withoutHotSpot(scaling);
+  const { key, isTag, partition, share } = scaling.hotSpot;
+  const name = isTag ? hashTag(key) : key;
+  const shown = mayList(keyspace, key) && shownKey({ key: name, truncated: name.length === maxSampledKeyBytes });
+  return { ...scaling, hotSpot: { type: isTag ? 'hash-tag' : 'key', keyspace, partition, share, ...shown } };
+}
+
 export function addScalingRoute(
   app: Hono<{ Bindings: HttpBindings }>,
-  { status }: { readonly status: () => NodeStatus | undefined },
+  { status, member, callerOf }: ScalingRouteDependencies,
 ): void {
   app.get(
     '/v1/cluster/autoscaler',
@@ -44,13 +89,16 @@ export function addScalingRoute(
       summary: 'How many members the cluster wants, and why',
       operationId: 'getAutoscaler',
       tags: ['cluster'],
-      responses: { 200: jsonAnswer('The decision.', scalingSchema), ...problemResponses([400, 503]) },
+      responses: { 200: jsonAnswer('The decision.', autoscalerSchema), ...problemResponses([400, 503]) },
     }),
     (context) => {
       readParameters(context.env.incoming, []);
       const current = status();
       if (current === undefined) throw new Problem('NOT_READY', 'this node is starting');
-      return context.json(current.scaling);
+      const caller = callerOf(context.env.incoming);
+      const mayList = (keyspace: string, key: Uint8Array): boolean =>
+        caller === undefined || member().access.allows(caller, { verbs: ['scan'], keyspace, key });
+      return context.json(viewAutoscaler(current, mayList));
     },
   );
 }

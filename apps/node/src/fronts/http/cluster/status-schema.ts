@@ -4,7 +4,7 @@ import { consistencyLevels } from '@kv/quorum';
 import { z } from 'zod';
 import { scrubStatusSchema } from './disk-routes.ts';
 import { healingSchema } from './maintenance-routes.ts';
-import { scalingSchema } from './scaling-route.ts';
+import { scalingSchema, withoutHotSpot } from './scaling-route.ts';
 
 const count = z.number().int().nonnegative();
 
@@ -244,6 +244,7 @@ export function viewStatus(status: NodeStatus, protection: Protection = {}): Sta
   return {
     ...rest,
     ...protection,
+    scaling: withoutHotSpot(status.scaling),
     members: [...status.members],
     keyspaces: [...status.keyspaces],
     storage: {

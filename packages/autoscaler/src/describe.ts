@@ -1,0 +1,37 @@
+/** Puts the figures of a decision into words. */
+import type { Measure } from './options.ts';
+
+export const percent = (part: number): string => `${Math.round(part * 100)} %`;
+
+export const figures: Readonly<Record<Measure, (value: number) => string>> = {
+  operations: (value) => String(Math.round(value)),
+  loop: percent,
+  disk: percent,
+  latencyMs: (value) => `${Math.round(value)} ms`,
+  diskLoad: percent,
+  refused: (value) => `${(value * 100).toFixed(1)} %`,
+};
+
+/** Describes the average of all members. */
+export const ofAll: Readonly<Record<Measure, (figure: string) => string>> = {
+  operations: (figure) => `${figure} operations a second for each member`,
+  loop: (figure) => `event loops at work ${figure} of the time`,
+  disk: (figure) => `disks ${figure} full`,
+  latencyMs: (figure) => `slow reads of ${figure}`,
+  diskLoad: (figure) => `disks ${figure} busy`,
+  refused: (figure) => `${figure} of the requests refused as busy`,
+};
+
+/** Describes one member. */
+export const ofOne: Readonly<Record<Measure, (member: string, figure: string) => string>> = {
+  operations: (member, figure) => `${figure} operations a second for ${member}`,
+  loop: (member, figure) => `the event loop of ${member} at work ${figure} of the time`,
+  disk: (member, figure) => `the disk of ${member} ${figure} full`,
+  latencyMs: (member, figure) => `slow reads of ${figure} at ${member}`,
+  diskLoad: (member, figure) => `the disk of ${member} ${figure} busy`,
+  refused: (member, figure) => `${figure} of the requests refused as busy by ${member}`,
+};
+
+export function inSeconds(ms: number): string {
+  return `${Math.round(ms / 1000)} s`;
+}

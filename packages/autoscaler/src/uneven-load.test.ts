@@ -1,0 +1,101 @@
+import { describe, expect, it } from 'vitest';
+import { Autoscaler, type Decision, type MemberLoad, type Situation } from './index.ts';
+
+const calm: MemberLoad = { operations: 0, loop: 0.05, disk: 0.1, latencyMs: 0 };
+
+/** The first `busy` members have this load. */
+function loadsOf(members: number, busy: number, load: Partial<MemberLoad>): MemberLoad[] {
+  return Array.from({ length: members }, (_, at) => ({ ...calm, name: `node-${at + 1}`, ...(at < busy && load) }));
+}
+
+/** Returns a function that keeps a situation up for some seconds, and returns the last decision. */
+function watch(maxMembers = 20) {
+  const autoscaler = new Autoscaler({ minMembers: 3, maxMembers });
+  let nowMs = 0;
+  return (seconds: number, situation: Omit<Situation, 'nowMs'>): Decision =>
+    Array.from({ length: seconds }, () => autoscaler.decide({ nowMs: (nowMs += 1000), copies: 3, ...situation })).at(
+      -1,
+    )!;
+}
+
+it.each([
+  [{ diskLoad: 1 }, 7, 'diskLoad', 'disks 100 % busy, above the target of 60 % for 60 s'],
+  [{ refused: 0.2 }, 5, 'refused', '20.0 % of the requests refused as busy, above the target of 1.0 % for 60 s'],
+])('members with idle event loops and %o get help', (load, members, rule, because) => {
+  expect(watch()(400, { loads: loadsOf(4, 4, load) })).toEqual({ members, rule, because });
+});
+
+describe('a few members', () => {
+  it.each([
+    [3, { loop: 1 }, 'the event loop of node-1 at work 100 % of the time, above the limit of 80 % for 60 s'],
+    [1, { disk: 0.9 }, 'the disk of node-1 90 % full, above the limit of 85 % for 60 s'],
+  ])('above the limit get one more, whatever the average is (%i with %o)', (busy, load, because) => {
+    expect(watch()(400, { loads: loadsOf(12, busy, load) })).toMatchObject({ members: 13, because });
+  });
+
+  it('that would come close to the limit keep the cluster from shrinking', () => {
+    expect(watch()(400, { loads: loadsOf(12, 1, { loop: 0.7 }) })).toMatchObject({ members: 12, rule: 'steady' });
+    expect(watch()(400, { loads: loadsOf(12, 1, { loop: 0.5 }) })).toMatchObject({ members: 11, rule: 'spare' });
+  });
+
+  it.each([{ diskLoad: 1 }, { refused: 0.5 }])('get no second one if the first did not help: %o', (load) => {
+    const run = watch();
+    expect(run(70, { loads: loadsOf(6, 1, load) })).toMatchObject({ members: 7 });
+    const because = expect.stringContaining('but more servers would not help') as string;
+    expect(run(3600, { loads: loadsOf(7, 1, load) })).toEqual({ members: 7, rule: 'uneven', because });
+    run(70, { loads: loadsOf(7, 0, load) });
+    expect(run(70, { loads: loadsOf(7, 1, load) })).toMatchObject({ members: 8 });
+  });
+
+  it('get a second one if the first relieved one of them, as in a cluster of three racks', () => {
+    const run = watch();
+    run(70, { loads: loadsOf(4, 2, { loop: 0.9 }) });
+    expect(run(70, { loads: loadsOf(5, 1, { loop: 0.9 }) })).toMatchObject({ members: 6, rule: 'loop' });
+  });
+
+  it('get a second one if the first helped', () => {
+    const run = watch();
+    run(70, { loads: loadsOf(8, 1, { disk: 0.99 }) });
+    expect(run(70, { loads: loadsOf(9, 1, { disk: 0.88 }) })).toMatchObject({ members: 10, rule: 'disk' });
+  });
+});
+
+describe('a hot spot', () => {
+  const hotSpot = { name: 'one key', share: 0.9 };
+
+  it.each([3, 4, 12])('is named, and gets no more than its %i members', (members) => {
+    const because = expect.stringMatching(
+      /, but more servers would not help: one key gets 90 % of the requests$/,
+    ) as string;
+    const decision = watch()(400, { loads: loadsOf(members, 3, { loop: 1 }), hotSpot });
+    expect(decision).toEqual({ members, rule: 'hot', because });
+  });
+
+  it.each([
+    ['the other members are overloaded too', loadsOf(6, 6, { loop: 0.9 }), 0.9],
+    ['it causes only a small part of the load', loadsOf(3, 3, { loop: 1 }), 0.2],
+    ['disks are full', loadsOf(3, 3, { disk: 0.8 }), 0.9],
+  ])('does not stop growth if %s', (_, loads, share) => {
+    expect(watch()(70, { loads, hotSpot: { ...hotSpot, share } }).members).toBeGreaterThan(loads.length);
+  });
+});
+
+describe('while a member is down', () => {
+  it('the others get help, up to the maximum of live members', () => {
+    expect(watch(4)(70, { loads: loadsOf(3, 3, { loop: 1 }), down: 1 })).toEqual({
+      members: 5,
+      rule: 'loop',
+      because: 'event loops at work 100 % of the time, above the target of 60 % for 60 s; 1 member is down',
+    });
+  });
+
+  it('a server is wanted for the minimum, but not during a restart', () => {
+    const run = watch(3);
+    expect(run(50, { loads: loadsOf(2, 0, {}), down: 1 })).toMatchObject({ members: 3, rule: 'steady' });
+    expect(run(20, { loads: loadsOf(2, 0, {}), down: 1 })).toMatchObject({ members: 4, rule: 'bounds' });
+  });
+
+  it('no member is removed', () => {
+    expect(watch(4)(3600, { loads: loadsOf(5, 0, {}), down: 1 })).toMatchObject({ members: 6, rule: 'steady' });
+  });
+});

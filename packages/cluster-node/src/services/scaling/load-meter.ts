@@ -1,0 +1,82 @@
+/** Measures the load of this member for the autoscaler. */
+import type { StorageStats } from '@kv/lsm-storage/core';
+import type { Uses } from '../../base/basics.ts';
+import type { RequestCounter } from '../../base/count-requests.ts';
+import type { MemberLoad } from '../../base/scaling-ports.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import type { TrafficMeter } from '../activity/traffic-meter.ts';
+
+export interface LoadMeterParts
+  extends Uses<'clock' | 'counters' | 'diskSpace' | 'durations' | 'engine' | 'latencies' | 'options' | 'self'> {
+  readonly topology: () => PlacedTopology;
+  readonly traffic: TrafficMeter;
+}
+
+/** The counters at one moment. */
+interface Reading {
+  /** In monotonic milliseconds. */
+  readonly at: number;
+  readonly answered: number;
+  readonly refused: number;
+  readonly storage: StorageStats;
+}
+
+type DiskCounts = Pick<StorageStats, 'diskReadMs' | 'syncs' | 'syncMs' | 'slowdowns' | 'stops'>;
+
+/** The engine's default for its option `readsInFlight`. */
+const defaultReadsInFlight = 32;
+/** A sync takes this long only if the disk has more to write than it can take. */
+const overloadedSyncMs = 50;
+
+export class LoadMeter {
+  readonly #parts: LoadMeterParts;
+  #last: Reading;
+
+  constructor(parts: LoadMeterParts) {
+    this.#parts = parts;
+    this.#last = this.#read();
+  }
+
+  /** Returns the load since the last call. */
+  measure(): Omit<MemberLoad, 'loop'> {
+    const { self, diskSpace, latencies, options, topology, traffic } = this.#parts;
+    const [before, now] = [this.#last, this.#read()];
+    this.#last = now;
+    const ms = Math.max(1, now.at - before.at);
+    const [answered, refused] = [now.answered - before.answered, now.refused - before.refused];
+    const own = now.storage.runBytes + now.storage.valueBytes + now.storage.segmentBytes;
+    const others = topology().state.members.filter(({ id }) => id !== self);
+    const known = others.flatMap(({ id }) => latencies.percentileMs(id) ?? []).sort((a, b) => a - b);
+    const hotSpot = traffic.hotSpot();
+    return {
+      operations: (answered * 1000) / ms,
+      // Only the space that this member could use counts: more members would not shrink the files of other programs.
+      disk: diskSpace === undefined ? 0 : own / Math.max(1, own + diskSpace().free),
+      // The median over the other members: one slow member is no sign of overload.
+      latencyMs: answered === 0 ? 0 : (known[Math.floor(known.length / 2)] ?? 0),
+      diskLoad: diskLoadBetween(before.storage, now.storage, ms, options.storage.readsInFlight ?? defaultReadsInFlight),
+      refused: refused / Math.max(1, answered + refused),
+      ...(hotSpot !== undefined && { hotSpot }),
+    };
+  }
+
+  #read(): Reading {
+    const { clock, counters, durations, engine } = this.#parts;
+    const storage = engine.stats();
+    const answered = (Object.keys(durations) as RequestCounter[]).reduce((sum, name) => sum + counters[name], 0);
+    return { at: clock.monotonicMs(), answered, refused: counters.busyRefusals + storage.droppedReads, storage };
+  }
+}
+
+/**
+ * Returns how busy the disk was during `ms` milliseconds, from 0 to 1. It is 1 if all slots for reads were taken, if the
+ * log waited for slow syncs all the time, or if writes were held up because flushes or compactions were behind.
+ */
+export function diskLoadBetween(before: DiskCounts, now: DiskCounts, ms: number, readsInFlight: number): number {
+  const added = (name: keyof DiskCounts): number => now[name] - before[name];
+  if (added('slowdowns') + added('stops') > 0) return 1;
+  const reading = added('diskReadMs') / ms / readsInFlight;
+  // Writes share syncs, so a few writers keep the log of any disk syncing all the time. Only slow syncs count in full.
+  const slowness = Math.min(1, added('syncMs') / Math.max(1, added('syncs')) / overloadedSyncMs);
+  return Math.min(1, Math.max(reading, (added('syncMs') / ms) * slowness));
+}

@@ -1,0 +1,33 @@
+/** Generators of the messages of the autoscaler. */
+import fc from 'fast-check';
+import { record, u16, u32 } from './field-arbitraries.test.ts';
+
+export const quantity = fc.double({ min: 0, max: 1e300, noNaN: true });
+const hotSpot = record({
+  keyspaceId: u32,
+  partition: u16,
+  key: fc.uint8Array({ maxLength: 256 }),
+  isTag: fc.boolean(),
+  share: quantity,
+});
+const loadTold = {
+  type: fc.constant('load-told' as const),
+  operations: quantity,
+  loop: quantity,
+  disk: quantity,
+  latencyMs: quantity,
+};
+
+export const scalingMessages = {
+  'load-told': fc.oneof(record(loadTold), record({ ...loadTold, diskLoad: quantity, refused: quantity }, { hotSpot })),
+  'scaling-told': record(
+    {
+      type: fc.constant('scaling-told' as const),
+      acts: fc.boolean(),
+      members: u16,
+      rule: fc.string({ maxLength: 16 }),
+      because: fc.string({ maxLength: 256 }),
+    },
+    { hotSpot },
+  ),
+};
