@@ -12,16 +12,21 @@ afterEach(() => speakJson(false));
 
 const read = (path: string): string => readFileSync(new URL(path, import.meta.url), 'utf8');
 
-it('has every command and option of release 0.2.0', () => {
-  const [, section = ''] = /^\[kv\]\n([^[]+)/m.exec(read('../../../tools/workspace/release-0.2.0/names.txt')) ?? [];
-  const released = [...section.matchAll(/^kv (.+): (.+)$/gm)];
-  expect(released).toHaveLength(16);
+it.each([
+  ['0.2.0', 16],
+  ['0.3.0', 47],
+])('has every command and option of release %s', (release, count) => {
+  const [, section = ''] =
+    /^\[kv\]\n([^[]+)/m.exec(read(`../../../tools/workspace/release-${release}/names.txt`)) ?? [];
+  const released = [...section.matchAll(/^kv (.+):(.*)$/gm)];
+  expect(released).toHaveLength(count);
   for (const [, name, flags = ''] of released) {
-    const options = Object.keys(commands.find((command) => command.name === name)?.options ?? {});
+    const command = commands.find((each) => each.name === name) ?? expect.fail(`kv ${name} is gone`);
+    const options = Object.keys(command.options ?? {});
     expect(
       options.map((option) => `--${option}`),
       name,
-    ).toEqual(expect.arrayContaining(flags.split(' ')));
+    ).toEqual(expect.arrayContaining(flags.match(/\S+/g) ?? []));
   }
 });
 
