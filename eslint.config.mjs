@@ -69,6 +69,7 @@ const layersOf = {
     'data',
     'transfer',
     'top',
+    'scaling',
     'kubernetes',
     'backup',
     'commands',

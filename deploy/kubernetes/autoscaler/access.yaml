@@ -7,12 +7,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: { name: kv-autoscaler }
 rules:
-  - { apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [kv], verbs: [get, patch] }
-  # A new pod gets an empty volume, also if an old one had its name. The volumes of the first three pods always stay.
-  - apiGroups: ['']
-    resources: [persistentvolumeclaims]
-    resourceNames: [data-kv-3, data-kv-4, data-kv-5]
-    verbs: [delete]
+  - { apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [kv, kv-a, kv-b, kv-c], verbs: [get, patch] }
+  # It marks each volume with its member. A new pod gets an empty volume if the member of the old one has left.
+  # A role cannot match names by a pattern, so volume-policy.yaml narrows this right.
+  - { apiGroups: [''], resources: [persistentvolumeclaims], verbs: [list, patch, delete] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -39,11 +39,34 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           nodeTaintsPolicy: Honor
           labelSelector: { matchLabels: { app: kv } }
+      # The node sees only one invitation: that of its pod, or else the one that the pods of its StatefulSet or all pods share.
+      initContainers:
+        - name: invitation
+          image: kv
+          command:
+            - sh
+            - -c
+            - |
+              for name in "$POD_NAME" "${POD_NAME%-*}" any; do
+                [ -f "/invitations/$name.invitation" ] && exec cp -f "/invitations/$name.invitation" /chosen/invitation
+              done
+              echo "the secrets kv-invitations and kv-more-invitations have no invitation for $POD_NAME" >&2
+              exit 1
+          env: [{ name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }]
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          resources:
+            requests: { cpu: 500m, memory: 32Mi }
+            limits: { memory: 32Mi }
+          volumeMounts:
+            - { name: invitations, mountPath: /invitations, readOnly: true }
+            - { name: chosen, mountPath: /chosen }
       containers:
         - name: kv
           image: kv
           env:
-            - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             # Until everybody knows that this pod is no longer ready.
             - { name: KV_DRAIN, value: 10s }
           ports: [{ name: kv, containerPort: 7400 }]
@@ -67,22 +90,15 @@ spec:
             timeoutSeconds: 5
           volumeMounts:
             - { name: data, mountPath: /data }
-            # Each pod sees only its own invitation.
-            - { name: invitations, mountPath: /invitation, subPathExpr: $(POD_NAME).invitation, readOnly: true }
+            - { name: chosen, mountPath: /invitation, subPath: invitation, readOnly: true }
       volumes:
+        - { name: chosen, emptyDir: { medium: Memory, sizeLimit: 1Mi } }
         - name: invitations
           projected:
             defaultMode: 0440
             sources:
               - secret: { name: kv-invitations }
-              # Additional pods share one.
-              - secret:
-                  name: kv-more-invitations
-                  optional: true
-                  items:
-                    - { key: any.invitation, path: kv-3.invitation }
-                    - { key: any.invitation, path: kv-4.invitation }
-                    - { key: any.invitation, path: kv-5.invitation }
+              - secret: { name: kv-more-invitations, optional: true }
   volumeClaimTemplates:
     - metadata: { name: data }
       spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 20Gi } } }

@@ -103,18 +103,21 @@ describe.skipIf(whyNot !== undefined)(`deploy/kubernetes${whyNot ? ` (${whyNot})
       const { apiVersion, kind } = parse(text) as { apiVersion: string; kind: string };
       const file = join(folder.path, `${index}.yaml`);
       await writeFile(file, text);
-      const group = `/${apiVersion.includes('/') ? 'apis' : 'api'}/${apiVersion}/namespaces/default`;
+      const namespace = kind.startsWith('ValidatingAdmission') ? '' : '/namespaces/default';
+      const group = `/${apiVersion.includes('/') ? 'apis' : 'api'}/${apiVersion}${namespace}`;
       const resources = `${kind.toLowerCase()}s`.replace(/ys$/, 'ies');
       const answer = await ask(
         `${group}/${resources}?${options}&fieldValidation=Strict`,
         ...['--header', 'Content-Type: application/yaml', '--data-binary', `@${file}`],
       );
-      expect(answer).toMatchObject({ kind, metadata: { namespace: 'default' } });
+      expect(answer).toMatchObject({ kind });
     }
   }
 
-  it.each(['', '/zones', '/autoscaler', '/backup'])('deploy/kubernetes%s is accepted', { timeout: 30_000 }, (part) =>
-    create(`deploy/kubernetes${part}`),
+  it.each(['', '/zones', '/autoscaler', '/zones/autoscaler', '/backup'])(
+    'deploy/kubernetes%s is accepted',
+    { timeout: 30_000 },
+    (part) => create(`deploy/kubernetes${part}`),
   );
 
   const isRoot = process.getuid?.() === 0;
@@ -126,19 +129,21 @@ describe.skipIf(whyNot !== undefined)(`deploy/kubernetes${whyNot ? ` (${whyNot})
       await create('deploy/kubernetes', '');
       await create('deploy/kubernetes/autoscaler', '');
       const volumes = '/api/v1/namespaces/default/persistentvolumeclaims';
-      const claim = {
-        metadata: { name: 'data-kv-3' },
-        spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } },
-      };
-      await ask(volumes, '--header', 'Content-Type: application/json', '--data', JSON.stringify(claim));
+      const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
+      const annotations = { 'kv/member': 'ours/ gone 1' };
+      for (const metadata of [
+        { name: 'data-kv-0' },
+        { name: 'data-kv-7', annotations },
+        { name: 'data-kv-8' },
+        { name: 'other', annotations },
+      ]) {
+        await ask(volumes, '--header', 'Content-Type: application/json', '--data', JSON.stringify({ metadata, spec }));
+      }
 
-      const memberOf = (pod: number) => ({
-        name: `kv-${pod}`,
-        address: `kv-${pod}.kv.default.svc:7400`,
-        state: 'alive',
-      });
-      const members = [0, 1, 2].map(memberOf);
-      const status = { members, scaling: { members: 3, wanted: 4, decision: { acts: true, because: 'load' } } };
+      const memberOf = (name: string) => ({ id: name, name, address: `${name}.kv.default.svc:7400`, state: 'alive' });
+      const members = ['kv-0', 'kv-1', 'kv-2'].map(memberOf);
+      const scaling = { members: 3, wanted: 9, decision: { acts: true, because: 'load' } };
+      const status = { clusterId: 'ours', epoch: 2, members, scaling };
       const node = `require('http').createServer((_, to) => to.end('${JSON.stringify(status)}')).listen(7400, '127.0.0.1')`;
       start(process.execPath, '-e', node);
       const account = join(folder.path, 'account');
@@ -154,14 +159,25 @@ describe.skipIf(whyNot !== undefined)(`deploy/kubernetes${whyNot ? ` (${whyNot})
       start(...inContainer({ ...image, folder: '/' }, { mounts }, command));
 
       const scale = (): Promise<unknown> => ask('/apis/apps/v1/namespaces/default/statefulsets/kv/scale');
-      await vi.waitFor(async () => expect(await scale()).toMatchObject({ spec: { replicas: 4 } }), {
+      await vi.waitFor(async () => expect(await scale()).toMatchObject({ spec: { replicas: 9 } }), {
         timeout: 30_000,
         interval: 500,
       });
       const removed = { metadata: { deletionTimestamp: expect.any(String) as string } };
-      expect(await ask(`${volumes}/data-kv-3`)).toMatchObject(removed);
+      expect(await ask(`${volumes}/data-kv-7`)).toMatchObject(removed);
+      expect(await ask(`${volumes}/data-kv-8`)).not.toMatchObject(removed);
+      expect(await ask(`${volumes}/data-kv-0`)).toMatchObject({
+        metadata: { annotations: { 'kv/member': 'ours/ kv-0 2' } },
+      });
       const asAutoscaler = ['--header', 'Impersonate-User: system:serviceaccount:default:kv-autoscaler'];
-      expect(await ask(`${volumes}/data-kv-0`, '--request', 'DELETE', ...asAutoscaler)).toMatchObject({ code: 403 });
+      // The API server takes a moment to load a new policy.
+      for (const name of ['data-kv-8', 'other']) {
+        const remove = () => ask(`${volumes}/${name}?dryRun=All`, '--request', 'DELETE', ...asAutoscaler);
+        await vi.waitFor(async () => expect(await remove()).toMatchObject({ code: 403 }), {
+          timeout: 30_000,
+          interval: 500,
+        });
+      }
     },
   );
 

@@ -6,9 +6,10 @@
  *       ca.pem, ca.key          what signs certificates; only commands that sign read the key
  *       node-1.invitation       for `kv join`, one for each member
  *       admin.pem, admin.key    the certificate of a client that may do everything
+ *       servers.json            the servers that `kv scale` has started
  */
 import { X509Certificate } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { MemberConfig } from '@kv/cluster-node';
 import { makeFolder } from '@kv/member-host';
@@ -112,12 +113,27 @@ export class ClusterFolder {
   async inviteNew(member: MemberConfig, replace?: string): Promise<string> {
     const invitation = await this.#invitationOf(member, replace);
     if (!isShared(member.address)) {
+      // `kv scale` invites several servers at once, and the others may have been added since this folder was opened.
+      this.#cluster = readClusterIn(this.path);
       const { joined = [], replacing } = this.#cluster;
       const replaced = replace !== undefined && { replacing: { ...replacing, [member.id]: replace } };
       this.#cluster = { ...this.#cluster, joined: [...joined, member], ...replaced };
       this.#writeCluster();
     }
     return this.#writeInvitation(invitation);
+  }
+
+  /** Forgets a server that was invited after `kv init` and is gone for good, and deletes its invitation. */
+  forget(name: string): void {
+    const { joined = [] } = this.#cluster;
+    this.#cluster = { ...this.#cluster, joined: joined.filter((member) => member.name !== name) };
+    this.#writeCluster();
+    rmSync(join(this.path, `${name}.invitation`), { force: true });
+  }
+
+  /** @throws CommandError if this folder cannot sign certificates */
+  checkSigner(): void {
+    this.#signer();
   }
 
   /**

@@ -1,5 +1,6 @@
 /** `kv scale` with stand-ins on loopback: one for the API of Kubernetes, which speaks HTTPS, and one for a node. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo, Server } from 'node:net';
@@ -7,12 +8,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { TestCertificates } from '@kv/node/testing';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { parse } from 'yaml';
+import { type ClusterSize, followCluster } from '../scaling/follow-cluster.ts';
 import { scale as run } from '../testing/commands.ts';
-import { type ClusterSize, nextStep, scalePods } from './scale-pods.ts';
+import { nextSteps, PodProvider } from './scale-pods.ts';
 import { accountOfPod, StatefulSet } from './stateful-set.ts';
 
-const memberOf = (pod: number) => ({ name: `kv-${pod}`, address: `kv-${pod}.kv.default.svc:7400`, state: 'alive' });
+const named = (name: string) => ({ id: `id-of-${name}`, name, address: `${name}.kv.default.svc:7400`, state: 'alive' });
+const memberOf = (pod: number) => named(`kv-${pod}`);
 
 describe('the pods of a cluster', () => {
   let folder: string;
@@ -25,12 +29,18 @@ describe('the pods of a cluster', () => {
   let replicas: number;
   let version: number;
   let refusal: string | undefined;
+  /** The mark of each volume, by its name. */
+  let volumes: Map<string, string | undefined> | 'forbidden';
+  /** Replaces fields of the node's status. */
+  let status: object;
+  let epoch: number;
   /** The steps that were taken, in their order. */
   let done: string[];
 
   beforeEach(async () => {
     folder = mkdtempSync(join(tmpdir(), 'kv-scale-'));
     [members, leaving, wanted, replicas, version, refusal, done] = [new Set([0, 1, 2]), 0, 3, 3, 1, undefined, []];
+    [volumes, status, epoch] = [new Map(), {}, 1];
     const certificates = await TestCertificates.create();
     const { certificate: cert, key } = await certificates.member('00000000-0000-4000-8000-000000000001');
     const kubernetes = createTlsServer({ cert, key }, (asked, response) => void answerAsKubernetes(asked, response));
@@ -58,10 +68,22 @@ describe('the pods of a cluster', () => {
     const { method, url, headers } = request;
     if (headers.authorization !== 'Bearer secret') return send(response, 401, { message: 'Unauthorized' });
     if (refusal !== undefined) return send(response, 403, { message: refusal });
-    const volume = /^\/api\/v1\/namespaces\/shop\/persistentvolumeclaims\/(.*)$/.exec(url ?? '')?.[1];
-    if (method === 'DELETE' && volume !== undefined) {
-      done.push(`${volume} is removed`);
-      return send(response, volume === 'data-kv-3' ? 404 : 200, {});
+    const [isVolume, name = ''] =
+      /^\/api\/v1\/namespaces\/shop\/persistentvolumeclaims(?:\/(.*))?$/.exec(url ?? '') ?? [];
+    if (isVolume !== undefined) {
+      if (volumes === 'forbidden') return send(response, 403, { message: 'no volumes' });
+      if (method === 'PATCH') {
+        const { metadata } = (await json(request)) as { metadata: { annotations: Record<string, string> } };
+        volumes.set(name, metadata.annotations['kv/member']);
+      } else if (method === 'DELETE') {
+        expect(await json(request)).toEqual({ preconditions: { resourceVersion: '7' } });
+        volumes.delete(name);
+        done.push(`${name} is removed`);
+      }
+      const items = [...volumes].map(([each, mark]) => ({
+        metadata: { name: each, resourceVersion: '7', annotations: { 'kv/member': mark } },
+      }));
+      return send(response, 200, { items });
     }
     if (url !== '/apis/apps/v1/namespaces/shop/statefulsets/kv/scale') return send(response, 404, {});
     if (method === 'PATCH') {
@@ -83,22 +105,33 @@ describe('the pods of a cluster', () => {
     }
     const decision = { acts: true, because: 'the test wants it' };
     const scaling = { members: members.size - leaving, wanted, decision };
-    return send(response, 200, { members: [...members].map(memberOf), scaling });
+    return send(response, 200, {
+      clusterId: 'ours',
+      epoch: (epoch += 1),
+      members: [...members].map(memberOf),
+      scaling,
+      ...status,
+    });
   }
 
   /** Each of these happens before the next look. @returns what was said */
   async function follow(...events: (() => unknown)[]): Promise<string[]> {
     const stop = new AbortController();
     const said: string[] = [];
-    await scalePods(set, () => ({ addresses: [process.env['KV_URL']!.slice(5)], variables: {} }), {
-      stopped: stop.signal,
-      say: (message) => said.push(message),
-      wait: async () => {
-        const event = events.shift();
-        if (event === undefined) stop.abort();
-        event?.();
+    const say = (message: string) => void said.push(message);
+    await followCluster(
+      new PodProvider([set], say),
+      () => ({ addresses: [process.env['KV_URL']!.slice(5)], variables: {} }),
+      {
+        stopped: stop.signal,
+        say,
+        wait: async () => {
+          const event = events.shift();
+          if (event === undefined) stop.abort();
+          event?.();
+        },
       },
-    });
+    );
     return said;
   }
 
@@ -107,7 +140,10 @@ describe('the pods of a cluster', () => {
   it('start as nodes are wanted, and end only after their members have left', async () => {
     const said = await follow(
       () => (wanted = 5),
-      () => members.add(4),
+      () => {
+        members.add(4);
+        volumes = new Map([['data-kv-4', undefined]]);
+      },
       () => members.add(3),
       () => (wanted = 4),
       nothing,
@@ -116,19 +152,47 @@ describe('the pods of a cluster', () => {
         leaving = 0;
       },
       ...[nothing, nothing],
+      () => (wanted = 5),
     );
-    expect(done).toEqual([...['data-kv-3 is removed', 'data-kv-4 is removed', '5 pods'], ...['kv-4 leaves', '4 pods']]);
+    expect(done).toEqual(['5 pods', 'kv-4 leaves', '4 pods', 'data-kv-4 is removed', '5 pods']);
     expect(said).toEqual([
-      'there are to be 5 pods: the test wants it',
+      'kv is to have 5 pods: the test wants it',
       'kv-4 gives its data to the others, and then leaves: the test wants it',
-      'there are to be 4 pods: no member is in the others',
+      'kv is to have 4 pods: no member is in the others',
+      'kv is to have 5 pods: the test wants it',
     ]);
+  });
+
+  it.each([
+    ['no mark', undefined],
+    ['the mark of another cluster', 'theirs/ id-of-kv-3 1'],
+    ['a member that the node may not know yet', 'ours/ id-of-kv-3 99'],
+    ['a member that is at another address now', 'ours/ id-of-kv-1 1'],
+  ])('keep a volume with %s', async (_, mark) => {
+    volumes = new Map([['data-kv-3', mark]]);
+    wanted = 4;
+    expect((await follow())[0]).toContain('data-kv-3 is kept');
+    expect(done).toEqual(['4 pods']);
+  });
+
+  it('start without the right to see volumes, which the manifests of earlier releases lack', async () => {
+    [volumes, wanted] = ['forbidden', 4];
+    expect(await follow(nothing)).toEqual([
+      'kv is to have 4 pods: the test wants it',
+      'Kubernetes refuses: no volumes',
+    ]);
+  });
+
+  it.each([{ cutOffForMs: 5000 }, { ready: false }])('do not follow a node with %o', async (fields) => {
+    [status, replicas] = [fields, 4];
+    expect(await follow(nothing, nothing)).toEqual([expect.stringContaining('no node can say what the cluster wants')]);
+    expect(done).toEqual([]);
   });
 
   it('start again, with their volumes, if somebody has ended them', async () => {
     members.add(3);
     wanted = 4;
-    expect(await follow(nothing)).toEqual(['there are to be 4 pods: a member has none']);
+    expect(await follow(nothing)).toEqual(['kv is to have 4 pods: a member has none']);
     expect(done).toEqual(['4 pods']);
   });
 
@@ -136,35 +200,68 @@ describe('the pods of a cluster', () => {
     wanted = 4;
     refusal = 'kv-autoscaler may not';
     const said = await follow(nothing, () => (refusal = undefined));
-    expect(said).toEqual(['Kubernetes refuses: kv-autoscaler may not', 'there are to be 4 pods: the test wants it']);
+    expect(said).toEqual(['Kubernetes refuses: kv-autoscaler may not', 'kv is to have 4 pods: the test wants it']);
     await new Promise((resolve) => servers[0]?.close(resolve));
     await expect(set.readScale()).rejects.toThrow('Kubernetes does not answer at 127.0.0.1:');
   });
 });
 
 describe('the next step', () => {
-  const size = (pods: readonly number[], scaling: Partial<ClusterSize['scaling']> = {}): ClusterSize => ({
-    members: pods.map(memberOf),
-    scaling: { members: pods.length, wanted: pods.length, decision: { acts: true, because: '' }, ...scaling },
-  });
+  /** A name that ends in `!` is of a member that is down. */
+  const size = (names: string, scaling: Partial<ClusterSize['scaling']> = {}): ClusterSize => {
+    const members = names
+      .split(' ')
+      .map((name) => ({ ...named(`kv-${name.replace('!', '')}`), ...(name.endsWith('!') && { state: 'down' }) }));
+    const steady = { members: members.length, wanted: members.length, decision: { acts: true, because: '' } };
+    return { clusterId: '', epoch: 1, members, scaling: { ...steady, ...scaling } };
+  };
   const passive = { acts: false, because: '' };
-  const cutOff = [memberOf(0), ...[1, 2].map((pod) => ({ ...memberOf(pod), state: 'down' }))];
+  const start = (replicas: number, set = 'kv') => ({ type: 'start', set, replicas });
+  const end = (replicas: number) => ({ type: 'end', set: 'kv', replicas });
 
   it.each([
-    ['nothing while a pod starts', 4, size([0, 1, 2], { wanted: 4 }), undefined],
-    ['nothing while a member leaves', 4, size([0, 1, 2, 3], { members: 3, wanted: 2 }), undefined],
-    ['no end of a pod before the last', 4, size([0, 1, 3]), undefined],
-    ['no end of pods where the cluster does not decide', 5, size([0, 1, 2], { decision: passive }), undefined],
-    ['no end of pods where a node is cut off', 4, { ...size([0, 1, 2]), members: cutOff }, undefined],
-    ['no start of pods there', 3, { ...size([0, 1, 2], { wanted: 4 }), members: cutOff }, undefined],
-    ['the end of a pod that never became a member', 4, size([0, 1, 2]), { type: 'end', replicas: 3 }],
-    ['the last member first', 3, size([0, 1, 2], { wanted: 1 }), { type: 'leave', member: 'kv-2' }],
-  ])('is %s', (_, replicas, found, step) => {
-    expect(nextStep('kv', replicas, found)).toEqual(step);
+    ['nothing while a pod starts', 4, [], size('0 1 2', { wanted: 4 }), []],
+    ['nothing while a member leaves', 4, [], size('0 1 2 3', { members: 3, wanted: 2 }), []],
+    ['no end of a pod before the last', 4, [], size('0 1 3'), []],
+    ['no end of pods where the cluster does not decide', 5, [], size('0 1 2', { decision: passive }), []],
+    ['the end of a pod that never became a member', 4, [], size('0 1 2'), [end(3)]],
+    ['the last member first', 3, [], size('0 1 2', { wanted: 1 }), [{ type: 'leave', member: 'kv-2' }]],
+    ['any number of pods', 3, [], size('0 1 2', { wanted: 40 }), [start(40)]],
+    ['a new pod while a member is down', 3, [], size('0 1! 2', { wanted: 4 }), [start(4)]],
+    ['a new pod for one whose member was removed', 4, [1], size('0 2 3', { wanted: 4 }), [start(5)]],
+    [
+      'the end of a last pod whose member has left, before it starts anew',
+      4,
+      [3],
+      size('0 1 2', { wanted: 4 }),
+      [end(3)],
+    ],
+  ])('is %s', (_, replicas, left, found, steps) => {
+    expect(nextSteps([{ set: 'kv', replicas, left }], found)).toEqual(steps);
+  });
+
+  it.each([
+    [
+      'new pods in the emptiest',
+      [2, 1, 1],
+      size('a-0 a-1 b-0 c-0', { wanted: 6 }),
+      [start(2, 'kv-b'), start(2, 'kv-c')],
+    ],
+    ['a new pod where a member is down', [1, 1, 1], size('a-0 b-0! c-0', { wanted: 4 }), [start(2, 'kv-b')]],
+    [
+      'a leave from the fullest',
+      [1, 2, 1],
+      size('a-0 b-0 b-1 c-0', { wanted: 3 }),
+      [{ type: 'leave', member: 'kv-b-1' }],
+    ],
+  ])('with zones is %s', (_, replicas, found, steps) => {
+    const sets = replicas.map((count, zone) => ({ set: `kv-${'abc'[zone]}`, replicas: count, left: [] }));
+    expect(nextSteps(sets, found)).toEqual(steps);
   });
 
   it('is none where no member is in a pod of the set: all pods would end', () => {
-    expect(() => nextStep('kv-a', 3, size([0, 1, 2]))).toThrow('no member has an address like kv-a-0.kv-a.default.svc');
+    const sets = [{ set: 'kv-a', replicas: 3, left: [] }];
+    expect(() => nextSteps(sets, size('0 1 2'))).toThrow('no member has an address like kv-a-0.kv.default.svc');
   });
 });
 
@@ -176,4 +273,26 @@ it('is asked where Kubernetes says, in a pod only', async () => {
   await expect(run(['statefulset/kv'])).rejects.toThrow('only works in a pod of Kubernetes');
   await expect(run(['kv'])).rejects.toThrow('write kv scale statefulset/NAME');
   vi.unstubAllEnvs();
+});
+
+it.each([
+  ['kv-a-0', 'kv-a-0'],
+  ['kv-a-17', 'kv-a'],
+  ['kv-17', 'any'],
+])('the manifest gives the pod %s the invitation %s', (pod, chosen) => {
+  const manifest = readFileSync(
+    new URL('../../../../deploy/kubernetes/node/stateful-set.yaml', import.meta.url),
+    'utf8',
+  );
+  const { template } = (
+    parse(manifest) as { spec: { template: { spec: { initContainers: { command: string[] }[] } } } }
+  ).spec;
+  const folder = mkdtempSync(join(tmpdir(), 'kv-scale-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  for (const name of ['kv-a-0', 'kv-a', 'any']) writeFileSync(join(folder, `${name}.invitation`), name);
+  const [program = '', ...args] = template.spec.initContainers[0]!.command.map((word) =>
+    word.replaceAll(/\/(invitations|chosen)\//g, `${folder}/`),
+  );
+  execFileSync(program, args, { env: { PATH: process.env['PATH'], POD_NAME: pod } });
+  expect(readFileSync(join(folder, 'invitation'), 'utf8')).toBe(chosen);
 });

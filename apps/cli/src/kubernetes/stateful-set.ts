@@ -1,6 +1,6 @@
 /**
- * Reads and changes the size of a StatefulSet. It uses only the API address and the account that Kubernetes gives each
- * pod, and looks for no other configuration.
+ * Reads and changes the size and the volumes of a StatefulSet. It uses only the API address and the account that
+ * Kubernetes gives each pod, and looks for no other configuration.
  */
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
@@ -21,6 +21,28 @@ export interface Scale {
   /** Changes with every change of the StatefulSet. */
   readonly version: string;
 }
+
+/** A PersistentVolumeClaim of the StatefulSet. */
+export interface Volume {
+  readonly name: string;
+  /** The number of its pod. */
+  readonly pod: number;
+  /** Changes with every change of the claim. */
+  readonly version: string;
+  /** The annotation that says which member has used it. */
+  readonly mark: string | undefined;
+}
+
+interface Claim {
+  readonly metadata: {
+    readonly name: string;
+    readonly resourceVersion: string;
+    readonly annotations?: Readonly<Record<string, string>>;
+    readonly deletionTimestamp?: string;
+  };
+}
+
+const markName = 'kv/member';
 
 /** @throws CommandError outside of a pod */
 export function accountOfPod(environment: NodeJS.ProcessEnv): PodAccount {
@@ -55,9 +77,30 @@ export class StatefulSet {
     await this.#ask('PATCH', this.#scalePath, { metadata: { resourceVersion: version }, spec: { replicas } });
   }
 
-  /** Removes the volume of the pod with this number, so that its successor starts empty. @throws CommandError */
-  async removeVolume(pod: number): Promise<void> {
-    await this.#ask('DELETE', ['api/v1', `persistentvolumeclaims/data-${this.name}-${pod}`]);
+  /** Leaves out the volumes that are being deleted. @throws CommandError */
+  async listVolumes(): Promise<Volume[]> {
+    const { items } = (await this.#ask('GET', ['api/v1', 'persistentvolumeclaims'])) as {
+      readonly items: readonly Claim[];
+    };
+    const nameForm = new RegExp(`^data-${this.name}-(\\d+)$`);
+    return items.flatMap(({ metadata: { name, resourceVersion: version, annotations, deletionTimestamp } }) => {
+      const pod = nameForm.exec(name)?.[1];
+      if (pod === undefined || deletionTimestamp !== undefined) return [];
+      return [{ name, pod: Number(pod), version, mark: annotations?.[markName] }];
+    });
+  }
+
+  /** @throws CommandError, also if somebody has changed the volume since it was listed */
+  async markVolume({ name, version }: Volume, mark: string): Promise<void> {
+    const metadata = { resourceVersion: version, annotations: { [markName]: mark } };
+    await this.#ask('PATCH', ['api/v1', `persistentvolumeclaims/${name}`], { metadata });
+  }
+
+  /** Lets the next pod with its number start empty. @throws CommandError, also if somebody has changed the volume since it was listed */
+  async removeVolume({ name, version }: Volume): Promise<void> {
+    await this.#ask('DELETE', ['api/v1', `persistentvolumeclaims/${name}`], {
+      preconditions: { resourceVersion: version },
+    });
   }
 
   get #scalePath(): readonly [group: string, resource: string] {
@@ -69,10 +112,13 @@ export class StatefulSet {
     const { address, folder } = this.#account;
     // Kubernetes replaces the token every hour.
     const read = (file: string): string => readFileSync(join(folder, file), 'utf8').trim();
+    const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json';
+    // Node.js gives the body of a DELETE no length by itself.
+    const length = body && { 'content-length': String(Buffer.byteLength(JSON.stringify(body))) };
     const request: JsonRequest = {
       method,
       path: `/${group}/namespaces/${read('namespace')}/${resource}`,
-      headers: { authorization: `Bearer ${read('token')}`, 'content-type': 'application/merge-patch+json' },
+      headers: { authorization: `Bearer ${read('token')}`, 'content-type': type, ...length },
       body,
       tls: { ca: read('ca.crt') },
     };

@@ -1,0 +1,210 @@
+/** The provider with real shell commands. The test plays the cluster and the clock. */
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { ClusterFolder } from '../certificates/cluster-folder.ts';
+import { readInvitation } from '../certificates/invitation.ts';
+import { init, scale } from '../testing/commands.ts';
+import { CommandProvider } from './command-provider.ts';
+import type { Member } from './follow-cluster.ts';
+import { ServerList } from './server-list.ts';
+
+const timeoutMs = 60_000;
+const patiently = { timeout: 20_000, interval: 20 };
+/** Each server gets an address of its own, and keeps what it is told. */
+const starts = 'echo "$SERVER_NAME.test"; env > $SERVER_NAME.env; cat > new-$$; mv new-$$ $SERVER_NAME.invitation';
+const stops = 'echo $SERVER_NAME >> stopped';
+const hangs = 'sleep 600 & echo $! > new; mv new child; wait';
+
+let root: string;
+let folder: string;
+let servers: ServerList;
+let provider: CommandProvider;
+let members: Member[];
+let [wanted, epoch, now] = [0, 0, 0];
+let said: string[];
+let left: string[];
+
+beforeEach(async () => {
+  root = mkdtempSync(join(tmpdir(), 'kv-scale-'));
+  folder = join(root, 'kv-cluster');
+  await init(['one.test@a', 'two.test@b', 'three.test@c', '--out', folder]);
+  members = ClusterFolder.open(folder).members.map((member) => ({ ...member, state: 'alive' }));
+  [wanted, epoch, now, said, left] = [4, 1, 0, [], []];
+  servers = await ServerList.open(folder);
+});
+afterEach(async () => {
+  await provider[Symbol.asyncDispose]();
+  await servers[Symbol.asyncDispose]();
+  rmSync(root, { recursive: true });
+});
+
+function open(start: string, stop = stops): void {
+  const commands = { start: `cd ${root}; ${start}`, stop: `cd ${root}; ${stop}` };
+  provider = new CommandProvider({
+    ...commands,
+    timeoutMs,
+    folder,
+    servers,
+    say: (text) => said.push(text),
+    now: () => now,
+  });
+}
+
+async function poll(times = 1): Promise<void> {
+  const scaling = { members: members.length, wanted, decision: { acts: true, because: 'load' } };
+  const leave = async (name: string) => void left.push(name);
+  for (let count = 0; count < times; count += 1)
+    await provider.follow({ clusterId: '', epoch, members, scaling }, leave);
+}
+
+const names = () => servers.all.map(({ name }) => name);
+const written = (file: string) => vi.waitFor(() => readFileSync(join(root, file), 'utf8').trim(), patiently);
+const saying = (text: string) => vi.waitFor(() => expect(said.join('\n')).toContain(text), patiently);
+
+async function joins(name: string): Promise<void> {
+  const { joining } = readInvitation(await written(`${name}.invitation`));
+  members.push({ ...joining!, state: 'alive' });
+  epoch += 1;
+}
+
+function goes(name: string): void {
+  members = members.filter((member) => member.name !== name);
+  epoch += 1;
+}
+
+/** A killed process may stay a zombie where nothing reaps orphans. */
+function isRunning(pid: string): boolean {
+  try {
+    process.kill(Number(pid), 0);
+    return !existsSync('/proc') || !/\) Z /.test(readFileSync(`/proc/${pid}/stat`, 'utf8'));
+  } catch {
+    return false;
+  }
+}
+
+it('starts the missing servers in the emptiest racks, and stops one only after it has left', async () => {
+  open(starts);
+  wanted = 5;
+  await poll(3);
+  const [first = '', second = ''] = names();
+  expect(names()).toHaveLength(2);
+  for (const name of names()) await joins(name);
+  expect(members.slice(3)).toMatchObject([
+    { name: first, address: `${first}.test:7400`, rack: 'a' },
+    { name: second, rack: 'b' },
+  ]);
+  expect((await written(`${first}.env`)) + said.join()).not.toContain('kvi1.');
+  expect(ClusterFolder.open(folder).members).toHaveLength(5);
+
+  wanted = 4;
+  now += 2 * timeoutMs;
+  await poll();
+  expect(left).toEqual([second]);
+  // This node has not heard of the join yet.
+  await provider.follow(
+    { clusterId: '', epoch: 1, members: members.slice(0, 3), scaling: { members: 3, wanted: 3 } },
+    vi.fn(),
+  );
+  await poll(2);
+  expect(existsSync(join(root, 'stopped'))).toBe(false);
+  goes(second);
+  await poll(2);
+  await saying(`${second} is stopped`);
+  expect([await written('stopped'), names()]).toEqual([second, [first]]);
+  expect(ClusterFolder.open(folder).members).toHaveLength(4);
+  expect(existsSync(join(folder, `${second}.invitation`))).toBe(false);
+});
+
+it.each([
+  ['exit 3', 'the start command ended with status 3'],
+  ['true', 'the start command ended before it read the invitation'],
+  ['echo Creating a server; cat', 'must first print HOST[:PORT], but printed "Creating a server"'],
+  ['echo one.test; cat', 'one has the address one.test:7400 already'],
+])('stops the server of the start command `%s`, and starts another after a pause', async (start, failure) => {
+  open(start);
+  await poll();
+  const [name] = names();
+  await saying(failure);
+  await poll(2);
+  await saying(`${name} is stopped`);
+  await poll();
+  expect(names()).toEqual([]);
+  now += 10_000;
+  await poll();
+  expect(names()).toHaveLength(1);
+});
+
+it('ends a start command that hangs, with its children', async () => {
+  open(hangs);
+  await poll();
+  const child = await written('child');
+  now += timeoutMs;
+  await poll(2);
+  await saying('has failed: it is no member after 1m');
+  await saying('is stopped');
+  await vi.waitFor(() => expect(isRunning(child)).toBe(false), patiently);
+});
+
+it('keeps a server that has joined, although its start command failed', async () => {
+  open(`${starts}; exit 1`);
+  await poll();
+  await saying('ended with status 1');
+  await joins(names()[0]!);
+  await poll(3);
+  expect(servers.all).toEqual([expect.not.objectContaining({ failure: expect.anything() as unknown })]);
+  expect(said.at(-1)).toContain('has joined');
+});
+
+it('repeats a stop command that fails or hangs, and starts nothing meanwhile', async () => {
+  open('exit 1', `[ -e failed ] || { touch failed; exit 2; }; [ -e child ] || { ${hangs}; }; ${stops}`);
+  await poll();
+  const [name] = names();
+  await saying('has failed');
+  await poll(2);
+  await saying('ended with status 2, and will run again');
+  now += 10_000;
+  await poll(2);
+  await written('child');
+  now += timeoutMs;
+  await poll();
+  await saying('did not end in time, and will run again');
+  expect(names()).toEqual([name]);
+  now += 20_000;
+  await poll(2);
+  await saying(`${name} is stopped`);
+});
+
+it('continues after an interruption: it waits for an invited server, and stops one that was not', async () => {
+  open(`if mkdir first 2>/dev/null; then ${starts}; else ${hangs}; fi`);
+  wanted = 5;
+  await poll();
+  await written('child');
+  const invited = await vi.waitFor(() => servers.all.find(({ address }) => address)!.name, patiently);
+  const other = names().find((name) => name !== invited);
+  await provider[Symbol.asyncDispose]();
+  await servers[Symbol.asyncDispose]();
+  expect(said.at(-1)).toContain('run kv scale again');
+
+  servers = await ServerList.open(folder);
+  open(starts);
+  wanted = 4;
+  await poll(2);
+  await saying(`${other} is stopped`);
+  await poll();
+  expect(names()).toEqual([invited]);
+  await joins(invited);
+  await poll();
+  expect(said.at(-1)).toBe(`${invited} has joined`);
+});
+
+it('removes no server that it has not started, and runs only once for a folder', async () => {
+  open(starts);
+  wanted = 2;
+  await expect(poll()).rejects.toThrow('removes only servers that it has started');
+  await expect(scale(['--start', 'true', '--stop', 'true', '--ca', folder])).rejects.toThrow(
+    'another kv scale is running',
+  );
+  await expect(scale(['--start', 'true'])).rejects.toThrow('--start COMMAND --stop COMMAND');
+});

@@ -1,0 +1,239 @@
+/**
+ * Starts and stops servers with two commands of the operator. One rule keeps data safe: a server is stopped only while
+ * it is no member. Commands run in the background, so one that hangs holds up nothing else.
+ */
+import { randomBytes } from 'node:crypto';
+import { ClusterFolder } from '../certificates/cluster-folder.ts';
+import { layOutNewcomer } from '../certificates/first-members.ts';
+import { formatDuration } from '../terminal/units.ts';
+import { type ClusterSize, type Member, type Provider, reasonOf, wantsFewer } from './follow-cluster.ts';
+import { OperatorCommand } from './operator-command.ts';
+import { emptiest, fullest } from './places.ts';
+import type { Server, ServerList } from './server-list.ts';
+
+export interface CommandProviderOptions {
+  /** Shell commands. */
+  readonly start: string;
+  readonly stop: string;
+  /** How long a server may take to become a member, and the stop command to end. */
+  readonly timeoutMs: number;
+  /** The folder of `kv init`. */
+  readonly folder: string;
+  readonly servers: ServerList;
+  readonly say: (message: string) => void;
+  /** Milliseconds since 1970. */
+  readonly now: () => number;
+}
+
+type Location = Pick<Member, 'rack' | 'dataCentre'>;
+
+/** The pause after a failed command doubles from the first value to the second. */
+const [minPauseMs, maxPauseMs] = [10_000, 600_000];
+
+export class CommandProvider implements Provider, AsyncDisposable {
+  readonly #options: CommandProviderOptions;
+  /** The commands that are running, by the name of their server. */
+  readonly #starting = new Map<string, OperatorCommand>();
+  readonly #stopping = new Map<string, { readonly command: OperatorCommand; readonly deadline: number }>();
+  /** The servers that were due to be stopped at the last poll. */
+  #due: readonly string[] = [];
+  #members: readonly Member[] = [];
+  readonly #startPause = new Backoff();
+  readonly #stopPause = new Backoff();
+  #isClosed = false;
+
+  constructor(options: CommandProviderOptions) {
+    this.#options = options;
+  }
+
+  async follow(size: ClusterSize, leave: (member: string) => Promise<void>): Promise<void> {
+    const { servers, now } = this.#options;
+    this.#members = size.members;
+    for (const server of servers.all) await this.#observe(server, size);
+    await this.#stopSpare(size);
+    const { wanted, members } = size.scaling;
+    // A failed server may cost money until it is stopped, so failures must not pile up.
+    const hasLeftovers = servers.all.some((each) => each.joinedIn === undefined && each.failure !== undefined);
+    if (!hasLeftovers && this.#startPause.isOver(now())) {
+      for (let missing = wanted - members - this.#pending().length; missing > 0; missing -= 1) this.#start(size);
+    }
+    if (wantsFewer(size) && this.#pending().length === 0) await leave(this.#chooseLeaver());
+  }
+
+  /** Ends the commands. One that has its invitation goes on, because its server may be joining. The next run continues. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    const { servers, say } = this.#options;
+    this.#isClosed = true;
+    const ending = [...this.#stopping.values()].map(({ command }) => command.kill());
+    for (const { name, address } of servers.all) {
+      const command = this.#starting.get(name);
+      if (command === undefined) continue;
+      if (address === undefined) ending.push(this.#giveUp(name, 'kv scale was stopped'));
+      else command.release();
+    }
+    await Promise.all(ending);
+    const open = servers.all.filter(({ name }) => !this.#isMember(name)).map(({ name }) => name);
+    if (open.length > 0) say(`run kv scale again to finish starting or stopping ${open.join(', ')}`);
+  }
+
+  #isMember(name: string): boolean {
+    return this.#members.some((member) => member.name === name);
+  }
+
+  /** The servers that may still join. After an interruption, one without an invitation cannot. */
+  #pending(): Server[] {
+    return this.#options.servers.all.filter(
+      ({ name, address, joinedIn, failure }) =>
+        joinedIn === undefined && failure === undefined && (address !== undefined || this.#starting.has(name)),
+    );
+  }
+
+  async #observe({ name, startedAt, joinedIn, failure }: Server, { epoch }: ClusterSize): Promise<void> {
+    const { servers, say, now, timeoutMs } = this.#options;
+    if (joinedIn !== undefined) return;
+    if (this.#isMember(name)) {
+      servers.update(name, { joinedIn: epoch, failure: undefined });
+      this.#startPause.reset();
+      say(`${name} has joined`);
+    } else if (failure === undefined && now() - startedAt >= timeoutMs) {
+      await this.#giveUp(name, `it is no member after ${formatDuration(timeoutMs)}`);
+    }
+  }
+
+  #start(size: ClusterSize): void {
+    const { start, servers, say, now } = this.#options;
+    const { rack, dataCentre } = emptiest(this.#racks())?.location ?? {};
+    const server = { name: `kv-${randomBytes(4).toString('hex')}`, rack, dataCentre, startedAt: now() };
+    const { name } = server;
+    servers.add(server);
+    say(`starting ${name}: ${reasonOf(size)}`);
+    const command = new OperatorCommand(start, variablesOf(server));
+    this.#starting.set(name, command);
+    const failed = (why: string): Promise<void> => this.#giveUp(name, why);
+    this.#inBackground(this.#invite(server, command).catch(({ message }: Error) => failed(message)));
+    this.#inBackground(
+      command.ended.then(async (failure) => {
+        if (failure !== undefined) await failed(`the start command ${failure}`);
+        else if (this.#find(name)?.address === undefined)
+          await failed('the start command ended before it read the invitation');
+        this.#starting.delete(name);
+      }),
+    );
+  }
+
+  /** The invitation goes through a pipe, because other users can see the arguments and variables of a process. */
+  async #invite({ name, rack, dataCentre }: Server, command: OperatorCommand): Promise<void> {
+    const typed = await command.firstLine;
+    if (typed === undefined) return command.give();
+    if (!/^(\[[\da-f:.]+\]|[\w.-]+)(:\d+)?(@\S+)?$/i.test(typed)) {
+      throw new Error(`the start command must first print HOST[:PORT], but printed ${JSON.stringify(typed)}`);
+    }
+    const newcomer = layOutNewcomer(`${name}=${typed}`, []);
+    const member = { ...(newcomer.rack === undefined && { rack, dataCentre }), ...newcomer };
+    const other = this.#members.find(({ address }) => address === member.address);
+    if (other !== undefined) throw new Error(`${other.name} has the address ${member.address} already`);
+    const invitation = await ClusterFolder.open(this.#options.folder).inviteNew(member);
+    if (this.#find(name)?.failure !== undefined || !this.#starting.has(name)) return;
+    this.#options.servers.update(name, { address: member.address });
+    command.give(`${invitation}\n`);
+  }
+
+  /** Does nothing for a server that has joined: the cluster needs it, whatever its command says. */
+  async #giveUp(name: string, failure: string): Promise<void> {
+    const { servers, say, now } = this.#options;
+    const server = this.#find(name);
+    if (server === undefined || server.failure !== undefined || server.joinedIn !== undefined) return;
+    servers.update(name, { failure });
+    this.#startPause.extend(now());
+    say(`${name} has failed: ${failure}`);
+    await this.#starting.get(name)?.kill();
+  }
+
+  async #stopSpare({ epoch }: ClusterSize): Promise<void> {
+    const { servers, now } = this.#options;
+    for (const { command, deadline } of this.#stopping.values()) if (now() >= deadline) await command.kill();
+    const due = servers.all.filter(({ name, joinedIn, failure }) => {
+      const isOver = joinedIn === undefined ? failure !== undefined : epoch > joinedIn;
+      return isOver && !this.#isMember(name) && !this.#stopping.has(name);
+    });
+    // Act only on the second poll: the node that answered may not have known of a new member yet.
+    const confirmed = due.filter(({ name }) => this.#due.includes(name));
+    this.#due = due.map(({ name }) => name);
+    if (this.#stopPause.isOver(now())) for (const server of confirmed) this.#inBackground(this.#stop(server));
+  }
+
+  async #stop(server: Server): Promise<void> {
+    const { stop, folder, servers, say, now, timeoutMs } = this.#options;
+    const { name } = server;
+    const command = new OperatorCommand(stop, variablesOf(server));
+    command.give();
+    this.#stopping.set(name, { command, deadline: now() + timeoutMs });
+    const failure = await command.ended;
+    this.#stopping.delete(name);
+    if (failure !== undefined) {
+      this.#stopPause.extend(now());
+      if (!this.#isClosed) say(`the stop command for ${name} ${failure}, and will run again`);
+      return;
+    }
+    this.#stopPause.reset();
+    await this.#starting.get(name)?.kill();
+    ClusterFolder.open(folder).forget(name);
+    servers.remove(name);
+    say(`${name} is stopped`);
+  }
+
+  /** Returns the newest of its own servers in the largest rack that has one. @throws if it has none */
+  #chooseLeaver(): string {
+    const own = this.#options.servers.all.map(({ name }) => name);
+    const racks = this.#racks().flatMap((rack) => {
+      const newest = own.findLast((name) => rack.names.includes(name));
+      return newest === undefined ? [] : [{ ...rack, newest }];
+    });
+    const leaver = fullest(racks)?.newest;
+    if (leaver !== undefined) return leaver;
+    throw new Error('the cluster wants fewer members, but kv scale removes only servers that it has started');
+  }
+
+  #racks(): { location: Location; names: string[]; live: number; down: number }[] {
+    const all = [...this.#members, ...this.#pending().map((server) => ({ ...server, state: 'alive' }))];
+    const keyOf = ({ dataCentre, rack }: Location): string => JSON.stringify([dataCentre, rack]);
+    return [...new Map(all.map((each) => [keyOf(each), each])).values()].map((location) => {
+      const there = all.filter((each) => keyOf(each) === keyOf(location));
+      const live = there.filter(({ state }) => state === 'alive').length;
+      return { location, names: there.map(({ name }) => name), live, down: there.length - live };
+    });
+  }
+
+  #find(name: string): Server | undefined {
+    return this.#options.servers.all.find((server) => server.name === name);
+  }
+
+  #inBackground(work: Promise<void>): void {
+    work.catch(({ message }: Error) => this.#options.say(message));
+  }
+}
+
+/** The names do not begin with `KV_`, because a node that inherits them would read them as its options. */
+function variablesOf({ name, rack = '', dataCentre = '', address = '' }: Server): Record<string, string> {
+  return { SERVER_NAME: name, SERVER_RACK: rack, SERVER_DATA_CENTRE: dataCentre, SERVER_ADDRESS: address };
+}
+
+class Backoff {
+  #pauseMs = 0;
+  #until = 0;
+
+  isOver(now: number): boolean {
+    return now >= this.#until;
+  }
+
+  extend(now: number): void {
+    // Commands that ran at the same time fail for the same reason.
+    if (!this.isOver(now)) return;
+    this.#pauseMs = Math.min(maxPauseMs, Math.max(minPauseMs, 2 * this.#pauseMs));
+    this.#until = now + this.#pauseMs;
+  }
+
+  reset(): void {
+    this.#pauseMs = 0;
+  }
+}

@@ -1,0 +1,105 @@
+/** The loop of `kv scale`: it reads the size that the cluster wants, and lets a provider start and stop servers. */
+import { askMember } from '../admin/ask.ts';
+import type { Endpoint } from '../admin/endpoint.ts';
+import { CommandError } from '../terminal/command-error.ts';
+
+export interface Member {
+  readonly id: string;
+  readonly name: string;
+  readonly address: string;
+  readonly state: string;
+  readonly rack?: string | undefined;
+  readonly dataCentre?: string | undefined;
+}
+
+/** The part of `GET /v1/cluster/status` that says how many members there are, and how many are wanted. */
+export interface ClusterSize {
+  readonly clusterId: string;
+  /** Differs if the cluster was founded anew with the same id. */
+  readonly founding?: string;
+  readonly epoch: number;
+  readonly members: readonly Member[];
+  readonly scaling: {
+    /** Does not count members that are leaving. */
+    readonly members: number;
+    readonly wanted: number;
+    readonly decision?: { readonly acts: boolean; readonly because: string };
+  };
+}
+
+export interface Provider {
+  /**
+   * Takes the steps that are due. An error is reported, and the next poll calls it again.
+   * @param leave makes the member with this name give its data to the others and leave
+   */
+  follow(size: ClusterSize, leave: (member: string) => Promise<void>): Promise<void>;
+}
+
+export interface FollowOptions {
+  readonly stopped: AbortSignal;
+  readonly say: (message: string) => void;
+  /** Resolves when the next poll is due. */
+  readonly wait: () => Promise<unknown>;
+}
+
+type Status = ClusterSize & { readonly ready?: boolean; readonly cutOffForMs?: number };
+
+/** @param endpoint called for each poll, because certificates are replaced from time to time */
+export async function followCluster(
+  provider: Provider,
+  endpoint: () => Endpoint,
+  { stopped, say, wait }: FollowOptions,
+): Promise<void> {
+  let failure = '';
+  // The nodes of the endpoint may all be replaced in time, so the members of the last poll come first.
+  let known: readonly string[] = [];
+  for (; !stopped.aborted; await wait()) {
+    try {
+      const found = endpoint();
+      const { address, size } = await readSize(found, new Set([...known, ...found.addresses]));
+      known = [address, ...size.members.flatMap((member) => (member.state === 'alive' ? [member.address] : []))];
+      if (size.scaling.decision?.acts === false)
+        warnOnce('the nodes run without --autoscale, so the cluster keeps its size');
+      await provider.follow(size, async (member) => {
+        await askMember(found, address, { method: 'DELETE', path: `/v1/cluster/members/${member}` });
+        say(`${member} gives its data to the others, and then leaves: ${reasonOf(size)}`);
+      });
+      if (size.scaling.decision?.acts !== false) failure = '';
+    } catch (error) {
+      warnOnce((error as Error).message);
+    }
+  }
+
+  function warnOnce(message: string): void {
+    if (message !== failure) say(message);
+    failure = message;
+  }
+}
+
+export function reasonOf({ scaling }: ClusterSize): string {
+  return scaling.decision?.because ?? 'the cluster wants it';
+}
+
+/** True if a member may begin to leave now. */
+export function wantsFewer({ members, scaling }: ClusterSize): boolean {
+  const isSettled = members.length === scaling.members && members.every(({ state }) => state === 'alive');
+  return isSettled && scaling.wanted < scaling.members;
+}
+
+/** A node that does not serve, or is cut off from the voters, may know neither all members nor the wanted size. */
+async function readSize(
+  endpoint: Endpoint,
+  addresses: Iterable<string>,
+): Promise<{ address: string; size: ClusterSize }> {
+  const failures: string[] = [];
+  for (const address of addresses) {
+    try {
+      const size = (await askMember(endpoint, address, { method: 'GET', path: '/v1/cluster/status' })) as Status;
+      if (size.ready !== false && size.cutOffForMs === undefined) return { address, size };
+      failures.push(`${address} ${size.ready === false ? 'does not serve' : 'is cut off from the voters'}`);
+    } catch (error) {
+      failures.push((error as Error).message);
+    }
+  }
+  throw new CommandError(`no node can say what the cluster wants: ${failures.join('; ')}`, 'UNREACHABLE');
+}
