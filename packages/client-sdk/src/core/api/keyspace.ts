@@ -23,7 +23,7 @@ import type { SiblingsAnswer } from '../operations/verdict.ts';
 import type { WatchOptions } from '../operations/watch.ts';
 import { asKvError, atCaller, KvError, type Outcome } from '../values/errors.ts';
 import { encodeKey, type Key, ownKey } from '../values/key.ts';
-import { KeyspaceValues, type MaybePromise } from '../values/keyspace-values.ts';
+import { KeyspaceValues, type MaybePromise, type StoredValue } from '../values/keyspace-values.ts';
 import { checkOptions, optionNames } from '../values/option-names.ts';
 import type { CallOptions, DeleteOptions, ReadOptions, SetOptions } from '../values/options.ts';
 import type { WriteResult } from '../values/receipt.ts';
@@ -129,7 +129,7 @@ export class Keyspace<Value = unknown, Input = Value> {
    * throws `CONFLICT` instead. In a keyspace with siblings, it resolves them first, and the result replaces them all.
    * Concurrent writes become siblings of the result.
    * @throws KvError `NOT_SUPPORTED` in any other keyspace, `TIMEOUT` if other writers won until the deadline,
-   *   `SIBLINGS` and `RESOLVE` as `get`, `WRITE_UNKNOWN` if the last write may have been made
+   *   `SIBLINGS` and `RESOLVE` as `get`, `WRITE_UNKNOWN` if the last write may have been made, `SCHEMA` if a change reads back altered
    */
   async update(
     key: Key,
@@ -367,15 +367,15 @@ export class Keyspace<Value = unknown, Input = Value> {
     change: (current: Value | undefined) => Promise<Input | undefined>,
     options: UpdateOptions,
   ): Promise<UpdateResult> {
-    const changed = async (current: Value | undefined): Promise<EncodedValue | undefined> => {
+    const changed = async (current: Value | undefined, from: readonly StoredValue[]) => {
       const next = await change(current);
-      return next === undefined ? undefined : this.#values.encode(next, options.contentType);
+      return next === undefined ? undefined : this.#values.encodeUpdate(next, from, options.contentType);
     };
     const ofValue = async (current: CurrentValue): Promise<EncodedValue | undefined> =>
-      changed(current && (await this.#values.decode(key, current)));
+      changed(current && (await this.#values.decode(key, current)), current ? [current] : []);
     const ofSiblings = async (read: SiblingsAnswer): Promise<EncodedValue | undefined> => {
       const entry = await this.#reader.resolvedOf(key, read);
-      return changed(entry.found ? entry.value : undefined);
+      return changed(valueIn(entry), read.siblings);
     };
     return this.#calls.write('update', { key, options }, (bytes) => {
       const job = { key: bytes, options };

@@ -3,7 +3,8 @@ import { KvError } from './errors.ts';
 import type { JsonOptions } from './json.ts';
 import { type Key, keyText } from './key.ts';
 import { type StandardSchema, validate } from './standard-schema.ts';
-import { decodeValue, type EncodedValue, encodeValue, type EncodingOptions } from './value.ts';
+import { alteredPath, isEqual, type Reading, storedFormOf } from './stored-form.ts';
+import { decodeValue, type EncodedValue, encodeValue } from './value.ts';
 
 export interface ValueOptions<Value> extends JsonOptions {
   /** Checks what is written, and checks and transforms what is read. */
@@ -29,13 +30,46 @@ export class KeyspaceValues<Value> {
   /**
    * Encodes the value at once, so that the caller may change it afterwards. Returns a promise only if the schema is
    * asynchronous.
-   * @throws KvError SCHEMA, and as `encodeValue`
+   * @throws KvError SCHEMA, also if the schema could not read the stored value, and as `encodeValue`
    */
   encode(value: unknown, contentType?: string): MaybePromise<EncodedValue> {
     const { schema, bigint } = this.#options;
-    const checked = schema && validate(schema, value);
-    const encoding = { contentType, bigint };
-    return checked instanceof Promise ? encodedOnce(checked, value, encoding) : encodeValue(value, encoding);
+    if (schema === undefined) return encodeValue(value, { contentType, bigint });
+    const checked = validate(schema, value);
+    const encode = (): MaybePromise<EncodedValue> => {
+      const encoded = encodeValue(value, { contentType, bigint });
+      const stored = this.#parse(encoded);
+      if (isEqual(value, stored)) return encoded;
+      const read = validate(schema, stored, 'the stored form of the value');
+      return read instanceof Promise ? read.then(() => encoded) : encoded;
+    };
+    return checked instanceof Promise ? encodedOnce(checked, encode) : encode();
+  }
+
+  /**
+   * Encodes the result of the function of `update`. Parts that it left alone keep their stored form.
+   * @param current the values that the function's argument came from
+   * @throws KvError SCHEMA if a changed part would read back as another value, and as {@link encode}
+   */
+  async encodeUpdate(next: unknown, current: readonly StoredValue[], contentType?: string): Promise<EncodedValue> {
+    const { schema, bigint } = this.#options;
+    if (schema === undefined || current.length === 0) return this.encode(next, contentType);
+    const read = (stored: StoredValue): unknown => validate(schema, this.#parse(stored));
+    // The values are read again, because the function may have changed its argument in place.
+    const before = await Promise.all(current.map(read));
+    const readings = current.map((stored, index): Reading => [this.#parse(stored), before[index]]);
+    const encoded = encodeValue(storedFormOf(next, readings), { contentType, bigint });
+    const path = alteredPath(next, await read(encoded), before);
+    if (path === undefined) return encoded;
+    // A schema that converts an older shape cannot read a mix of both, but may read its own output.
+    try {
+      const whole = encodeValue(next, { contentType, bigint });
+      if (isEqual(next, await read(whole))) return whole;
+    } catch {
+      // The error below says more.
+    }
+    const advice = "the keyspace's schema would read it back as another value: write its input with set and ifMatch";
+    throw new KvError('SCHEMA', `update cannot change ${path.join('.') || 'the value'}, because ${advice}`);
   }
 
   /**
@@ -43,15 +77,19 @@ export class KeyspaceValues<Value> {
    * the bytes
    */
   decode(key: Key, stored: StoredValue): MaybePromise<Value> {
-    const { schema, bigint, raw } = this.#options;
+    const { schema } = this.#options;
     const failed = (error: unknown): never => fail(error, key, stored);
     try {
-      const value = raw ? new Uint8Array(stored.bytes) : decodeValue(stored.contentType, stored.bytes, { bigint });
+      const value = this.#parse(stored);
       const checked = schema === undefined ? (value as Value) : validate(schema, value);
       return checked instanceof Promise ? checked.catch(failed) : checked;
     } catch (error) {
       return failed(error);
     }
+  }
+
+  #parse({ contentType, bytes }: StoredValue): unknown {
+    return this.#options.raw ? new Uint8Array(bytes) : decodeValue(contentType, bytes, this.#options);
   }
 }
 
@@ -61,9 +99,11 @@ function fail(error: unknown, key: Key, { bytes }: StoredValue): never {
   throw new KvError(code, `key ${keyText(key)}: ${message}`, { key, raw: new Uint8Array(bytes), cause });
 }
 
-async function encodedOnce(checked: Promise<unknown>, value: unknown, options: EncodingOptions): Promise<EncodedValue> {
+async function encodedOnce(checked: Promise<unknown>, encode: () => MaybePromise<EncodedValue>): Promise<EncodedValue> {
+  // Its rejection must not count as unhandled while the second check runs.
+  checked.catch(() => undefined);
   try {
-    return encodeValue(value, options);
+    return await encode();
   } finally {
     await checked;
   }

@@ -27,25 +27,30 @@ export type SchemaOutput<Schema extends StandardSchema> = NonNullable<Schema['~s
 
 /**
  * Returns synchronously if the schema does, so that calls that are not awaited keep their order.
+ * @param subject names the value in the message
  * @throws KvError SCHEMA, whose message names every issue and whose cause holds them
  */
-export function validate<Output>(schema: StandardSchema<unknown, Output>, value: unknown): Output | Promise<Output> {
+export function validate<Output>(
+  schema: StandardSchema<unknown, Output>,
+  value: unknown,
+  subject = 'the value',
+): Output | Promise<Output> {
   let result: SchemaResult<Output> | Promise<SchemaResult<Output>>;
   try {
     result = schema['~standard'].validate(value);
   } catch (cause) {
     throw failed(cause);
   }
-  if (!(result instanceof Promise)) return outputOf(result, value);
+  if (!(result instanceof Promise)) return outputOf(result, value, subject);
   return result.then(
-    (later) => outputOf(later, value),
+    (later) => outputOf(later, value, subject),
     (cause) => {
       throw failed(cause);
     },
   );
 }
 
-function outputOf<Output>(result: SchemaResult<Output>, value: unknown): Output {
+function outputOf<Output>(result: SchemaResult<Output>, value: unknown, subject: string): Output {
   const said: unknown = result;
   if (typeof said !== 'object' || said === null) {
     throw failed(new TypeError(`a schema judges with an object, got ${typeof said}`));
@@ -53,7 +58,7 @@ function outputOf<Output>(result: SchemaResult<Output>, value: unknown): Output 
   if (result.issues === undefined) return result.value;
   const words = wordsIn(value);
   const issues = result.issues.map((issue) => describe(issue, words));
-  throw new KvError('SCHEMA', `the value does not fit the keyspace's schema: ${issues.join('; ')}`, {
+  throw new KvError('SCHEMA', `${subject} does not fit the keyspace's schema: ${issues.join('; ')}`, {
     cause: result.issues,
   });
 }

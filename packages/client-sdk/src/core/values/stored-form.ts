@@ -1,0 +1,88 @@
+/**
+ * `update` gives its function the output of a schema, and must store an input. A schema cannot be run backwards, so each part that the
+ * function left alone is taken from the stored value.
+ */
+import { isPlain } from './json-flaw.ts';
+
+/** A stored value or a part of it, and what the schema made of it. A key with siblings has several. */
+export type Reading = readonly [stored: unknown, read: unknown];
+
+type Fields = Record<string, unknown>;
+
+/** Returns `next` with the stored form of every untouched part, and with the stored fields that the schema dropped. */
+export function storedFormOf(next: unknown, readings: readonly Reading[]): unknown {
+  if (readings.every(([stored, read]) => isEqual(stored, read))) return next;
+  const untouched = readings.find(([, read]) => isEqual(read, next));
+  if (untouched !== undefined) return untouched[0];
+  if (Array.isArray(next)) return storedItemsOf(next, readings);
+  if (!isFields(next)) return next;
+  const objects = readings.filter((reading) => reading.every(isFields)) as (readonly [Fields, Fields])[];
+  const fields = new Map(objects.flatMap(([stored]) => Object.entries(stored)));
+  for (const name of new Set([next, ...objects.map(([, read]) => read)].flatMap(Object.keys))) {
+    const parts = objects.map(([stored, read]): Reading => [stored[name], read[name]]);
+    fields.set(name, Object.hasOwn(next, name) ? storedFormOf(next[name], parts) : undefined);
+  }
+  return Object.fromEntries(fields);
+}
+
+/** Finds untouched items wherever they have moved. A changed item continues the old one at its index, if the length is the same. */
+function storedItemsOf(next: readonly unknown[], readings: readonly Reading[]): unknown[] {
+  const items = readings.flatMap(([stored, read]) =>
+    Array.isArray(stored) && Array.isArray(read) && stored.length === read.length
+      ? read.map((item, index): Reading => [stored[index], item])
+      : [],
+  );
+  const unused = new Set(items);
+  const found = next.map((item) => {
+    for (const old of unused) if (isEqual(old[1], item) && unused.delete(old)) return old;
+    return undefined;
+  });
+  return next.map((item, index) => {
+    const inPlace = items.length === next.length ? items[index] : undefined;
+    const old = found[index] ?? (unused.has(inPlace as Reading) ? inPlace : undefined);
+    return old === undefined ? item : storedFormOf(item, [old]);
+  });
+}
+
+/**
+ * Returns the path of a changed part of `next` that reads back as another value, or undefined. A part that reads back as another type
+ * can only be meant as input, such as the text of a date.
+ * @param before what the function was given at this place
+ */
+export function alteredPath(next: unknown, readBack: unknown, before: readonly unknown[]): string[] | undefined {
+  const isInput = typeof next !== typeof readBack;
+  if (isInput || isEqual(next, readBack) || before.some((old) => isEqual(old, next))) return undefined;
+  const isList = Array.isArray(next) && Array.isArray(readBack) && next.length === readBack.length;
+  if (!isList && !(isFields(next) && isFields(readBack))) return [];
+  for (const [name, part] of Object.entries(next)) {
+    const olds = before.map((old) => (old as Fields | undefined)?.[name]);
+    // An untouched item is checked too: a schema that sorts could have matched it with another stored one.
+    const path = alteredPath(
+      part,
+      (readBack as Fields)[name],
+      isList ? olds.filter((old) => !isEqual(old, part)) : olds,
+    );
+    if (path !== undefined) return [name, ...path];
+  }
+  return undefined;
+}
+
+/** Compares by content, also what schemas make of JSON: dates, URLs, maps, sets and instances of classes. */
+export function isEqual(a: unknown, b: unknown): boolean {
+  if (Object.is(a, b)) return true;
+  if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false;
+  if (Array.isArray(a)) return Array.isArray(b) && a.length === b.length && a.every((item, at) => isEqual(item, b[at]));
+  if (!isFields(a) || !isFields(b)) return a.constructor === b.constructor && isEqual(contentOf(a), contentOf(b));
+  return Object.keys({ ...a, ...b }).every((name) => isEqual(a[name], b[name]));
+}
+
+/** An object that shows no content may hide it in private fields, so it equals no other. */
+function contentOf(value: object): unknown {
+  if (Symbol.iterator in value) return [...(value as Iterable<unknown>)];
+  if ('toJSON' in value) return (value.toJSON as () => unknown)();
+  return Object.keys(value).length > 0 ? { ...value } : Symbol();
+}
+
+function isFields(value: unknown): value is Fields {
+  return typeof value === 'object' && value !== null && !Array.isArray(value) && isPlain(value);
+}

@@ -1,0 +1,128 @@
+/** Keyspaces with schemas of a real library, on a real node. */
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { type EmbeddedKv, type Keyspace, openKv } from './index.ts';
+
+let kv: EmbeddedKv;
+let keys = 0;
+
+beforeAll(async () => {
+  kv = await openKv({ timeoutMs: 60_000 });
+  await kv.keyspaces.create('strong', { mode: 'strong' });
+  await kv.keyspaces.create('siblings', { conflict: 'siblings' });
+});
+afterAll(() => kv.close());
+
+const cents = z.number().transform((euros) => euros * 100);
+const item = z.object({ views: z.number(), price: cents });
+
+/** Stores a value without the schema, updates it with the schema, and returns what is stored then. */
+async function updated<Schema extends z.ZodType>(
+  schema: Schema,
+  stored: unknown,
+  change: (current: z.output<Schema>) => unknown,
+  name = 'strong',
+) {
+  const key = `key:${++keys}`;
+  await kv.keyspace(name).set(key, stored);
+  const typed = kv.keyspace(name, { schema }) as Keyspace<z.output<Schema>, unknown>;
+  await typed.update(key, (current) => change(current!));
+  return kv.keyspace(name).get(key);
+}
+
+describe('update', () => {
+  it.each(['strong', 'siblings'])('keeps the stored form of untouched and unknown fields (%s)', async (name) => {
+    const schema = item.extend({ role: z.string().default('guest'), note: z.string().optional(), inner: item });
+    const stored = { views: 0, price: 5, newer: 1, note: 'old', inner: { views: 0, price: 7, newer: 2 } };
+    const change = ({ note: _, ...tea }: z.output<typeof schema>) => ({ ...tea, inner: { ...tea.inner, views: 1 } });
+    expect(await updated(schema, stored, change, name)).toStrictEqual({
+      ...{ views: 0, price: 5, newer: 1 },
+      inner: { views: 1, price: 7, newer: 2 },
+    });
+  });
+
+  it('sees changes that the function makes in place, also of dates', async () => {
+    const schema = item.extend({ at: z.coerce.date(), since: z.iso.date().transform((day) => new Date(day)) });
+    const stored = { views: 0, price: 5, at: '2001-01-01', since: '1999-01-01' };
+    const next = await updated(schema, stored, (tea) => (tea.at.setUTCFullYear(2002), tea.views++, tea));
+    expect(next).toEqual({ ...stored, views: 1, at: '2002-01-01T00:00:00.000Z' });
+  });
+
+  it('follows the items of a list that move, go or change', async () => {
+    const [a, b, c] = [1, 2, 3].map((price) => ({ views: 0, price, newer: price }));
+    const list = z.array(item);
+    expect(await updated(list, [a, b, c], (items) => items.slice(1).reverse())).toEqual([c, b]);
+    expect(await updated(list, [a, b], ([first, second]) => [first, { ...second, views: 1 }])).toEqual([
+      a,
+      { ...b, views: 1 },
+    ]);
+    const sorted = z.array(z.number()).transform((numbers) => numbers.toSorted((x, y) => x - y));
+    expect(await updated(sorted, [2, 1, 3], (numbers) => numbers.filter((n) => n !== 2))).toEqual([1, 3]);
+  });
+
+  it('refuses a change that would read back as another value, and stores nothing', async () => {
+    const refusal = {
+      code: 'SCHEMA',
+      outcome: 'rejected',
+      message: expect.stringContaining('change 0.price') as string,
+    };
+    const stored = [{ views: 0, price: 5 }];
+    await expect(updated(z.array(item), stored, ([tea]) => [{ ...tea, price: 600 }])).rejects.toMatchObject(refusal);
+    expect(await kv.keyspace('strong').get(`key:${keys}`)).toEqual(stored);
+    await expect(updated(cents, 5, (price) => price + 1)).rejects.toThrow('cannot change the value');
+    await expect(updated(item, stored[0], (tea) => ({ ...tea, views: 'many' }))).rejects.toThrow('does not fit');
+  });
+
+  it('takes a field of the input type, and the whole value of a new key, as input', async () => {
+    const person = z.object({ age: z.coerce.number() });
+    expect(await updated(person, { age: '85' }, () => ({ age: '86' }))).toEqual({ age: '86' });
+    const goods = kv.keyspace('strong', { schema: item });
+    await goods.update('new', () => ({ views: 0, price: 5 }));
+    expect(await goods.get('new')).toEqual({ views: 0, price: 500 });
+  });
+
+  it('works with schemas that derive a field, or convert an older shape', async () => {
+    const derived = item.transform((tea) => ({ ...tea, isSeen: tea.views > 0 }));
+    expect(await updated(derived, { views: 0, price: 5 }, (tea) => ({ ...tea, views: 1 }))).toEqual({
+      views: 1,
+      price: 5,
+    });
+    const older = z.object({ name: z.string() }).transform(({ name }) => ({ names: [name] }));
+    const migrating = z.union([older, z.object({ names: z.array(z.string()) })]);
+    expect(await updated(migrating, { name: 'a' }, ({ names }) => ({ names: [...names, 'b'] }))).toEqual({
+      names: ['a', 'b'],
+    });
+  });
+
+  it('keeps the stored form of what resolve takes from each sibling', async () => {
+    const resolve = (lists: number[][]) => lists.flat().sort((a, b) => a - b);
+    const prices = kv.keyspace('siblings', { schema: z.array(cents), resolve });
+    await Promise.all([prices.set('prices', [1]), prices.set('prices', [2])]);
+    await prices.update('prices', (merged) => merged);
+    expect(await kv.keyspace('siblings').get('prices')).toEqual([1, 2]);
+  });
+
+  it('converts nothing twice under 20 callers, with an asynchronous schema', async () => {
+    const goods = kv.keyspace('strong', { schema: item.refine(async () => true) });
+    await goods.set('hot', { views: 0, price: 5 });
+    const view = () => goods.update('hot', (tea) => tea && { ...tea, views: tea.views + 1 });
+    await Promise.all(Array.from({ length: 20 }, view));
+    expect(await goods.get('hot')).toEqual({ views: 20, price: 500 });
+  });
+});
+
+it.each([
+  ['synchronous', z.object({ at: z.date() })],
+  ['asynchronous', z.object({ at: z.date() }).refine(async () => true)],
+])('no write stores what its %s schema cannot read', async (_, schema) => {
+  const events = kv.keyspace('strong', { schema });
+  const event = { at: new Date(0) };
+  const writes = [
+    () => events.set('event', event),
+    () => events.update('event', () => event),
+    async () => events.atomic().set('event', event).commit(),
+  ];
+  for (const write of writes) await expect(write()).rejects.toThrow('the stored form of the value does not fit');
+  await expect(events.setMany([['event', event]])).rejects.toMatchObject({ code: 'SOME_FAILED' });
+  expect(await events.has('event')).toBe(false);
+});
