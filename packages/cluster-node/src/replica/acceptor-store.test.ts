@@ -197,6 +197,19 @@ describe('a stored acceptor', () => {
     await engine.close();
   });
 
+  it('saves a range as one to sweep only while it has a bare promise', async () => {
+    const { store, trees, engine } = await open(new CrashableFileSystem(), new MemoryManifest());
+    while (await trees.buildNext());
+    const toSweep = () => trees.toSave().flatMap(({ range, hasDeletions }) => (hasDeletions ? range.partition : []));
+    await prepare(store, 2);
+    await prepare(store, 3);
+    expect(toSweep()).toEqual([place.partition]);
+    await accept(store, 3);
+    await prepare(store, 9);
+    expect(toSweep()).toEqual([]);
+    await engine.close();
+  });
+
   it('continues from the state of an earlier release, which hashes the same', async () => {
     const now = await open(new CrashableFileSystem(), new MemoryManifest());
     await accept(now.store, 3);

@@ -65,6 +65,7 @@ export function writeRecord(
   let change: VersionChange | undefined;
   let note: WriteNote = false;
   let isDeletion = false;
+  let addedPromises = 0;
   const journal = journals?.of(recordKey);
   /** The position of the write's entry in the journal, or 0. */
   let position = 0;
@@ -80,6 +81,7 @@ export function writeRecord(
     }
     // A bare promise does not count as a deletion, although it can be purged too. Otherwise every new key would cause a
     // purge round.
+    addedPromises = Number(next.length > 0 && after === undefined) - Number(!!current?.length && before === undefined);
     isDeletion = after !== undefined && records.mayBecomePurgeable(next);
     if (isDeletion) deletions.note(recordKey);
     return decision;
@@ -89,6 +91,7 @@ export function writeRecord(
     if (change !== undefined) tree?.written(recordKey.key, change, note);
     // Note it again: a sweep that ran meanwhile did not see the record, and may have cleared the first note.
     if (isDeletion) deletions.note(recordKey);
+    if (addedPromises !== 0) deletions.countBarePromises(recordKey, addedPromises);
     if (position > 0) journal?.written(position);
     if (change?.after !== undefined) keySignals?.written(recordKey, records, meta);
     written(meta);

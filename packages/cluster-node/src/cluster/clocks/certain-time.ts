@@ -42,11 +42,13 @@ export class CertainTime {
     if (ms > this.nowMs()) this.#known = { ms, at: this.#parts.clock.monotonicMs() };
   }
 
-  /** Stores the time for the next incarnation, at most once a second and not on a full disk. */
-  persistIfDue(): void {
+  /** Stores the time for the next incarnation, at most once a second and not on a full disk. Returns true if it does. */
+  persistIfDue(): boolean {
     const { failures, clock } = this.#parts;
-    if (clock.monotonicMs() - this.#written.at < writeEveryMs || failures.freeSpace.fullForMs !== undefined) return;
+    if (clock.monotonicMs() - this.#written.at < writeEveryMs || failures.freeSpace.fullForMs !== undefined)
+      return false;
     failures.trackWrite(this.persist());
+    return true;
   }
 
   /** Stores the time for the next incarnation now. */

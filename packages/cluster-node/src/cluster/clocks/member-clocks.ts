@@ -19,7 +19,9 @@ import { clockAlarm, type ClockOffsets } from './clock-offsets.ts';
 import { StampSource } from './stamp-source.ts';
 
 interface MemberClocksParts
-  extends Uses<'clock' | 'corrected' | 'engine' | 'failures' | 'hlc' | 'log' | 'options' | 'self' | 'timers'> {
+  extends Uses<
+    'clock' | 'corrected' | 'counters' | 'engine' | 'failures' | 'hlc' | 'log' | 'options' | 'self' | 'timers'
+  > {
   readonly disk: DiskWatch;
   readonly health: { readonly own: MemberHealth; readonly hasSteppedBack: boolean };
   readonly deletions: { readonly hasAny: boolean };
@@ -35,6 +37,8 @@ export class MemberClocks {
   readonly corrected: Clock;
   readonly #parts: MemberClocksParts;
   readonly #alarm: () => void;
+  /** The number of reads when the certain time was last stored. */
+  #readsAtStore = 0;
 
   constructor(parts: MemberClocksParts) {
     const { self, clock, log, topology, options, strategies } = parts;
@@ -48,7 +52,7 @@ export class MemberClocks {
   }
 
   tick(): void {
-    const { deletions, health, hlc, options, topology } = this.#parts;
+    const { health, hlc, options } = this.#parts;
     this.#alarm();
     this.certain.advanceTo(this.offsets.reachedMs());
     // Writes to a hung disk would only pile up.
@@ -57,8 +61,19 @@ export class MemberClocks {
     // A member accepts a client's stamp this far ahead only if it has seen such a stamp itself. So the next incarnation
     // must know it too.
     if (hlc.latest.ms > this.offsets.correctedMs() + options.maxAheadMs) this.stamps.remember(hlc.latest);
-    // The certain time is stored only while some stored data depends on it.
-    if (deletions.hasAny || topology().state.keyspaces.some(ownersOnly)) this.certain.persistIfDue();
+    this.#storeCertainTime();
+  }
+
+  /**
+   * Stores the certain time only while some data may depend on it. `deletions` does not see the deadlines of registers and of single
+   * siblings. A member that is alone serves all reads, so nobody can have seen such a value expire unless it has served one.
+   */
+  #storeCertainTime(): void {
+    const { counters, deletions, topology } = this.#parts;
+    const { keyspaces, members } = topology().state;
+    const reads = counters.readsFound + counters.readsAbsent + counters.scanPages + counters.watchReads;
+    const mayHaveSeenExpiry = keyspaces.some(ownersOnly) && (members.length > 1 || reads !== this.#readsAtStore);
+    if ((deletions.hasAny || mayHaveSeenExpiry) && this.certain.persistIfDue()) this.#readsAtStore = reads;
   }
 
   /** Stops issuing stamps, and stores the clocks so that the next incarnation continues from here. */

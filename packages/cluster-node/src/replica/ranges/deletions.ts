@@ -4,6 +4,8 @@ import { numberOfRange, type Range, rangeNumbered } from '../../base/range.ts';
 export class Deletions {
   /** By range number. The ranges are kept as objects, because the purger iterates over all of them in every tick. */
   readonly #ranges = new Map<number, Range>();
+  /** By range number: how many keys have a promise but no value, as far as this incarnation wrote them. */
+  readonly #barePromises = new Map<number, number>();
 
   get hasAny(): boolean {
     return this.#ranges.size > 0;
@@ -20,6 +22,18 @@ export class Deletions {
   note(range: Range): void {
     const number = numberOfRange(range);
     if (!this.#ranges.has(number)) this.#ranges.set(number, rangeNumbered(number));
+  }
+
+  /** Bare promises start no purge round, because every new key has one for a moment. The next incarnation purges those that stay. */
+  countBarePromises(range: Range, change: number): void {
+    const number = numberOfRange(range);
+    const count = (this.#barePromises.get(number) ?? 0) + change;
+    if (count > 0) this.#barePromises.set(number, count);
+    else this.#barePromises.delete(number);
+  }
+
+  hasBarePromises(range: Range): boolean {
+    return this.#barePromises.has(numberOfRange(range));
   }
 
   /** Forgets ranges of which this member has no copy. */

@@ -72,8 +72,7 @@ export class RangeTrees {
     if (tracked === undefined || tree.levels !== options.repairTreeLevels) return;
     tracked.tree.load(tree);
     this.#unbuilt.delete(tracked);
-    // Writes do not note bare promises, which can be purged too. Only a sweep finds them.
-    if (hasDeletions || tracked.records.areRegisters) deletions.note(range);
+    if (hasDeletions) deletions.note(range);
   }
 
   /** Returns the trees that match the storage exactly. A range with intents is left out: its next build finds them. */
@@ -83,7 +82,8 @@ export class RangeTrees {
     const settled = [...this.#trees.values()].filter(
       ({ range, tree }) => tree.isSettled && !ranges.has(numberOfRange(range)),
     );
-    return settled.map(({ range, tree: { tree } }) => ({ range, tree, hasDeletions: deletions.has(range) }));
+    const needsSweep = (range: Range): boolean => deletions.has(range) || deletions.hasBarePromises(range);
+    return settled.map(({ range, tree: { tree } }) => ({ range, tree, hasDeletions: needsSweep(range) }));
   }
 
   /**
