@@ -1,7 +1,8 @@
 /** The SDK's adapters against real nodes: the suite that Keyv publishes for its stores, and the contract of unstorage. */
+import { EventEmitter } from 'node:events';
 import { createRequire } from 'node:module';
 import { connect, type KvClient } from '@kv/client-sdk';
-import { KeyvKv } from '@kv/client-sdk/keyv';
+import { createKeyv, KeyvKv } from '@kv/client-sdk/keyv';
 import kvDriver from '@kv/client-sdk/unstorage';
 import keyvTestSuite, { keyvIteratorTests } from '@keyv/test-suite';
 import Keyv, { type KeyvStoreAdapter } from 'keyv';
@@ -30,6 +31,20 @@ const store = (): KeyvStoreAdapter => new KeyvKv(kv.keyspace());
 describe('Keyv 5', () => {
   keyvTestSuite(vitest, Keyv, store);
   keyvIteratorTests(vitest, Keyv, store);
+});
+
+it.each([
+  { name: 'Keyv 5', Version: Keyv },
+  { name: 'Keyv 6', Version: Keyv6 },
+])('createKeyv gives each namespace of $name its own store', async ({ Version }) => {
+  const warn = vitest.vi.spyOn(process, 'emitWarning');
+  vitest.onTestFinished(() => warn.mockRestore());
+  const open = (namespace: string): Keyv => createKeyv(Version, kv.keyspace(), { namespace, useKeyPrefix: false });
+  const [pages, users] = [open('pages'), open('users')];
+  await Promise.all([pages.set('k', 1), users.set('k', 2)]);
+  await pages.clear();
+  expect([await pages.get('k'), await users.get('k')]).toEqual([undefined, 2]);
+  expect(warn).not.toHaveBeenCalled();
 });
 
 describe('one store for several namespaces', () => {
@@ -70,6 +85,28 @@ describe('one store for several namespaces', () => {
     expect([await first.get('k'), await second.get('k')]).toEqual([undefined, 2]);
     expect(listener).not.toHaveBeenCalled();
     expect(Object.getOwnPropertyDescriptor(Map.prototype, 'get')).toEqual(before);
+  });
+
+  it('emits no error, also if a listener of the application or an older Keyv looks like a Keyv 5', () => {
+    const [shared, errors] = [store(), [] as unknown[]];
+    const first = new Keyv({ store: shared, namespace: 'former' });
+    shared.on('error', (error) => errors.push(error));
+    first.namespace = 'first';
+    expect(shared.opts).toBeDefined();
+    // Keyv 4 takes a store in the same steps.
+    const older = new EventEmitter().on('error', (error) => errors.push(error));
+    shared.on('error', (error) => older.emit('error', error));
+    shared.namespace = 'older';
+    expect(shared.opts).toBeDefined();
+    expect(errors).toEqual([]);
+  });
+
+  it('warns once, as soon as it is shared', () => {
+    const warn = vitest.vi.spyOn(process, 'emitWarning').mockReturnValue();
+    vitest.onTestFinished(() => warn.mockRestore());
+    const shared = store();
+    for (let n = 0; n < 12; n++) void new Keyv({ store: shared, namespace: `space-${n}` });
+    expect(warn.mock.calls).toEqual([[expect.stringContaining('createKeyv'), { code: 'KV_SHARED_KEYV_STORE' }]]);
   });
 
   it('refuses, with one warning, the calls whose namespace it cannot know', async () => {

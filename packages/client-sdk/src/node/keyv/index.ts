@@ -1,6 +1,6 @@
 /**
- * A keyspace as a store of [Keyv](https://keyv.org) 5 or 6: `new Keyv({ store: new KeyvKv(kv.keyspace('cache')) })`. Both versions
- * store a key as `namespace:key`.
+ * A keyspace as a store of [Keyv](https://keyv.org) 5 or 6: `createKeyv(Keyv, kv.keyspace('cache'), { namespace: 'pages' })`. Both
+ * versions store a key as `namespace:key`.
  * @packageDocumentation
  */
 import { EventEmitter } from 'node:events';
@@ -20,8 +20,22 @@ export interface KeyvKvEntry {
 /** The default namespace of Keyv 5. Keyv 6 has none, and its `clear()` would then take the whole keyspace. */
 const defaultNamespace = 'keyv';
 
+const advice = 'give each namespace its own store, with createKeyv(Keyv, keyspace, { namespace })';
+
 /** The prefix of notes that hide values of release 0.2.0. It is outside the namespaces, so that notes outlast `clear()`. */
 const notePrefix = 'kv-cleared/';
+
+/**
+ * Makes a Keyv with a store of its own, as each namespace needs. The client stays yours: close it when Keyv is done with it.
+ * @param Keyv the class, of version 5 or 6. It is an argument so that this package needs neither, and bundlers see which one you use.
+ */
+export function createKeyv<Instance, Options>(
+  Keyv: new (options: Options) => Instance,
+  keyspace: Keyspace,
+  options?: Omit<NonNullable<Options>, 'store'>,
+): Instance {
+  return new Keyv({ ...options, store: new KeyvKv(keyspace) } as Options);
+}
 
 /** It imports no types of Keyv, because the two versions have different ones. Overloads fit the types of both. */
 export class KeyvKv extends EventEmitter {
@@ -44,6 +58,8 @@ export class KeyvKv extends EventEmitter {
   /** The client stays yours: close it when Keyv is done with it. */
   constructor(keyspace: Keyspace) {
     super();
+    // Each Keyv that shares this store adds a listener. That is no leak, and has its own warning.
+    this.setMaxListeners(0);
     this.#keyspace = keyspace;
     this.#keys = new AdapterKeys(
       keyspace,
@@ -65,6 +81,7 @@ export class KeyvKv extends EventEmitter {
   get opts(): { dialect: string; deserialize?: unknown } {
     const user = this.#usersOf5.optsWereRead();
     if (user !== undefined) {
+      if (this.#usersOf5.isShared) this.#warn();
       const { iterator } = Object.getPrototypeOf(this) as { iterator: KeyvKv['iterator'] };
       this.iterator = ((namespace?: string) => {
         if (namespace !== undefined || !this.#usersOf5.isShared) return iterator.call(this, namespace);
@@ -190,12 +207,16 @@ export class KeyvKv extends EventEmitter {
     return bareLocation(prefix, key);
   }
 
-  /** Also warns once, because Keyv 5 by default hides the errors of its store. */
+  /** Also warns, because Keyv 5 by default hides the errors of its store. */
   #refusal(call: string): KvError {
-    const error = sharedStore(call);
-    if (!this.#hasWarned) process.emitWarning(error.message, { code: 'KV_SHARED_KEYV_STORE' });
+    this.#warn();
+    return sharedStore(call);
+  }
+
+  #warn(): void {
+    const message = `one KeyvKv serves several namespaces, and cannot always tell which of them calls: ${advice}`;
+    if (!this.#hasWarned) process.emitWarning(message, { code: 'KV_SHARED_KEYV_STORE' });
     this.#hasWarned = true;
-    return error;
   }
 
   #prefixOf(namespace: string | undefined): string {
@@ -210,10 +231,7 @@ function bareLocation(prefix: string, key: string): KeyLocation {
 }
 
 function sharedStore(call: string): KvError {
-  return new KvError(
-    'NOT_SUPPORTED',
-    `a store with several namespaces cannot serve ${call}: give each namespace its own new KeyvKv(keyspace)`,
-  );
+  return new KvError('NOT_SUPPORTED', `a store with several namespaces cannot serve ${call}: ${advice}`);
 }
 
 /** Keyv stores `{ value, expires }` as it is, or as the text or bytes of whichever serializer it was given. */

@@ -1,7 +1,9 @@
 /**
  * The Keyv 5 objects that use one store. Keyv 5 does not tell a store which of them calls. It takes a store in three steps: it adds a
- * listener for `error`, sets `namespace`, and reads `opts`. This file derives the rest from these steps.
+ * listener for `error`, sets `namespace`, and reads `opts`. This file derives the rest from these steps. It serves only programs that
+ * share a store; `createKeyv` needs none of it.
  */
+import { EventEmitter } from 'node:events';
 
 type Listener = (...values: unknown[]) => void;
 
@@ -36,8 +38,9 @@ export class Users {
   }
 
   namespaceWasSet(namespace: string | undefined, listeners: readonly Listener[]): void {
-    const listener = listeners.length > this.#listeners ? listeners.at(-1) : undefined;
-    this.#listeners = listeners.length;
+    const ofKeyvs = listeners.filter(forwardsErrors);
+    const listener = ofKeyvs.length > this.#listeners ? ofKeyvs.at(-1) : undefined;
+    this.#listeners = ofKeyvs.length;
     this.#arriving = listener && { namespace, listener, isWatched: false };
     if (listener !== undefined) return;
     const [first, second] = this.#users;
@@ -77,23 +80,37 @@ export class Users {
   }
 }
 
+/** True for the listener of a Keyv. Those of the application must never be called without an error. */
+function forwardsErrors(listener: Listener): boolean {
+  return /\.emit\(\s*["'`]error/.test(Function.prototype.toString.call(listener));
+}
+
 /**
  * Finds the listeners of a Keyv, by event. The store has no reference to the Keyv, only a function that emits `error` on it, and that
  * looks the event up in a Map. So `Map.prototype.get` is replaced for this one synchronous call. It finds nothing, so no listener runs.
+ * A Keyv that is built on the emitter of Node would call its listeners, so `emit` is replaced too.
  * @returns undefined if built-in objects are frozen, or Keyv keeps its listeners in another way
  */
 function listenersOfKeyv(emitError: Listener): Map<string, Listener[]> | undefined {
-  const original: unknown = Reflect.get(Map.prototype, 'get');
   const asked: Map<string, Listener[]>[] = [];
   function get(this: Map<string, Listener[]>, event: unknown): void {
     if (event === 'error') asked.push(this);
   }
+  const withoutEmit = (): void => whileReplaced(EventEmitter.prototype, 'emit', () => false, emitError);
+  whileReplaced(Map.prototype, 'get', get, withoutEmit);
+  return asked[0];
+}
+
+/** Does not call `run` if the method cannot be replaced. */
+function whileReplaced(owner: object, name: string, value: unknown, run: () => void): void {
+  const original = Object.getOwnPropertyDescriptor(owner, name);
+  if (original?.writable !== true) return;
   try {
-    if (Reflect.set(Map.prototype, 'get', get)) emitError();
-    return asked[0];
+    Object.defineProperty(owner, name, { value });
+    run();
   } catch {
-    return undefined;
+    // That Keyv is then not watched, and its `clear()` is refused.
   } finally {
-    Reflect.set(Map.prototype, 'get', original);
+    Object.defineProperty(owner, name, original);
   }
 }
