@@ -14,7 +14,15 @@ const depConstraints = [
   { sourceTag: 'layer:host', onlyDependOnLibsWithTags: ['layer:core', 'layer:member'] },
   {
     sourceTag: 'layer:embedded',
-    onlyDependOnLibsWithTags: ['layer:core', 'layer:protocol', 'layer:member', 'layer:host', 'layer:client'],
+    // `serve` uses the fronts of a node.
+    onlyDependOnLibsWithTags: [
+      'layer:core',
+      'layer:protocol',
+      'layer:member',
+      'layer:host',
+      'layer:client',
+      'pkg:node',
+    ],
   },
   {
     sourceTag: 'layer:simulation',

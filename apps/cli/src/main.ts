@@ -57,7 +57,13 @@ export async function runCommand(argv: readonly string[], kv: string): Promise<s
   }
   const parsed = isPassedOn ? { options: {}, args: rest, json: false } : parseCommandLine(rest, command, usage);
   const { run } = await command.load();
-  return render(await run({ ...parsed, kv, usage, isPassedOn }).catch(explain), parsed.json);
+  try {
+    return render(await run({ ...parsed, kv, usage, isPassedOn }).catch(explain), parsed.json);
+  } catch (error) {
+    if (!(error instanceof CommandError) || error.code !== 'UNREACHABLE') throw error;
+    const { withFolderHolder } = await import('./admin/endpoint.ts');
+    throw withFolderHolder(error, (parsed.options as { readonly ca?: string }).ca);
+  }
 }
 
 const helpOptions = ['--help', '-h'];

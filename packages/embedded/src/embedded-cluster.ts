@@ -5,7 +5,7 @@ import { defaultFounding } from '@kv/wire';
 import { EmbeddedError } from './errors.ts';
 import { Network } from './network.ts';
 import type { Store } from './store.ts';
-import { BackgroundTimers, defer, foregroundTimers, keepAlive } from './time.ts';
+import { BackgroundTimers, type Clocks, defer, foregroundTimers, keepAlive, storeClocks } from './time.ts';
 
 const mebibyte = 1024 * 1024;
 /** Only a defect makes a start take this long. */
@@ -24,10 +24,16 @@ const silentLog = { info: () => undefined, warn: () => undefined, error: () => u
 
 export class EmbeddedCluster {
   readonly network: Network = new Network();
+  readonly clocks: Clocks = storeClocks();
+  readonly members: readonly MemberConfig[];
+  /** Called after a member has started or stopped. */
+  onChange: (() => void) | undefined;
   readonly #store: Store;
   readonly #memoryBudget: number;
   /** The members that are open, by id. A member that has failed stays here until it is stopped. */
   readonly #open = new Map<string, { readonly member: ClusterNode; readonly timers: BackgroundTimers }>();
+  /** The addresses that members announce in place of those in the topology, by id. */
+  readonly #addresses = new Map<string, string>();
   /** The last start or stop. They run one at a time. */
   #queue: Promise<unknown> = Promise.resolve();
   #closing: Promise<void> | undefined;
@@ -35,11 +41,22 @@ export class EmbeddedCluster {
   /** @param memoryBudget of each member, in MiB */
   constructor(store: Store, memoryBudget: number) {
     this.#store = store;
+    this.members = store.topology.members;
     this.#memoryBudget = memoryBudget;
   }
 
   isRunning(id: string): boolean {
-    return this.network.members.some((member) => member.id === id);
+    return this.running(id) !== undefined;
+  }
+
+  running(id: string): ClusterNode | undefined {
+    return this.network.members.find((member) => member.id === id);
+  }
+
+  /** A member announces its address when it starts, so this restarts it. Calls under way are sent again. */
+  async moveTo(config: MemberConfig, address: string): Promise<void> {
+    this.#addresses.set(config.id, address);
+    await Promise.all([this.stop(config), this.start([config])]);
   }
 
   /** Resolves when all running members serve, and see each other alive. @throws EmbeddedError */
@@ -49,21 +66,32 @@ export class EmbeddedCluster {
       const stopped = members.filter(({ id }) => !this.isRunning(id));
       const opened = [];
       for (const config of stopped) opened.push({ ...config, member: await this.#openMember(config) });
-      for (const { member, address } of opened) this.network.attach(member, address);
+      for (const { id, member, address } of opened) this.network.attach(member, this.#addresses.get(id) ?? address);
       for (const { member } of opened) member.start();
       await this.#untilReady();
+      if (opened.length > 0) this.onChange?.();
     });
   }
 
   stop(config: MemberConfig): Promise<void> {
-    return this.#enqueue(() => this.#closeMember(config));
+    return this.#enqueue(() => this.#closeMember(config).finally(() => this.onChange?.()));
+  }
+
+  /** Runs work with the first member. Stopping and closing wait for it. */
+  whileRunning<Result>(work: (member: ClusterNode, config: MemberConfig) => Promise<Result>): Promise<Result> {
+    return this.#enqueue(async () => {
+      const config = this.members[0] as MemberConfig;
+      const member = this.running(config.id);
+      if (member === undefined) throw new Error(`${config.name} is stopped`);
+      return work(member, config);
+    });
   }
 
   /** Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#enqueue(async () => {
       try {
-        await Promise.all(this.#store.topology.members.map((config) => this.#closeMember(config)));
+        await Promise.all(this.members.map((config) => this.#closeMember(config)));
       } finally {
         await this.#store.close();
       }
@@ -73,7 +101,7 @@ export class EmbeddedCluster {
     return this.#closing;
   }
 
-  #enqueue(step: () => Promise<void>): Promise<void> {
+  #enqueue<Result>(step: () => Promise<Result>): Promise<Result> {
     const done = keepAlive(this.#queue.then(step));
     this.#queue = done.catch(() => undefined);
     return done;
@@ -82,7 +110,7 @@ export class EmbeddedCluster {
   async #openMember(config: MemberConfig): Promise<ClusterNode> {
     await this.#closeMember(config);
     const { id, name } = config;
-    const { topology, clocks } = this.#store;
+    const { topology } = this.#store;
     const timers = new BackgroundTimers();
     const fatal = ({ message }: Error): void => {
       const reason = `${name} has failed: ${message}`;
@@ -90,11 +118,11 @@ export class EmbeddedCluster {
       process.emitWarning(reason, { code: 'KV_NODE_FAILED' });
     };
     const transport = this.network.transportOf(id);
-    const ports = { clock: clocks.member, timers, random: systemRandom, transport, log: silentLog, fatal };
+    const ports = { clock: this.clocks.member, timers, random: systemRandom, transport, log: silentLog, fatal };
     const storage = { memoryBudget: this.#memoryBudget * mebibyte, readsInFlight: threadPool().readsInFlight };
     // An idle store must write nothing, and it has no other machine to turn to.
     const options = { ...quickRestart, storage, diskProbeMs: Number.POSITIVE_INFINITY };
-    const given = { topology, nodeId: id, founding: defaultFounding, options };
+    const given = { topology, nodeId: id, address: this.#addresses.get(id), founding: defaultFounding, options };
     const member = await this.#store.openMember(id, (storagePorts, create) =>
       ClusterNode.open({ ...ports, ...storagePorts }, { ...given, create }, strategies),
     );
@@ -110,7 +138,7 @@ export class EmbeddedCluster {
   }
 
   async #untilReady(): Promise<void> {
-    const clock = this.#store.clocks.member;
+    const clock = this.clocks.member;
     const deadline = clock.monotonicMs() + startTimeoutMs;
     const isReady = (member: ClusterNode): boolean =>
       member.ready && member.status().members.every(({ id, state }) => state === 'alive' || !this.isRunning(id));

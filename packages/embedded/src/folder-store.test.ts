@@ -1,11 +1,16 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { setTimeout as pause } from 'node:timers/promises';
 import { inventCluster, writeCluster } from '@kv/member-host';
+import { readFolderHolder } from '@kv/member-host/internal';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { EmbeddedCluster } from './embedded-cluster.ts';
+import type * as FolderHost from './folder-host.ts';
+import { folderStore } from './folder-store.ts';
 import { openKv } from './index.ts';
 
 let parent: string;
@@ -71,13 +76,66 @@ it('lets a program end that does not close it', async () => {
   expect(await kv.keyspace('default').get('key')).toBe('value');
 });
 
-it('lets one of several first openers in, and holds the folder while its node is stopped', async () => {
-  const results = await Promise.allSettled([openKv({ data }), openKv({ data }), openKv({ data })]);
-  const [kv, ...others] = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
-  expect(others).toEqual([]);
-  await kv!.node(1).stop();
-  await expect(openKv({ data })).rejects.toMatchObject(refusal('DATA_IN_USE', 'this process'));
-  await kv!.close();
+it('shares the store among openers, also through a link or another copy of the module, until the last one closes', async () => {
+  symlinkSync(parent, join(parent, 'link'));
+  const copy = (await import('./folder-host.ts' + '?reloaded')) as typeof FolderHost;
+  const [first, second, host] = await Promise.all([
+    openKv({ data }),
+    openKv({ data: join(parent, 'link/app/data') }),
+    copy.openFolderHost(data, 32),
+  ]);
+  await first.keyspace().set('key', 'shared');
+  await Promise.all([first.close(), first.close(), host.close()]);
+  await first.node(1).stop();
+  await expect(first.keyspace().get('key')).rejects.toMatchObject({ code: 'CLOSED' });
+  expect(await second.keyspace().get('key')).toBe('shared');
+
+  const [, third] = await Promise.all([second.close(), openKv({ data })]);
+  expect(await third.keyspace().get('key')).toBe('shared');
+  await third.close();
+  expect(readFolderHolder(data)).toBeUndefined();
+});
+
+it('does not share a store whose folder was removed', async () => {
+  await using removed = await openKv({ data });
+  await removed.keyspace().set('key', 'gone');
+  await removed.node(1).stop();
+  rmSync(data, { recursive: true });
+  await using kv = await openKv({ data });
+  expect(await kv.keyspace().get('key')).toBeUndefined();
+});
+
+it('holds the folder while its node is stopped', async () => {
+  await using kv = await openKv({ data });
+  await kv.node(1).stop();
+  await expect(folderStore(data)).rejects.toMatchObject(refusal('DATA_IN_USE', 'this process'));
+});
+
+it('writes nothing while it is idle, also after it was opened again', async () => {
+  const files = () =>
+    readdirSync(data, { recursive: true, encoding: 'utf8' }).map((name) => [name, statSync(join(data, name)).mtimeMs]);
+  const first = await openKv({ data });
+  await first.keyspaces.create('strong', { mode: 'strong' });
+  await first.keyspaces.create('siblings', { conflict: 'siblings' });
+  for (const name of ['default', 'strong', 'siblings']) await first.keyspace(name).set('key', 1);
+  await first.close();
+
+  // Members work by real timers, but decide by their monotonic clock what is due.
+  let aheadMs = 0;
+  const cluster = new EmbeddedCluster(await folderStore(data), 32);
+  const { member } = cluster.clocks;
+  const [wallMs, monotonicMs] = [member.wallMs.bind(member), member.monotonicMs.bind(member)];
+  vi.spyOn(member, 'monotonicMs').mockImplementation(() => monotonicMs() + aheadMs);
+  vi.spyOn(member, 'wallMs').mockImplementation(() => wallMs() + aheadMs);
+  await cluster.start(cluster.members);
+  await pause(500);
+  const before = files();
+  for (const stepMs of [3000, 3000, 15 * 60_000, 8 * 86_400_000, 3000]) {
+    aheadMs += stepMs;
+    await pause(300);
+  }
+  expect(files()).toEqual(before);
+  await cluster.close();
 });
 
 it('refuses the folder of a cluster', async () => {

@@ -1,4 +1,5 @@
 /** Keeps one member's files in a data folder that `kv start` can also serve. This module loads compiled packages. */
+import { realpathSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { ClusterNode } from '@kv/cluster-node';
 import { type FileLock, NodeFileSystem, openManifestFile } from '@kv/lsm-storage';
@@ -12,15 +13,9 @@ import {
   writeCluster,
 } from '@kv/member-host';
 import { diskPorts } from '@kv/member-host/disk';
+import { embeddedLockFile, writeServedAddress } from '@kv/member-host/internal';
 import { EmbeddedError, type EmbeddedErrorCode } from './errors.ts';
 import { addressAt, type OpenMember, type Store } from './store.ts';
-import { systemClocks } from './time.ts';
-
-/**
- * Keeps two first openers from each writing a `cluster.json`, and holds the folder while the node is stopped. The member's own lock
- * excludes servers. Both are locks of the operating system, so they end with their process.
- */
-const lockFile = 'embedded.lock';
 
 /** Maps the codes of the data folder, the storage engine and the member. */
 const codes: Readonly<Record<string, EmbeddedErrorCode>> = {
@@ -34,20 +29,30 @@ const codes: Readonly<Record<string, EmbeddedErrorCode>> = {
   STORAGE_MISSING: 'DATA_DAMAGED',
 };
 
-/** @throws EmbeddedError */
-export async function folderStore(data: string): Promise<Store> {
+/** Makes the folder, and returns its path without links. @throws EmbeddedError */
+export function prepareFolder(data: string): string {
   const folder = resolve(data);
-  let lock: FileLock | undefined;
   try {
     prepareDataFolder(folder);
-    const held = (lock = await new NodeFileSystem(folder).lock(lockFile));
+    return realpathSync(folder);
+  } catch (error) {
+    throw explain(error, folder);
+  }
+}
+
+/** @param folder the result of {@link prepareFolder} @throws EmbeddedError */
+export async function folderStore(folder: string): Promise<Store> {
+  let lock: FileLock | undefined;
+  try {
+    const held = (lock = await new NodeFileSystem(folder).lock(embeddedLockFile));
+    // An earlier holder may have ended without closing.
+    writeServedAddress(folder, undefined);
     const known = readCluster(folder);
     const cluster = known ?? inventCluster(1);
     if (known === undefined) writeCluster(folder, cluster);
     if (cluster.members.length > 1) throw ofCluster(folder, cluster.members.length);
     return {
       topology: topologyOf(cluster, addressAt),
-      clocks: systemClocks(),
       openMember: (id, open) => openMember(folder, id, open),
       close: () => held.release(),
     };
@@ -86,7 +91,8 @@ function explain(cause: unknown, folder: string): EmbeddedError {
   if (cause instanceof EmbeddedError) return cause;
   const { code = '', message } = cause as NodeJS.ErrnoException;
   if (code === 'LOCKED') {
-    const advice = 'close the other store, or to share the data, run kv start --data DIR and use connect';
+    const advice =
+      'only one process can open a folder. To share the data, call kv.serve() there or run kv start, and use connect';
     return new EmbeddedError('DATA_IN_USE', `${folder} is in use (${message}): ${advice}`, { cause });
   }
   const text = message.includes(folder) ? message : `cannot open ${folder}: ${message}`;

@@ -9,5 +9,6 @@
  */
 export { type Keyspace, type KvClient, KvError } from '@kv/client-sdk';
 export { EmbeddedError, type EmbeddedErrorCode } from './errors.ts';
-export { type EmbeddedKv, type EmbeddedNode, openKv } from './open-kv.ts';
+export type { EmbeddedNode, ServeOptions, Serving } from './host.ts';
+export { type EmbeddedKv, openKv } from './open-kv.ts';
 export type { OpenKvOptions } from './options.ts';

@@ -4,7 +4,6 @@ import { inlineJobs, noCodec } from '@kv/lsm-storage/core';
 import { inventCluster, topologyOf } from '@kv/member-host';
 import type { StoragePorts } from '@kv/member-host/disk';
 import { addressAt, type Store } from './store.ts';
-import { testClocks } from './time.ts';
 
 /** This cluster never grows. With few partitions, starts and scans are quick. */
 const partitions = 32;
@@ -13,7 +12,6 @@ export function memoryStore(nodes: number): Store {
   const storage = new Map<string, StoragePorts>();
   return {
     topology: { ...topologyOf(inventCluster(nodes), addressAt), partitions },
-    clocks: testClocks(),
     openMember(id, open) {
       const ports = storage.get(id) ?? emptyStorage();
       storage.set(id, ports);

@@ -17,7 +17,9 @@ interface Endpoint {
 export class Network implements ClientTransport {
   /** The running members, by id. */
   readonly #endpoints = new Map<string, Endpoint>();
-  /** The reason why the member at an address has stopped. */
+  /** The id of the member at each address. A member keeps its earlier addresses, because clients may still know it by them. */
+  readonly #ids = new Map<string, string>();
+  /** The reason why a member has stopped, by id. */
   readonly #reasons = new Map<string, string>();
 
   get members(): readonly ClusterNode[] {
@@ -25,6 +27,7 @@ export class Network implements ClientTransport {
   }
 
   attach(member: ClusterNode, address: string): void {
+    this.#ids.set(address, member.id);
     this.#endpoints.set(member.id, { member, address, greeted: new WeakSet(), links: new Set() });
   }
 
@@ -33,7 +36,7 @@ export class Network implements ClientTransport {
     const endpoint = this.#endpoints.get(id);
     if (endpoint === undefined) return;
     this.#endpoints.delete(id);
-    this.#reasons.set(endpoint.address, reason);
+    this.#reasons.set(id, reason);
     for (const lose of endpoint.links) lose(reason);
     for (const other of this.members) defer(() => other.linkLost(id));
   }
@@ -54,7 +57,8 @@ export class Network implements ClientTransport {
 
   /** Opens a link of the client. */
   open(address: string, handlers: LinkHandlers): Link {
-    const endpoint = [...this.#endpoints.values()].find((each) => each.address === address);
+    const id = this.#ids.get(address) ?? '';
+    const endpoint = this.#endpoints.get(id);
     let isOpen = true;
     let isClosed = false;
     const whileOpen = (run: () => void): void => defer(() => void (isOpen && run()));
@@ -71,7 +75,7 @@ export class Network implements ClientTransport {
       isClosed = true;
     };
     if (endpoint === undefined) {
-      lose(this.#reasons.get(address) ?? 'no node has this address');
+      lose(this.#reasons.get(id) ?? 'no node has this address');
       return { send: () => undefined, close };
     }
 
@@ -84,7 +88,7 @@ export class Network implements ClientTransport {
       });
     // The first frame is the client's hello.
     let receive = (hello: Uint8Array): void => {
-      receive = (request) => member.serve(request, reply, budget);
+      receive = (request) => member.serve(inThisRealm(request), reply, budget);
       handlers.received(encodeFrame(decodeFrame(hello).header, member.hello('node')));
     };
     endpoint.links.add(lose);
@@ -95,6 +99,11 @@ export class Network implements ClientTransport {
   #isRunning(endpoint: Endpoint | undefined): endpoint is Endpoint {
     return endpoint !== undefined && this.#endpoints.get(endpoint.member.id) === endpoint;
   }
+}
+
+/** Under jsdom, the client has another `Uint8Array` than the member. */
+function inThisRealm(bytes: Uint8Array): Uint8Array {
+  return bytes instanceof Uint8Array ? bytes : new Uint8Array(bytes);
 }
 
 function greet(sender: Endpoint, receiver: Endpoint): void {

@@ -2,7 +2,7 @@ import { createHook } from 'node:async_hooks';
 import { KvClient } from '@kv/client-sdk';
 import { KeyvKv } from '@kv/client-sdk/keyv';
 import Keyv from 'keyv';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { EmbeddedError, openKv, type OpenKvOptions } from './index.ts';
 
 describe.each([1, 3])('a store in memory with %i node(s)', (nodes) => {
@@ -89,6 +89,38 @@ describe('a store in memory', () => {
     expect(kv.node(1).running).toBe(false);
     await expect(kv.keyspace('default').get('key')).rejects.toMatchObject({ code: 'CLOSED' });
     await expect(kv.node(1).start()).rejects.toMatchObject({ code: 'CLOSED' });
+  });
+});
+
+it('warns once if data is undefined, and not if it is left out', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  onTestFinished(() => warn.mockRestore());
+  await (await openKv({})).close();
+  expect(warn).not.toHaveBeenCalled();
+  for (const data of [undefined, undefined]) await (await openKv({ data })).close();
+  expect(warn.mock.calls).toEqual([[expect.stringContaining('in memory'), { code: 'KV_DATA_UNDEFINED' }]]);
+});
+
+describe('a program for a cluster of three', () => {
+  it('runs on one node, which says that it has one replica', async () => {
+    await using kv = await openKv();
+    const settings = { replicas: 3, writeLevel: 'two' } as const;
+    await kv.keyspaces.create('orders', settings);
+    expect(await kv.keyspaces.ensure('orders', settings)).toMatchObject({ replicas: 1, differences: [] });
+    expect(await kv.keyspaces.alter('orders', { replicas: { berlin: 3, paris: 2 } })).toMatchObject({ replicas: 1 });
+    const orders = kv.keyspace('orders');
+    const receipt = { needed: 1, got: 1, replicas: [{ name: 'node-1' }] };
+    expect(await orders.set('key', 1, { w: 2 })).toMatchObject({ receipt });
+    expect(await orders.getEntry('key', { level: 'three' })).toMatchObject({ value: 1, receipt });
+    expect((await orders.scanPage({ r: 3 })).entries).toHaveLength(1);
+    for (const w of [0, 1.5, 99]) await expect(orders.set('key', 1, { w })).rejects.toThrow('w must be');
+    await expect(kv.keyspaces.create('none', { replicas: 0 })).rejects.toMatchObject({ code: 'INVALID_KEYSPACE' });
+  });
+
+  it('is refused by two nodes', async () => {
+    await using kv = await openKv({ nodes: 2 });
+    await expect(kv.keyspaces.create('orders', { replicas: 3 })).rejects.toMatchObject({ code: 'INVALID_KEYSPACE' });
+    await expect(kv.keyspace().set('key', 1, { w: 3 })).rejects.toMatchObject({ code: 'INVALID_QUORUM' });
   });
 });
 

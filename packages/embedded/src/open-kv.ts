@@ -1,77 +1,95 @@
-/** Opens a store, starts its members, and connects a client to them. */
+/** Opens a store, and connects a client to it. */
 import { randomBytes } from 'node:crypto';
 import { type ClientPorts, type CloseOptions, connectWith, type KvClient } from '@kv/client-sdk';
 import { EmbeddedCluster } from './embedded-cluster.ts';
 import { EmbeddedError } from './errors.ts';
+import { type EmbeddedNode, type Host, type ServeOptions, type Serving, startHost } from './host.ts';
+import { loadFolderHost } from './load-folder-host.ts';
 import { memoryStore } from './memory-store.ts';
-import { checkOptions, type OpenKvOptions } from './options.ts';
-import type { Store } from './store.ts';
+import { fitKeyspaces, fitQuorum } from './one-node.ts';
+import { checkedFolder, checkedPort, checkOptions, type OpenKvOptions } from './options.ts';
 import { foregroundTimers } from './time.ts';
 
-export interface EmbeddedNode {
-  /** Such as `node-2`. Receipts use this name. */
-  readonly name: string;
-  readonly running: boolean;
-  /** Cuts the node off and stops it. It keeps its data. Does nothing if the node is stopped. */
-  stop(): Promise<void>;
-  /** Resolves when the node serves again, and the running nodes see each other. @throws EmbeddedError */
-  start(): Promise<void>;
-}
-
-/** The client of `connect`. Its `close` also stops the nodes, and frees the folder or the memory. */
+/** The client of `connect`. The last `close` of a store also stops its nodes, and frees the folder or the memory. */
 export interface EmbeddedKv extends KvClient {
   readonly nodes: readonly EmbeddedNode[];
   /** @param number 1 for the first node @throws EmbeddedError UNKNOWN_NODE */
   node(number: number): EmbeddedNode;
+  /**
+   * Copies a store in a folder, as it is at one moment, to a new folder that `openKv` and `kv start` can open. Calls go on meanwhile.
+   * @throws EmbeddedError BACKUP_FAILED
+   */
+  backup(folder: string): Promise<void>;
+  /**
+   * Serves a store in a folder on 127.0.0.1 until it is closed, without authentication: for the command `kv`, the dashboard and `connect`.
+   * @throws EmbeddedError SERVE_FAILED
+   */
+  serve(options?: ServeOptions): Promise<Serving>;
 }
 
 const defaultMemoryBudget = 32;
+
+const undefinedData =
+  'openKv({ data: undefined }) keeps all data in memory, and loses it when the process ends. ' +
+  'To keep the data, pass the path of a folder. For a store in memory, leave data out.';
 
 /** The warnings that this process has emitted. Each is emitted once. */
 const warned = new Set<string>();
 
 /**
- * Opens a store in this process: in memory, or durable in the folder `data`.
+ * Opens a store in this process: in memory, or durable in the folder `data`. Openers of the same folder share its store.
  * @throws EmbeddedError
  */
 export async function openKv(options: OpenKvOptions = {}): Promise<EmbeddedKv> {
   checkOptions(options);
   const { data, nodes = 1, memoryBudget = defaultMemoryBudget, timeoutMs, tracer } = options;
-  const store = data === undefined ? memoryStore(nodes) : await (await import('./folder-store.ts')).folderStore(data);
-  const cluster = new EmbeddedCluster(store, memoryBudget);
+  if (data === undefined && 'data' in options) warn('KV_DATA_UNDEFINED', undefinedData);
+  const host =
+    data === undefined
+      ? await startHost(new EmbeddedCluster(memoryStore(nodes), memoryBudget))
+      : await (await loadFolderHost()).openFolderHost(data, memoryBudget);
   try {
-    const { members } = store.topology;
-    await cluster.start(members);
-    const target = { nodes: members.map(({ address }) => address), timeoutMs, tracer };
-    return withNodes(await connectWith(clientPorts(store, cluster), target), store, cluster);
+    return withHost(await connectWith(clientPorts(host), { nodes: host.addresses, timeoutMs, tracer }), host);
   } catch (error) {
-    await cluster.close();
+    await host.close();
     throw error;
   }
 }
 
-function clientPorts({ clocks }: Store, { network }: EmbeddedCluster): ClientPorts {
+function warn(code: string, message: string): void {
+  if (!warned.has(message)) process.emitWarning(message, { code });
+  warned.add(message);
+}
+
+function clientPorts({ clocks, transport, nodes }: Host): ClientPorts {
   return {
     clock: clocks.client,
+    dateOffsetMs: clocks.dateOffsetMs,
     timers: foregroundTimers,
     random: { next: () => Math.random(), bytes: (count) => randomBytes(count) },
-    transport: network,
-    warn(code, message) {
-      if (!warned.has(message)) process.emitWarning(message, { code });
-      warned.add(message);
-    },
+    fitQuorum: nodes.length === 1 ? fitQuorum : undefined,
+    transport,
+    warn,
   };
 }
 
-function withNodes(client: KvClient, { topology }: Store, cluster: EmbeddedCluster): EmbeddedKv {
-  const nodes = topology.members.map((member) => ({
-    name: member.name,
+function withHost(client: KvClient, host: Host): EmbeddedKv {
+  let closing: Promise<void> | undefined;
+  const whileOpen = async <Result>(run: () => Promise<Result>): Promise<Result> => {
+    if (closing !== undefined) throw new EmbeddedError('CLOSED', 'the store was closed');
+    return run();
+  };
+  // Other openers may still use the store, so a closed client must not start or stop its nodes.
+  const nodes = host.nodes.map((node) => ({
+    name: node.name,
     get running() {
-      return cluster.isRunning(member.id);
+      return node.running;
     },
-    stop: () => cluster.stop(member),
-    start: () => cluster.start([member]),
+    stop: async () => void (closing === undefined && (await node.stop())),
+    start: () => whileOpen(() => node.start()),
   }));
+  if (nodes.length === 1)
+    Object.defineProperty(client, 'keyspaces', { value: fitKeyspaces(client.keyspaces), configurable: true });
   const closeClient = client.close.bind(client);
   return Object.assign(client, {
     nodes,
@@ -80,9 +98,11 @@ function withNodes(client: KvClient, { topology }: Store, cluster: EmbeddedClust
       if (node !== undefined) return node;
       throw new EmbeddedError('UNKNOWN_NODE', `there is no node ${number}: the numbers are 1 to ${nodes.length}`);
     },
+    backup: (folder: string) => whileOpen(() => host.backup(checkedFolder('the argument of backup', folder))),
+    serve: (options: ServeOptions = {}) => whileOpen(() => host.serve(checkedPort(options))),
     async close(options?: CloseOptions): Promise<void> {
       await closeClient(options);
-      await cluster.close();
+      await (closing ??= host.close());
     },
   });
 }

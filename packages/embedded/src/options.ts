@@ -37,10 +37,25 @@ export function checkOptions(options: OpenKvOptions): void {
     throw invalid("tracer must be the result of trace.getTracer('name') of @opentelemetry/api");
   }
   if (data === undefined) return;
-  if (typeof data !== 'string' || data === '') throw invalid(`data must be the path of a folder, got ${inspect(data)}`);
-  if (data === ':memory:') throw invalid('for a store in memory, leave out the option data');
+  if (checkedFolder('data', data) === ':memory:') throw invalid('for a store in memory, leave out the option data');
   if (nodes > 1)
     throw invalid(`a store in a folder has one node: for ${nodes}, run kv start --nodes ${nodes} --data DIR`);
+}
+
+/** @throws EmbeddedError INVALID_OPTION */
+export function checkedFolder(name: string, path: unknown): string {
+  if (typeof path === 'string' && path !== '') return path;
+  throw invalid(`${name} must be the path of a folder, got ${inspect(path)}`);
+}
+
+/** @param options of `serve` @throws EmbeddedError INVALID_OPTION */
+export function checkedPort(options: { readonly port?: number | undefined }): number | undefined {
+  if (typeof options !== 'object' || options === null || Object.keys(options).some((name) => name !== 'port')) {
+    throw invalid(`serve takes only a port, as in { port: 7400 }, got ${inspect(options)}`);
+  }
+  const { port } = options;
+  if (port === undefined || (Number.isInteger(port) && port >= 0 && port <= 65_535)) return port;
+  throw invalid(`port must be a whole number from 0 to 65535, got ${inspect(port)}`);
 }
 
 function invalid(message: string): EmbeddedError {

@@ -95,7 +95,7 @@ describe('update', () => {
   });
 
   it('keeps the stored form of what resolve takes from each sibling', async () => {
-    const resolve = (lists: number[][]) => lists.flat().sort((a, b) => a - b);
+    const resolve = (lists: readonly number[][]) => lists.flat().sort((a, b) => a - b);
     const prices = kv.keyspace('siblings', { schema: z.array(cents), resolve });
     await Promise.all([prices.set('prices', [1]), prices.set('prices', [2])]);
     await prices.update('prices', (merged) => merged);

@@ -1,14 +1,12 @@
 /** The place where the members of an embedded cluster keep their data. */
 import type { ClusterNode, TopologyConfig } from '@kv/cluster-node';
 import type { StoragePorts } from '@kv/member-host/disk';
-import type { Clocks } from './time.ts';
 
 /** @param create true if the member may have no identity yet */
 export type OpenMember = (ports: StoragePorts, create: boolean) => Promise<ClusterNode>;
 
 export interface Store {
   readonly topology: TopologyConfig;
-  readonly clocks: Clocks;
   /** Calls `open` with the storage of this member. */
   openMember(id: string, open: OpenMember): Promise<ClusterNode>;
   /** Called once, after all members have closed. */

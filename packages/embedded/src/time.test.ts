@@ -1,4 +1,7 @@
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Keyspace, openKv } from './index.ts';
 
 const hourMs = 3_600_000;
@@ -38,6 +41,35 @@ describe.each([1, 3])('%i node(s) under fake timers', (nodes) => {
     }
   });
 });
+
+it.each(['memory', 'a folder'])(
+  'follows a date in the past that is set while the store in %s is open',
+  async (place) => {
+    const data = mkdtempSync(join(tmpdir(), 'kv-embedded-'));
+    onTestFinished(() => rmSync(data, { recursive: true }));
+    await using kv = await openKv(place === 'memory' ? {} : { data });
+    await kv.keyspaces.create('strong', { mode: 'strong' });
+    await kv.keyspaces.create('siblings', { conflict: 'siblings' });
+    await kv.keyspace('strong').get('key');
+    for (const now of [Date.UTC(2001, 0), Date.UTC(1999, 0), undefined]) {
+      if (now === undefined) vi.useRealTimers();
+      else vi.useFakeTimers().setSystemTime(now);
+      const expiresAt = Date.now() + hourMs;
+      await kv.keyspace('strong').atomic().set('atomic', 1, { expiresAt }).commit();
+      expect(await kv.keyspace('strong').getEntry('atomic')).toMatchObject({ value: 1, expiresAt });
+      for (const name of ['default', 'strong', 'siblings']) {
+        const keyspace = kv.keyspace(name);
+        await keyspace.set('key', 1, { expiresAt });
+        expect(await keyspace.getEntry('key')).toMatchObject({ value: 1, expiresAt });
+        expect((await keyspace.scanPage({ prefix: 'key' })).entries).toMatchObject([{ expiresAt }]);
+      }
+      await (await kv.keyspace('strong').lock('lock')).release();
+      if (now === undefined) continue;
+      vi.advanceTimersByTime(hourMs + 2000);
+      for (const name of ['default', 'strong', 'siblings']) expect(await kv.keyspace(name).get('key')).toBeUndefined();
+    }
+  },
+);
 
 it('counts a time to live from the advanced time, however small the steps were', async () => {
   vi.useFakeTimers();

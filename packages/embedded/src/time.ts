@@ -4,11 +4,11 @@
  */
 import { performance } from 'node:perf_hooks';
 import * as timers from 'node:timers';
+import { runInNewContext } from 'node:vm';
 import type { Clock, Timers } from '@kv/cluster-node';
 
 // Some fakes also patch these modules, so the functions are taken at load time.
 const { setTimeout, clearTimeout, setImmediate } = timers;
-const { timeOrigin } = performance;
 const monotonicMs = performance.now.bind(performance);
 
 /** The client notices a jump if its wall clock gains more than a second on its monotonic clock. Rounding can hide one millisecond. */
@@ -71,41 +71,54 @@ export class BackgroundTimers implements Timers {
 export interface Clocks {
   readonly member: Clock;
   readonly client: Clock;
+  /** Milliseconds by which the store's time is ahead of `Date.now()`, because a test has set that back. */
+  readonly dateOffsetMs: () => number;
 }
 
-/** A durable store uses the machine's time, as a server does. */
-export function systemClocks(): Clocks {
-  const clock = { wallMs: () => Date.now(), monotonicMs };
-  return { member: clock, client: clock };
-}
+/** A new realm has a `Date` that no test has faked. */
+let machineNow: (() => number) | undefined;
 
 /**
- * A store in memory uses a wall clock that runs with real time, and also follows each forward jump of `Date.now()`. A member's time never
- * goes back. So by `Date.now()` itself, keys would not expire in a test that sets an earlier date and then advances it.
+ * The store's time is the machine's, plus each forward jump of a faked `Date.now()`. A member's time never goes back. So by `Date.now()`
+ * itself, keys would not expire in a test that sets an earlier date and then advances it.
  */
-export function testClocks(): Clocks {
-  let last = { source: Date.now, dateMs: Date.now(), atMs: monotonicMs() };
-  let wallMs = last.dateMs;
+export function storeClocks(): Clocks {
+  const machineMs = (machineNow ??= runInNewContext('Date.now') as () => number);
+  let last: { readonly source: unknown; readonly dateMs: number; readonly realMs: number } | undefined;
+  let jumpsMs = 0;
   /** The client's monotonic clock follows the jumps that it cannot notice, so that its deadlines of values stay right. */
   let smallJumpsMs = 0;
+  let offsetMs = 0;
 
-  function read(): number {
-    const now = { source: Date.now, dateMs: Date.now(), atMs: monotonicMs() };
-    const elapsedMs = now.atMs - last.atMs;
-    // Fake timers were installed or removed: the way back from a faked date to the real one is no jump.
-    const fromMs = now.source === last.source ? last.dateMs : timeOrigin + last.atMs;
-    const jumpMs = now.dateMs - fromMs - elapsedMs;
-    // `Date.now()` has whole milliseconds, so it can gain one without a jump.
-    const hasJumped = jumpMs > 1;
-    wallMs += elapsedMs + (hasJumped ? jumpMs : 0);
-    if (hasJumped && jumpMs <= maxUnnoticedJumpMs) smallJumpsMs += jumpMs;
-    last = now;
-    return Math.trunc(wallMs);
+  function wallMs(): number {
+    const beforeMs = machineMs();
+    const now = { source: Date.now, dateMs: Date.now(), realMs: machineMs() };
+    const isFaked = now.dateMs < beforeMs || now.dateMs > now.realMs;
+    const isSameFake = now.source === last?.source;
+    // The way back from a faked date to the real one is no jump.
+    const aheadBeforeMs = last !== undefined && isSameFake ? last.dateMs - last.realMs : 0;
+    const jumpMs = now.dateMs - now.realMs - aheadBeforeMs;
+    // Both clocks have whole milliseconds, so one can gain a millisecond without a jump.
+    if (isFaked && jumpMs > 1) {
+      jumpsMs += jumpMs;
+      if (jumpMs <= maxUnnoticedJumpMs) smallJumpsMs += jumpMs;
+    }
+    const storeMs = now.realMs + jumpsMs;
+    // The offset changes only when a test sets another date, so that an `expiresAt` reads back as it was written.
+    const isSet = last === undefined || !isSameFake || now.dateMs < last.dateMs;
+    const aheadMs = isFaked ? storeMs - now.dateMs : jumpsMs;
+    if (isSet && Math.abs(aheadMs - offsetMs) > maxUnnoticedJumpMs) offsetMs = Math.trunc(aheadMs);
+    last = isFaked ? now : { ...now, dateMs: now.realMs };
+    return Math.trunc(storeMs);
   }
 
-  const clientMs = (): number => {
-    read();
-    return last.atMs + smallJumpsMs;
+  const current = (read: () => number) => (): number => {
+    wallMs();
+    return read();
   };
-  return { member: { wallMs: read, monotonicMs }, client: { wallMs: read, monotonicMs: clientMs } };
+  return {
+    member: { wallMs, monotonicMs },
+    client: { wallMs, monotonicMs: current(() => monotonicMs() + smallJumpsMs) },
+    dateOffsetMs: current(() => offsetMs),
+  };
 }

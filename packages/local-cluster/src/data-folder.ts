@@ -20,6 +20,7 @@ import {
   writeCluster,
   writeFileAtomically,
 } from '@kv/member-host';
+import { readFolderHolder } from '@kv/member-host/internal';
 import { type Asked, CommandLines } from './command-lines.ts';
 import { LocalClusterError } from './errors.ts';
 
@@ -116,6 +117,15 @@ export class DataFolder {
   /** Records that a member has its identity on disk. */
   markCreated(id: string): void {
     this.#withHint(() => markCreated(this.path, id));
+  }
+
+  /** Returns the reason for a failed start: an application that has the folder open with `openKv`, or else the error itself. */
+  withHolder(cause: unknown): unknown {
+    const holder = readFolderHolder(this.path);
+    if (holder === undefined) return cause;
+    const serving = holder.address === undefined ? 'call await kv.serve() in it' : `use it at kv://${holder.address}`;
+    const found = `${this.path} is in use by an application (process ${holder.pid}), with openKv`;
+    return new LocalClusterError('DATA_IN_USE', `${found}: stop that, or ${serving}`, { cause });
   }
 
   /** Ends the message of a refusal with the command that starts a cluster in another folder. */

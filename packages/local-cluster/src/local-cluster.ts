@@ -113,7 +113,7 @@ export class LocalCluster implements AsyncDisposable {
       return await LocalCluster.#startClaimed(folder, program, options);
     } catch (error) {
       release(folder.lockFile, process.pid);
-      throw error;
+      throw folder.withHolder(error);
     }
   }
 

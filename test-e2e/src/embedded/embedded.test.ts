@@ -19,7 +19,7 @@ it('a folder goes from openKv to kv start and back, and then grows into a cluste
     await kv.keyspaces.create('counters', { mode: 'strong' });
     await kv.keyspace('counters').increment('visits', 1);
     await kv.keyspace('default').set('text', text);
-    await expect(serve()).rejects.toThrow(`is held by process ${process.pid}`);
+    await expect(serve()).rejects.toThrow(`in use by an application (process ${process.pid})`);
   }
   {
     await using cluster = await serve();

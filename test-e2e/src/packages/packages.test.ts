@@ -81,6 +81,15 @@ test('every entry point works', async () => {
 }, 60_000);
 `;
 
+const small = ['anti-entropy', 'autoscaler', 'gossip', 'hash-ring', 'quorum', 'resp'];
+
+const smallJestTest = `
+test('the small packages load', () => {
+  for (const name of ${JSON.stringify(small)}) expect(Object.keys(require('@kv/' + name))).not.toEqual([]);
+  expect(require('@kv/hash-ring').tokenOf('{a}:1')).toBe(require('@kv/hash-ring').tokenOf('{a}:2'));
+});
+`;
+
 /** Flushes and compacts, for which the engine needs files that are in no bundle. */
 const storingProgram = `
 import { openStorage } from '@kv/lsm-storage';
@@ -126,7 +135,9 @@ beforeAll(async () => {
     (name) => !['admin-client', 'local-cluster'].includes(name),
   );
   const bundled = ['client-sdk', 'embedded'];
-  const folders = libraries.map((name) => `./${bundled.includes(name) ? 'dist' : 'packages'}/${name}`);
+  const parentOf = (name: string) =>
+    small.includes(name) ? 'dist/small' : bundled.includes(name) ? 'dist' : 'packages';
+  const folders = libraries.map((name) => `./${parentOf(name)}/${name}`);
   packed = await PackedPackages.pack(folder.path, folders);
   installedKv = packed.install('kv', [
     source === 'git' ? `git+${pathToFileURL(workspace).href}` : packed.tarballOf('kv'),
@@ -160,7 +171,7 @@ describe('the libraries', () => {
 
   beforeAll(async () => {
     const packages = libraries.map((name) => packed.tarballOf(`kv-${name}`));
-    home = await packed.install('libraries', [...packages, '@types/node@20', 'jest@30']);
+    home = await packed.install('libraries', [...packages, '@types/node@20', 'jest@30', 'jest-environment-jsdom@30']);
     const everything = libraries.map((name, index) => `export * as p${index} from '@kv/${name}';`).join('\n');
     await writeFile(join(home, 'src/program.ts'), typedProgram);
     await writeFile(join(home, 'src/commonjs.cts'), commonJsProgram);
@@ -211,12 +222,13 @@ describe('the libraries', () => {
     expect(commonJs.stdout.trim()).toBe('applied false KEY_EMPTY');
   });
 
-  it('work in Jest with its default settings', { timeout: 120_000 }, async () => {
+  it.each(['node', 'jsdom'])('work in Jest with the environment %s', { timeout: 120_000 }, async (environment) => {
+    await writeFile(join(home, 'small.test.cjs'), smallJestTest);
     await writeFile(join(home, 'client.test.cjs'), jestTest);
     await writeFile(join(home, 'embedded.test.cjs'), embeddedJestTest);
     const env = { ...process.env, KV_URL: running.connection };
-    const { stderr } = await run(join(home, 'node_modules/.bin/jest'), [], { cwd: home, env });
-    expect(stderr).toContain('4 passed');
+    const { stderr } = await run(join(home, 'node_modules/.bin/jest'), [`--env=${environment}`], { cwd: home, env });
+    expect(stderr).toContain('5 passed');
   });
 
   it('work in node:test', { timeout: 120_000 }, async () => {

@@ -2,9 +2,10 @@
  * Bundles a library as a package of its own, with ES modules at its top and CommonJS in `cjs/`. Its entry points are the
  * `exports` of its package.json. Our other packages go into the bundle, unless they are bundled libraries too.
  */
-import { copyFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, posix } from 'node:path';
 import { readJson, root } from '../places.mjs';
+import { packedReadme } from './packed-readme.mjs';
 
 /**
  * The folders of `packages/` that are published as bundles. To add one, name it here and set the `packageRoot` of its
@@ -12,13 +13,22 @@ import { readJson, root } from '../places.mjs';
  */
 export const bundledLibraries = ['client-sdk', 'embedded'];
 
+/**
+ * Packages without dependencies. They are published as bundles too, for their CommonJS, which Jest needs. Other bundles contain them. The
+ * `packageRoot` of each is `dist/small/NAME`.
+ */
+export const smallLibraries = ['anti-entropy', 'autoscaler', 'gossip', 'hash-ring', 'quorum', 'resp'];
+
 /** @param {string} name of a folder in `packages/` @returns {string} the folder that is packed and published */
 export function publishedFolder(name) {
+  if (smallLibraries.includes(name)) return `./dist/small/${name}`;
   return bundledLibraries.includes(name) ? `./dist/${name}` : `./packages/${name}`;
 }
 
 const engine = 'packages/lsm-storage/src/node';
-const engineWorkers = {
+/** The code of stores in folders. Only CommonJS has it: see `load-installed-folder-host.ts`. */
+const folderEntries = {
+  'kv-folder-host': 'packages/embedded/src/folder-host.ts',
   'node/job-worker': `${engine}/job-worker.ts`,
   'node/manifest-worker': `${engine}/manifest-worker.ts`,
 };
@@ -37,24 +47,52 @@ const withoutMemberMessages = {
   },
 };
 
+/** @type {import('rolldown').Plugin} */
+const withInstalledFolderHost = {
+  name: 'with-installed-folder-host',
+  resolveId: {
+    filter: { id: /\/load-folder-host\.ts$/ },
+    handler: () => join(root, 'packages/embedded/src/load-installed-folder-host.ts'),
+  },
+};
+
+/** Jest's environment jsdom lacks these globals. `getBuiltinModule` is no import, so bundlers for browsers pass over it. */
+const textCodecs = `const {
+  TextEncoder = process.getBuiltinModule('util').TextEncoder,
+  TextDecoder = process.getBuiltinModule('util').TextDecoder,
+} = globalThis;`;
+
+/** Under jsdom, the global classes are not those of the bytes that Node returns. Members test with `instanceof`. */
+const bytesOfNode = `const Uint8Array = Object.getPrototypeOf(require('node:buffer').Buffer);
+const ArrayBuffer = new Uint8Array(0).buffer.constructor;`;
+
 /** Rolldown keeps syntax that Node 20 cannot parse, such as `await using`, unless it has a target. */
 export const oldestNode = { target: 'node20.19' };
 
 /** The helpers of rewritten syntax. Rolldown has their code, and users do not. @param {string} id */
 export const isHelper = (id) => id.includes('@oxc-project/runtime');
 
-/** @param {string} name */
-export async function bundleLibrary(name) {
+/** @param {string} name @param {string} dashboard the folder of its built files */
+export async function bundleLibrary(name, dashboard) {
   const { bundled, dependencies } = dependenciesOf(name);
   const target = join(root, publishedFolder(name));
-  await writeCode(name, target, bundled);
+  const imported = await writeCode(name, target, bundled);
+  if (bundled.has('node')) {
+    cpSync(dashboard, join(target, 'ui'), { recursive: true });
+    // The bundle has only a part of the node.
+    const foreign = Object.entries(manifestOf('node').dependencies).filter(([each]) => !each.startsWith('@kv/'));
+    for (const [each] of foreign) if (!imported.has(each)) delete dependencies[each];
+  }
   writeManifests(name, target, dependencies);
   copyFileSync(join(root, 'LICENSE'), join(target, 'LICENSE'));
-  copyFileSync(join(root, 'packages', name, 'README.md'), join(target, 'README.md'));
-  if (Object.keys(dependencies).some((each) => each.startsWith('@kv/'))) copyForKv(target, join(root, 'dist/kv', name));
+  const ours = Object.keys(dependencies).filter((each) => each.startsWith('@kv/'));
+  const tarballs = [`@kv/${name}`, ...ours].map((each) => `kv-${basename(each)}-${manifestOf(name).version}.tgz`);
+  const readme = readFileSync(join(root, 'packages', name, 'README.md'), 'utf8');
+  writeFileSync(join(target, 'README.md'), packedReadme(readme, `packages/${name}`, tarballs));
+  if (ours.length > 0) copyForKv(target, join(root, 'dist/kv', name));
 }
 
-/** @param {string} name @param {string} target @param {ReadonlySet<string>} bundled */
+/** @param {string} name @param {string} target @param {ReadonlySet<string>} bundled @returns the packages that the code imports */
 async function writeCode(name, target, bundled) {
   const [{ rolldown }, { dts }] = await Promise.all([import('rolldown'), import('rolldown-plugin-dts')]);
   const entries = Object.fromEntries(entriesOf(name).map(({ file, source }) => [file, source]));
@@ -67,15 +105,20 @@ async function writeCode(name, target, bundled) {
     cwd: root,
   };
 
-  const code = await rolldown({
-    ...shared,
-    transform: oldestNode,
-    plugins: bundled.has('cluster-node') ? [] : [withoutMemberMessages],
-    input: { ...entries, ...variantsOf(name), ...(hasEngine && engineWorkers) },
+  const build = (/** @type {Record<string, string>} */ more) =>
+    rolldown({
+      ...shared,
+      transform: oldestNode,
+      plugins: hasEngine ? [withInstalledFolderHost] : [withoutMemberMessages],
+      input: { ...entries, ...variantsOf(name), ...more },
+    });
+  const code = await build({});
+  await code.write({ dir: target });
+  const { output: written } = await (hasEngine ? await build(folderEntries) : code).write({
+    ...(hasEngine && { chunkFileNames: '[name].js', codeSplitting: { groups: [engineFinder] } }),
+    ...{ dir: join(target, 'cjs'), format: 'cjs', exports: 'named', esModule: true },
+    intro: hasEngine ? `${textCodecs}\n${bytesOfNode}` : textCodecs,
   });
-  const chunks = hasEngine ? { chunkFileNames: '[name].js', codeSplitting: { groups: [engineFinder] } } : {};
-  await code.write({ ...chunks, dir: target });
-  await code.write({ ...chunks, dir: join(target, 'cjs'), format: 'cjs', exports: 'named', esModule: true });
 
   const tsconfig = join(root, 'packages', name, 'tsconfig.lib.json');
   const plugins = [dts({ oxc: true, emitDtsOnly: true, sourcemap: false, tsconfig })];
@@ -90,6 +133,10 @@ async function writeCode(name, target, bundled) {
     const text = `/// <reference lib="esnext.disposable" />\n${chunk.code}`;
     for (const folder of ['.', 'cjs']) writeFileSync(join(target, folder, chunk.fileName), text);
   }
+  const specifiers = written.flatMap((each) =>
+    each.type === 'chunk' ? [...each.imports, ...each.dynamicImports] : [],
+  );
+  return new Set(specifiers.map((each) => /^(@[^/]+\/)?[^/]+/.exec(each)?.[0]));
 }
 
 /** @param {string} name @param {string} target @param {Record<string, string>} dependencies */
@@ -105,7 +152,12 @@ function writeManifests(name, target, dependencies) {
     entries.map(({ subpath, file, runtimes }) => [
       subpath,
       // Jest sets the condition `browser` for tests that run in Node. They use `require`, which has no variants.
-      { require: formatOf(`./cjs/${file}`), default: formatOf(`./${file}`, runtimes) },
+      {
+        // Node can require an ES module, so a program that mixes both formats gets one copy.
+        ...(smallLibraries.includes(name) && { 'module-sync': formatOf(`./${file}`) }),
+        require: formatOf(`./cjs/${file}`),
+        default: formatOf(`./${file}`, runtimes),
+      },
     ]),
   );
   const [main, ...others] = entries;
@@ -131,7 +183,7 @@ function writeManifests(name, target, dependencies) {
  */
 function copyForKv(from, to) {
   const files = readdirSync(from, { recursive: true, encoding: 'utf8' }).map((file) => file.replaceAll('\\', '/'));
-  for (const file of files.filter((each) => /\.(js|ts)$|^cjs\/package\.json$/.test(each))) {
+  for (const file of files.filter((each) => /^(?!ui\/).*\.(js|ts)$|^cjs\/package\.json$/.test(each))) {
     let text = readFileSync(join(from, file), 'utf8');
     for (const library of bundledLibraries) {
       const folder = posix.join('../..', library, file.startsWith('cjs/') ? 'cjs' : '.');
@@ -147,6 +199,7 @@ function copyForKv(from, to) {
     mkdirSync(dirname(join(to, file)), { recursive: true });
     writeFileSync(join(to, file), text);
   }
+  if (files.includes('ui')) cpSync(join(from, 'ui'), join(to, 'ui'), { recursive: true });
 }
 
 /**
@@ -199,9 +252,10 @@ function fileOf(source) {
   return file === 'index' && folder !== 'src' ? folder : file;
 }
 
-/** @param {string} name */
+/** @param {string} name of a package or an app */
 function manifestOf(name) {
-  return readJson(join(root, 'packages', name, 'package.json'));
+  const ofPackage = join(root, 'packages', name, 'package.json');
+  return readJson(existsSync(ofPackage) ? ofPackage : join(root, 'apps', name, 'package.json'));
 }
 
 /** @param {string} path @param {object} value */

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { buildDashboard } from '../dashboard.mjs';
 import { listProjects, root } from '../places.mjs';
 import { buildIfChanged } from '../sources.mjs';
-import { bundledLibraries, bundleLibrary, isHelper, oldestNode } from './bundle-library.mjs';
+import { bundledLibraries, bundleLibrary, isHelper, oldestNode, smallLibraries } from './bundle-library.mjs';
 
 const engine = 'packages/lsm-storage/src/node';
 
@@ -42,7 +42,7 @@ async function bundleAll(dashboard) {
   rmSync(join(root, 'dist'), { recursive: true, force: true });
   await bundleCommand();
   cpSync(dashboard, join(root, 'dist/ui'), { recursive: true });
-  for (const name of bundledLibraries) await bundleLibrary(name);
+  for (const name of [...bundledLibraries, ...smallLibraries]) await bundleLibrary(name, dashboard);
 }
 
 async function bundleCommand() {

@@ -134,6 +134,7 @@ async function soak(argv, progress) {
     'the documented steps',
     soakTests('test-e2e', 1, ['src/network-hosts', 'src/packages/packages.test.ts'], limit),
   );
+  await follow('Next.js', soakTests('test-e2e', 1, ['src/embedded/installed'], limit));
   await follow('rolling restart', soakTests('test-e2e', 1, ['src/elastic'], limit));
   await follow('transfers', soakTests('test-e2e', 1, ['src/transfers'], limit));
   await follow('upgrades', soakTests('test-e2e', 1, ['src/upgrade'], limit));

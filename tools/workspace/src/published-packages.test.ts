@@ -7,7 +7,7 @@ import type * as Attw from '@arethetypeswrong/core';
 import { publint } from 'publint';
 import { formatMessage } from 'publint/utils';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { bundledLibraries, publishedFolder } from '../commands/bundle-library.mjs';
+import { bundledLibraries, publishedFolder, smallLibraries } from '../commands/bundle-library.mjs';
 import { bundlePackages } from '../commands/bundle-packages.mjs';
 import { programOf } from '../tools.mjs';
 import { listFiles, listPackages, root } from './repository.ts';
@@ -18,6 +18,7 @@ const attw = (await import(join(root, 'node_modules/@arethetypeswrong/core/dist/
 
 const run = promisify(execFile);
 const packages = listPackages();
+const withCommonJs = [...bundledLibraries, ...smallLibraries];
 
 interface PackedPackage {
   readonly name: string;
@@ -181,10 +182,19 @@ describe.each(packages)('@kv/%s', (name) => {
   });
 
   it('has types that arrive as they are meant', { timeout: 120_000 }, async () => {
-    const profile = bundledLibraries.includes(name) ? 'strict' : 'esm-only';
+    const profile = withCommonJs.includes(name) ? 'strict' : 'esm-only';
     expect(await complaintsAboutTypes(packedAs(name), profile)).toEqual([]);
   });
 });
+
+it.each(withCommonJs)(
+  'the packed README of @kv/%s says how to install it, and links to no file that it lacks',
+  (name) => {
+    const readme = readFileSync(join(root, publishedFolder(name), 'README.md'), 'utf8');
+    expect(readme).toContain(`\nnpm install ./${packedAs(name).filename}`);
+    expect(readme.replace(/^```[\s\S]*?^```$/gm, '').match(/\]\((?!#|https:)[^)]*\)/g)).toBeNull();
+  },
+);
 
 describe('the folder of packages', () => {
   it('holds nothing else', () => {

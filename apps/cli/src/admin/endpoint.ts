@@ -7,6 +7,7 @@ import { join, resolve } from 'node:path';
 import { type Auth, authOptions, type Credentials } from '@kv/admin-client';
 import { fromEnv, type TlsOptions } from '@kv/client-sdk';
 import type { MemberConfig, TopologyConfig } from '@kv/cluster-node';
+import { readFolderHolder } from '@kv/member-host/internal';
 import { decodeSavedAscii } from '@kv/node/system';
 import { currentMembers, defaultFolder, readClusterIn } from '../certificates/cluster-description.ts';
 import { CommandError } from '../terminal/command-error.ts';
@@ -19,6 +20,8 @@ export interface Endpoint {
   /** The environment variables that point other programs to this cluster. */
   readonly variables: Readonly<Record<string, string>>;
 }
+
+const localFolder = '.data';
 
 /** Ends an error message: the command may have asked another cluster than the user meant. */
 export const nameAnother = 'to name another cluster, write --ca DIR, or set KV_URL';
@@ -38,6 +41,24 @@ export function findEndpoint(folder: string | undefined): Endpoint {
     const { message, code } = error as NodeJS.ErrnoException;
     throw new CommandError(message, code);
   }
+}
+
+/**
+ * If no node answers because an application has the folder `.data` open, returns an error that says so. Otherwise returns the given one.
+ * @param error has the code `UNREACHABLE`
+ * @param folder the value of `--ca`
+ */
+export function withFolderHolder(error: CommandError, folder: string | undefined): CommandError {
+  const isNamed = folder !== undefined || process.env['KV_URL'] || existsSync(resolve(defaultFolder, 'cluster.json'));
+  const holder = isNamed ? undefined : readFolderHolder(localFolder);
+  if (holder === undefined || holder.address !== undefined) return error;
+  const found = `process ${holder.pid} has ${resolve(localFolder)} open with openKv, and does not serve it`;
+  const message = `no node answers: ${found}. Call await kv.serve() in that application\n${nameAnother}`;
+  return new CommandError(message, error.code, {
+    exitCode: error.exitCode,
+    details: { ...error.details },
+    cause: error,
+  });
 }
 
 /** Keeps the credentials, but asks only the nodes that the user has typed, if there are any. The usual port may be left out. */
@@ -64,7 +85,9 @@ function environmentEndpoint(administrator: Endpoint | undefined): Endpoint {
 
 /** The nodes of the folder `.data`. If they speak TLS, the command uses the certificate of the member in this folder. */
 function localEndpoint(): Endpoint {
-  const data = resolve('.data');
+  const data = resolve(localFolder);
+  const served = readFolderHolder(data)?.address;
+  if (served !== undefined) return { addresses: [served], variables: {} };
   if (!existsSync(join(data, 'topology.json'))) return { addresses: ['127.0.0.1:7400'], variables: {} };
   const { members } = JSON.parse(readFileSync(join(data, 'topology.json'), 'utf8')) as TopologyConfig;
   if (existsSync(join(data, 'security'))) return endpointAs('certificate', join(data, 'security'), members);

@@ -68,6 +68,8 @@ export interface HttpAppDependencies extends ClusterRoutesDependencies, MetricsD
   readonly cors?: readonly string[];
   /** The origin of the program that offers the dashboard's "Try it". */
   readonly starter?: string | undefined;
+  /** Refuses all changes of the members, with this reason. Default: they can change. */
+  readonly whyMembersAreFixed?: string;
   readonly log: Log;
   readonly tracer?: Tracer | undefined;
 }
@@ -92,6 +94,12 @@ export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
   // With `*` any page may send requests, but not with the certificate of the user who opened it.
   app.use(refuseForeignPages(access === undefined ? origins : origins.filter((origin) => origin !== '*')));
   if (dependencies.tracer !== undefined) app.use(followTraces(dependencies.tracer));
+  const { whyMembersAreFixed } = dependencies;
+  if (whyMembersAreFixed !== undefined) {
+    app.on(['PUT', 'POST', 'PATCH', 'DELETE'], '/v1/cluster/members/*', () => {
+      throw new Problem('NOT_SUPPORTED', whyMembersAreFixed);
+    });
+  }
   const withEntrance = {
     ...dependencies,
     entrance: () => member().entrance,

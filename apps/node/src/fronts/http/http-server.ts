@@ -29,6 +29,8 @@ export interface HttpServerDependencies {
   readonly limiter?: Pick<ConnectionLimiter, 'admit' | 'replace' | 'begin' | 'end' | 'countClosing'>;
   /** The server then speaks TLS only. Default: plain HTTP. */
   readonly tls?: ServerTls | undefined;
+  /** True in an application's process. Otherwise Hono replaces the global `Request` and `Response` with quicker ones. */
+  readonly keepsGlobals?: boolean;
 }
 
 /** Times are in milliseconds. */
@@ -71,7 +73,15 @@ export class HttpServer {
   readonly #endIfStalled: (socket: Socket) => void;
   #requests = 0;
 
-  constructor({ app, log, upgrade, limits, limiter = noConnectionLimit, tls }: HttpServerDependencies) {
+  constructor({
+    app,
+    log,
+    upgrade,
+    limits,
+    limiter = noConnectionLimit,
+    tls,
+    keepsGlobals = false,
+  }: HttpServerDependencies) {
     this.#limiter = limiter;
     this.#shortcut = app.shortcut;
     const fetch = async (request: Request, env: HttpBindings) =>
@@ -81,6 +91,7 @@ export class HttpServer {
       {
         hostname: 'localhost',
         autoCleanupIncoming: false,
+        overrideGlobalObjects: !keepsGlobals,
         errorHandler: (error) => asProblem(unreadable(error), log).toResponse(),
       },
     );

@@ -24,6 +24,7 @@ export interface ClusterView {
   readonly calls: CallTracker;
   readonly watching: WatchDependencies;
   readonly locking: LockDependencies;
+  readonly dateOffsetMs: ClientPorts['dateOffsetMs'];
   beginCall(keyspace: string, options: CallOptions, traceparent: string | undefined): KeyspaceCall;
   ticketFor(keyspace: string, key: Uint8Array, mayWait: boolean): Ticket | undefined;
   watchesIn(keyspace: string): KeyWatches;

@@ -69,6 +69,7 @@ export class Cluster implements ClusterView {
   readonly #closed: AbortController;
   /** By the name of the keyspace. */
   readonly #watches = new Map<string, KeyWatches>();
+  readonly dateOffsetMs: ClientPorts['dateOffsetMs'];
   readonly #ports: ClientPorts;
   readonly #target: Target;
   readonly #place: Place;
@@ -98,6 +99,7 @@ export class Cluster implements ClusterView {
   constructor(ports: ClientPorts, target: Target, { place, understoodWith }: BuildParts) {
     const drawId = (): string => hex(ports.random.bytes(16));
     this.#ports = ports;
+    this.dateOffsetMs = ports.dateOffsetMs;
     this.#target = target;
     this.#place = place;
     this.calls = new CallTracker(ports, this.observers, target.tracer);
@@ -349,7 +351,7 @@ export class Cluster implements ClusterView {
   #learn(state: TopologyState): void {
     if (this.#topology !== undefined && state.epoch < this.#topology.epoch) return;
     this.#home ??= state.members.find(({ id }) => id === this.#first)?.dataCentre;
-    this.#topology = new TopologyView(state, this.#place(state, this.#target.nodes, this.#home));
+    this.#topology = new TopologyView(state, this.#place(state, this.#target.nodes, this.#home), this.#ports.fitQuorum);
   }
 }
 

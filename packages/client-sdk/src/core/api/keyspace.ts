@@ -47,7 +47,7 @@ export class Keyspace<Value = unknown, Input = Value> {
     this.#calls = new PreparedCalls(cluster, name);
     this.name = name;
     this.#values = new KeyspaceValues(options);
-    this.#reader = new EntryReader(this.#values, options.resolve);
+    this.#reader = new EntryReader(this.#values, options.resolve, cluster.dateOffsetMs);
   }
 
   /**

@@ -1,6 +1,7 @@
 /** Turns the answers of nodes into the entries that callers get. */
 import { formatVersion } from '@kv/quorum';
 import { decodeFoundSiblings, type KeyspaceMode, type KeyState, type WatchedValue } from '@kv/wire';
+import type { ClientPorts } from '../transport/ports.ts';
 import { absentVersion } from '../values/conditions.ts';
 import type { Key } from '../values/key.ts';
 import type { KeyspaceValues, MaybePromise } from '../values/keyspace-values.ts';
@@ -58,8 +59,14 @@ interface Versioned {
 export class EntryReader<Value> {
   readonly #values: KeyspaceValues<Value>;
   readonly #resolve: Resolve<Value> | undefined;
+  readonly #dateOffsetMs: ClientPorts['dateOffsetMs'];
 
-  constructor(values: KeyspaceValues<Value>, resolve: Resolve<Value> | undefined) {
+  constructor(
+    values: KeyspaceValues<Value>,
+    resolve: Resolve<Value> | undefined,
+    dateOffsetMs: ClientPorts['dateOffsetMs'],
+  ) {
+    this.#dateOffsetMs = dateOffsetMs;
     this.#values = values;
     this.#resolve = resolve;
   }
@@ -71,7 +78,8 @@ export class EntryReader<Value> {
       const version = mode === 'strong' ? absentVersion(answer.version) : answer.version;
       return { found: false, key, version: version && formatVersion(version), receipt };
     }
-    const { contentType, deadline: expiresAt } = answer;
+    const { contentType } = answer;
+    const expiresAt = this.#expiresAt(answer.deadline);
     const value = await this.#values.decode(key, answer);
     return { found: true, key, value, version: formatVersion(answer.version), contentType, expiresAt, receipt };
   }
@@ -128,6 +136,7 @@ export class EntryReader<Value> {
       return this.#scannedSiblings(entry, siblingsIn(found), contextText(found.context), values);
     }
     const read = entry as { -readonly [Name in keyof ScanEntry<Value>]: ScanEntry<Value | undefined>[Name] };
+    read.expiresAt = this.#expiresAt(entry.expiresAt);
     if (bytes === undefined) return read;
     const value = this.#values.decode(entry.key, { contentType: entry.contentType, bytes });
     if (value instanceof Promise) {
@@ -141,14 +150,15 @@ export class EntryReader<Value> {
   }
 
   async #scannedSiblings(
-    entry: DescribedEntry,
+    scanned: DescribedEntry,
     found: readonly VersionedValue[],
     context: string | undefined,
     values: boolean,
   ): Promise<ScanEntry<Value | undefined>> {
+    const entry = { ...scanned, expiresAt: this.#expiresAt(scanned.expiresAt) };
     const { key } = entry;
     if (!values) {
-      const siblings = found.map((sibling) => ({ ...describedSibling(sibling), value: undefined }));
+      const siblings = found.map((sibling) => ({ ...this.#described(sibling), value: undefined }));
       return { ...entry, value: undefined, siblings, context };
     }
     const read = { key, siblings: await this.#decodeAll(key, found), context };
@@ -163,9 +173,17 @@ export class EntryReader<Value> {
   async #decodeAll(key: Key, siblings: readonly VersionedValue[]): Promise<Sibling<Value>[]> {
     const decoded: Sibling<Value>[] = [];
     for (const sibling of siblings) {
-      decoded.push({ value: await this.#values.decode(key, sibling), ...describedSibling(sibling) });
+      decoded.push({ value: await this.#values.decode(key, sibling), ...this.#described(sibling) });
     }
     return decoded;
+  }
+
+  #described(sibling: VersionedValue): Omit<Sibling<never>, 'value'> {
+    return { ...describedSibling(sibling), expiresAt: this.#expiresAt(sibling.deadline) };
+  }
+
+  #expiresAt(deadline: number | undefined): number | undefined {
+    return deadline && deadline - (this.#dateOffsetMs?.() ?? 0);
   }
 
   #oneOf(read: ReadSiblings<Value>): Value {

@@ -37,7 +37,7 @@ import { WriteRequest } from './write-request.ts';
 const maxReplicaLagMs = 15 * 60_000;
 
 export interface KeyspaceCallDependencies {
-  readonly ports: Pick<ClientPorts, 'clock' | 'timers' | 'random'>;
+  readonly ports: Pick<ClientPorts, 'clock' | 'timers' | 'random' | 'dateOffsetMs'>;
   readonly clock: WriteClock;
   readonly updates: KeyQueues;
   readonly seeker: Pick<KeyspaceSeeker, 'idOf' | 'seek'>;
@@ -159,7 +159,11 @@ export class KeyspaceCall {
   /** In a strong keyspace. @throws KvError */
   async changeAtomically(parts: readonly NamedPart[]): Promise<AtomicResult> {
     const route = this.#atomicRoute(parts.map(({ key }) => key));
-    const answer = await this.#run(atomicChangeRequest(this.#dependencies.clock, route, parts));
+    const timed = parts.map(({ to, ...part }) => ({
+      ...part,
+      to: to?.type === 'put' ? { ...to, deadline: this.#deadlineAt(to.deadline) } : to,
+    }));
+    const answer = await this.#run(atomicChangeRequest(this.#dependencies.clock, route, timed));
     if (answer instanceof KvError) throw answer;
     return answer;
   }
@@ -238,12 +242,17 @@ export class KeyspaceCall {
 
   /** The time to live is explicit, so that every attempt has the same deadline even if the keyspace's default changes. */
   #withExpiry({ contentType, bytes, deadline }: EncodedValue, options: SetOptions, route: Route): EncodedValue {
-    const { expiresAt } = options;
+    const expiresAt = this.#deadlineAt(options.expiresAt);
     const ttlMs =
       expiresAt === undefined
         ? checkedTtl(options.ttlMs ?? route.ttlMs)
         : ttlUntil(expiresAt, options, this.#dependencies.clock.stamp().ms);
     return { contentType, bytes, deadline: expiresAt ?? deadline, ttlMs };
+  }
+
+  #deadlineAt(expiresAt: number | undefined): number | undefined {
+    const offsetMs = expiresAt && this.#dependencies.ports.dateOffsetMs?.();
+    return offsetMs ? expiresAt + offsetMs : expiresAt;
   }
 
   #change(route: Route, change: KeyChange): Promise<ChangeAnswer> {

@@ -1,6 +1,7 @@
 /** One version of the topology. It maps a key to the addresses to ask, and to the rules of its keyspace. */
 import { answersNeeded, QuorumError, type RequestedQuorum } from '@kv/quorum';
 import { type ConflictRule, type KeyspaceMode, packQuorum, type TopologyKeyspace, type TopologyState } from '@kv/wire';
+import type { ClientPorts } from '../transport/ports.ts';
 import { KvError } from '../values/errors.ts';
 import type { NameOf } from '../values/receipt.ts';
 import type { Owners, Placement } from './placement.ts';
@@ -48,10 +49,16 @@ export class TopologyView {
   readonly voters: readonly string[];
   readonly #keyspaces: readonly TopologyKeyspace[];
   readonly #placement: Placement;
+  readonly #fitQuorum: ClientPorts['fitQuorum'];
   readonly #names: ReadonlyMap<string, string>;
   readonly nameOf: NameOf = (id) => this.#names.get(id) ?? id;
 
-  constructor({ epoch, clusterId, members, keyspaces, voters }: TopologyState, placement: Placement) {
+  constructor(
+    { epoch, clusterId, members, keyspaces, voters }: TopologyState,
+    placement: Placement,
+    fitQuorum?: ClientPorts['fitQuorum'],
+  ) {
+    this.#fitQuorum = fitQuorum;
     this.epoch = epoch;
     this.clusterId = clusterId;
     this.info = {
@@ -96,7 +103,7 @@ export class TopologyView {
    */
   routeToPartition(name: string, partition: number, quorum: RequestedQuorum): Route {
     const keyspace = this.keyspace(name);
-    const needed = checkQuorum(quorum, keyspace);
+    const needed = checkQuorum(quorum, keyspace, this.#fitQuorum);
     const { id, mode, conflict, ttlMs = 0 } = keyspace;
     const { addresses, replicas } = this.#placement.ownersOf(keyspace.replicas, partition);
     const { epoch, nameOf } = this;
@@ -130,6 +137,7 @@ export class TopologyView {
 function checkQuorum(
   asked: RequestedQuorum,
   { name, mode, replicas, readLevel, writeLevel }: TopologyKeyspace,
+  fit: ClientPorts['fitQuorum'],
 ): number {
   const isExplicit = asked.number !== undefined || asked.level !== undefined;
   if (isExplicit && mode === 'strong') {
@@ -137,7 +145,9 @@ function checkQuorum(
     const message = `keyspace ${name} is strong, where a majority of the owners always answers: remove ${said}`;
     throw new KvError('NOT_SUPPORTED', message);
   }
-  const said = isExplicit ? asked : { name: asked.name, level: asked.name === 'r' ? readLevel : writeLevel };
+  const said = isExplicit
+    ? (fit?.(asked) ?? asked)
+    : { name: asked.name, level: asked.name === 'r' ? readLevel : writeLevel };
   try {
     return packQuorum(answersNeeded(said, replicas), said.level);
   } catch (error) {

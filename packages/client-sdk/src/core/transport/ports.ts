@@ -1,4 +1,5 @@
 /** The platform of a client. `@kv/client-sdk` implements it for Node and for the web; tests and the simulator bring their own. */
+import type { RequestedQuorum } from '@kv/quorum';
 import type { FramePool } from '@kv/wire';
 import type { TlsOptions } from './tls-options.ts';
 
@@ -67,4 +68,8 @@ export interface ClientPorts {
   readonly transport: Transport;
   /** Warns of a call that works, but probably not as intended. It may be called often. Default: no warnings. */
   readonly warn?: ((code: string, message: string) => void) | undefined;
+  /** Replaces the quorum that a call asks for, in an eventual keyspace. Default: it stays. */
+  readonly fitQuorum?: ((asked: RequestedQuorum) => RequestedQuorum) | undefined;
+  /** Milliseconds by which the nodes' time is ahead of a date that a test has faked. `expiresAt` is shifted by it. Default: 0. */
+  readonly dateOffsetMs?: (() => number) | undefined;
 }

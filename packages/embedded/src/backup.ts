@@ -1,0 +1,70 @@
+/** Copies an open store, as it is at one moment, to a new data folder. */
+import { randomUUID } from 'node:crypto';
+import { constants, copyFile, open, readdir, rename, rm } from 'node:fs/promises';
+import { dirname, join, relative, resolve, sep } from 'node:path';
+import type { ClusterNode } from '@kv/cluster-node';
+import { makeFolder } from '@kv/member-host';
+import type { EmbeddedCluster } from './embedded-cluster.ts';
+import { EmbeddedError } from './errors.ts';
+
+const checkpointPrefix = 'embedded-backup-';
+
+/**
+ * The copy gets its name only when it is complete and on disk.
+ * @param to must not exist, or be an empty folder
+ * @throws EmbeddedError BACKUP_FAILED
+ */
+export async function backUp(cluster: EmbeddedCluster, folder: string, to: string): Promise<void> {
+  const target = resolve(to);
+  const partial = `${target}.partial-${randomUUID()}`;
+  try {
+    if (relative(folder, target).split(sep)[0] !== '..') throw new Error('it is inside the folder of the store');
+    if ((await namesIn(target)).length > 0) throw new Error('it is not empty: choose a new folder');
+    await cluster.whileRunning(async (member, { name }) => {
+      await copyStorage(member, join(folder, name), join(partial, name));
+      await copyFiles(folder, partial, ['cluster.json']);
+    });
+    await rename(partial, target);
+    await sync(dirname(target));
+  } catch (cause) {
+    await rm(partial, { recursive: true, force: true }).catch(() => undefined);
+    throw new EmbeddedError('BACKUP_FAILED', `cannot back up to ${target}: ${(cause as Error).message}`, { cause });
+  }
+}
+
+async function copyStorage({ copies }: ClusterNode, from: string, to: string): Promise<void> {
+  const checkpoints = join(from, 'checkpoints');
+  const name = checkpointPrefix + randomUUID();
+  try {
+    await copies.make(name).complete;
+    const [damage] = await copies.verify();
+    if (damage !== undefined) throw new Error(`the store is damaged: ${damage}`);
+    makeFolder(to);
+    await copyFiles(join(checkpoints, name), to, await readdir(join(checkpoints, name)));
+    await copyFiles(from, to, ['identity.json']);
+  } finally {
+    // Backups run one at a time, so other checkpoints with this prefix are left from a process that was killed.
+    const own = (await namesIn(checkpoints)).filter((each) => each.startsWith(checkpointPrefix));
+    for (const each of own) await rm(join(checkpoints, each), { recursive: true, force: true });
+  }
+}
+
+async function copyFiles(from: string, to: string, names: readonly string[]): Promise<void> {
+  for (const name of names) {
+    await copyFile(join(from, name), join(to, name), constants.COPYFILE_FICLONE);
+    await sync(join(to, name));
+  }
+  await sync(to);
+}
+
+async function sync(path: string): Promise<void> {
+  const file = await open(path, 'r');
+  await file.sync().finally(() => file.close());
+}
+
+function namesIn(folder: string): Promise<string[]> {
+  return readdir(folder).catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT') return [];
+    throw error;
+  });
+}

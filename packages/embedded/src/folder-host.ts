@@ -1,0 +1,72 @@
+/** Opens each folder once in a process, for all its openers. This module loads compiled packages. */
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
+import { embeddedLockFile } from '@kv/member-host/internal';
+import { backUp } from './backup.ts';
+import { EmbeddedCluster } from './embedded-cluster.ts';
+import { folderStore, prepareFolder } from './folder-store.ts';
+import { type Host, hostVersion, startHost } from './host.ts';
+import { Loopback } from './loopback.ts';
+
+export { hostVersion };
+
+interface SharedHost {
+  readonly host: Host;
+  /** Tells this folder from a new one at the same path. The file is open, so no other can get its number. */
+  readonly lockInode: bigint | undefined;
+  openers: number;
+}
+
+interface Folder {
+  /** The last opening or closing. They run one at a time. */
+  queue: Promise<unknown>;
+  shared: SharedHost | undefined;
+}
+
+/** By path. It is global, so that it outlives the reload of a module. */
+const folders = ((globalThis as Record<symbol, Map<string, Folder> | undefined>)[
+  Symbol.for(`kv.embedded.folders.${hostVersion}`)
+] ??= new Map<string, Folder>());
+
+/** @param memoryBudget in MiB; it counts only for the first opener @throws EmbeddedError */
+export async function openFolderHost(data: string, memoryBudget: number): Promise<Host> {
+  const path = prepareFolder(data);
+  const shared = await inTurn(path, async (folder) => {
+    if (folder.shared === undefined || folder.shared.lockInode !== lockInodeIn(path)) {
+      folder.shared = { host: await start(path, memoryBudget), lockInode: lockInodeIn(path), openers: 0 };
+    }
+    folder.shared.openers += 1;
+    return folder.shared;
+  });
+  const leave = async (folder: Folder): Promise<void> => {
+    if (--shared.openers > 0) return;
+    if (folder.shared === shared) folder.shared = undefined;
+    await shared.host.close();
+  };
+  return { ...shared.host, close: () => inTurn(path, leave) };
+}
+
+function inTurn<Result>(path: string, step: (folder: Folder) => Promise<Result>): Promise<Result> {
+  const folder = folders.get(path) ?? { queue: Promise.resolve(), shared: undefined };
+  folders.set(path, folder);
+  const done = folder.queue.then(() => step(folder));
+  const forget = (): void => void (folder.queue === queue && folder.shared === undefined && folders.delete(path));
+  const queue = (folder.queue = done.then(forget, forget));
+  return done;
+}
+
+function lockInodeIn(path: string): bigint | undefined {
+  return statSync(join(path, embeddedLockFile), { bigint: true, throwIfNoEntry: false })?.ino;
+}
+
+async function start(path: string, memoryBudget: number): Promise<Host> {
+  const cluster = new EmbeddedCluster(await folderStore(path), memoryBudget);
+  const host = await startHost(cluster);
+  const loopback = new Loopback(cluster, path);
+  return {
+    ...host,
+    backup: (to) => backUp(cluster, path, to),
+    serve: (port) => loopback.serve(port),
+    close: () => loopback.close().finally(() => host.close()),
+  };
+}

@@ -1,0 +1,41 @@
+/**
+ * Loads the code of stores in folders in a way that no bundler follows, because compiled packages and worker threads cannot be bundled. A
+ * bundle takes it from the installed package. It is CommonJS, which Jest can load too.
+ */
+import { existsSync } from 'node:fs';
+import nodeModule from 'node:module';
+import { dirname, isAbsolute, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { EmbeddedError } from './errors.ts';
+import type * as FolderHost from './folder-host.ts';
+import { hostVersion } from './host.ts';
+
+const file = 'kv-folder-host.js';
+
+/** @throws EmbeddedError BUNDLED */
+export async function loadFolderHost(): Promise<typeof FolderHost> {
+  // Some bundlers drop `import.meta.url`.
+  const url = import.meta.url as string | undefined;
+  const here = url?.startsWith('file:') ? [fileURLToPath(url)] : [];
+  const starts = [...here, process.argv[1] ?? '', join(process.cwd(), 'program.js')].filter(isAbsolute);
+  const folders = [
+    ...here.flatMap((path) => [dirname(path), join(dirname(path), 'cjs')]),
+    ...starts.flatMap((start) => ['kv/embedded', '@kv/embedded'].flatMap((name) => folderOf(name, start))),
+  ];
+  const found = folders.map((folder) => join(folder, file)).find((path) => existsSync(path));
+  const loaded = found === undefined ? undefined : (nodeModule.createRequire(found)(found) as typeof FolderHost);
+  if (loaded?.hostVersion === hostVersion) return loaded;
+  throw new EmbeddedError(
+    'BUNDLED',
+    'a store in a folder cannot be part of a bundle: install kv (or @kv/embedded) beside the bundle, and leave it out of that ' +
+      "(esbuild: --external:kv; Vite: ssr: { external: ['kv'] }; Next.js: serverExternalPackages: ['kv'])",
+  );
+}
+
+function folderOf(name: string, start: string): string[] {
+  try {
+    return [dirname(nodeModule.createRequire(start).resolve(name))];
+  } catch {
+    return [];
+  }
+}

@@ -1,0 +1,5 @@
+/**
+ * Names that only the packages of this workspace use. They may change in any release.
+ * @packageDocumentation
+ */
+export { embeddedLockFile, type FolderHolder, readFolderHolder, writeServedAddress } from './folder-holder.ts';

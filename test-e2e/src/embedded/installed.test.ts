@@ -1,0 +1,151 @@
+/** Applications that have installed `kv` and open a store: bundled, reloaded, and with the command beside them. */
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { copyFile, mkdir, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { findFreePorts } from '@kv/local-cluster';
+import { build } from 'vite';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { PackedPackages } from '../packages/packed-packages.ts';
+import { isSoak } from '../soak.ts';
+import { makeTemporaryFolder, type TemporaryFolder } from '../temporary-folder.ts';
+import { nextApplication } from './next-application.ts';
+
+const run = promisify(execFile);
+const timeout = 300_000;
+
+let folder: TemporaryFolder;
+let packed: PackedPackages;
+
+beforeAll(async () => {
+  folder = await makeTemporaryFolder();
+  packed = await PackedPackages.pack(folder.path);
+}, timeout);
+afterAll(() => folder[Symbol.asyncDispose]());
+
+async function writeFiles(home: string, files: Record<string, string>): Promise<void> {
+  for (const [path, text] of Object.entries(files)) {
+    await mkdir(dirname(join(home, path)), { recursive: true });
+    await writeFile(join(home, path), text);
+  }
+}
+
+/** Starts a program that ends with the test. `printed` waits for a text in its output. */
+function start(home: string, argv: string[], env = process.env) {
+  const child = spawn(process.execPath, argv, { cwd: home, env });
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (part) => (output += String(part)));
+  onTestFinished(() => stop(child));
+  const printed = async (text: string): Promise<string> => {
+    await vi.waitFor(() => expect(output).toContain(text), { timeout: 120_000, interval: 100 });
+    return output;
+  };
+  return { child, printed };
+}
+
+async function stop(child: ChildProcess): Promise<void> {
+  if (child.exitCode === null && child.signalCode === null && child.kill()) await once(child, 'exit');
+}
+
+/** The values fill a memtable, so a store in a folder needs its worker threads. */
+const storingProgram = `
+import { EmbeddedError, openKv } from 'kv/embedded';
+
+openKv(process.argv[2] ? { data: process.argv[2], memoryBudget: 16, timeoutMs: 60_000 } : {}).then(
+  async (kv) => {
+    const count = process.argv[2] ? 12 : 1;
+    for (let n = 0; n < count; n++) await kv.keyspace().set('file:' + n, new Uint8Array(400_000));
+    console.log((await kv.keyspace().get('file:0')).length);
+    await kv.close();
+  },
+  (error) => console.log(error instanceof EmbeddedError, error.code, error.message),
+);
+`;
+
+it.each(['es', 'cjs'] as const)('a bundle (%s) needs the package only for a folder', { timeout }, async (format) => {
+  const home = await packed.unpack(`bundled-${format}`);
+  const name = `application.${format === 'es' ? 'mjs' : 'cjs'}`;
+  await writeFiles(home, { 'source.js': storingProgram });
+  await build({
+    ...{ root: home, configFile: false, logLevel: 'error', ssr: { noExternal: true } },
+    build: { ssr: 'source.js', outDir: 'out', rolldownOptions: { output: { format, entryFileNames: name } } },
+  });
+  await using away = await makeTemporaryFolder();
+  await copyFile(join(home, 'out', name), join(away.path, name));
+  const outputIn = async (cwd: string, ...argv: string[]) =>
+    (await run(process.execPath, [name, ...argv], { cwd })).stdout;
+  expect(await outputIn(join(home, 'out'), 'data')).toBe('400000\n');
+  expect(await outputIn(away.path)).toBe('400000\n');
+  expect(await outputIn(away.path, 'data')).toMatch(/^true BUNDLED .*--external:kv/);
+});
+
+/** It loads both formats, which share the store, and serves when it gets a line. */
+const servingProgram = `
+import { once } from 'node:events';
+import { createRequire } from 'node:module';
+import { openKv } from 'kv/embedded';
+
+const kv = await openKv({ data: '.data', timeoutMs: 60_000 });
+const other = await createRequire(import.meta.url)('kv/embedded').openKv({ data: '.data', timeoutMs: 60_000 });
+await other.keyspace().set('greeting', 'hello');
+console.log('open');
+await once(process.stdin, 'data');
+console.log((await kv.serve({ port: 0 })).dashboard, 'serves');
+`;
+
+it('the command says who has the folder, and works beside an application that serves', { timeout }, async () => {
+  const home = await packed.unpack('beside');
+  const { KV_URL: _, ...env } = process.env;
+  const kv = async (...argv: string[]) =>
+    (await run(process.execPath, ['node_modules/.bin/kv', ...argv], { cwd: home, env })).stdout;
+  await writeFiles(home, { 'application.mjs': servingProgram });
+  const { child, printed } = start(home, ['application.mjs']);
+  await printed('open');
+  // The command then asks this free port, and not the usual one, where another cluster may run.
+  const [port = 0] = await findFreePorts(1);
+  await writeFiles(home, { '.data/topology.json': JSON.stringify({ members: [{ address: `127.0.0.1:${port}` }] }) });
+  const holder = new RegExp(`process ${child.pid}.* openKv.*kv\\.serve\\(\\)`);
+  await expect(kv('get', 'greeting')).rejects.toMatchObject({
+    code: 5,
+    stderr: expect.stringMatching(holder) as string,
+  });
+
+  child.stdin.write('\n');
+  const [dashboard = ''] = /http:\S+/.exec(await printed('serves')) ?? [];
+  expect(await kv('get', 'greeting')).toContain('hello');
+  expect(await kv('status')).toContain('alive');
+  expect(await (await fetch(dashboard)).text()).toContain('<script');
+  await kv('backup', '--to', 'backups');
+  await kv('backup', 'verify', '--from', 'backups');
+});
+
+// Next.js is a large download, and takes a minute to compile.
+if (isSoak) {
+  it('Next.js shares a folder between pages, routes and reloads', { timeout: 900_000 }, async () => {
+    const home = await packed.install('next', [packed.tarballOf('kv'), 'next@16', 'react@19', 'react-dom@19']);
+    await writeFiles(home, nextApplication);
+    const { NODE_ENV: _, ...inherited } = packed.environment;
+    const env = { ...inherited, NEXT_TELEMETRY_DISABLED: '1' };
+    const next = 'node_modules/next/dist/bin/next';
+    const [port = 0] = await findFreePorts(1);
+    const listening = ['--hostname', '127.0.0.1', '--port', String(port)];
+    const textAt = async (path: string, method = 'GET') =>
+      (await fetch(`http://127.0.0.1:${port}${path}`, { method })).text();
+
+    const development = start(home, [next, 'dev', ...listening], env);
+    await development.printed('Ready');
+    expect(await textAt('/visit', 'POST')).toBe('first edition: 1');
+    expect(await textAt('/')).toContain('visits: 1');
+    await writeFiles(home, { 'lib/db.js': nextApplication['lib/db.js'].replace('first', 'second') });
+    await vi.waitFor(async () => expect(await textAt('/')).toContain('second edition'), { timeout, interval: 500 });
+    expect(await textAt('/visit', 'POST')).toBe('second edition: 2');
+    await stop(development.child);
+
+    await run(process.execPath, [next, 'build'], { cwd: home, env });
+    await start(home, [next, 'start', ...listening], env).printed('Ready');
+    expect(await textAt('/visit', 'POST')).toBe('second edition: 3');
+    expect(await textAt('/')).toContain('visits: 3');
+    expect(await textAt('/static')).toContain('built at: 2');
+  });
+}
