@@ -58,6 +58,14 @@ it('tells why a move makes no progress', async () => {
   expect(lines[1]).toBe('no progress for 45 s: node-4 is still handing over hints');
 });
 
+it('says once that a move waits for room', async () => {
+  const because = 'node-1 has 1.0 GB free, and keeps 2.0 GB for writes';
+  const plan = { ...still, state: 'moving', waitingForRoom: { because } };
+  expect((await said({}, plan)).slice(1)).toEqual([`paused for lack of room: ${because}`]);
+  const later = await said({}, { ...plan, stalled: { seconds: 45, because } });
+  expect(later.slice(1)).toEqual([`no progress for 45 s: ${because}`]);
+});
+
 it('says nothing where the node says nothing of it', async () => {
   expect(await said({}, undefined)).toEqual([]);
 });

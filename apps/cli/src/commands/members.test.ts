@@ -171,7 +171,7 @@ describe('kv leave, kv remove and kv recover', () => {
 
   it('ask a node, and say what happens', async () => {
     const { asked, printed } = await type('leave', ['node-4'], { status: 202 });
-    expect(asked.at(-1)).toBe('DELETE http://127.0.0.1:7800/v1/cluster/members/node-4');
+    expect(asked.at(-1)).toBe('DELETE http://127.0.0.1:7800/v1/cluster/members/node-4?timeout=1m');
     expect(printed).toContain('npx kv plan --wait shows how far it is');
   });
 

@@ -1,7 +1,9 @@
 /** The commands that look at a running cluster and change it. They share one cluster, in this order. */
+import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { RequestError } from '@kv/cluster-node';
 import { eventually } from '@kv/node/testing';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { runCommand } from '../main.ts';
@@ -78,8 +80,30 @@ it('restores a keyspace beside itself, and says before what it would do', async 
   await refusal(`restore --from ${folder} --as before`, 'USAGE');
 });
 
+it('refuses a leave and a restore that lack room, unless told to ignore it', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'kv-operation-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  await source.kv.keyspace('default').set('large', randomBytes(200_000));
+  await kv(`backup --to ${folder}`);
+  onTestFinished(() => void vi.restoreAllMocks());
+  for (const index of [0, 1, 2, 3]) {
+    const { room } = source.cluster.node(index).member;
+    vi.spyOn(room, 'ofMembers').mockResolvedValue([{ name: 'node-2', spareBytes: 1000 }]);
+    vi.spyOn(room as unknown as { check(): Promise<unknown> }, 'check').mockRejectedValue(
+      new RequestError('NO_ROOM', 'node-2 lacks room'),
+    );
+  }
+  for (const line of ['leave node-4', `restore --from ${folder} --keyspace default`]) {
+    await refusal(line, 'NO_ROOM');
+    await refusal(`${line} --dry-run`, 'NO_ROOM');
+    expect(await kv(`${line} --dry-run --ignore-room`)).toContain('nothing was changed');
+  }
+});
+
 it('repairs all copies, and says if a member is missing', async () => {
   expect(await json('repair --keyspace default')).toMatchObject({ comparisons: 64 * 3 * 2, left: 0, problems: [] });
+  expect(await kv('repair -k default')).toMatch(/: [\d.]+ [kM]B verified, \d+ comparisons/);
+  expect(await json('repair -k default --skip-verify')).not.toHaveProperty('verified');
   await refusal('repair --keyspace none', 'UNKNOWN_KEYSPACE');
   await source.cluster.stopNode(3);
   const doubts = (index: number) => source.cluster.node(index).member.status().members[3]?.state !== 'alive';

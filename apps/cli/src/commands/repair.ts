@@ -36,7 +36,9 @@ export async function run({ options, kv }: Invocation<Options>): Promise<Report>
   const result = { ...compared, problems, ...(verified && { verified: { ...verified, problems: undefined } }) };
   const figures = [
     ...(verified === undefined ? [] : [`${describeBytes(verified.bytes)} verified`]),
-    ...(verified?.damagedFiles ? [`${verified.damagedFiles} damaged files found`] : []),
+    ...(verified?.damagedFiles
+      ? [`${verified.damagedFiles} damaged ${verified.damagedFiles === 1 ? 'file' : 'files'} found`]
+      : []),
     `${compared.comparisons - compared.left} comparisons, ${compared.repaired} records repaired`,
   ].join(', ');
   if (problems.length === 0)

@@ -115,7 +115,7 @@ it('pauses a move before writes fail, says so everywhere, and goes on by itself'
   expect(b.warned).toEqual(['move-paused']);
   for (const { node } of [a, b, c]) {
     expect(node?.status().waitingForRoom).toEqual(['node-2']);
-    expect(node?.plans.current().waitingForRoom?.because).toMatch(/^node-2 has 1.05 MB free, and keeps 1.1\d MB/);
+    expect(node?.plans.current().waitingForRoom?.because).toMatch(/^node-2 has 1\.\d MB free, and keeps 1\.\d MB/);
   }
   expect(await cluster.put(a, 'later', 'x', { w: 3, sloppy: false })).toMatchObject({ outcome: 'applied' });
   // A repeated request adds nothing, so it is not refused.

@@ -58,6 +58,14 @@ describe('a scrub', () => {
     await engine.close();
   });
 
+  it('finds that a file was deleted while it is open', async () => {
+    const { disk, engine } = await largeStore();
+    const [values = ''] = await filesOf(disk, '.values');
+    await disk.remove(values);
+    expect((await finishPass(engine)).files).toEqual([values]);
+    await engine.close();
+  });
+
   it('blames the run for a damaged page of its index', async () => {
     const loadPage = () => Promise.reject(new CorruptionError('manifest', 0, 'rotten'));
     const { disk, engine } = await largeStore({ wrapManifest: (manifest) => Object.assign(manifest, { loadPage }) });

@@ -124,7 +124,11 @@ export class Scrub {
   }
 
   async #verifyBlocks({ name, blocks }: ScrubbedFile, offset: number): Promise<Part> {
-    if (offset === 0) await blocks.checkEnds(name);
+    if (offset === 0) {
+      // An open file stays readable after somebody has deleted it.
+      if (!(await this.#use.fileSystem.exists(name.path))) throw new CorruptionError(name.path, 0, 'it is missing');
+      await blocks.checkEnds(name);
+    }
     const walk = new BlockWalk(blocks, { start: Math.max(offset, FILE_HEADER_BYTES), reader: this.#reader });
     while (walk.position - offset < STEP_BYTES && (await walk.next()) !== undefined);
     return { offset: walk.position, bytes: walk.position - offset };

@@ -20,7 +20,7 @@ it('verifies the files on request, and the metrics show the pass', async () => {
   expect(metrics).toMatch(/^kv_scrub_passes_total 1$/m);
   expect(metrics).toMatch(/^kv_scrub_interval_seconds 604800$/m);
   expect(metrics).toMatch(/^kv_scrub_age_seconds \d/m);
-  expect(problemOf(await ask('/v1/cluster/scrub?x=1', 'POST'))).toMatchObject({ code: 'INVALID_PARAMETER' });
+  expect(problemOf(await ask('/v1/cluster/scrub?x=1', 'POST'))).toMatchObject({ code: 'UNKNOWN_PARAMETER' });
 });
 
 it('tells the room of each member', async () => {
