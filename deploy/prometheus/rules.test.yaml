@@ -25,7 +25,7 @@ tests:
       - { series: 'kv_disk_full{job="kv", instance="a"}', values: '1+0x60' }
       - { series: 'kv_disk_bytes{job="kv", instance="a", kind="free"}', values: '5+0x60' }
       - { series: 'kv_disk_bytes{job="kv", instance="a", kind="total"}', values: '100+0x60' }
-      - { series: 'kv_storage_stalled_ms_total{job="kv", instance="a"}', values: '0+12000x60' }
+      - { series: 'kv_storage_stalled_seconds_total{job="kv", instance="a"}', values: '0+12x60' }
       - { series: 'kv_damaged_reads_total{job="kv", instance="a"}', values: '0+0x30 1+0x30' }
       - { series: 'kv_scrub_age_seconds{job="kv", instance="a"}', values: '1300000+60x60' }
       - { series: 'kv_scrub_interval_seconds{job="kv", instance="a"}', values: '604800+0x60' }

@@ -104,7 +104,7 @@ groups:
           summary: 'only {{ $value | humanizePercentage }} of the disk of {{ $labels.instance }} is free'
           runbook: docs/operations/failure-modes.md#a-disk-is-full
       - alert: KvDiskSlow
-        expr: rate(kv_storage_stalled_ms_total[5m]) > 100
+        expr: rate(kv_storage_stalled_seconds_total[5m]) > 0.1
         for: 10m
         labels: { severity: warning }
         annotations:

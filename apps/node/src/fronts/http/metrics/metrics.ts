@@ -83,6 +83,16 @@ const storageMetrics: Readonly<Record<NumericField<NodeStatus['storage']>, Metri
   },
 };
 
+/** Prometheus and Grafana expect durations in seconds. The same fields keep their released metrics in milliseconds. */
+const storageSeconds = {
+  diskReadMs: {
+    name: 'kv_storage_disk_read_seconds_total',
+    help: 'Seconds from the start of these reads to their answers.',
+  },
+  syncMs: { name: 'kv_storage_sync_seconds_total', help: 'Seconds that these syncs took.' },
+  stalledMs: { name: 'kv_storage_stalled_seconds_total', help: 'Seconds of such delays and stops.' },
+} as const;
+
 export class NodeMetrics {
   readonly contentType: string;
   readonly #registry = new Registry();
@@ -204,6 +214,7 @@ export class NodeMetrics {
     });
     for (const named of counterMetrics) this.#add(named, true);
     for (const named of Object.values(storageMetrics)) this.#add(named, named.total === true);
+    for (const named of Object.values(storageSeconds)) this.#add(named, true);
   }
 
   /** `status`, `durations` and `keyspaces` are undefined while there is no member. */
@@ -259,6 +270,7 @@ export class NodeMetrics {
     for (const metric of this.#metrics.values()) metric.reset();
     for (const named of counterMetrics) this.#set(named, counters[named.field]);
     for (const [field, named] of entriesOf(storageMetrics)) this.#set(named, storage[field]);
+    for (const [field, named] of entriesOf(storageSeconds)) this.#set(named, storage[field] / 1000);
   }
 
   #recordClocks({ clockCorrectionMs, clockOffsets, members }: NodeStatus): void {
