@@ -7,8 +7,31 @@ if (process.versions.node.localeCompare(required, 'en', { numeric: true }) < 0) 
   console.error(`${reason} Install one from https://nodejs.org and try again.`);
   process.exitCode = 1;
 } else {
-  // This process may become a node, which reads the disk through libuv's thread pool. The pool's size is fixed at its first use, and
-  // loading an ES module is such a use. So only CommonJS can set it.
-  if (process.env['UV_THREADPOOL_SIZE'] === undefined) process.env['UV_THREADPOOL_SIZE'] = '40';
+  enlargeThreadPool();
   void import('./kv.js');
+}
+
+/**
+ * This process may become a node, which reads the disk through libuv's thread pool. The pool's size is fixed at its first use, and
+ * loading an ES module is such a use. So only CommonJS can set it, and only if no preloaded module has used the pool. Otherwise the
+ * variable stays unset: the node then plans for the four threads that it has, and warns.
+ */
+function enlargeThreadPool() {
+  const threads = 40;
+  if (process.env['UV_THREADPOOL_SIZE'] !== undefined) return;
+  process.env['UV_THREADPOOL_SIZE'] = String(threads);
+  if (!hasThreads(threads)) delete process.env['UV_THREADPOOL_SIZE'];
+}
+
+/** @param {number} threads */
+function hasThreads(threads) {
+  const fs = require('fs');
+  const tasks = '/proc/self/task';
+  if (!fs.existsSync(tasks)) {
+    const flags = [...process.execArgv, process.env['NODE_OPTIONS']].join(' ');
+    return !/--(import|loader|experimental-loader)\b/.test(flags);
+  }
+  // The first asynchronous call starts all threads of the pool before it returns.
+  fs.access(tasks, () => undefined);
+  return fs.readdirSync(tasks).length > threads;
 }

@@ -162,3 +162,13 @@ it('refuses an old Node with one sentence', () => {
     execFileSync(process.execPath, ['-e', pretend], { cwd: new URL('.', import.meta.url), stdio: 'pipe' });
   expect(start).toThrow('Node 20.9.0 is too old: this needs Node 20.19 or newer.');
 });
+
+it.each([
+  [[], '40'],
+  [['--import', 'data:text/javascript,import fs from "node:fs/promises"; await fs.stat(".")'], 'undefined'],
+])('with the flags %j, UV_THREADPOOL_SIZE is %s, so that it never names threads that the pool lacks', (flags, size) => {
+  const script = "require('./kv.cjs'); console.log(process.env.UV_THREADPOOL_SIZE); process.exit()";
+  const { UV_THREADPOOL_SIZE: _, ...env } = process.env;
+  const printed = execFileSync(process.execPath, [...flags, '-e', script], { cwd: new URL('.', import.meta.url), env });
+  expect(printed.toString().trim()).toBe(size);
+});

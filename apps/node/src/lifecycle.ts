@@ -105,7 +105,7 @@ class Lifecycle {
       return this.#rejoin(config, rejoinAt);
     }
     const { threads, readsInFlight } = threadPool(this.#host.env);
-    const advice = `start the node with UV_THREADPOOL_SIZE=${advisedThreads}`;
+    const advice = `start the node with UV_THREADPOOL_SIZE=${advisedThreads}; with --import, kv cannot set it in time`;
     if (threads < advisedThreads) this.#node.log.warn('few-disk-reads', { threads, readsInFlight, advice });
   }
 
