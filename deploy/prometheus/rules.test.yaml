@@ -35,6 +35,8 @@ tests:
       - { series: 'kv_purge_debt_seconds{job="kv", instance="a", member="b", reason="x"}', values: '90000+60x60' }
       - { series: 'kv_clock_correction_seconds{job="kv", instance="a"}', values: '-2+0x60' }
       - { series: 'kv_certificate_expires_seconds{job="kv", instance="a"}', values: '600000-60x60' }
+      - { series: 'kv_credential_expires_seconds{job="kv", instance="a", kind="token", name="web", id="a"}', values: '600000-60x60' }
+      - { series: 'kv_credential_lifetime_seconds{job="kv", instance="a", kind="token", name="web", id="a"}', values: '31536000+0x60' }
       - { series: 'kv_access_refused_total{job="kv", instance="a", reason="untrusted"}', values: '0+120x60' }
       - { series: 'process_open_fds{job="kv", instance="a"}', values: '1000+0x60' }
       - { series: 'process_max_fds{job="kv", instance="a"}', values: '1024+0x60' }
@@ -63,6 +65,7 @@ tests:
           - { labels: '{alertname="KvDeletionsKept"}', value: 1 }
           - { labels: '{alertname="KvClockOff"}', value: 1 }
           - { labels: '{alertname="KvCertificateExpires"}', value: 1 }
+          - { labels: '{alertname="KvCredentialExpires"}', value: 1 }
           - { labels: '{alertname="KvAccessRefused"}', value: 1 }
           - { labels: '{alertname="KvFewFilesLeft"}', value: 1 }
 
@@ -101,6 +104,8 @@ tests:
       - { series: 'kv_repair_debt_seconds{job="kv", instance="a", member="b"}', values: '70+0x9 70+60x9 70+0x39' }
       - { series: 'kv_clock_correction_seconds{job="kv", instance="a"}', values: '0.004+0x60' }
       - { series: 'kv_certificate_expires_seconds{job="kv", instance="a"}', values: '60000000-60x60' }
+      - { series: 'kv_credential_expires_seconds{job="kv", instance="a", kind="token", name="web", id="a"}', values: '600000-60x60' }
+      - { series: 'kv_credential_lifetime_seconds{job="kv", instance="a", kind="token", name="web", id="a"}', values: '604800+0x60' }
     promql_expr_test:
       - { expr: 'count_over_time(ALERTS{alertstate="firing"}[1h])', eval_time: 59m, exp_samples: [] }
 

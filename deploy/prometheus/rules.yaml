@@ -180,6 +180,13 @@ groups:
         annotations:
           summary: 'the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
           runbook: docs/operations/renew-certificates.md#renew-certificates
+      - alert: KvCredentialExpires
+        # The last 30 days, or the last third of a short life.
+        expr: min by (job, kind, name, id) (kv_credential_expires_seconds < clamp_max(kv_credential_lifetime_seconds / 3, 30 * 86400))
+        labels: { severity: warning }
+        annotations:
+          summary: 'the {{ $labels.kind }} {{ $labels.name }} expires in {{ $value | humanizeDuration }}'
+          runbook: docs/operations/renew-certificates.md#tokens-and-certificates-of-clients
       - alert: KvAccessRefused
         expr: sum by (job, instance, reason) (rate(kv_access_refused_total[5m])) > 1
         for: 5m

@@ -27,6 +27,7 @@ import { updateWeight } from './config/weight.ts';
 import { FrameServer } from './fronts/frames/frame-server.ts';
 import { WebSocketFront } from './fronts/frames/web-socket-front.ts';
 import { createHttpApp } from './fronts/http/app.ts';
+import { viewExpiries } from './fronts/http/cluster/view-expiries.ts';
 import { HttpServer } from './fronts/http/http-server.ts';
 import { RedisServer } from './fronts/redis/redis-server.ts';
 import { ConnectionLimiter } from './network/connection-limiter.ts';
@@ -181,7 +182,7 @@ class Node implements RunningNode {
       tracer: this.#tracer,
       protection: () => ({
         ...(insecure === true && { insecure }),
-        ...(gate !== undefined && { certificateExpires: gate.expiresAt.toISOString() }),
+        ...(gate !== undefined && viewExpiries(gate)),
       }),
       isDraining: () => this.#draining,
       waiting: () => founder.waiting,

@@ -2,6 +2,7 @@
 import { askNode, type ClusterActivity, describeOutlook, findProblems } from '@kv/admin-client';
 import type { StatusView } from '@kv/node/formats';
 import { findEndpoint, narrowedTo } from '../admin/endpoint.ts';
+import { describeExpiring, findExpiring } from '../admin/expiring.ts';
 import { findNode } from '../admin/find-node.ts';
 import type { Plan } from '../admin/plan.ts';
 import type { Invocation, Outcome } from '../command-line/command.ts';
@@ -25,18 +26,20 @@ type Member = StatusView['members'][number] & {
 
 export async function run({ options: { ca, check }, json, args, kv }: Invocation<Options>): Promise<Outcome> {
   const { address, credentials, status } = await findNode(narrowedTo(findEndpoint(ca), args), kv);
-  const [problems, plan, activity] = await Promise.all([
+  const [problems, plan, activity, expiring] = await Promise.all([
     check || json ? findProblems(status, credentials) : [],
     askNode<Plan>(address, '/v1/cluster/plan', { credentials }),
     askNode<ClusterActivity>(address, '/v1/cluster/activity', { credentials }),
+    findExpiring(status as StatusView, credentials),
   ]);
   const members = (status as StatusView).members.map((member): Member => {
     const reported = activity?.members.find(({ id }) => id === member.id);
     const { version, storedBytes, disk } = reported?.state === 'reported' ? reported : {};
     return { ...member, version, storedBytes, disk };
   });
-  const document = { healthy: problems.length === 0, problems, ...status, members };
-  const text = [...formatMembers(members), ...describeOutlook(status, plan).map((line) => printable(line))].join('\n');
+  const document = { healthy: problems.length === 0, problems, ...status, members, expiring };
+  const notes = [...describeOutlook(status, plan), ...expiring.map((each) => describeExpiring(each, kv))];
+  const text = [...formatMembers(members), ...notes.map((line) => printable(line))].join('\n');
   if (!check || problems.length === 0) return { text, json: document };
   sayResult(json ? toJson(document, 2) : text);
   throw new CommandError(problems.join('; '), 'UNHEALTHY');

@@ -43,7 +43,7 @@ beforeEach(async () => {
   gate = new Gate(credentials, {
     clusterId,
     members: () => [],
-    access: () => ({ find: () => drawn.entry as AccessEntry, forbidden: 0 }),
+    access: () => ({ entries: [], find: () => drawn.entry as AccessEntry, forbidden: 0 }),
     faults: { report: (event) => faults.push(event) },
     log,
     clock: { monotonicMs: () => nowMs },
@@ -127,6 +127,25 @@ it('goes by an authority that expires before its certificate, and says so', asyn
   certificates.write(folder, credential, authority.certificate);
   await eventually(() => faults.includes('certificate-expires'));
   expect(Math.round((gate.expiresAt.getTime() - Date.now()) / 86_400_000)).toBe(5);
+});
+
+it('warns of a client certificate that expires, until the client shows a new one', async () => {
+  const expiring = () => gate.expiries.expiring.map(({ kind, name }) => `${kind} ${name}`);
+  const lastDays = validFor(730, Date.now() - 720 * 86_400_000);
+  await send({ port, path: '/', tls: await certificates.client(undefined, lastDays) });
+  expect(expiring()).toEqual(['client-certificate admin']);
+  await eventually(() => faults.includes('client-certificate-expires'));
+  await send({ port, path: '/', tls: admin });
+  expect(expiring()).toEqual([]);
+});
+
+it('warns of a client certificate whose own authority expires', async () => {
+  const other = await createAuthority(memberId(7), validFor(730, Date.now() - 720 * 86_400_000));
+  const tls = certificates.shownBy(await certify(other, { type: 'client', clusterId, name: 'web' }));
+  writeFileSync(files.ca, `${certificates.authority.certificate}\n${other.certificate}`);
+  await eventually(() => String(gate.context.ca).includes(other.certificate));
+  await send({ port, path: '/', tls });
+  expect(gate.expiries.expiring).toMatchObject([{ name: 'web' }]);
 });
 
 it('keeps what it has while the files are of no use, and says so', async () => {

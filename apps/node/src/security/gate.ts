@@ -14,6 +14,7 @@ import type { DialedTls } from '../network/upgrade.ts';
 import { describeHolder, holderOf, isOfMember } from './certificate-holder.ts';
 import { CredentialWatch } from './credential-watch.ts';
 import type { Credentials } from './credentials.ts';
+import { ExpiryWatch } from './expiry-watch.ts';
 import { FailedAttempts } from './failed-attempts.ts';
 import { idOfToken, isTokenOf } from './tokens.ts';
 
@@ -22,11 +23,11 @@ export interface GateDependencies {
   /** The members in the current topology. */
   readonly members: () => readonly { readonly id: string; readonly address: string }[];
   /** Undefined until the member is open. */
-  readonly access: () => Pick<AccessControl, 'find' | 'forbidden'> | undefined;
+  readonly access: () => Pick<AccessControl, 'entries' | 'find' | 'forbidden'> | undefined;
   readonly faults: Pick<RecurringFaults, 'report'>;
   readonly log: Pick<Log, 'info'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  /** How often the certificate files are read. */
+  /** How often the certificate files are read, and expiries are checked. */
   readonly everyMs?: number;
 }
 
@@ -44,6 +45,7 @@ export type Refusal =
   | 'forbidden';
 
 export class Gate implements ServerTls {
+  readonly expiries: ExpiryWatch;
   readonly #dependencies: GateDependencies;
   readonly #watch: CredentialWatch;
   readonly #refusals = new Map<Refusal, number>();
@@ -61,6 +63,7 @@ export class Gate implements ServerTls {
     this.#credentials = credentials;
     this.#dialing = dialingContext(credentials);
     this.#watch = new CredentialWatch(credentials, { ...dependencies, changed: (found) => this.#change(found) });
+    this.expiries = new ExpiryWatch({ ...dependencies, tokens: () => dependencies.access()?.entries ?? [] });
   }
 
   get context(): Credentials['context'] {
@@ -148,6 +151,9 @@ export class Gate implements ServerTls {
     const caller = { certificate: holder };
     if (member === undefined) {
       this.#known.set(socket, caller);
+      // A member warns of its own certificate.
+      const client = holderOf(certificate);
+      if (client?.type === 'client') this.expiries.noteCertificate(client.name, socket as TLSSocket);
       return caller;
     }
     const address = members().find(({ id }) => id === member)?.address;
@@ -165,6 +171,7 @@ export class Gate implements ServerTls {
 
   close(): void {
     this.#watch.close();
+    this.expiries.close();
   }
 
   #isOfCluster(certificate: X509Certificate): boolean {

@@ -53,6 +53,15 @@ describe('a cluster with certificates', () => {
     expect(front).toContain(`--cert admin.pem --key admin.key -X PUT https://127.0.0.1:${cluster.ports[0]}/`);
   });
 
+  it('names a client certificate that expires in its status and its metrics', async () => {
+    const lastDays = validFor(730, Date.now() - 720 * 86_400_000);
+    const old = await certificates.client({ type: 'client', clusterId, name: 'old' }, lastDays);
+    const { expiring } = JSON.parse((await ask('/v1/cluster/status', old)).body.toString()) as { expiring: unknown };
+    expect(expiring).toMatchObject([{ kind: 'client-certificate', name: 'old' }]);
+    const metrics = (await ask('/metrics', admin)).body.toString();
+    expect(metrics).toMatch(/^kv_credential_expires_seconds\{kind="client-certificate",name="old",id=""\} 86\d{4}\b/m);
+  });
+
   it('answers nobody else, but whether it lives and serves', async () => {
     const otherCluster = { type: 'client', clusterId: memberId(9), name: 'admin' } as const;
     const refused: [why: string, tls: ClientTls, reason: RegExp][] = [

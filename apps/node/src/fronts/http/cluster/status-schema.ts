@@ -131,6 +131,19 @@ export const statusSchema = z.object({
     description:
       "When the answering node's certificate or an authority above it expires; absent: it does not speak TLS.",
   }),
+  expiring: z
+    .array(
+      z.object({
+        kind: z.enum(['token', 'client-certificate']),
+        name: z.string(),
+        id: z.string().optional(),
+        expires: z.iso.datetime(),
+      }),
+    )
+    .optional()
+    .meta({
+      description: 'Tokens that expire soon, and such certificates that clients have shown to the answering node.',
+    }),
   clockAheadMs: z.number().meta({ description: 'How far its stamps are ahead of its wall clock.' }),
   clockCorrectionMs: z.number().meta({
     description: 'How far its corrected clock is ahead of its wall clock.',
@@ -224,6 +237,7 @@ export const statusSchema = z.object({
     )
     .meta({ description: 'The hints that the answering node keeps for each member.' }),
   requestBytes: count.meta({ description: 'Bytes that requests coordinated by the answering node hold.' }),
+  watchBytes: count.optional().meta({ description: 'Bytes that watches at the answering node hold.' }),
   watches: z
     .object({ keys: count, feeds: count })
     .optional()
@@ -236,7 +250,7 @@ export const statusSchema = z.object({
 export type StatusView = z.input<typeof statusSchema>;
 
 /** How the node is protected. Empty for a loopback node without a certificate. */
-export type Protection = Pick<StatusView, 'insecure' | 'certificateExpires'>;
+export type Protection = Pick<StatusView, 'insecure' | 'certificateExpires' | 'expiring'>;
 
 export function viewStatus(status: NodeStatus, protection: Protection = {}): StatusView {
   const { compactionFailure, ...storage } = status.storage;

@@ -2,6 +2,7 @@
 import { durationBoundsMs, type Durations, type KeyspaceTotals } from '@kv/cluster-node';
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { LastBackup } from '../../../backups/last-backup.ts';
+import type { ClientCredential, ExpiryWatch } from '../../../security/expiry-watch.ts';
 
 export function addReasonMetric(
   registry: Registry,
@@ -21,6 +22,7 @@ export function addReasonMetric(
 
 export interface MeasuredGate {
   readonly expiresAt: Date;
+  readonly expiries: Pick<ExpiryWatch, 'credentials'>;
   /** By reason. */
   readonly refusals: ReadonlyMap<string, number>;
 }
@@ -32,6 +34,29 @@ export function addGateMetrics(registry: Registry, gate: MeasuredGate): void {
     registers: [registry],
     collect: () => expires.set((gate.expiresAt.getTime() - Date.now()) / 1000),
   });
+  const addForEach = (name: string, help: string, msOf: (credential: ClientCredential) => number): void => {
+    const gauge: Gauge<'kind' | 'name' | 'id'> = new Gauge({
+      ...{ name, help },
+      labelNames: ['kind', 'name', 'id'],
+      registers: [registry],
+      collect: () => {
+        gauge.reset();
+        for (const each of gate.expiries.credentials) {
+          gauge.set({ kind: each.kind, name: each.name, id: each.id ?? '' }, msOf(each) / 1000);
+        }
+      },
+    });
+  };
+  addForEach(
+    'kv_credential_expires_seconds',
+    'Seconds until a token or the certificate of a client expires.',
+    ({ expiresMs }) => expiresMs - Date.now(),
+  );
+  addForEach(
+    'kv_credential_lifetime_seconds',
+    'Seconds from its creation to its expiry.',
+    ({ createdMs, expiresMs }) => expiresMs - createdMs,
+  );
   const help = 'Connections and requests refused because of who sent them, by reason.';
   addReasonMetric(registry, { name: 'kv_access_refused_total', help }, () => gate.refusals);
 }

@@ -21,9 +21,11 @@ beforeAll(async () => {
   const status = member.status();
   const { id } = status;
   const range = { partition: 0, keyspaceId: 1, ageMs: 1000 };
-  const gate = { expiresAt: new Date(), refusals: new Map([['untrusted', 1]]) };
+  const expiries = { credentials: [{ kind: 'token' as const, name: 'web', id: 'a', createdMs: 0, expiresMs: 1 }] };
+  const gate = { expiresAt: new Date(), expiries, refusals: new Map([['untrusted', 1]]) };
   const eventful = {
     ...status,
+    storage: { ...status.storage, diskReadMs: 1500, syncMs: 20, stalledMs: 3000 },
     hints: [{ owner: id, count: 1, bytes: 1, oldestAgeMs: 1, replayed: 1, dropped: 1 }],
     repairDebt: { ...range, peer: id },
     purgeDebt: { ...range, member: id, reason: 'MEMBER_AWAY' },
@@ -56,6 +58,12 @@ it.skipIf(process.platform !== 'linux')(
     expect(documented.sort()).toEqual(expected.sort());
   },
 );
+
+it('each duration in milliseconds also has a metric in seconds', () => {
+  const samples = [...exported.matchAll(/^(kv_\w+)_ms_total (.*)$/gm)];
+  expect(samples).toHaveLength(3);
+  for (const [, name, ms] of samples) expect(exported).toContain(`\n${name}_seconds_total ${Number(ms) / 1000}\n`);
+});
 
 it('the buckets of a histogram have what lasted so long or shorter', () => {
   const [counters, durations] = [createCounters(), createDurations()];
