@@ -2,10 +2,11 @@
 import { withoutEcho } from '@kv/node/system';
 import { CommandError } from './command-error.ts';
 
-const signals = ['SIGINT', 'SIGTERM'] as const;
-
 /** A second request to stop ends the process at once. */
-export async function untilStopped<Result>(work: (stopped: AbortSignal) => Promise<Result>): Promise<Result> {
+export async function untilStopped<Result>(
+  work: (stopped: AbortSignal) => Promise<Result>,
+  signals: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM'],
+): Promise<Result> {
   const stop = new AbortController();
   const request = withoutEcho(() => {
     if (stop.signal.aborted) process.exit(1);

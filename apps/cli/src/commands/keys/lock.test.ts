@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,6 +19,10 @@ function newFile(): string {
   onTestFinished(() => rmSync(folder, { recursive: true }));
   return join(folder, 'file');
 }
+
+const pidsIn = (file: string) => readFileSync(file, 'utf8').trim().split('\n');
+const isRunning = (pid: string) =>
+  /^\s*[^Z\s]/.test(spawnSync('ps', ['-o', 'state=', '-p', pid], { encoding: 'utf8' }).stdout);
 
 const locked = (options: string, script: string) =>
   shell(['lock', '-k', 'strong', ...options.split(' '), '--', 'sh', '-c', script]);
@@ -48,6 +53,30 @@ describe('kv lock', () => {
     await vi.waitFor(() => readFileSync(file), { timeout: 20_000 });
     await locks.delete('lost');
     expect((await ended).code).toBe(3);
+  });
+
+  it.each(['SIGTERM', 'SIGHUP'] as const)(
+    'ends all descendants after %s, before it releases the lock',
+    async (signal) => {
+      const [locks, file] = [await openLocks(), newFile()];
+      const handlers = process.listeners(signal);
+      const work = `echo $$ >> ${file}; exec sleep 60`;
+      // An orphan that ignores SIGTERM, a child with an empty environment, and a plain child.
+      const script = `(trap '' TERM; sh -c '${work}' &); env -i PATH="$PATH" sh -c '${work}' & sh -c '${work}'; true`;
+      const ended = locked('tree --ttl 1s', script);
+      await vi.waitFor(() => expect(pidsIn(file)).toHaveLength(3), { timeout: 20_000 });
+      for (const handler of process.listeners(signal)) if (!handlers.includes(handler)) handler(signal);
+      await using _ = await locks.lock('tree');
+      expect(pidsIn(file).filter(isRunning)).toEqual([]);
+      await ended;
+    },
+  );
+
+  it('leaves a server running that a command has started before it ended by itself', async () => {
+    const file = newFile();
+    expect((await locked('deploy', `sleep 60 & echo $! > ${file}`)).code).toBe(0);
+    onTestFinished(() => void process.kill(Number(pidsIn(file)[0])));
+    expect(pidsIn(file).filter(isRunning)).toHaveLength(1);
   });
 
   it('without a command prints the token, and holds the lock until it is stopped', async () => {

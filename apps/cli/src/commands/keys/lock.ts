@@ -1,5 +1,4 @@
 /** `kv lock`: holds a lock while a command runs, or until it is stopped. */
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants, hostname } from 'node:os';
 import type { KvError, Lock } from '@kv/client-sdk';
@@ -8,6 +7,7 @@ import { exitCodes } from '../../data/failures.ts';
 import { type KeyOptions, readKey, showKey } from '../../data/keys.ts';
 import { type KeyspaceOptions, requireStrong, withKeyspace } from '../../data/open-keyspace.ts';
 import { CommandError, usageError } from '../../terminal/command-error.ts';
+import { ProcessTree } from '../../terminal/process-tree.ts';
 import { toJson, writeOut } from '../../terminal/say.ts';
 import { readDuration } from '../../terminal/units.ts';
 import { untilStopped } from '../../terminal/until-stopped.ts';
@@ -19,6 +19,27 @@ interface Options extends KeyspaceOptions, KeyOptions {
 
 /** The signal of a lock aborts a fifth of the time to live before it expires. The command gets half of that to end by itself. */
 const graceShare = 0.1;
+
+/** The signals that would end this process, and that it can catch. It ignores SIGPIPE, and cannot go on after a fault such as SIGSEGV. */
+const endingSignals = (
+  [
+    'SIGINT',
+    'SIGTERM',
+    'SIGHUP',
+    'SIGQUIT',
+    'SIGABRT',
+    'SIGALRM',
+    'SIGUSR2',
+    'SIGVTALRM',
+    'SIGPROF',
+    'SIGXCPU',
+    'SIGIO',
+    'SIGPWR',
+    'SIGSTKFLT',
+    'SIGSYS',
+    'SIGTRAP',
+  ] as const
+).filter((signal) => signal in constants.signals);
 
 export async function run({ options, args: [typed = '', ...command], kv, json }: Invocation<Options>): Promise<number> {
   const name = readKey(typed, options);
@@ -38,12 +59,10 @@ export async function run({ options, args: [typed = '', ...command], kv, json }:
         });
       }
       const over = AbortSignal.any([lock.signal, stopped]);
-      const code = await (command.length === 0
-        ? hold(lock, over, json)
-        : runHolding(lock, over, command, graceShare * ttlMs));
+      const code = await (command.length === 0 ? hold(lock, over, json) : runHolding(lock, over, command, ttlMs));
       if (!lock.signal.aborted) return code;
       throw new CommandError((lock.signal.reason as KvError).message, 'LOCK_LOST', { exitCode: exitCodes.conflict });
-    });
+    }, endingSignals);
   });
 }
 
@@ -63,17 +82,21 @@ async function runHolding(
   lock: Lock,
   over: AbortSignal,
   [program = '', ...args]: readonly string[],
-  graceMs: number,
+  ttlMs: number,
 ): Promise<number> {
-  const child = spawn(program, args, { stdio: 'inherit', env: { ...process.env, KV_LOCK_TOKEN: String(lock.token) } });
-  const terminate = (): void => void child.kill('SIGTERM');
-  const kill = (): void => void child.kill('SIGKILL');
+  const tree = new ProcessTree(program, args, { KV_LOCK_TOKEN: String(lock.token) });
+  let killing: NodeJS.Timeout | undefined;
+  const terminate = (): void => tree.terminate();
+  const kill = (): void => tree.kill();
+  const killSoon = (): void => void (killing = setTimeout(kill, graceShare * ttlMs));
   over.addEventListener('abort', terminate);
-  lock.signal.addEventListener('abort', () => setTimeout(kill, graceMs).unref());
+  lock.signal.addEventListener('abort', killSoon);
   // Nobody renews the lock once this process has ended, as it does at a second Ctrl-C.
-  process.once('exit', kill);
+  process.prependOnceListener('exit', kill);
   try {
-    const [code, signal] = (await once(child, 'exit')) as [number, null] | [null, NodeJS.Signals];
+    const [code, signal] = (await once(tree.command, 'exit')) as [number, null] | [null, NodeJS.Signals];
+    // A command that ends by itself may have started a server that is meant to stay.
+    if (over.aborted || signal !== null) await tree.end(ttlMs);
     return code ?? 128 + constants.signals[signal];
   } catch (error) {
     const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
@@ -83,6 +106,9 @@ async function runHolding(
       cause: error,
     });
   } finally {
+    clearTimeout(killing);
+    over.removeEventListener('abort', terminate);
+    lock.signal.removeEventListener('abort', killSoon);
     process.off('exit', kill);
   }
 }
