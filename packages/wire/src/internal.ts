@@ -5,3 +5,4 @@ export type { Tenant } from './frames/frame.ts';
 export { type DiskRoom, maxMeasuredRanges, type RoomReport } from './messages/room.ts';
 export { type ScrubRecord, scrubRecord } from './records/scrub-record.ts';
 export type { HotSpot } from './messages/scaling.ts';
+export { lockContentType } from './messages/lock.ts';

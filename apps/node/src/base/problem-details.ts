@@ -40,6 +40,7 @@ export const problemTypes = {
   UNKNOWN_BACKUP: { status: 404, title: 'This node keeps nothing for this backup' },
   METHOD_NOT_ALLOWED: { status: 405, title: 'The method is not supported here' },
   KEYSPACE_EXISTS: { status: 409, title: 'There is such a keyspace already' },
+  LOCK_DELAYED: { status: 409, title: 'The lock may have a holder from before a rename or restore' },
   CHANGES_NOT_KEPT: { status: 409, title: 'The keyspace keeps no changes' },
   KEYSPACE_FIXED: { status: 409, title: 'This of a keyspace cannot change' },
   KEYSPACE_RESIZING: { status: 409, title: 'Another keyspace still gives up copies' },

@@ -52,6 +52,7 @@ export type RequestErrorCode =
   | 'INVALID_LIMIT'
   | 'INVALID_CURSOR'
   | 'CHANGES_NOT_KEPT'
+  | 'LOCK_DELAYED'
   | 'INVALID_CONTEXT'
   | 'INVALID_CHANGE_ID'
   | 'STAMP_TOO_FAR_AHEAD'

@@ -42,6 +42,7 @@ import { startWrite } from './eventual/start-write.ts';
 import type { CoordinatorDependencies } from './request/dependencies.ts';
 import { toGetResult } from './request/get-result.ts';
 import type { StoredReadResult } from './request/read-driver.ts';
+import { lockStartMs } from './request/lock-rules.ts';
 import { admitStamp, checkContentType, checkValue } from './request/request-checks.ts';
 import type { Refused, RequestContext } from './request/request-driver.ts';
 import { checkSendQueues, knownKeyspace, PartitionPlans, type RequestPlan } from './request/request-plan.ts';
@@ -139,7 +140,9 @@ export class Coordinator {
     const begin = (): void => this.change(request, done, refused);
     if (!isForwarded && this.#dependencies.backupBarrier.delay(begin, refused)) return;
     const requestContext = this.#writeContext(request, 'strong', refused);
-    const change = planChange(this.#dependencies, request, requestContext.plan.keyspace, requestContext.nowMs);
+    const { keyspace } = requestContext.plan;
+    const lockMs = isForwarded ? undefined : lockStartMs(this.#dependencies, request, keyspace);
+    const change = planChange(this.#dependencies, request, keyspace, lockMs ?? requestContext.nowMs);
     if (!isForwarded && change.operation !== undefined) admitStamp(this.#dependencies.clocks, change.operation);
     const strongRequest = isForwarded ? { forwardedBy, ...requestContext } : requestContext;
     this.#dependencies.strong.change(strongRequest, change, done, isForwarded);

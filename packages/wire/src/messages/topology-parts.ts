@@ -8,9 +8,9 @@ import { ByteReader } from '../bytes/byte-reader.ts';
 import { ByteWriter } from '../bytes/byte-writer.ts';
 import { copyBytes } from '../bytes/copy-bytes.ts';
 import { malformed, WireError } from '../bytes/errors.ts';
-import { struct } from '../layout/composites.ts';
+import { list, struct } from '../layout/composites.ts';
 import { checkEnd, type Layout } from '../layout/layout.ts';
-import { u32 } from '../layout/scalars.ts';
+import { u32, u48, u64 } from '../layout/scalars.ts';
 import { accessEntries, type AccessEntry } from './access.ts';
 import { type KeyspaceJournal, keyspaceJournals } from './changes.ts';
 import { type Elastic, elastic } from './elastic.ts';
@@ -27,6 +27,17 @@ export interface TopologyParts {
   readonly required?: RequiredFeatures | undefined;
   /** Absent until members run with healing, or maintenance is announced. */
   readonly healing?: HealingPart | undefined;
+  /** Absent while no keyspace has been renamed. */
+  readonly renames?: readonly KeyspaceRename[] | undefined;
+}
+
+/** The latest rename of a keyspace. */
+interface KeyspaceRename {
+  readonly keyspaceId: number;
+  /** The first epoch in which the keyspace has its present name. */
+  readonly epoch: number;
+  /** When that epoch was proposed, in milliseconds since 1970. */
+  readonly atMs: number;
 }
 
 interface RequiredFeatures {
@@ -44,6 +55,7 @@ const layouts: PartLayouts = {
   elastic: [2, elastic],
   journals: [3, keyspaceJournals],
   required: [4, struct<RequiredFeatures>({ features: u32 })],
+  renames: [5, list(struct<KeyspaceRename>({ keyspaceId: u32, epoch: u64, atMs: u48 }), 1024)],
   healing: [6, healingPart],
 };
 const parts = Object.entries<readonly [number, unknown]>(layouts).map(([name, [tag, layout]]) => ({

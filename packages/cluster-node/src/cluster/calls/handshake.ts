@@ -119,7 +119,8 @@ export class Handshake {
    * @throws RequestError MEMBERS_TOO_OLD
    */
   checkReaders(before: TopologyState, after: TopologyState): void {
-    const gained = featuresToRead(after) & ~featuresToRead(before);
+    // A member that is down must not stop a rename or a restore. If it runs an earlier release, it must be upgraded before it returns.
+    const gained = featuresToRead({ ...after, renames: before.renames }) & ~featuresToRead(before);
     if (gained === 0) return;
     const staying = new Set(after.members.map(({ id }) => id));
     const isOld = ({ id }: TopologyMember): boolean => staying.has(id) && !this.knowsFeature(id, gained, false);
@@ -149,6 +150,7 @@ function featuresToRead(state: TopologyState): number {
   const journals = state.journals === undefined ? 0 : features.watches;
   return (
     journals |
+    (state.renames === undefined ? 0 : features.release4) |
     (hasParts(state) ? features.elastic : 0) |
     (hasCentres ? features.centres : 0) |
     (state.healing === undefined ? 0 : features.release4) |

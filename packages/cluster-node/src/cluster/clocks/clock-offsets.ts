@@ -78,6 +78,10 @@ export class ClockOffsets {
   #lowWithOwn = Number.NEGATIVE_INFINITY;
   /** The high bound of the other member whose clock is the latest. */
   #latest = Number.POSITIVE_INFINITY;
+  /** The high bounds of the other members, the lowest first. */
+  #highs: readonly number[] = [];
+  /** The lowest number of clocks among which one must be right, if most of all clocks are right. */
+  #enough = 1;
   /** The monotonic time at which these bounds must be recomputed. */
   #recomputeAt = Number.NEGATIVE_INFINITY;
 
@@ -116,6 +120,18 @@ export class ClockOffsets {
    */
   cautiousMs(): number {
     return Math.max(Math.min(this.#median(), this.#latest + this.#clock.monotonicMs()), this.#certain.nowMs());
+  }
+
+  /**
+   * An upper bound of the real time, and of every member's certain time, as long as most clocks are right. It differs from
+   * {@link correctedMs} while this member cannot tell which of the clocks that it has heard are right: then it follows the later ones.
+   * Undefined while all clocks that it has heard may be wrong.
+   */
+  latestMs(): number | undefined {
+    const now = this.#refreshedNow();
+    const clocks = [this.#clock.wallMs(), ...this.#highs.map((high) => high + now)].sort((a, b) => a - b);
+    const bound = clocks[this.#enough - 1];
+    return bound === undefined ? undefined : Math.max(bound, this.correctedMs());
   }
 
   /**
@@ -179,6 +195,8 @@ export class ClockOffsets {
     const last = Math.floor((this.#others().length + 1) / 2);
     const lows = samples.map(({ low }) => low).sort((a, b) => b - a);
     const highs = samples.map(({ high }) => high).sort((a, b) => a - b);
+    this.#highs = highs;
+    this.#enough = Math.ceil((this.#others().length + 1) / 2);
     this.#low = lows[last] ?? Number.NEGATIVE_INFINITY;
     this.#high = highs[last] ?? Number.POSITIVE_INFINITY;
     this.#latest = highs.at(-1) ?? Number.POSITIVE_INFINITY;

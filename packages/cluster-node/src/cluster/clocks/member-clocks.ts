@@ -107,7 +107,10 @@ export class MemberClocks {
   headerForClients(ready: boolean): Pick<FrameHeader, 'stamp' | 'deadlineMs'> {
     if (!ready) return answerHeader(this.outgoingStamp(), undefined);
     const clockMs = this.corrected.wallMs();
-    return answerHeader(this.#parts.hlc.read(clockMs), clockMs);
+    const { hlc, options } = this.#parts;
+    // A deadline from a clock that is behind would end a lock or a value early. The client then uses another node's clock.
+    const mayBeBehind = !this.offsets.isJudged && (this.offsets.latestMs() ?? 0) > clockMs + options.maxAheadMs;
+    return answerHeader(hlc.read(clockMs), mayBeBehind ? undefined : clockMs);
   }
 
   /**

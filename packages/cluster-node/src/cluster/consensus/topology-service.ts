@@ -2,6 +2,7 @@
 import {
   changeIdAt,
   changeIdMs,
+  features,
   type KeyspaceChange,
   type TopologyAccept,
   type TopologyPrepare,
@@ -12,10 +13,12 @@ import { asRequestError, RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import { refusal } from '../../base/refusals.ts';
 import type { Handler, Handlers } from '../calls/handler.ts';
+import type { Handshake } from '../calls/handshake.ts';
 import type { MemberClocks } from '../clocks/member-clocks.ts';
 import type { AddressBook } from '../membership/address-book.ts';
 import { changeKeyspace, rememberedId } from '../topology/change-keyspace.ts';
 import { checkMoves } from '../topology/move-checks.ts';
+import { withRenames } from '../topology/renames.ts';
 import type { TopologyStore } from '../topology/topology-store.ts';
 import type { TopologyAcceptor } from './topology-acceptor.ts';
 import type { TopologyChanger, TopologyChangeResult } from './topology-changer.ts';
@@ -23,6 +26,7 @@ import type { TopologyChanger, TopologyChangeResult } from './topology-changer.t
 export interface KeyspaceChangeParts extends Uses<'clock' | 'random' | 'ready'> {
   readonly agree: TopologyChanger['agree'];
   readonly clocks: MemberClocks;
+  readonly handshake: Handshake;
   readonly room: {
     readonly isKnown: boolean;
     refusalOf(next: TopologyState, timeoutMs: number): Promise<RequestError | undefined>;
@@ -48,7 +52,7 @@ const changeIdForm = 'a change has a UUID of version 7 in lowercase as its id';
 
 /** @throws RequestError NOT_READY */
 export function changeKeyspaces(
-  { agree, clock, clocks, random, ready, room, stateOf, store }: KeyspaceChangeParts,
+  { agree, clock, clocks, handshake, random, ready, room, stateOf, store }: KeyspaceChangeParts,
   { id, change, timeoutMs }: KeyspaceChangeRequest,
   done: (result: TopologyChangeResult) => void,
 ): void {
@@ -59,7 +63,10 @@ export function changeKeyspaces(
     const next = (current: TopologyState): TopologyState => {
       const changed = changeKeyspace(current, known, change);
       if (change.kind === 'alter' && changed.elastic !== current.elastic) checkMoves(current, stateOf);
-      return changed;
+      // A member of an earlier release could not read the record of a rename.
+      const hasOlder = current.members.some((member) => !handshake.knowsFeature(member.id, features.release4, true));
+      if (changed === current || (hasOlder && current.renames === undefined)) return changed;
+      return withRenames(current, changed, clocks.offsets.latestMs() ?? clocks.corrected.wallMs());
     };
     const decide = (): void => agree(next, deadline - clock.monotonicMs(), done);
     const planned = change.kind === 'alter' && room.isKnown ? withNewMoves(store.current.state, next) : undefined;

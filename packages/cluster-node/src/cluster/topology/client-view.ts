@@ -16,6 +16,7 @@ export function clientView({
   journals: __,
   required: ___,
   healing: ____,
+  renames: _renames,
   ...state
 }: TopologyState): TopologyState {
   if (elastic === undefined || elastic.ringBefore.length === 0) return state;

@@ -137,6 +137,7 @@ function withFixedShape(state: TopologyState): Required<TopologyState> {
     journals,
     required,
     healing,
+    renames: state.renames,
   };
 }
 

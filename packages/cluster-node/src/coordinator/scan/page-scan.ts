@@ -4,7 +4,7 @@
  * point.
  */
 import { LatencyTracker, noRepairs } from '@kv/quorum';
-import { encodeScanCursor, features, type FramePool } from '@kv/wire';
+import { crc32, defaultFounding, encodeScanCursor, features, type FramePool } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { countPage } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
@@ -18,7 +18,7 @@ import { OrderedWalk } from './ordered-walk.ts';
 import { Page, type PageParts, type Walk } from './page.ts';
 import { PartitionWalk } from './partition-walk.ts';
 import { type PageEntry, scanEntry } from './scan-entry.ts';
-import { planScan, type ScanRequest, type ScanResult } from './scan-request.ts';
+import { type CursorOrigin, planScan, type ScanRequest, type ScanResult } from './scan-request.ts';
 import { StretchReader, type StretchReaderParts } from './stretch-reader.ts';
 import { TreeShortcut, type TreeShortcutParts } from './tree-shortcut.ts';
 
@@ -56,7 +56,7 @@ export class Scanner {
     const { ready, topology, clock, clocks, codec, options, deadlineClock } = this.#parts;
     if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
     const { timeoutMs = options.requestTimeoutMs, r, level, traceparent, tenant } = request;
-    const plan = planScan(topology(), request);
+    const plan = planScan(topology(), request, this.#cursorOrigin());
     const kind = kindOf(plan.keyspace);
     if (kind === 'strong') refuseQuorum(plan.keyspace.name, { r, level });
     const startedAt = clock.monotonicMs();
@@ -73,6 +73,16 @@ export class Scanner {
       countPage(this.#parts, recordKey, result, clock.monotonicMs() - startedAt);
       done(result);
     });
+  }
+
+  #cursorOrigin(): CursorOrigin {
+    const { handshake, self, topology } = this.#parts;
+    const { clusterId, members } = topology().state;
+    const { founding = defaultFounding } = handshake;
+    return {
+      checksum: crc32(new TextEncoder().encode(clusterId + founding)),
+      isWritten: members.every(({ id }) => id === self || handshake.knowsFeature(id, features.release4, false)),
+    };
   }
 
   /** @throws RequestError INVALID_QUORUM, MEMBERS_TOO_OLD */

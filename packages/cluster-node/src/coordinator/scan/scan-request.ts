@@ -74,6 +74,7 @@ export interface ScanPlan {
   readonly keyspace: TopologyKeyspace;
   readonly bounds: ScanBounds;
   readonly order: ScanOrder | undefined;
+  /** For the next cursor. */
   readonly filter: number;
   readonly limit: number;
   /** True if the page includes values. */
@@ -88,18 +89,28 @@ export interface ScanPlan {
 
 const defaultLimit = 100;
 
+/** Ties cursors to one founding of one cluster. Another founding may have the same keyspace ids, with other keys and partitions. */
+export interface CursorOrigin {
+  /** A checksum of the cluster's id and founding id, which is mixed into the filter of a cursor. */
+  readonly checksum: number;
+  /** False while a member may run an earlier release, which accepts only cursors without the checksum. */
+  readonly isWritten: boolean;
+}
+
 /** @throws RequestError UNKNOWN_KEYSPACE, KEY_EMPTY, KEY_TOO_LONG, INVALID_LIMIT, INVALID_CURSOR */
-export function planScan(topology: Topology, request: ScanRequest): ScanPlan {
+export function planScan(topology: Topology, request: ScanRequest, origin: CursorOrigin): ScanPlan {
   const { limit = defaultLimit, values = true, settled = false, cursor, order } = request;
   const keyspace = knownKeyspace(topology, request.keyspace);
   if (!(Number.isInteger(limit) && limit >= 1 && limit <= maxScanEntries)) {
     throw new RequestError('INVALID_LIMIT', `a page has 1 to ${maxScanEntries} entries, got ${limit}`);
   }
   const bounds = boundsOf(request);
-  const filter = scanFilter(bounds, order);
+  const plain = scanFilter(bounds, order);
+  const tied = (plain ^ origin.checksum) >>> 0;
+  const filter = origin.isWritten ? tied : plain;
   const [first, end] = partitionsOf(topology, bounds.prefix);
   const from: Pick<ScanCursor, 'partition' | 'after'> =
-    cursor === undefined ? { partition: first } : readCursor(cursor, keyspace, filter);
+    cursor === undefined ? { partition: first } : readCursor(cursor, keyspace, [plain, tied]);
   if (from.partition < first || from.partition >= (order === undefined ? end : first + 1)) {
     const found = `the cursor names partition ${from.partition}, which is not in this scan`;
     throw new RequestError('INVALID_CURSOR', `${found}: begin without it`);
@@ -124,7 +135,7 @@ function partitionsOf(topology: Topology, prefix: Uint8Array): readonly [number,
   return [partition, partition + 1];
 }
 
-function readCursor(bytes: Uint8Array, { id, name }: TopologyKeyspace, filter: number): ScanCursor {
+function readCursor(bytes: Uint8Array, { id, name }: TopologyKeyspace, filters: readonly number[]): ScanCursor {
   let cursor: ScanCursor;
   try {
     cursor = decodeScanCursor(bytes);
@@ -136,7 +147,7 @@ function readCursor(bytes: Uint8Array, { id, name }: TopologyKeyspace, filter: n
     const found = `the keyspace with id ${cursor.keyspaceId}, not to ${name} (id ${id})`;
     throw new RequestError('INVALID_CURSOR', `the cursor belongs to ${found}: begin without it`);
   }
-  if (cursor.filter === filter) return cursor;
-  const found = 'the cursor belongs to a scan with another prefix, range or order';
-  throw new RequestError('INVALID_CURSOR', `${found}: pass the same ones`);
+  if (filters.includes(cursor.filter)) return cursor;
+  const found = 'the cursor belongs to a scan with another prefix, range or order, or to another cluster';
+  throw new RequestError('INVALID_CURSOR', `${found}: pass the same ones, or begin without it`);
 }

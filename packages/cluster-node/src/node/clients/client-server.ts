@@ -27,6 +27,7 @@ import type { TopologyChangeResult } from '../../cluster/consensus/topology-chan
 import { changeKeyspaces, type KeyspaceChangeParts } from '../../cluster/consensus/topology-service.ts';
 import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import { clientView, clientViewWithSpread, levelOf } from '../../cluster/topology/client-view.ts';
+import { checkName } from '../../cluster/topology/renames.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { AtomicCoordinator } from '../../coordinator/atomic/atomic-coordinator.ts';
 import { atomicReadReply } from '../../coordinator/atomic/atomic-request.ts';
@@ -126,6 +127,7 @@ export class ClientServer {
     }
     const handle = (): void => {
       try {
+        checkName(this.#parts.topology().state, header.keyspaceId, header.epoch);
         entrance.authorize(caller, header.keyspaceId, message);
         const { epoch, keyspaceId, deadlineMs } = header;
         const parent = span?.traceparent ?? traceparent;
@@ -237,9 +239,19 @@ export class ClientServer {
         return coordinator.put({ contentType, value, ...expiry, ...request }, wrote, refuse);
       }
       case 'watch':
-        return this.#watches.keys({ caller, client, keyspace: header.keyspaceId }, message, answer, refuse);
+        return this.#watches.keys(
+          { caller, client, keyspace: header.keyspaceId, epoch: header.epoch },
+          message,
+          answer,
+          refuse,
+        );
       case 'changes':
-        return this.#watches.changes({ caller, client, keyspace: header.keyspaceId }, message, answer, refuse);
+        return this.#watches.changes(
+          { caller, client, keyspace: header.keyspaceId, epoch: header.epoch },
+          message,
+          answer,
+          refuse,
+        );
       case 'topology-request': {
         const view = message.spread === true ? clientViewWithSpread : clientView;
         const state = this.#parts.addresses.forClients(this.#parts.topology().state);

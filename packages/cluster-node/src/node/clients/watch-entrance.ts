@@ -4,6 +4,7 @@
  */
 import type { Changes, ChangesReply, KeyPoll, RefusedKey, WatchReply } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
+import { checkName } from '../../cluster/topology/renames.ts';
 import { checkKey } from '../../coordinator/request/request-checks.ts';
 import type { Refused } from '../../coordinator/request/request-driver.ts';
 import { knownKeyspace } from '../../coordinator/request/request-plan.ts';
@@ -18,6 +19,8 @@ export interface Poller {
   readonly caller: Caller | undefined;
   readonly client: ClientBudget;
   readonly keyspace: KeyspaceRef;
+  /** The epoch in which the client looked up the id of the keyspace. */
+  readonly epoch?: number | undefined;
 }
 
 /** For each connection. It leaves room for other requests among those that a connection may have in progress. */
@@ -81,13 +84,14 @@ export class WatchEntrance {
     this.#watches.stop();
   }
 
-  #poll<Reply>({ caller, client, keyspace }: Poller, refused: Refused, steps: PollSteps<Reply>): void {
+  #poll<Reply>({ caller, client, keyspace, epoch = 0 }: Poller, refused: Refused, steps: PollSteps<Reply>): void {
     const waiting = (): number => this.#waiting.get(client) ?? 0;
     let keyspaceId = 0;
     const check = (reply?: Reply): void => {
       this.#entrance.authorize(caller, 0, { type: 'topology-request' });
       this.#watches.checkAvailable();
       keyspaceId = knownKeyspace(this.#entrance.topology, keyspace).id;
+      checkName(this.#entrance.topology.state, keyspaceId, epoch);
       steps.check(reply);
     };
     const error = refusalIn(check);

@@ -19,7 +19,6 @@ import {
   maxPollItems,
   nameOfBytes,
   scanFilter,
-  type TopologyState,
   WireError,
 } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
@@ -70,16 +69,28 @@ export class ChangePolls {
     const { prefix } = request;
     const cursor = request.cursor && readCursor(request.cursor, prefix);
     if (cursor === undefined) return this.#start(keyspaceId, prefix, undefined);
-    if (cursor.epoch > topology().epoch) {
+    if (cursor.epoch > topology().epoch || this.#namesStranger(cursor)) {
       await new Promise<void>((done, refused) => follower.refresh((error) => (error ? refused(error) : done())));
     }
-    if (!this.#isCurrent(cursor, topology().state, keyspaceId)) return this.#start(keyspaceId, prefix, cursor);
-    if (cursor.listing !== undefined) return this.#list(client, prefix, cursor);
-    return (await this.#follow(client, request, cursor)) ?? this.#start(keyspaceId, prefix, cursor);
+    if (!this.#isCurrent(cursor, keyspaceId)) return this.#start(keyspaceId, prefix, cursor);
+    const step =
+      cursor.listing === undefined ? this.#follow(client, request, cursor) : this.#list(client, prefix, cursor);
+    return (await step) ?? this.#start(keyspaceId, prefix, cursor);
   }
 
-  /** False if the cursor is of another keyspace or of earlier journals, or if a member has taken its journal away. */
-  #isCurrent(cursor: ChangesCursor, state: TopologyState, keyspaceId: number): boolean {
+  /**
+   * True if the cursor has a position in the journal of a member that this one does not know. It may be from another cluster. If that had
+   * the same members, the ids of their journals differ, and the feed finds a gap.
+   */
+  #namesStranger({ positions }: ChangesCursor): boolean {
+    const topology = this.#parts.topology();
+    return positions.some(({ member }) => topology.member(member) === undefined);
+  }
+
+  /** False if the cursor is of another cluster, another keyspace or earlier journals, or if a member has taken its journal away. */
+  #isCurrent(cursor: ChangesCursor, keyspaceId: number): boolean {
+    if (this.#namesStranger(cursor)) return false;
+    const { state } = this.#parts.topology();
     const isSameJournal = cursor.keyspaceId === keyspaceId && cursor.since === journalOf(state, keyspaceId)?.since;
     return isSameJournal && cursor.epoch <= state.epoch && cursor.lastFormer === state.elastic?.former.at(-1);
   }
@@ -123,7 +134,12 @@ export class ChangePolls {
     return { cursor: { ...origin, positions, listing: noBytes }, ...(outdated && { event: 'reset' }) };
   }
 
-  async #list({ keyspaceId, memory }: WatchClient, prefix: Uint8Array, cursor: ChangesCursor): Promise<Step> {
+  /** Resolves to undefined if the listing began in another founding of the cluster. */
+  async #list(
+    { keyspaceId, memory }: WatchClient,
+    prefix: Uint8Array,
+    cursor: ChangesCursor,
+  ): Promise<Step | undefined> {
     const { options, scanner, topology } = this.#parts;
     const { listing, ...following } = cursor;
     const { name: keyspace, mode } = knownKeyspace(topology(), keyspaceId);
@@ -135,7 +151,10 @@ export class ChangePolls {
     // A page must fit into a small budget too.
     const bytes = Math.min(options.scanPageBytes, Math.floor(options.requestBytes / 16));
     if (!memory.take(bytes)) return this.#stall(cursor);
-    const page = await new Promise<ScanResult>((done) => scanner.scan(request, done)).finally(() => memory.give(bytes));
+    const page = await new Promise<ScanResult>((done) => scanner.scan(request, done))
+      .catch(unlessInvalidCursor)
+      .finally(() => memory.give(bytes));
+    if (page === undefined) return undefined;
     if (page.outcome !== 'page') return this.#stall(cursor);
     const states = page.entries.map(listedState);
     if (page.cursor === undefined) return { states, event: 'synced', cursor: following };
@@ -180,6 +199,11 @@ function readCursor(bytes: Uint8Array, prefix: Uint8Array): ChangesCursor {
   }
   if (cursor.filter === scanFilter({ prefix })) return cursor;
   throw new RequestError('INVALID_CURSOR', 'the cursor belongs to another prefix: pass the same one');
+}
+
+function unlessInvalidCursor(error: unknown): undefined {
+  if (error instanceof RequestError && error.code === 'INVALID_CURSOR') return undefined;
+  throw error;
 }
 
 function listedState(entry: ScanEntry): KeyState {

@@ -1,3 +1,4 @@
+import { connect } from '@kv/client-sdk';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { TestCluster } from '../../../testing/test-cluster.ts';
 
@@ -47,6 +48,19 @@ async function codeOf(path: string) {
   const response = await fetch(url(0, path));
   return [response.status, ((await response.json()) as { code: string }).code];
 }
+
+it('gives a stream the value of the keyspace that has taken the name, although its version is older', async () => {
+  for (const name of ['restored', 'live']) {
+    await send('PUT', name, '{}');
+    await send('PUT', `${name}/keys/key`, `"${name}"`);
+  }
+  const stream = await open(0, 'live/watch/key');
+  await stream.next();
+  await using kv = await connect(`kv://127.0.0.1:${cluster.ports[0]}`);
+  await kv.keyspaces.rename('restored', 'live', { replace: true });
+  expect(JSON.stringify(await stream.next())).toContain('restored');
+  await stream.close();
+});
 
 describe('GET …/changes', () => {
   it('lists a prefix, follows it, and resumes at another node by Last-Event-ID', async () => {

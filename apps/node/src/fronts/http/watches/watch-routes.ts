@@ -37,7 +37,7 @@ export interface WatchRoutesDependencies extends EntranceDependencies {
 type Operation = Parameters<Entrance['authorize']>[2];
 type Encoding = 'base64url' | undefined;
 /** Makes the next poll of a stream. */
-type Poll = (watches: WatchEntrance, poller: Poller) => Promise<EventBatch>;
+type Poll = (watches: WatchEntrance, poller: Poller, keyspaceId: number | undefined) => Promise<EventBatch>;
 
 /** An idle stream has a comment this often. */
 const waitMs = 5000;
@@ -95,14 +95,16 @@ async function openStream(
   }
   // A poll after the end would create a watcher for nobody.
   const never = (): Promise<never> => new Promise(() => undefined);
-  return eventStream(() => (hasEnded ? never() : poll(watches, poller)), share, dependencies.problemOf);
+  const next = (): Promise<EventBatch> => poll(watches, poller, entrance.topology.keyspace(keyspace)?.id);
+  return eventStream(() => (hasEnded ? never() : next()), share, dependencies.problemOf);
 }
 
 /** @param knownId the id of the state that the client already has */
 function keyPolls(key: Uint8Array, encoding: Encoding, knownId: string | undefined): Poll {
   let reply: Pick<WatchReply, 'watcher' | 'sent'> = { watcher: 0, sent: 0 };
   let last: StateMark | undefined;
-  return async (watches, poller) => {
+  let lastKeyspaceId: number | undefined;
+  return async (watches, poller, keyspaceId) => {
     const { watcher, sent: received } = reply;
     const asked = watcher === 0 ? { add: [key], waitMs: 0 } : { add: [], waitMs };
     const poll = { watcher, sequence: 0, received, remove: [], ...asked };
@@ -112,10 +114,11 @@ function keyPolls(key: Uint8Array, encoding: Encoding, knownId: string | undefin
     reply = next;
     const [refusal] = refused;
     if (refusal !== undefined) throw new RequestError(refusal.code as RequestError['code'], refusal.message);
-    const state = states.find((each) => isNews(last, each));
+    // Another keyspace may have taken the name. Its versions cannot be compared with those of the earlier one.
+    const state = states.find((each) => keyspaceId !== lastKeyspaceId || isNews(last, each));
     if (state === undefined) return { events: [], stalled };
     const isKnown = last === undefined && idOf(state) === knownId;
-    last = markOf(state);
+    [last, lastKeyspaceId] = [markOf(state), keyspaceId];
     return { events: isKnown ? [] : [{ id: idOf(state), data: stateText(state, encoding) }], stalled };
   };
 }

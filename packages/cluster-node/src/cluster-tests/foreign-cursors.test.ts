@@ -1,0 +1,64 @@
+/** A cursor may be stored, and so outlive its cluster. The next cluster has the same keyspaces, with other keys. */
+import { setImmediate } from 'node:timers/promises';
+import {
+  decodeChangesCursor,
+  decodeScanCursor,
+  encodeChangesCursor,
+  encodeScanCursor,
+  features,
+  scanFilter,
+} from '@kv/wire';
+import { expect, it, onTestFinished } from 'vitest';
+import { TestCluster } from '../testing/test-cluster.ts';
+import type { TestMember } from '../testing/test-member.ts';
+import { TestMirror } from '../testing/test-mirror.ts';
+
+async function found(number: number, keys: readonly string[]): Promise<[TestCluster, TestMember]> {
+  const cluster = new TestCluster({
+    turn: () => setImmediate(),
+    partitions: 8,
+    defaultKeyspace: { changesKeptMs: 3_600_000 },
+  });
+  onTestFinished(() => cluster.close());
+  const founding = `${number}0000000-0000-4000-8000-000000000000`;
+  for (const member of cluster.members) await cluster.open(member, { create: true, founding });
+  for (const { node } of cluster.members) node!.start();
+  await cluster.elapse(1000);
+  const [first] = cluster.members as [TestMember];
+  for (const key of keys) await cluster.put(first, key, 'v');
+  return [cluster, first];
+}
+
+const cursorOf = async (cluster: TestCluster, at: TestMember) =>
+  ((await cluster.scan(at, { limit: 1 })) as { cursor: Uint8Array }).cursor;
+const plainFilter = scanFilter({ prefix: new Uint8Array(0) });
+
+it('refuses the cursor of a scan from another founding, and accepts one from an earlier release', async () => {
+  const cursor = await cursorOf(...(await found(1, ['a', 'b'])));
+  const [cluster, member] = await found(2, ['c', 'd']);
+  await expect(cluster.scan(member, { cursor })).rejects.toMatchObject({ code: 'INVALID_CURSOR' });
+  const released = encodeScanCursor({ ...decodeScanCursor(cursor), filter: plainFilter });
+  expect(await cluster.scan(member, { cursor: released })).toMatchObject({ outcome: 'page' });
+});
+
+it('gives cursors that a member of an earlier release accepts, as long as there is one', async () => {
+  const [cluster, member] = await found(1, ['a', 'b']);
+  const hello = cluster.members[1]!.node!.hello('node');
+  member.node!.checkHello({ ...hello, features: hello.features & ~features.release4 });
+  expect(decodeScanCursor(await cursorOf(cluster, member)).filter).toBe(plainFilter);
+});
+
+it('resets a cursor of changes from a cluster with other members, and one whose listing began in another founding', async () => {
+  const [earlier, itsMember] = await found(1, ['a', 'b']);
+  const following = decodeChangesCursor((await new TestMirror(earlier).catchUp(itsMember)).cursor!);
+  const strangers = following.positions.map((each) => ({ ...each, member: `f${each.member.slice(1)}` }));
+  const [cluster, member] = await found(2, ['c']);
+  for (const cursor of [
+    { ...following, positions: strangers },
+    { ...following, listing: await cursorOf(earlier, itsMember) },
+  ]) {
+    const mirror = new TestMirror(cluster);
+    mirror.cursor = encodeChangesCursor(cursor);
+    expect((await mirror.catchUp(member)).seen).toEqual(['reset', 'c=v', 'synced']);
+  }
+});

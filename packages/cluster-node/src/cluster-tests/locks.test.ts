@@ -1,0 +1,66 @@
+/** What nodes do for locks: a lock never ends before its holder expects it. */
+import { setImmediate } from 'node:timers/promises';
+import { clockIn } from '@kv/wire';
+import { lockContentType } from '@kv/wire/internal';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { askAsClient } from '../testing/test-client.ts';
+import { TestCluster } from '../testing/test-cluster.ts';
+import type { TestMember } from '../testing/test-member.ts';
+
+let cluster: TestCluster;
+let [a, b, c] = [] as unknown as [TestMember, TestMember, TestMember];
+
+beforeEach(async () => {
+  const keyspaces = ['strong', 'restored'].map((name) => ({ name, replicas: 3, mode: 'strong' }) as const);
+  cluster = await TestCluster.start({ turn: () => setImmediate(), partitions: 8, keyspaces });
+  // The first owner decides whether the lock has expired.
+  [a, b, c] = cluster.placesOf('lock').owners as [TestMember, TestMember, TestMember];
+  await cluster.elapse(2000);
+});
+afterEach(() => cluster.close());
+
+const to = { type: 'put', value: Buffer.from('{}'), contentType: lockContentType, ttlMs: 10_000 } as const;
+const take = async (at: TestMember) =>
+  (await cluster.change(at, 'lock', '', { to, condition: { type: 'absent' } })).outcome;
+
+async function restartBehind(): Promise<void> {
+  await cluster.stop(c);
+  await cluster.stop(b);
+  await cluster.elapse(15_000);
+  b.clockAheadMs = -60_000;
+  await cluster.restart(b);
+  await cluster.elapseUntil(() => b.node!.ready);
+  await cluster.elapse(2000);
+}
+
+it('lasts its time to live if it was taken through a member whose clock is behind, while another is down', async () => {
+  await restartBehind();
+  expect(await take(b)).toBe('applied');
+  await cluster.elapse(9500);
+  expect(await take(a)).toBe('conflict');
+  await cluster.elapse(1000);
+  expect(await take(a)).toBe('applied');
+});
+
+it('does not get its deadline from that clock in a client of an earlier release either', async () => {
+  await restartBehind();
+  const clockAt = async (member: TestMember) =>
+    clockIn((await askAsClient(cluster, member, { type: 'topology-request' }, { keyspaceId: 0 })).header);
+  expect([await clockAt(a), await clockAt(b)]).toEqual([expect.any(Number), undefined]);
+});
+
+it('is not given out by a member that has heard no other clock', async () => {
+  for (const member of [a, b, c]) await cluster.stop(member);
+  await cluster.restart(b);
+  await cluster.elapseUntil(() => b.node!.ready);
+  await expect(take(b)).rejects.toThrow('has heard the clocks of too few others');
+});
+
+it('is not given out within its time to live after a restore', async () => {
+  expect(await take(a)).toBe('applied');
+  await cluster.changeKeyspace(a, { kind: 'rename', name: 'restored', to: 'strong', replaces: true });
+  await cluster.elapse(9000);
+  await expect(take(b)).rejects.toMatchObject({ code: 'LOCK_DELAYED' });
+  await cluster.elapse(1100);
+  expect(await take(b)).toBe('applied');
+});
