@@ -1,3 +1,5 @@
+import { once } from 'node:events';
+import { Readable } from 'node:stream';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type EmbeddedKv, openKv } from './index.ts';
 
@@ -41,6 +43,32 @@ describe('watch', () => {
     }
     expect(await next(slow)).toMatchObject({ value: 10 });
     await slow.return();
+  });
+
+  it.each(['default', 'carts'])('goes on after a value that cannot be decoded, in %s', async (name) => {
+    const keyspace = kv.keyspace(name);
+    await keyspace.set('config', Buffer.from('{'), { contentType: 'application/json' });
+    const errors: unknown[] = [];
+    const skipping = next(keyspace.watch('config', { onUnreadable: (error) => errors.push(error) }));
+    const entries = keyspace.watch('config');
+    const malformed = await next(entries);
+    expect(() => malformed.found && malformed.value).toThrow(expect.objectContaining({ key: 'config' }));
+    await expect.poll(() => errors).toMatchObject([{ key: 'config' }]);
+    await keyspace.set('config', {}, { context: malformed.context });
+    expect([await next(entries), await skipping]).toMatchObject([{ value: {} }, { value: {} }]);
+    await entries.return();
+  });
+
+  it.each(['watch', 'changes'])('ends while it waits if the stream around %s is destroyed', async (method) => {
+    const keyspace = kv.keyspace('strong');
+    for (const error of [undefined, new Error('gone')]) {
+      const items = method === 'watch' ? keyspace.watch('quiet') : keyspace.changes({ prefix: 'quiet' });
+      await items.next();
+      const waiting = items.next();
+      const stream = Readable.from(items).destroy(error);
+      expect(await waiting).toEqual({ done: true, value: undefined });
+      await once(stream, error === undefined ? 'close' : 'error');
+    }
   });
 
   it('serves more keys than a connection has requests, through the restart of every node', async () => {

@@ -25,11 +25,25 @@ export interface ClusterView {
   readonly watching: WatchDependencies;
   readonly locking: LockDependencies;
   readonly dateOffsetMs: ClientPorts['dateOffsetMs'];
-  beginCall(keyspace: string, options: CallOptions, traceparent: string | undefined): KeyspaceCall;
+  /** @param isForLock true for a call that takes, renews or releases a lock */
+  beginCall(keyspace: string, options: CallOptions, traceparent: string | undefined, isForLock?: boolean): KeyspaceCall;
   ticketFor(keyspace: string, key: Uint8Array, mayWait: boolean): Ticket | undefined;
   watchesIn(keyspace: string): KeyWatches;
   observed(version: Version): void;
   warn(code: string, message: string): void;
+}
+
+/** The same cluster, for the keyspace through which locks make their calls. */
+export function viewForLocks(cluster: ClusterView): ClusterView {
+  const { calls, watching, locking, dateOffsetMs } = cluster;
+  return {
+    ...{ calls, watching, locking, dateOffsetMs },
+    beginCall: (keyspace, options, traceparent) => cluster.beginCall(keyspace, options, traceparent, true),
+    ticketFor: (...write) => cluster.ticketFor(...write),
+    watchesIn: (keyspace) => cluster.watchesIn(keyspace),
+    observed: (version) => cluster.observed(version),
+    warn: (code, message) => cluster.warn(code, message),
+  };
 }
 
 type Operation = TrackedCall['operation'];

@@ -77,6 +77,8 @@ export class Cluster implements ClusterView {
   readonly #clock: WriteClock;
   readonly #callClock: CallClock;
   readonly #queue: SendQueue;
+  /** Locks have their own queue, so that a renewal never waits behind the work of its holder. */
+  readonly #lockQueue: SendQueue;
   readonly #writes: KeyQueues;
   readonly #hello: Hello;
   /** The founding id that nodes name in their hello. A cluster that is founded again on empty disks keeps its id, but not this one. */
@@ -95,6 +97,7 @@ export class Cluster implements ClusterView {
   readonly #seeker: KeyspaceSeeker;
   readonly #requests: RequestDriverDependencies;
   readonly #callDependencies: KeyspaceCallDependencies;
+  readonly #lockCallDependencies: KeyspaceCallDependencies;
 
   constructor(ports: ClientPorts, target: Target, { place, understoodWith }: BuildParts) {
     const drawId = (): string => hex(ports.random.bytes(16));
@@ -124,6 +127,7 @@ export class Cluster implements ClusterView {
     const isStrong = (name: string): boolean => this.topology.keyspace(name).mode === 'strong';
     this.locking = { ports, timeoutMs, closed: this.#closed.signal, isStrong };
     this.#queue = new SendQueue(queuePorts);
+    this.#lockQueue = new SendQueue(queuePorts);
     this.#writes = new KeyQueues(queuePorts);
     this.#callDependencies = {
       ...{ ports, clock: this.#clock, topology: () => this.topology, seeker: this.#seeker },
@@ -153,8 +157,16 @@ export class Cluster implements ClusterView {
       seeds: target.nodes,
       replaced: (tried) => this.#replaced(tried),
     };
+    const lockRequests = { ...this.#requests, queue: this.#lockQueue };
+    this.#lockCallDependencies = {
+      ...this.#callDependencies,
+      // The node sets the deadline of a lock: the clock that this client heard last may be behind.
+      clock: { stamp: () => this.#clock.stamp(), deadlineAfter: () => undefined },
+      run: (request, call) => runRequest(lockRequests, request, call),
+    };
     this.watching = {
       ...this.#requests,
+      sessions: this.#sessions,
       seeker: this.#seeker,
       topology: () => this.topology,
       stamp: () => this.#clock.latest,
@@ -188,8 +200,9 @@ export class Cluster implements ClusterView {
   }
 
   /** Begins a call in a keyspace: its time starts here. @throws KvError INVALID_TIMEOUT, ABORTED */
-  beginCall(keyspace: string, options: CallOptions, traceparent: string | undefined): KeyspaceCall {
-    return new KeyspaceCall(this.#callDependencies, keyspace, this.#callClock.begin(options, traceparent));
+  beginCall(keyspace: string, options: CallOptions, traceparent: string | undefined, isForLock = false): KeyspaceCall {
+    const dependencies = isForLock ? this.#lockCallDependencies : this.#callDependencies;
+    return new KeyspaceCall(dependencies, keyspace, this.#callClock.begin(options, traceparent));
   }
 
   /**
@@ -271,6 +284,7 @@ export class Cluster implements ClusterView {
     this.#closed.abort();
     this.#sessions.close();
     this.#queue.close();
+    this.#lockQueue.close();
   }
 
   async #refreshFromAny(): Promise<TopologyState> {

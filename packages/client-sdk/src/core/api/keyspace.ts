@@ -17,6 +17,7 @@ import { increment, type IncrementOptions } from '../operations/increment.ts';
 import type { Run } from '../operations/keyspace-call.ts';
 import { type FetchedPage, ScanWalk } from '../operations/scan-walk.ts';
 import { type PageOptions, type ScanEntry, scanMessage, type ScanOptions, type ScanPage } from '../operations/scan.ts';
+import { stoppable } from '../operations/stoppable.ts';
 import { touch, type TouchOptions } from '../operations/touch.ts';
 import type { CurrentValue, UpdateResult } from '../operations/update.ts';
 import type { SiblingsAnswer } from '../operations/verdict.ts';
@@ -31,7 +32,7 @@ import type { SiblingsEntry } from '../values/siblings.ts';
 import type { EncodedValue } from '../values/value.ts';
 import { AtomicChange } from './atomic-change.ts';
 import { getAtomically, type GetManyOptions } from './atomic-read.ts';
-import { type ClusterView, PreparedCalls } from './calls.ts';
+import { type ClusterView, PreparedCalls, viewForLocks } from './calls.ts';
 import type { KeyspaceOptions, UpdateOptions } from './keyspace-options.ts';
 
 export class Keyspace<Value = unknown, Input = Value> {
@@ -245,16 +246,15 @@ export class Keyspace<Value = unknown, Input = Value> {
   /**
    * Iterates over the states of a key: the present entry, and then newer ones, deletion and expiry included. States may be skipped,
    * but the newest arrives, and never an older one after a newer one. While the cluster is unavailable, the watch waits.
+   * If a value cannot be decoded, reading the `value` of its entry throws, and the watch goes on.
    * @throws KvError during the iteration: `ABORTED`, `CLOSED`, and as `get` if no retry can help
    */
-  async *watch(key: Key, options: WatchOptions = {}): AsyncGenerator<WatchedEntry<Value>, void, undefined> {
-    try {
+  watch(key: Key, options: WatchOptions = {}): AsyncGenerator<WatchedEntry<Value>, void, undefined> {
+    return stoppable((follow) => {
       checkOptions(options, optionNames.watch);
-      const states = this.#cluster.watchesIn(this.name).states(encodeKey(key), options);
-      for await (const watched of states) yield await this.#reader.watchedOf(key, watched);
-    } catch (error) {
-      throw atCaller(error);
-    }
+      const states = this.#cluster.watchesIn(this.name).states(encodeKey(key), { signal: follow(options.signal) });
+      return this.#reader.watchedEntries(key, states, options.onUnreadable);
+    });
   }
 
   /**
@@ -263,13 +263,11 @@ export class Keyspace<Value = unknown, Input = Value> {
    * says `reset` and lists the keys again.
    * @throws KvError during the iteration: `CHANGES_NOT_KEPT`, `INVALID_CURSOR`, and as `watch`
    */
-  async *changes(options: ChangesOptions = {}): AsyncGenerator<Change<Value>, void, undefined> {
-    try {
+  changes(options: ChangesOptions = {}): AsyncGenerator<Change<Value>, void, undefined> {
+    return stoppable((follow) => {
       checkOptions(options, optionNames.changes);
-      yield* changesOf(this.#cluster.watching, this.name, this.#reader, options);
-    } catch (error) {
-      throw atCaller(error);
-    }
+      return changesOf(this.#cluster.watching, this.name, this.#reader, { ...options, signal: follow(options.signal) });
+    });
   }
 
   /**
@@ -297,7 +295,10 @@ export class Keyspace<Value = unknown, Input = Value> {
   }
 
   #locks(): Locks {
-    return new Locks(new Keyspace<Uint8Array>(this.#cluster, this.name, { raw: true }), this.#cluster.locking);
+    return new Locks(
+      new Keyspace<Uint8Array>(viewForLocks(this.#cluster), this.name, { raw: true }),
+      this.#cluster.locking,
+    );
   }
 
   async #fetchPage(options: PageOptions): Promise<FetchedPage<Value | undefined>> {

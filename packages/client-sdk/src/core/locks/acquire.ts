@@ -1,4 +1,4 @@
-/** Takes a lock: watches its key until it has no value, and then writes it on this condition. */
+/** Takes a lock: waits until its key has no value, and then writes it on this condition. */
 import type { Entry } from '../operations/entry-reader.ts';
 import { abortError } from '../routing/call-context.ts';
 import { onAbort } from '../routing/signals.ts';
@@ -72,6 +72,7 @@ export class Locks {
   async #take(wait: Wait): Promise<Lock | undefined> {
     const { key, stop } = wait;
     for (;;) {
+      if (stop.signal.aborted) throw stop.signal.reason as KvError;
       try {
         const free = await this.#whenFree(wait);
         if (free === undefined) return undefined;
@@ -84,7 +85,9 @@ export class Locks {
         if (!(error instanceof KvError)) throw error;
         if (error.outcome === 'unknown') wait.mayHold = true;
         if (error.code === 'CONFLICT') continue;
-        if (!error.retryable) throw error;
+        const isDelayed = error.code === 'LOCK_DELAYED';
+        if (isDelayed && !wait.waits) return undefined;
+        if (!error.retryable && !isDelayed) throw error;
         wait.obstacle = messageOf(error);
         await key.pause(key.retryMs, stop.signal);
       }
@@ -92,19 +95,21 @@ export class Locks {
   }
 
   /**
-   * Returns the entry once it has no value, or the value of an earlier try of this call. Each try needs a new watch: one
-   * that skipped another holder's states would not report "no value" a second time.
+   * Returns the entry once the lock is free. It begins with a read, which soon asks another node if one is silent. Each try needs a new
+   * watch: one that skipped another holder's states would not report "no value" a second time.
    */
   async #whenFree(wait: Wait): Promise<Entry<Uint8Array> | undefined> {
+    const { key } = wait;
     const { name } = this.#store;
-    for await (const entry of this.#store.watch(wait.key.name, { signal: wait.stop.signal })) {
-      if (!this.#dependencies.isStrong(name)) {
-        throw new KvError('NOT_SUPPORTED', `a lock needs a strong keyspace, and ${name} is eventual`);
-      }
-      if (!entry.found || wait.key.isOurs(entry)) return entry;
-      if (!wait.waits) break;
-      wait.obstacle = 'somebody else holds it';
+    const { signal } = wait.stop;
+    const present = await this.#store.getEntry(key.name, { signal });
+    if (!this.#dependencies.isStrong(name)) {
+      throw new KvError('NOT_SUPPORTED', `a lock needs a strong keyspace, and ${name} is eventual`);
     }
+    if (key.isFree(present)) return present;
+    if (!wait.waits) return undefined;
+    wait.obstacle = 'somebody else holds it';
+    for await (const entry of this.#store.watch(key.name, { signal })) if (key.isFree(entry)) return entry;
     return undefined;
   }
 }

@@ -24,12 +24,17 @@ export interface Lock extends AsyncDisposable {
   release(): Promise<boolean>;
 }
 
+/** A lock that is released within this time costs no watch. No lock has a shorter time to live. */
+const watchAfterMs = 100;
+
 export class HeldLock implements Lock {
   readonly name: Key;
   readonly token: bigint;
   readonly #key: LockKey;
   readonly #ports: LockDependencies['ports'];
   readonly #over = new AbortController();
+  /** Aborting it ends the pause before the next renewal. */
+  #pause = new AbortController();
   readonly #forgetClient: () => void;
   #lease: Lease;
   #expiry: Timer | undefined;
@@ -47,6 +52,7 @@ export class HeldLock implements Lock {
     this.#forgetClient = onAbort(closed, () => this.#end(closedError()));
     this.#extend(lease);
     void this.#renewAlways();
+    void this.#watch();
   }
 
   get signal(): AbortSignal {
@@ -70,8 +76,9 @@ export class HeldLock implements Lock {
     /** Undefined after a conflict: an earlier renewal may have been made although its answer did not arrive. */
     let version: string | undefined = this.#lease.version;
     for (let renewAt = this.#lease.renewAt; ; ) {
-      await this.#key.pause(renewAt - clock.monotonicMs(), signal);
+      await this.#key.pause(renewAt - clock.monotonicMs(), this.#pause.signal);
       if (signal.aborted) return;
+      if (this.#pause.signal.aborted) this.#pause = new AbortController();
       try {
         version ??= await this.#key.ownVersion(signal);
         if (version === undefined)
@@ -82,9 +89,19 @@ export class HeldLock implements Lock {
         this.#failure = error;
         if (!(error instanceof KvError && (error.retryable || error.code === 'CONFLICT'))) return this.#expire();
         if (error.code === 'CONFLICT') version = undefined;
-        else renewAt = clock.monotonicMs() + this.#key.retryMs;
+        renewAt = clock.monotonicMs() + (error.code === 'CONFLICT' ? 0 : this.#key.retryMs);
       }
     }
+  }
+
+  /** Renews at once if the key is deleted or its keyspace is replaced, so that the holder learns of it before the next one begins. */
+  async #watch(): Promise<void> {
+    const { signal } = this.#over;
+    await this.#key.pause(watchAfterMs, signal);
+    if (signal.aborted) return;
+    // The renewal finds out whether a failure of the watch concerns the lock.
+    await this.#key.whenTaken(signal).catch(() => undefined);
+    this.#pause.abort();
   }
 
   #extend(lease: Lease): void {
@@ -108,5 +125,6 @@ export class HeldLock implements Lock {
     this.#expiry?.cancel();
     this.#forgetClient();
     this.#over.abort(reason);
+    this.#pause.abort();
   }
 }

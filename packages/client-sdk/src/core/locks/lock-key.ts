@@ -2,6 +2,7 @@
  * A lock is a key of a strong keyspace with a time to live. Every write to it is conditional, and its value names the
  * call that holds it. So a call can find out whether a write with an unknown outcome was made.
  */
+import { lockContentType } from '@kv/wire/internal';
 import type { Entry } from '../operations/entry-reader.ts';
 import { pause } from '../routing/signals.ts';
 import { hex } from '../transport/client-hello.ts';
@@ -65,6 +66,16 @@ export class LockKey {
     return entry.found && entry.value.length === own.length && entry.value.every((byte, at) => byte === own[at]);
   }
 
+  /** True if the key has no value, or the value of an earlier try of this call. */
+  isFree(entry: Entry<Uint8Array>): boolean {
+    return !entry.found || this.isOurs(entry);
+  }
+
+  /** Resolves when the key is seen without the value of this call. @throws KvError as `watch` */
+  async whenTaken(signal: AbortSignal): Promise<void> {
+    for await (const entry of this.#store.watch(this.name, { signal })) if (!this.isOurs(entry)) return;
+  }
+
   /** Returns the version of the key, or undefined if this call does not hold it. @throws KvError */
   async ownVersion(signal?: AbortSignal): Promise<string | undefined> {
     const entry = await this.#store.getEntry(this.name, { signal });
@@ -82,7 +93,7 @@ export class LockKey {
     const now = this.#dependencies.ports.clock.monotonicMs();
     const endsAt = now + trustedShare * ttlMs;
     const timeoutMs = Math.max(1, Math.min(Math.ceil((until ?? endsAt) - now), this.#dependencies.timeoutMs));
-    const options = { ifMatch, ttlMs, timeoutMs, signal, contentType: 'application/json' };
+    const options = { ifMatch, ttlMs, timeoutMs, signal, contentType: lockContentType };
     const { version } = await this.#store.set(this.name, this.#value, options);
     return { version, renewAt: now + renewShare * ttlMs, endsAt };
   }

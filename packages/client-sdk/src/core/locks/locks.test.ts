@@ -1,6 +1,7 @@
 /** Locks against a store that loses chosen requests and answers, in virtual time. The simulator runs them against real nodes. */
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Entry } from '../operations/entry-reader.ts';
+import { pause } from '../routing/signals.ts';
 import { KvError } from '../values/errors.ts';
 import type { WriteResult } from '../values/receipt.ts';
 import { type LockOptions, Locks } from './acquire.ts';
@@ -14,6 +15,12 @@ interface Fault {
 }
 
 const sleep = (ms: number) => new Promise((wake) => setTimeout(wake, ms));
+const timers = {
+  set(ms: number, run: () => void) {
+    const timer = setTimeout(run, ms);
+    return { cancel: () => clearTimeout(timer) };
+  },
+};
 const ttlMs = 3000;
 
 let held: { value: Uint8Array; version: string; expiresAt: number } | undefined;
@@ -46,7 +53,7 @@ const store: LockStore = {
   set: (_, value, { ifMatch }) => change(ifMatch, value),
   delete: (_, { ifMatch }) => change(ifMatch),
   async *watch(_, { signal }) {
-    for (let last: string | undefined; ; await sleep(10)) {
+    for (let last: string | undefined; ; await pause(timers, 10, signal)) {
       if (signal.aborted) throw new KvError('ABORTED', 'aborted');
       const now = entry();
       if (now.version !== last) yield now;
@@ -60,12 +67,6 @@ beforeEach(() => {
   vi.useFakeTimers();
   [held, writes, faults, closed] = [undefined, 0, [], new AbortController()];
   let ids = 0;
-  const timers = {
-    set(ms: number, run: () => void) {
-      const timer = setTimeout(run, ms);
-      return { cancel: () => clearTimeout(timer) };
-    },
-  };
   const random = { next: () => 0.5, bytes: (count: number) => new Uint8Array(count).fill((ids += 1)) };
   const ports = { clock: { wallMs: () => 0, monotonicMs: () => Date.now() }, timers, random };
   locks = new Locks(store, { ports, timeoutMs: 5000, closed: closed.signal, isStrong: () => true });
@@ -163,6 +164,13 @@ describe('a held lock', () => {
     expect(first.signal.reason).toMatchObject({ code: 'LOCK_LOST' });
     expect(await settled(first.release())).toBe(false);
     expect([second.signal.aborted, entry().found]).toEqual([false, true]);
+  });
+
+  it('notices a removal long before its next renewal', async () => {
+    const lock = await take();
+    held = undefined;
+    await pass(200);
+    expect(lock.signal.reason).toMatchObject({ code: 'LOCK_LOST' });
   });
 
   it('is released after a renewal whose answer was lost, and then leaves no timer', async () => {

@@ -10,7 +10,7 @@ import {
 } from '@kv/wire';
 import type { Judge, Request, Verdict } from '../routing/request.ts';
 import type { Route } from '../routing/topology-view.ts';
-import type { WriteClock } from '../routing/write-clock.ts';
+import type { WriteTime } from '../routing/write-clock.ts';
 import { KvError } from '../values/errors.ts';
 import { type Key, keyText } from '../values/key.ts';
 import { clientReceipt, type NameOf, type Receipt } from '../values/receipt.ts';
@@ -54,7 +54,7 @@ export function lowestKey(keys: readonly Uint8Array[]): Uint8Array {
 
 /** The answer is a conflict as an error to throw, because the request driver retries on errors of its own. */
 export function atomicChangeRequest(
-  clock: WriteClock,
+  clock: WriteTime,
   to: Route,
   parts: readonly NamedPart[],
 ): Request<AtomicResult | KvError> {

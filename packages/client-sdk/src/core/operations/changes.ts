@@ -8,11 +8,11 @@ import { toBase64url } from '../values/base64url.ts';
 import { KvError } from '../values/errors.ts';
 import { decodeKey, encodePrefix, type Key } from '../values/key.ts';
 import type { EntryReader } from './entry-reader.ts';
-import { decodeCursor, type ScanBounds, type ScanEntry } from './scan.ts';
+import { decodeCursor, type ScanEntry } from './scan.ts';
 import { noAnswer } from './verdict.ts';
 import type { WatchDependencies, WatchOptions } from './watch.ts';
 
-export interface ChangesOptions extends WatchOptions, Pick<ScanBounds, 'onUnreadable'> {
+export interface ChangesOptions extends WatchOptions {
   /** Only keys with this prefix. Default: all keys. */
   readonly prefix?: Key | undefined;
   /** The cursor of a change, from any process, with the same prefix. Default: the present keys are listed first. */

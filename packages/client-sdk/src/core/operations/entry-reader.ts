@@ -3,6 +3,7 @@ import { formatVersion } from '@kv/quorum';
 import { decodeFoundSiblings, type KeyspaceMode, type KeyState, type WatchedValue } from '@kv/wire';
 import type { ClientPorts } from '../transport/ports.ts';
 import { absentVersion } from '../values/conditions.ts';
+import { KvError } from '../values/errors.ts';
 import type { Key } from '../values/key.ts';
 import type { KeyspaceValues, MaybePromise } from '../values/keyspace-values.ts';
 import { clientReceipt, type Receipt } from '../values/receipt.ts';
@@ -17,7 +18,7 @@ import {
 } from '../values/siblings.ts';
 import type { DescribedEntry, ScanEntry } from './scan.ts';
 import { type ReadAnswer, type SiblingsAnswer, siblingsIn, type VersionedValue } from './verdict.ts';
-import type { WatchedState } from './watch.ts';
+import type { WatchedState, WatchOptions } from './watch.ts';
 
 export type Entry<Value> =
   | {
@@ -100,8 +101,23 @@ export class EntryReader<Value> {
     return { found: true, ...newest, key, value: this.#oneOf(read), context, receipt };
   }
 
+  /** Decodes the states of a watched key. A state that cannot be decoded does not end the watch: a later one may mend it. */
+  async *watchedEntries(
+    key: Key,
+    states: AsyncIterable<WatchedState>,
+    onUnreadable: WatchOptions['onUnreadable'],
+  ): AsyncGenerator<WatchedEntry<Value>, void, undefined> {
+    for await (const watched of states) {
+      const entry = await this.#watchedOf(key, watched).catch((error: unknown) => {
+        if (!(error instanceof KvError)) throw error;
+        return onUnreadable === undefined ? unreadableEntry<Value>(key, watched, error) : void onUnreadable(error);
+      });
+      if (entry !== undefined) yield entry;
+    }
+  }
+
   /** @throws KvError as {@link scannedOf} */
-  async watchedOf(key: Key, { state, route }: WatchedState): Promise<WatchedEntry<Value>> {
+  async #watchedOf(key: Key, { state, route }: WatchedState): Promise<WatchedEntry<Value>> {
     const { version, context } = state;
     const receipt = clientReceipt(state.receipt, route.nameOf);
     const siblings = state.values.map(versionedValue);
@@ -192,6 +208,16 @@ export class EntryReader<Value> {
     if (this.#resolve === undefined) throw unresolved(read);
     return resolved(this.#resolve, read);
   }
+}
+
+/** An entry whose `value` and `siblings` throw the error. Its version or context lets the caller replace the value. */
+function unreadableEntry<Value>(key: Key, { state, route }: WatchedState, error: KvError): WatchedEntry<Value> {
+  const newest = describedSibling(versionedValue(state.values.at(-1) as WatchedValue));
+  const receipt = clientReceipt(state.receipt, route.nameOf);
+  const entry = { found: true, key, ...newest, context: contextText(state.context), receipt };
+  const throwing = { get: (): never => fail(error) };
+  const fields = route.conflict === 'siblings' ? { value: throwing, siblings: throwing } : { value: throwing };
+  return Object.defineProperties(entry, fields) as WatchedEntry<Value>;
 }
 
 function versionedValue({ version, contentType, deadline, value: bytes }: WatchedValue): VersionedValue {

@@ -8,10 +8,11 @@
 import type { RequestedQuorum, Version } from '@kv/quorum';
 import type { ConflictRule, Message, Scan, ScanReply, TopologyKeyspace } from '@kv/wire';
 import { type CallContext, within } from '../routing/call-context.ts';
+import { KeyspaceGone } from '../routing/keyspace-gone.ts';
 import type { KeyspaceSeeker } from '../routing/keyspace-seeker.ts';
 import type { Judge, Request } from '../routing/request.ts';
 import type { Route, TopologyView } from '../routing/topology-view.ts';
-import type { WriteClock } from '../routing/write-clock.ts';
+import type { WriteTime } from '../routing/write-clock.ts';
 import { hex } from '../transport/client-hello.ts';
 import type { ClientPorts } from '../transport/ports.ts';
 import { conditionOf, refuseCondition } from '../values/conditions.ts';
@@ -38,7 +39,7 @@ const maxReplicaLagMs = 15 * 60_000;
 
 export interface KeyspaceCallDependencies {
   readonly ports: Pick<ClientPorts, 'clock' | 'timers' | 'random' | 'dateOffsetMs'>;
-  readonly clock: WriteClock;
+  readonly clock: WriteTime;
   readonly updates: KeyQueues;
   readonly seeker: Pick<KeyspaceSeeker, 'idOf' | 'seek'>;
   /** Returns the current topology. */
@@ -54,6 +55,8 @@ export class KeyspaceCall {
   readonly keyspace: string;
   readonly #dependencies: KeyspaceCallDependencies;
   readonly #callContext: CallContext;
+  /** The id of the keyspace in which the call began. What it has read there must not be written to another one. */
+  #keyspaceId: number | undefined;
 
   constructor(dependencies: KeyspaceCallDependencies, keyspace: string, callContext: CallContext) {
     this.#dependencies = dependencies;
@@ -67,6 +70,7 @@ export class KeyspaceCall {
 
   /** Looks for the keyspace. As {@link KeyspaceSeeker.seek}. */
   seek(gone?: number): Promise<void> {
+    this.#keyspaceId = undefined;
     return this.#dependencies.seeker.seek(this.keyspace, this.#callContext, gone);
   }
 
@@ -266,7 +270,10 @@ export class KeyspaceCall {
    */
   #route(key: Uint8Array, quorum: RequestedQuorum, { sloppy }: CallOptions): Route {
     const route = this.#dependencies.topology().route(this.keyspace, key, quorum);
-    const { mode, conflict } = route;
+    const { mode, conflict, keyspaceId } = route;
+    if (keyspaceId !== (this.#keyspaceId ??= keyspaceId)) {
+      throw new KeyspaceGone(this.#keyspaceId, new KvError('UNKNOWN_KEYSPACE', 'another keyspace has taken the name'));
+    }
     if (sloppy !== true || (mode === 'eventual' && conflict !== 'siblings')) return route;
     const why = `keyspace ${this.keyspace} ${mode === 'strong' ? 'is strong' : 'has siblings'}`;
     throw new KvError('NOT_SUPPORTED', `${why}: only owners of the key count, so a request cannot be sloppy`);

@@ -182,6 +182,7 @@ const lasting: ReadonlySet<string> = new Set<KvErrorCode>([
   'INVALID_LIMIT',
   'INVALID_CURSOR',
   'CHANGES_NOT_KEPT',
+  'LOCK_DELAYED',
   'INVALID_QUORUM',
   'INVALID_CONTEXT',
   'UNKNOWN_KEYSPACE',

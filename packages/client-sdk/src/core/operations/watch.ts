@@ -19,11 +19,14 @@ import { Poller, type PollerDependencies, pollWaitMs } from '../routing/poller.t
 import type { Verdict } from '../routing/request.ts';
 import { onAbort } from '../routing/signals.ts';
 import type { Route } from '../routing/topology-view.ts';
+import type { KvError } from '../values/errors.ts';
 import { noAnswer } from './verdict.ts';
 
 export interface WatchOptions {
   /** Ends the watch: the iteration throws `ABORTED`. */
   readonly signal?: AbortSignal | undefined;
+  /** Gets the error of each value that cannot be decoded. The watch then leaves this value out. */
+  readonly onUnreadable?: ((error: KvError) => void) | undefined;
 }
 
 export interface WatchDependencies extends PollerDependencies {
@@ -44,6 +47,7 @@ class KeyWatch {
   /** False until a poll has carried the key. Earlier replies may be older than the watch. */
   isAsked = false;
   #last: StateMark | undefined;
+  #lastKeyspaceId: number | undefined;
   #newest: WatchedState | undefined;
   #failure: { readonly error: unknown } | undefined;
   #wake: (() => void) | undefined;
@@ -64,8 +68,13 @@ class KeyWatch {
       if (this.#failure !== undefined) throw this.#failure.error;
       const newest = this.#newest;
       this.#newest = undefined;
-      if (newest !== undefined && isNews(this.#last, newest.state)) {
+      // Another keyspace may have taken the name. Its versions cannot be compared with those of the earlier one.
+      if (
+        newest !== undefined &&
+        (newest.route.keyspaceId !== this.#lastKeyspaceId || isNews(this.#last, newest.state))
+      ) {
         this.#last = markOf(newest.state);
+        this.#lastKeyspaceId = newest.route.keyspaceId;
         return newest;
       }
       await new Promise<void>((wake) => (this.#wake = wake));

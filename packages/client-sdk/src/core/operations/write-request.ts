@@ -6,7 +6,7 @@ import type { Version } from '@kv/quorum';
 import type { ChangeTo, Message, Put } from '@kv/wire';
 import type { Judge, Request } from '../routing/request.ts';
 import type { Route } from '../routing/topology-view.ts';
-import type { WriteClock } from '../routing/write-clock.ts';
+import type { WriteTime } from '../routing/write-clock.ts';
 import type { EncodedValue } from '../values/value.ts';
 
 /** Adds to the number that the key has. */
@@ -33,12 +33,12 @@ export interface WriteKind<Write extends Written, Result> {
 export class WriteRequest<Write extends Written, Result> implements Request<Result> {
   readonly kind = 'write';
   readonly to: Route;
-  readonly #clock: WriteClock;
+  readonly #clock: WriteTime;
   readonly #write: Write;
   readonly #kind: WriteKind<Write, Result>;
   #expiry: Expiry | undefined;
 
-  constructor(clock: WriteClock, to: Route, write: Write, kind: WriteKind<Write, Result>) {
+  constructor(clock: WriteTime, to: Route, write: Write, kind: WriteKind<Write, Result>) {
     this.#clock = clock;
     this.to = to;
     this.#write = write;

@@ -16,7 +16,7 @@ import type { Route, TopologyView } from './topology-view.ts';
 
 export interface PollerDependencies {
   readonly ports: Pick<ClientPorts, 'clock' | 'timers' | 'random'>;
-  readonly sessions: Pick<Sessions, 'with' | 'bestFirst' | 'foundSilent'>;
+  readonly sessions: Pick<Sessions, 'with' | 'bestFirst' | 'foundSilent' | 'checkLink'>;
   readonly seeker: Pick<KeyspaceSeeker, 'idOf' | 'seek'>;
   readonly stamp: () => Stamp;
   readonly topology: () => TopologyView;
@@ -31,10 +31,12 @@ export interface Poll<Reply> {
   readonly mayRetry?: () => boolean;
 }
 
-/** How long a poll waits for news. A node that dies silently is noticed after this and {@link answerWithinMs}. */
+/** How long a poll waits for news. A node that dies silently is noticed soon after this. */
 export const pollWaitMs = 5000;
 /** The time for an answer, beside the wait. */
 const answerWithinMs = 5000;
+/** A node gets a ping if its answer is this late. It is left if it stays silent for twice as long, beside the round trip. */
+const pingAfterMs = 500;
 const maxBackoffMs = 500;
 /** A key may lack a majority at every node. So a stalled watcher moves only this often. */
 const moveEveryMs = 10_000;
@@ -58,13 +60,14 @@ export class Poller {
   /** @throws KvError for a failure that no retry can mend */
   async ask<Reply extends { readonly stalled: boolean }>(poll: Poll<Reply>): Promise<[Reply, Route]> {
     const { sessions, replaced } = this.#dependencies;
-    /** The id of the keyspace, once a node has said that it no longer exists. */
-    let gone: number | undefined;
+    /** The last route for which a node has said that its keyspace no longer exists. */
+    let gone: Route | undefined;
     let rejections = 0;
     for (let failures = 0; ; failures += 1) {
       if (failures > 1) await this.#backOff(failures, poll.signal);
-      if (poll.signal?.aborted === true) throw abortError({ signal: poll.signal });
-      const route = await this.#route(gone, poll.signal);
+      throwIfAborted(poll);
+      const route = await this.#route(gone?.keyspaceId, poll.signal);
+      throwIfAborted(poll);
       if (failures > 0 && poll.mayRetry?.() === false) throw abortError({ signal: undefined });
       if (route === undefined) continue;
       const session = sessions.with((this.#address ??= this.#choose(route)));
@@ -73,7 +76,8 @@ export class Poller {
       if (verdict.type === 'settled') return [this.#heard(verdict.result), route];
       const { error } = verdict;
       if (poll.mayRetry?.() === false) throw error;
-      if (error.code === 'UNKNOWN_KEYSPACE' && gone !== route.keyspaceId) gone = route.keyspaceId;
+      // The keyspace may have lost its name and got it back. Then its id is the same, and only the epoch differs.
+      if (error.code === 'UNKNOWN_KEYSPACE' && gone?.epoch !== route.epoch) gone = route;
       // One node may not have heard of a new token yet.
       else if (verdict.type === 'refused' || (error.code === 'UNAUTHENTICATED' && ++rejections > 2)) throw error;
       const fatal = replaced(() => route.addresses);
@@ -129,6 +133,7 @@ export class Poller {
     return new Promise((resolve) => {
       const end = (verdict: Verdict<Reply>): void => {
         timer.cancel();
+        suspicion.cancel();
         forgetSignal();
         resolve(verdict);
       };
@@ -137,9 +142,17 @@ export class Poller {
         end(verdict);
       };
       const forgetSignal = onAbort(signal, () => giveUp({ type: 'refused', error: abortError({ signal }) }));
-      const timer = ports.timers.set(deadlineMs, () => {
+      const foundSilent = (): void => {
         sessions.foundSilent(session.address);
-        giveUp(tryAgain('TIMEOUT', `no answer within ${deadlineMs} ms`));
+        giveUp(tryAgain('TIMEOUT', `${session.address} did not answer in time`));
+      };
+      const timer = ports.timers.set(deadlineMs, foundSilent);
+      let suspicion = ports.timers.set(message.waitMs + pingAfterMs, () => {
+        const { heardAt, quickestMs } = session;
+        sessions.checkLink(session.address);
+        suspicion = ports.timers.set(Math.min(answerWithinMs, 2 * (pingAfterMs + quickestMs)), () => {
+          if (session.heardAt === heardAt) foundSilent();
+        });
       });
       const pending = session.ask({
         message: () => message,
@@ -156,6 +169,10 @@ export class Poller {
       });
     });
   }
+}
+
+function throwIfAborted({ signal }: Pick<Poll<never>, 'signal'>): void {
+  if (signal?.aborted === true) throw abortError({ signal });
 }
 
 function tryAgain(code: KvError['code'], message: string): Verdict<never> {

@@ -27,6 +27,9 @@ interface HeardClock {
   readonly monotonicMs: number;
 }
 
+/** The part of the clock that a write uses. */
+export type WriteTime = Pick<WriteClock, 'stamp' | 'deadlineAfter'>;
+
 export class WriteClock {
   readonly #clock: Clock;
   readonly #newActor: () => string;

@@ -1,5 +1,6 @@
 /** Messages for older nodes. A node refuses a message that has a field it does not know, so that field is left out. */
 import { features, type Message, type PutSibling, splitTrace, unpackQuorum } from '@kv/wire';
+import { lockContentType } from '@kv/wire/internal';
 import { KvError } from '../values/errors.ts';
 
 /**
@@ -15,6 +16,13 @@ export function understoodWith(known: number, message: Message): Message {
   }
   if ('waitMs' in message && (known & features.watches) === 0)
     throw new Error('watches need release 0.3.0 on all members');
+  if (
+    message.type === 'change' &&
+    message.to.type === 'put' &&
+    message.to.contentType === lockContentType &&
+    (known & features.watches) === 0
+  )
+    throw new KvError('MEMBERS_TOO_OLD', 'locks need release 0.3.0 on all members');
   if (message.type === 'scan' && message.order !== undefined && (known & features.orderedScans) === 0) {
     const remedy = 'upgrade all members, or scan without an order';
     throw new KvError('MEMBERS_TOO_OLD', `the release on this node has no ordered scans: ${remedy}`);

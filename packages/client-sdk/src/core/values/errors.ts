@@ -44,6 +44,7 @@ import type { Sibling } from './siblings.ts';
  * - `CONFLICT`: the condition of a change did not hold; nothing was changed. `version` is the key's current version.
  *   After an atomic change, `keys` names the keys that failed.
  * - `LOCK_LOST`: the reason of a lock's signal: the lock could not be renewed, or was removed.
+ * - `LOCK_DELAYED`: a write of a lock came too soon after a rename or restore of its keyspace. `lock` waits instead.
  * - `BUSY`: the nodes were overloaded; the call was not begun.
  * - `QUEUE_FULL`: the client's send queue is full; the call was not begun.
  * - `OPERATION_FORGOTTEN`: so many changes of the key, or of keyspaces, came after this one that no node remembers it;
@@ -104,6 +105,7 @@ export type KvErrorCode =
   | 'INVALID_CONDITION'
   | 'CONFLICT'
   | 'LOCK_LOST'
+  | 'LOCK_DELAYED'
   | 'BUSY'
   | 'QUEUE_FULL'
   | 'OPERATION_FORGOTTEN'

@@ -30,7 +30,7 @@ export const optionNames: Readonly<
   increment: ['timeoutMs', 'signal', 'ttlMs'],
   atomic: ['timeoutMs', 'signal'],
   getAtomic: ['timeoutMs', 'signal'],
-  watch: ['signal'],
+  watch: ['signal', 'onUnreadable'],
   changes: ['prefix', 'cursor', 'signal', 'onCursor', 'onUnreadable'],
   scan: `${ofCalls} prefix range order values limit pageSize cursor onUnreadable`.split(' '),
   lock: ['ttlMs', 'signal', 'timeoutMs', 'holder'],

@@ -1,0 +1,65 @@
+/** The requests of a lock beside a frozen node and beside other work. */
+import { features, type Message } from '@kv/wire';
+import { beforeEach, expect, it } from 'vitest';
+import { FakeCluster } from '../../testing/fake-cluster.ts';
+
+let cluster: FakeCluster;
+const version = { ms: 1, counter: 0, actor: '1'.repeat(32) };
+
+/** If true, the first node that gets a request stops answering, and keeps its connections. */
+let freezes: boolean;
+
+beforeEach(() => {
+  freezes = true;
+  cluster = new FakeCluster();
+  const [eventual] = cluster.topology().keyspaces;
+  cluster.further.push({ ...eventual!, id: 2, name: 'locks', mode: 'strong', sloppy: false });
+  for (const node of cluster.nodes) node.features |= features.watches;
+  const receipt = cluster.receipt(2, 2);
+  cluster.everywhere((message, node): Message | 'silence' => {
+    if (freezes && !cluster.nodes.some(({ isDumb }) => isDumb)) node.isDumb = true;
+    if (node.isDumb) return 'silence';
+    if (message.type === 'get') return { type: 'get-reply', found: 'absent', receipt };
+    if (message.type === 'change') return { type: 'change-reply', outcome: 'applied', version, receipt };
+    if (message.type !== 'watch' || message.add.length === 0) return 'silence';
+    const states = message.add.map((key) => ({ key, values: [], receipt }));
+    return { type: 'watch-reply', watcher: 1, sent: 1, states, refused: [], stalled: false };
+  });
+});
+
+async function millisecondsOf(call: Promise<unknown>): Promise<number> {
+  const began = cluster.time.clock.monotonicMs();
+  expect(await cluster.settle(call)).toBeDefined();
+  return cluster.time.clock.monotonicMs() - began;
+}
+
+it.each(['tryLock', 'lock'] as const)(
+  '%s gets a free lock soon, and leaves its deadline to the node',
+  async (method) => {
+    const kv = await cluster.connect();
+    expect(await millisecondsOf(kv.keyspace('locks')[method]('name'))).toBeLessThan(1000);
+    const [change] = cluster.nodes.flatMap((node) => node.got('change'));
+    expect(change).toMatchObject({ to: { ttlMs: 10_000 } });
+    expect(change!.deadline).toBeUndefined();
+    await kv.close();
+  },
+);
+
+it('a watch soon moves to another node', async () => {
+  const kv = await cluster.connect();
+  expect(await millisecondsOf(kv.keyspace('locks').watch('name').next())).toBeLessThan(2000);
+  await kv.close();
+});
+
+it('a lock does not wait behind the other writes of its client', async () => {
+  freezes = false;
+  for (const node of cluster.nodes) node.worksForMs = 100;
+  const kv = await cluster.connect();
+  const locks = kv.keyspace('locks');
+  let written = 0;
+  const writes = Array.from({ length: 1000 }, (_, row) => locks.set(`row/${row}`, row).then(() => (written += 1)));
+  await cluster.settle(locks.lock('name'));
+  expect(written).toBeLessThan(300);
+  await cluster.settle(Promise.all(writes));
+  await kv.close();
+});
