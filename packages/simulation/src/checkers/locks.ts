@@ -12,7 +12,7 @@ export interface Tenure {
   endedAt?: number;
 }
 
-/** @param steadyUntil the virtual time at which the first clock of a node is set, which can end a lock early */
+/** @param steadyUntil the virtual time from which most clocks may be wrong, which can end a lock early */
 export function checkLocks(tenures: readonly Tenure[], steadyUntil: number): Violation[] {
   const byToken = tenures.toSorted((a, b) => Number(a.token - b.token));
   return byToken.flatMap((lower, index) =>

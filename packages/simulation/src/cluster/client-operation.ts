@@ -45,6 +45,8 @@ export const nothingKnown: KnownSiblings = { context: undefined, values: [] };
 
 export type IntentCondition =
   | { readonly type: 'absent' }
+  /** The key must have no value, and no write after this version. */
+  | { readonly type: 'absent-since'; readonly version: Version }
   /** The key must have a value with this version. */
   | { readonly type: 'version'; readonly version: Version };
 

@@ -71,6 +71,8 @@ export type StrongOutcome = 'found' | 'absent' | 'failed' | 'applied' | 'conflic
 
 /** The condition of a write. */
 export type WriteCondition =
+  /** The key has no value, and was not written after this version. */
+  | { readonly type: 'absent-since'; readonly version: Version }
   | { readonly type: 'version'; readonly version: Version }
   /** The fingerprint of a value; `undefined`: the key must be absent. */
   | { readonly type: 'value'; readonly value: string | undefined };
@@ -227,6 +229,7 @@ function describeTerms(operation: DescribedRecord): string {
   const { condition } = operation;
   if (condition === undefined) return '';
   if (condition.type === 'version') return ` if ${shortVersion(condition.version)}`;
+  if (condition.type === 'absent-since') return ` if absent since ${shortVersion(condition.version)}`;
   return ` if ${condition.value ?? 'absent'}`;
 }
 

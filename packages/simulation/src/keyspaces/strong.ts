@@ -1,4 +1,5 @@
 /** A linearizable keyspace with compare-and-set. It has few keys, so that operations contend. */
+import { absentSince } from '../checkers/absent-since.ts';
 import { counting } from '../checkers/counting.ts';
 import { linearizability } from '../checkers/linearizability/linearizability.ts';
 import { readsOfScans } from '../checkers/reads-of-scans.ts';
@@ -30,7 +31,10 @@ export const strong: KeyspaceKind = {
     const deletes = random.chance(keyspace.deleteShare);
     const stamped = random.chance(keyspace.stampedShare);
     const conditional = random.chance(keyspace.conditionShare);
-    const condition = random.pick(['absent', 'seen', 'seen', 'seen'] as const);
+    const usual = random.pick(['absent', 'seen', 'seen', 'seen'] as const);
+    const condition = random.fork(`since/${id}`).chance(keyspace.absentSinceShare ?? 0)
+      ? ('absent-since' as const)
+      : usual;
     const value = drawValue(random, id, valueBytes);
     const common = { keyspaceId: keyspace.id, key, stamped, quorum: undefined };
     if (reads) return { kind: 'get', ...common };
@@ -49,7 +53,8 @@ export const strong: KeyspaceKind = {
     const isCount = ({ key }: StrongRecord): boolean => isCounter(history.keyspace, key);
     const values = [...history.operations, ...scanned].filter((record) => !isCount(record));
     // Scans return only the fingerprint of a counter, so they are left out of its check.
-    return [...linearizability(values), ...counting(history.operations.filter(isCount))];
+    const unnoticed = history.forgetsAfterMs === undefined ? absentSince(history.operations) : [];
+    return [...linearizability(values), ...counting(history.operations.filter(isCount)), ...unnoticed];
   },
 };
 

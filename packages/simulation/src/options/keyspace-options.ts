@@ -40,6 +40,8 @@ export interface KeyspaceOptions {
   readonly ttlMs: number;
   /** The share of writes in a strong keyspace that require the key to be absent, or as its client last saw it. */
   readonly conditionShare: number;
+  /** The share of the conditions that are `absent-since`. Default 0. */
+  readonly absentSinceShare?: number;
 }
 
 /** The cluster for which a keyspace is drawn. */

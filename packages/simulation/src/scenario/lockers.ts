@@ -24,19 +24,26 @@ export class Lockers {
   readonly tenures: Tenure[] = [];
   readonly #dependencies: ClientsDependencies;
   readonly #ttlMs: number;
-  /** From the beginning of the faults to the first one that sets the clock of a node. */
+  /** From the beginning of the faults to the first one after which most clocks may be wrong. */
   readonly #steadyMs: number;
   #beganAt = 0;
   readonly #stop = new AbortController();
   readonly #defects: Violation[] = [];
 
-  constructor(dependencies: ClientsDependencies, options: ScenarioOptions, plan: readonly FaultEpisode[]) {
+  /** @param wrong the minority of the nodes whose clocks may be wrong at any time */
+  constructor(
+    dependencies: ClientsDependencies,
+    options: ScenarioOptions,
+    plan: readonly FaultEpisode[],
+    wrong: ReadonlySet<string>,
+  ) {
     this.#dependencies = dependencies;
     // The error of the clocks must be small against the time to live.
     this.#ttlMs = Math.ceil(dependencies.random.logBetween(1000, 5000)) + 10 * options.clockSpreadMs;
     const setsClock = (fault: FaultEpisode): boolean =>
-      fault.kind === 'restart' ||
-      ((fault.kind === 'clock-jump' || fault.kind === 'clock-skew') && !fault.machine.startsWith('client'));
+      (fault.kind === 'restart' || fault.kind === 'clock-jump' || fault.kind === 'clock-skew') &&
+      !fault.machine.startsWith('client') &&
+      !wrong.has(fault.machine);
     this.#steadyMs = Math.min(...[...plan.filter(setsClock), ...options.leaps].map(({ at }) => at));
   }
 

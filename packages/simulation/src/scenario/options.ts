@@ -151,3 +151,9 @@ function drawDisk(random: SeededRandom): DiskOptions {
     slowReadMs: random.pick([5, 50]),
   };
 }
+
+/** In half of the seeds, half of the conditions in a strong keyspace are `absent-since`. */
+export function withAbsentSince(options: ScenarioOptions, random: SeededRandom): ScenarioOptions {
+  if (random.chance(0.5)) return options;
+  return { ...options, keyspaces: options.keyspaces.map((each) => ({ ...each, absentSinceShare: 0.5 })) };
+}

@@ -1,6 +1,6 @@
 /** Records the history: each client's operations, their results, and what the client knew before. */
 import { clockSampleKeptMs } from '@kv/cluster-node';
-import { newerOf, type Version } from '@kv/quorum';
+import { newerOf, type Version, zeroStamp } from '@kv/quorum';
 import {
   type IntentCondition,
   type KnownSiblings,
@@ -67,6 +67,8 @@ export class Recorder {
    * that it saw.
    */
   readonly #seen = new Map<string, Version>();
+  /** In a strong keyspace, by client and key: the version of the last deletion that the client saw. */
+  readonly #seenAbsent = new Map<string, Version>();
   /** In a keyspace with siblings, by client and key: what the client read last. */
   readonly #known = new Map<string, KnownSiblings>();
   readonly #atNextBegin: (() => void)[] = [];
@@ -121,6 +123,11 @@ export class Recorder {
   /** The version under which a client knows a key; see {@link OperationIntent.condition}. */
   seen(client: string, { keyspaceId, key }: Pick<OperationIntent, 'keyspaceId' | 'key'>): Version | undefined {
     return this.#seen.get(seenKey(client, keyspaceId, key));
+  }
+
+  /** The version since which a client knows a key to be absent. It is the lowest one if the client has seen no deletion. */
+  seenAbsent(client: string, { keyspaceId, key }: Pick<OperationIntent, 'keyspaceId' | 'key'>): Version {
+    return this.#seenAbsent.get(seenKey(client, keyspaceId, key)) ?? { ...zeroStamp, actor: '0'.repeat(32) };
   }
 
   /** Returns a client's last read of a key in a keyspace with siblings. */
@@ -194,6 +201,7 @@ export class Recorder {
     if (values !== undefined) this.#known.set(name, { context, values: values.map(fingerprint) });
     const isGone = outcome === 'absent' || (outcome === 'applied' && intent.kind === 'delete');
     const newest = isStrong ? version : newerOf(newerOf(version, winner), this.#seen.get(name));
+    if (isStrong && isGone && version !== undefined) this.#seenAbsent.set(name, version);
     if (isStrong && isGone) this.#seen.delete(name);
     else if (newest !== undefined) this.#seen.set(name, newest);
   }

@@ -27,6 +27,8 @@ export interface Scenario {
   readonly hasFocus?: boolean;
   /** The share of seeds with transfers and atomic reads, see `bank/`. */
   readonly bank?: number;
+  /** True if some seeds rename keyspaces, use the condition `absent-since`, and set clocks wrong because of a lock. Runs with a planted bug do not. */
+  readonly hasRareUses?: boolean;
 }
 
 /**
@@ -56,7 +58,14 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   eventual: { keyspaces: ['eventual'], faults: true },
   strong: { keyspaces: ['strong'], faults: true },
   siblings: { keyspaces: ['siblings'], faults: true },
-  mixed: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true, moving: 0.1, watched: 0.5, bank: 0.3 },
+  mixed: {
+    keyspaces: ['eventual', 'strong', 'siblings'],
+    faults: true,
+    moving: 0.1,
+    watched: 0.5,
+    bank: 0.3,
+    hasRareUses: true,
+  },
   watch: { keyspaces: ['eventual'], faults: true, moving: 0.3, watched: 1 },
   'strong-watch': { keyspaces: ['strong'], faults: true, watched: 1, hasSilentMember: true },
   calm: { keyspaces: ['eventual', 'strong', 'siblings'], faults: false },
@@ -66,6 +75,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     moving: 1,
     watched: 0.5,
     bank: 0.3,
+    hasRareUses: true,
     hasFocus: true,
   },
   centres: { keyspaces: ['centres'], faults: true },

@@ -30,10 +30,11 @@ import { drawLockKeyspace, Lockers } from './lockers.ts';
 import { makeClients, makeScanners } from './make-clients.ts';
 import { MembershipChanges, type Risks } from './membership-changes.ts';
 import { Nemesis } from './nemesis.ts';
-import { calmed, drawOptions, type ScenarioOptions, toleratesLoss, watched } from './options.ts';
+import { calmed, drawOptions, type ScenarioOptions, toleratesLoss, watched, withAbsentSince } from './options.ts';
 import { bankShareOf, type PlantedBug } from './planted-bug.ts';
 import { Probes } from './probes.ts';
 import { Recorder } from './recorder.ts';
+import { Renames } from './renames.ts';
 import { Repairs } from './repairs.ts';
 import { type ScenarioName, scenarios } from './scenarios.ts';
 import { Witnesses } from './witnesses.ts';
@@ -72,6 +73,7 @@ export class Simulation {
   readonly #clients: readonly SimulatedClient[];
   readonly #scanners: readonly ScanClient[];
   readonly #lockers: Lockers | undefined;
+  readonly #renames: Renames | undefined;
   readonly #watchers: Watchers | undefined;
   readonly #witnesses: Witnesses;
   readonly #administrator: Administrator;
@@ -92,7 +94,9 @@ export class Simulation {
     const mayWatch = bug === undefined || bug.within === 'watch' || bug.within === 'strong-watch';
     const isWatched = mayWatch && random.fork('watched').chance(scenarios[scenario].watched ?? 0);
     const witness = isWatched ? new WatchWitness() : undefined;
-    const plain = drawOptions(random.fork('options'), scenario);
+    const hasRareUses = bug === undefined && scenarios[scenario].hasRareUses === true;
+    const usual = drawOptions(random.fork('options'), scenario);
+    const plain = hasRareUses ? withAbsentSince(usual, random.fork('absent-since')) : usual;
     const drawn = isWatched ? watched(plain, random.fork('changes')) : plain;
     const focus = hasFocus ? drawFocus(random.fork('focus')) : undefined;
     const options = faults ? withFocus(drawn, focus) : calmed(drawn);
@@ -154,17 +158,20 @@ export class Simulation {
     const request = { ...names, ...layout, durationMs, casualty, without };
     const drawPlan = focus === 'kills' ? drawKills : drawFaultPlan;
     const plan = faults ? drawPlan(random.fork('faults'), request) : [];
-    const hasTtl =
-      faults && without?.has('clock-jump') !== true && options.keyspaces.some(({ ttlShare }) => ttlShare > 0);
+    const testsLock = hasRareUses && ofLocks.length > 0 && !focus && random.fork('lock-clocks').chance(0.5);
+    const needsTime = testsLock || options.keyspaces.some(({ ttlShare }) => ttlShare > 0);
+    const setsClocks = faults && needsTime && without?.has('clock-jump') !== true;
     const clockFaults = random.fork('wrong-clocks');
-    const wrong = hasTtl ? drawWrongClocks(clockFaults, first) : new Set<string>();
+    const wrong = setsClocks ? drawWrongClocks(clockFaults, first) : new Set<string>();
     this.#believed = new BelievedClocks(this.world, this.#cluster, wrong);
     // With an even number of copies, a read may have returned a value that only one replica held.
     const areOdd = options.keyspaces.every(({ replicas }) => replicas % 2 === 1);
     this.#risks = { wrongClocks: wrong, mayLoseOne: areOdd && wrong.size === 0 && toleratesLoss(options) };
-    const planned = hasTtl ? withWrongClocks(clockFaults, plan, { ...names, wrong, durationMs }) : plan;
+    const planned = setsClocks ? withWrongClocks(clockFaults, plan, { ...names, wrong, durationMs }) : plan;
     this.plan = without?.has('crash') === true ? planned.filter(({ kind }) => kind !== 'restart') : planned;
-    this.#lockers = ofLocks[0] && new Lockers({ ...shared, random: random.fork('lockers') }, options, this.plan);
+    this.#lockers = ofLocks[0] && new Lockers({ ...shared, random: random.fork('lockers') }, options, this.plan, wrong);
+    const hasRenames = hasRareUses && random.fork('has-renames').chance(0.3);
+    this.#renames = hasRenames ? new Renames({ ...shared, random: random.fork('renames') }) : undefined;
   }
 
   get histories(): readonly KeyspaceHistory[] {
@@ -180,6 +187,7 @@ export class Simulation {
       ...this.#violations,
       ...this.#witnesses.violations,
       ...(this.#lockers?.violations ?? []),
+      ...(this.#renames?.violations ?? []),
       ...(this.bank?.violations ?? []),
       ...(this.#watchers?.check(this.histories) ?? []),
       ...checkAvailability(this.#probes?.waits ?? []),
@@ -233,6 +241,7 @@ export class Simulation {
     nemesis.begin(this.plan);
     for (const scanner of this.#scanners) scanner.begin();
     this.#lockers?.begin();
+    this.#renames?.begin(this.options.workload.durationMs);
     for (const { at, byMs } of this.options.leaps) world.scheduler.after(at, () => this.#leap(byMs));
     this.#watchers?.begin();
     workload.begin();
@@ -247,6 +256,7 @@ export class Simulation {
     nemesis.heal();
     for (const scanner of this.#scanners) scanner.stop();
     this.#lockers?.stop();
+    this.#renames?.stop();
     if (!scenarios[this.#settings.scenario].faults) this.#checkCalm();
     return nemesis;
   }

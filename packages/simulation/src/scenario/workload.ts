@@ -96,6 +96,8 @@ export class Workload {
     const { recorder } = this.#dependencies;
     if (context !== undefined) return siblingIntent(intent, context, recorder.known(name, intent));
     if (condition === undefined) return intent;
+    if (condition === 'absent-since')
+      return { ...intent, condition: { type: condition, version: recorder.seenAbsent(name, intent) } };
     const version = condition === 'seen' ? recorder.seen(name, intent) : undefined;
     return { ...intent, condition: version === undefined ? { type: 'absent' } : { type: 'version', version } };
   }

@@ -1,5 +1,5 @@
 /**
- * In runs with times to live, a minority of the nodes has clocks that are wrong by up to ten days. With a wrong
+ * In runs with times to live or locks, a minority of the nodes has clocks that are wrong by up to ten days. With a wrong
  * majority no node could know the time. The clocks are set before, during and after restarts.
  */
 import type { SeededRandom } from '../world/kernel/seeded-random.ts';

@@ -110,6 +110,9 @@ function actionOf(record: StrongRecord, versions: ReadonlyMap<string, string>): 
       return { type: 'read', value: outcome === 'found' ? value : undefined, version };
     case 'conflict':
       if (condition === undefined) throw new TypeError(`${record.id} has no condition that could fail`);
+      // The key may have been written and deleted again, which absent-since.ts checks.
+      if (condition.type === 'absent-since' && record.version === undefined)
+        return { type: 'read', value: undefined, version: undefined };
       return { type: 'refusal', condition: conditionOf(condition), version: textOf(record.version) };
     case 'applied':
       return { type: 'write', value, version, condition: condition && conditionOf(condition) };
@@ -121,6 +124,7 @@ function actionOf(record: StrongRecord, versions: ReadonlyMap<string, string>): 
 
 function conditionOf(condition: WriteCondition): RegisterCondition {
   if (condition.type === 'value') return condition;
+  if (condition.type === 'absent-since') return { type: 'value', value: undefined };
   return { type: 'version', version: formatVersion(condition.version) };
 }
 
