@@ -337,6 +337,19 @@ describe('ReplicaMemory of deadlines', () => {
   });
 });
 
+describe('ReplicaMemory after a purge', () => {
+  it('accepts the acknowledgement of an older deletion, but neither a read of it nor the acknowledgement of an older value', () => {
+    const memory = new ReplicaMemory(() => true);
+    const at = (ms: number) => ({ replica: 'n1', key: 'k', version: versionAt(ms), at: ms });
+    memory.claim(at(5));
+    memory.claim({ ...at(3), mayNotBeStored: true });
+    expect(memory.violations).toEqual([]);
+    memory.claim(at(3));
+    memory.claim({ ...at(2), mayNotBeStored: false });
+    expect(memory.violations).toHaveLength(2);
+  });
+});
+
 describe('ReplicaMemory of receipts', () => {
   it('finds a replica that holds less than a receipt said, and takes no receipt for less than it knows', () => {
     const memory = new ReplicaMemory();

@@ -18,6 +18,11 @@ export interface ReplicaClaim {
   readonly expiresAt?: number;
   /** The deadline of a write that the replica acknowledged: the value expires then at the latest. */
   readonly expiresBy?: number;
+  /**
+   * True if the claim only acknowledges a write of a tombstone or of a value with a time to live. A replica also acknowledges such a
+   * write without storing it, if it is old enough to be purged and the key has no record.
+   */
+  readonly mayNotBeStored?: boolean;
   /** Virtual milliseconds. */
   readonly at: number;
 }
@@ -61,6 +66,8 @@ export class ReplicaMemory {
       return;
     }
     if (before !== undefined && (version === undefined || compareVersions(version, before.version) < 0)) {
+      // The newer version stays on record, so a read that finds the older one is still a violation.
+      if (claim.mayNotBeStored === true && this.#mayBePurged(key, before.version)) return;
       const now = version === undefined ? 'nothing' : shortVersion(version);
       this.#violated(claim, before, `holds ${now}`, `held ${shortVersion(before.version)}`);
     } else if (version !== undefined) {

@@ -225,7 +225,12 @@ function claimIn(message: Message, brought?: Uint8Array): Omit<ReplicaClaim, 're
     const { version } = message;
     const deadline = brought === undefined ? undefined : deadlineOf(brought);
     const isBrought = brought !== undefined && sameVersion(versionOfMeta(brought), version);
-    return { version, ...(isBrought && deadline !== undefined && { expiresBy: deadline }) };
+    if (!isBrought) return { version };
+    return {
+      version,
+      mayNotBeStored: mayBecomePurgeable(brought),
+      ...(deadline !== undefined && { expiresBy: deadline }),
+    };
   }
   if (message.type !== 'replica-read-reply') return undefined;
   if (message.found === 'absent') return { version: undefined };
