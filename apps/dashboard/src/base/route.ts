@@ -1,5 +1,5 @@
 /** The view and what it shows are in the URL's fragment, so links and the back button work. */
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
 import { type Bytes, fromBase64, bytesOf, textOf, toBase64url } from './bytes.ts';
 
 export interface Route {
@@ -43,10 +43,54 @@ export function replaceRoute(route: Route): void {
   dispatchEvent(new HashChangeEvent('hashchange'));
 }
 
+interface Guard {
+  /** True if the route keeps the unsaved work. */
+  readonly allows: (next: Route) => boolean;
+  readonly ask: (proceed: () => void) => void;
+}
+
+let guard: Guard | undefined;
+
+/** Runs a step that would discard unsaved work, if there is none or the user agrees. */
+export function leave(step: () => void): void {
+  if (guard === undefined) return step();
+  guard.ask(() => {
+    guard = undefined;
+    step();
+  });
+}
+
+/**
+ * Asks before the page leaves the key of this route, whether by a link, the history or a reload.
+ * @param route undefined while there is no unsaved work
+ */
+export function useLeaveGuard(route: Route | undefined, ask: Guard['ask']): void {
+  const placeOf = (each: Route): string => linkTo({ ...each, prefix: undefined });
+  const place = route && placeOf(route);
+  useLayoutEffect(() => {
+    if (place === undefined) return undefined;
+    const prevent = (event: Event): void => event.preventDefault();
+    guard = { allows: (next) => placeOf(next) === place, ask };
+    addEventListener('beforeunload', prevent);
+    return () => {
+      guard = undefined;
+      removeEventListener('beforeunload', prevent);
+    };
+  }, [place]);
+}
+
 export function useRoute(): Route {
   const [route, setRoute] = useState(() => parseRoute(location.hash));
   useEffect(() => {
-    const read = (): void => setRoute(parseRoute(location.hash));
+    let shown = location.hash;
+    const read = (): void => {
+      if (guard === undefined || guard.allows(parseRoute(location.hash))) {
+        return setRoute(parseRoute((shown = location.hash)));
+      }
+      // A page cannot cancel a change of the fragment. So it returns to the old one, one step after the new one.
+      history.pushState(null, '', shown);
+      leave(() => history.back());
+    };
     addEventListener('hashchange', read);
     read();
     return () => removeEventListener('hashchange', read);

@@ -120,6 +120,43 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       expect(Math.abs(Date.parse(headers.get('kv-deadline')!) - before)).toBeLessThan(60_000);
     });
 
+    it('keeps the bytes that an edit does not touch, and refuses a time to live without a unit', async () => {
+      await put('default', 'mixed', '\uFEFFa\r\nb\nc\rd');
+      await open('keys', { key: 'mixed' });
+      await button('Edit').click();
+      for (const key of ['Control+End', 'ArrowUp', 'End', 'x', 'y']) await page.keyboard.press(key);
+      await page.getByLabel('Time to live').fill('3600');
+      await button('Save').click();
+      await shows('The time to live needs a unit: write 3600s');
+      await page.getByLabel('Time to live').fill('3600s');
+      await button('Save').click();
+      await button('Edit').waitFor();
+      expect(Buffer.from(await (await get('default', 'mixed')).arrayBuffer()).toString()).toBe('\uFEFFa\r\nb\ncxy\rd');
+    });
+
+    it('asks before it discards an edit', async () => {
+      await open('keys', { key: 'draft' });
+      await button('Write a value').click();
+      const field = page.getByRole('textbox', { name: 'Value' });
+      await field.fill('ten minutes of work');
+      await page.getByRole('textbox', { name: 'Prefix or key' }).fill('typing here keeps the edit');
+      const ring = page.getByRole('link', { name: 'On the ring' });
+      for (const leave of [() => button('Cancel').click(), () => page.evaluate('history.back()'), () => ring.click()]) {
+        await leave();
+        await button('Go back').click();
+        expect([await field.inputValue(), page.url()]).toEqual([
+          'ten minutes of work',
+          expect.stringMatching(/#\/keys.*draft/),
+        ]);
+      }
+      const asked = page.waitForEvent('dialog').then((dialog) => dialog.dismiss().then(() => dialog.type()));
+      await page.evaluate('setTimeout(() => location.reload())');
+      expect(await asked).toBe('beforeunload');
+      await ring.click();
+      await button('Discard the edit').click();
+      await page.getByRole('list', { name: 'Owners' }).waitFor();
+    });
+
     it('shows images and bytes, also under a key that is not text', async () => {
       const gif = Buffer.from('R0lGODlhAQABAIAAAAAAAP///yH5BAEAAAAALAAAAAABAAEAAAIBRAA7', 'base64');
       await cluster.ask('PUT', '/v1/keyspaces/default/keys/AP8?encoding=base64url', new Uint8Array(gif), 'image/gif');
@@ -151,8 +188,13 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await button('Save').click();
       await shows('Another client has changed the key');
       expect(await (await cluster.ask('GET', path)).text()).toBe('theirs');
-      await button('Cancel').click();
-      await shows('theirs');
+      await region('Stored values').getByText('theirs').waitFor();
+      expect(await region('Receipt of the write').innerText()).toMatch(/^(?![^]*stored)[^]*refused/i);
+      expect(await findFlaws(page)).toEqual([]);
+      await button('Let my edit replace it').click();
+      await button('Save').click();
+      await button('Edit').waitFor();
+      expect(await (await cluster.ask('GET', path)).text()).toBe('mine');
       await button('Delete').click();
       await button('Delete the key').click();
       await shows('This key has no value');
@@ -174,6 +216,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await shows('This key has 2 siblings');
       await button('Merge from this one').first().click();
       await page.getByRole('textbox', { name: 'Value' }).fill('milk, eggs');
+      expect((await region('Stored values').locator('pre').allInnerTexts()).sort()).toEqual(['eggs', 'milk']);
       await button('Save').click();
       await region('Receipt of the write').waitFor();
       expect(await (await get('carts', 'cart')).text()).toBe('milk, eggs');

@@ -3,7 +3,7 @@ import type { FunctionComponent, VNode } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { hasCode } from '../api/connection.ts';
 import { maySeeCluster } from '../api/rights.ts';
-import { linkTo, useRoute } from '../base/route.ts';
+import { leave, linkTo, useRoute } from '../base/route.ts';
 import { type Session, useCluster } from '../cluster/use-cluster.ts';
 import type { ClusterViewProps, ViewProps } from '../cluster/view-props.ts';
 import { Icon, type IconName } from '../parts/icon.tsx';
@@ -82,7 +82,7 @@ export function Shell({ session, onSignOut }: Props): VNode {
         </nav>
         <div class="settings">
           {caller.kind === 'token' && (
-            <button type="button" class="quiet" aria-label={`Sign out ${caller.name}`} onClick={() => onSignOut()}>
+            <button type="button" class="quiet" aria-label={`Sign out ${caller.name}`} onClick={() => leave(onSignOut)}>
               <Icon name="lock" />
               <span class="label">Sign out {caller.name}</span>
             </button>

@@ -1,10 +1,13 @@
 import type { VNode } from 'preact';
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { Change, Value } from '../../api/keys.ts';
-import { type Bytes, bytesOf } from '../../base/bytes.ts';
+import { type Bytes, bytesOf, startsWith } from '../../base/bytes.ts';
 import { formatBytes } from '../../base/format.ts';
 import { useAction } from '../../base/hooks.ts';
+import { leave, type Route, useLeaveGuard } from '../../base/route.ts';
+import { Confirm } from '../../parts/confirm.tsx';
 import { Failure } from '../../parts/layout.tsx';
+import { applyEdit, withPlainLineEnds } from './line-ends.ts';
 import { indentJson, isJson, isJsonType, readableText } from './value-forms.ts';
 
 interface Props {
@@ -12,23 +15,29 @@ interface Props {
   readonly value: Value | undefined;
   /** Says what saving does if another client has written meanwhile. */
   readonly rule: string;
+  /** The editor asks before the page leaves this route. */
+  readonly route: Route;
   readonly onSave: (to: NonNullable<Change['to']>) => Promise<void>;
   readonly onClose: () => void;
 }
 
-export function Editor({ value, rule, onSave, onClose }: Props): VNode {
-  // The bytes stay as they are until the user types: a text area changes line ends.
-  const [bytes, setBytes] = useState<Bytes>(value?.bytes ?? bytesOf(''));
+export function Editor({ value, rule, route, onSave, onClose }: Props): VNode {
+  const [first] = useState(value ?? { bytes: bytesOf(''), contentType: 'text/plain; charset=utf-8' });
+  const [bytes, setBytes] = useState<Bytes>(first.bytes);
   const [text, setText] = useState(() => readableText(bytes));
-  const [contentType, setContentType] = useState(value?.contentType ?? 'text/plain; charset=utf-8');
+  const [contentType, setContentType] = useState(first.contentType);
   const [ttl, setTtl] = useState('');
+  const [leaving, setLeaving] = useState<{ readonly proceed: () => void } | undefined>(undefined);
   const form = useRef<HTMLFormElement>(null);
   const action = useAction();
+  const isSame = useMemo(() => bytes.length === first.bytes.length && startsWith(bytes, first.bytes), [bytes]);
+  const isChanged = !isSame || contentType !== first.contentType;
   useLayoutEffect(() => form.current?.querySelector<HTMLElement>('textarea, input')?.focus(), []);
+  useLeaveGuard(isChanged || ttl !== '' ? route : undefined, (proceed) => setLeaving({ proceed }));
   const type = (typed: string): void => {
-    const hadCrLf = /\r\n/.test(readableText(bytes) ?? '');
-    setText(typed);
-    setBytes(bytesOf(hadCrLf ? typed.replaceAll('\n', '\r\n') : typed));
+    const edited = applyEdit(text ?? '', typed);
+    setText(edited);
+    setBytes(bytesOf(edited));
   };
   const load = async (file: File | undefined): Promise<void> => {
     if (file === undefined) return;
@@ -41,10 +50,10 @@ export function Editor({ value, rule, onSave, onClose }: Props): VNode {
   const submit = (event: Event): void => {
     event.preventDefault();
     action.run(async () => {
-      if (isJsonType(contentType) && !isJson(text ?? '')) {
+      if (isChanged && isJsonType(contentType) && !isJson(text?.replace(/^\uFEFF/, '') ?? '')) {
         throw new Error('this is not valid JSON: correct it, or choose another content type');
       }
-      await onSave({ bytes, contentType, ttl: ttl.replaceAll(' ', '') || ttlAsBefore(value) });
+      await onSave({ bytes, contentType, ttl: readTtl(ttl) || ttlAsBefore(value) });
     });
   };
   return (
@@ -56,7 +65,7 @@ export function Editor({ value, rule, onSave, onClose }: Props): VNode {
           aria-label="Value"
           rows={10}
           spellcheck={false}
-          value={text}
+          value={withPlainLineEnds(text)}
           onInput={({ currentTarget }) => type(currentTarget.value)}
         />
       )}
@@ -101,15 +110,34 @@ export function Editor({ value, rule, onSave, onClose }: Props): VNode {
             Indent
           </button>
         )}
-        <button type="button" onClick={onClose}>
+        <button type="button" onClick={() => leave(onClose)}>
           Cancel
         </button>
         <button type="submit" class="primary" aria-disabled={action.isBusy}>
           Save
         </button>
       </div>
+      {leaving && (
+        <Confirm
+          title="Discard your edit?"
+          action="Discard the edit"
+          onEnd={(isConfirmed) => {
+            setLeaving(undefined);
+            if (isConfirmed) leaving.proceed();
+          }}
+        >
+          You have changes that are not saved.
+        </Confirm>
+      )}
     </form>
   );
+}
+
+/** The API reads a number without a unit as milliseconds, and most people mean seconds. */
+function readTtl(typed: string): string {
+  const ttl = typed.replaceAll(' ', '');
+  if (/^0*[1-9]\d*$/.test(ttl)) throw new Error(`the time to live needs a unit: write ${ttl}s, or ms, m, h or d`);
+  return ttl;
 }
 
 /** A write without `ttl` would get the keyspace's default, and so change when the value expires. */

@@ -13,6 +13,7 @@ import { Icon } from '../../parts/icon.tsx';
 import { kindOf } from '../../parts/keyspace.tsx';
 import { Badge, Card, Empty, Failure, Loading, Notice } from '../../parts/layout.tsx';
 import { Editor } from './editor.tsx';
+import { OtherValues } from './other-values.tsx';
 import { ReceiptView } from './receipt-view.tsx';
 import { useLive } from './use-live.ts';
 import { ValueView } from './value-view.tsx';
@@ -72,14 +73,19 @@ export function KeyDetail(props: Props): VNode {
       endIntent();
       onWritten();
     } catch (failure) {
-      setWritten({ title, outcome: 'failed', receipt: failure instanceof ApiError ? failure.receipt : undefined });
-      if (!hasCode(failure, 'CONDITION_FAILED')) throw failure;
+      const outcome = hasCode(failure, 'CONDITION_FAILED') ? 'conflict' : 'failed';
+      setWritten({ title, outcome, receipt: failure instanceof ApiError ? failure.receipt : undefined });
+      if (outcome === 'failed') throw failure;
       throw new Error('another client has changed the key, so nothing was written: look at the new value first');
     } finally {
       setReads((before) => before + 1);
     }
   };
-  const edit = (seen: Entry, value?: Value): void => setIntent({ type: 'edit', seen, value });
+  const edit = (seen: Entry, value?: Value): void => {
+    // The receipt of an earlier write would pass for that of this one, if the editor refuses to send it.
+    setWritten(undefined);
+    setIntent({ type: 'edit', seen, value });
+  };
   const values = entry?.values ?? [];
   const mayDelete = allows('delete') && (values.length > 0 || !allows('get'));
   const readReceipt = entry?.receipt ?? (error instanceof ApiError ? error.receipt : undefined);
@@ -116,12 +122,22 @@ export function KeyDetail(props: Props): VNode {
             <Notice tone="warning">The write was stored, but a newer one has won.</Notice>
           )}
           {intent?.type === 'edit' ? (
-            <Editor
-              value={intent.value}
-              rule={rules[kindOf(keyspace)]}
-              onSave={(to) => write({ seen: intent.seen, to })}
-              onClose={endIntent}
-            />
+            <>
+              <Editor
+                value={intent.value}
+                rule={rules[kindOf(keyspace)]}
+                route={route}
+                onSave={(to) => write({ seen: intent.seen, to })}
+                onClose={endIntent}
+              />
+              <OtherValues
+                seen={intent.seen}
+                current={entry}
+                edited={intent.value?.version}
+                name={showKey(name)}
+                onSeen={(seen) => setIntent({ ...intent, seen })}
+              />
+            </>
           ) : entry === undefined ? (
             !error && <Loading />
           ) : allows('get') ? (
@@ -137,7 +153,9 @@ export function KeyDetail(props: Props): VNode {
       </section>
       <Card title="Receipt" aside={<QuorumChoice {...props} onRead={() => setReads(reads + 1)} />}>
         <div class="body stack wide">
-          {written?.receipt && <ReceiptView title={written.title} receipt={written.receipt} />}
+          {written?.receipt && (
+            <ReceiptView title={written.title} receipt={written.receipt} isRefused={written.outcome === 'conflict'} />
+          )}
           {readReceipt && <ReceiptView title="Read" receipt={readReceipt} />}
           {!written?.receipt && !readReceipt && <p class="muted">No replica has been asked yet.</p>}
         </div>

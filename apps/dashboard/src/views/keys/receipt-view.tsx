@@ -20,8 +20,16 @@ const answers: Readonly<Record<string, string>> = {
 
 const counted = ['applied', 'superseded', 'held', 'absent'];
 
-export function ReceiptView({ title, receipt }: { readonly title: string; readonly receipt: Receipt }): VNode {
+interface Props {
+  readonly title: string;
+  readonly receipt: Receipt;
+  /** True if enough replicas answered, and the condition of the write did not hold. */
+  readonly isRefused?: boolean;
+}
+
+export function ReceiptView({ title, receipt, isRefused }: Props): VNode {
   const { mode, needed, got, replicas, repairs } = receipt;
+  const failure = isRefused ? 'refused' : got < needed ? 'failed' : undefined;
   const lastMs = Math.max(0.01, ...replicas.map(({ latencyMs = 0 }) => latencyMs));
   const times = replicas.flatMap(({ answer, latencyMs }) => (counted.includes(answer) ? (latencyMs ?? []) : []));
   const enoughMs = got < needed ? undefined : times.sort((a, b) => a - b)[needed - 1];
@@ -31,9 +39,7 @@ export function ReceiptView({ title, receipt }: { readonly title: string; readon
     <section class="receipt" aria-label={`Receipt of the ${title.toLowerCase()}`}>
       <p class="row">
         <strong>{title}</strong>
-        <Badge tone={got < needed ? 'bad' : mode === 'strict' ? 'good' : 'warning'}>
-          {got < needed ? 'failed' : mode}
-        </Badge>
+        <Badge tone={failure ? 'bad' : mode === 'strict' ? 'good' : 'warning'}>{failure ?? mode}</Badge>
         <span class="muted">
           needed {plural(needed, 'answer')}, got {got}
           {enoughMs !== undefined && `; enough after ${formatLatency(enoughMs)}`}

@@ -1,0 +1,47 @@
+/** The values that an edit would replace, or that have replaced what the user saw. They stand below the editor. */
+import type { VNode } from 'preact';
+import type { Entry } from '../../api/keys.ts';
+import { Notice } from '../../parts/layout.tsx';
+import { ValueView } from './value-view.tsx';
+
+interface Props {
+  /** The state that Save refers to. */
+  readonly seen: Entry;
+  /** The latest read. */
+  readonly current: Entry | undefined;
+  /** The version with which the editor began. */
+  readonly edited: string | undefined;
+  readonly name: string;
+  /** The user has looked at this state, and Save may replace it. */
+  readonly onSeen: (entry: Entry) => void;
+}
+
+export function OtherValues({ seen, current = seen, edited, name, onSeen }: Props): VNode | null {
+  const { values } = current;
+  const hasChanged = versionsOf(current) !== versionsOf(seen);
+  if (!hasChanged && values.every(({ version }) => version === edited)) return null;
+  const now = values.length > 1 ? `these ${values.length} siblings` : 'this value';
+  return (
+    <section class="stack wide" aria-label="Stored values">
+      {hasChanged ? (
+        <Notice tone="warning">
+          <div class="row">
+            <span>The key has changed since you began to edit. It now has {values.length > 0 ? now : 'no value'}.</span>
+            <button type="button" class="push" onClick={() => onSeen(current)}>
+              Let my edit replace it
+            </button>
+          </div>
+        </Notice>
+      ) : (
+        <Notice tone="neutral">Saving replaces {now}.</Notice>
+      )}
+      {values.map((value) => (
+        <ValueView key={value.version} value={value} name={name} />
+      ))}
+    </section>
+  );
+}
+
+function versionsOf({ values }: Entry): string {
+  return values.map(({ version }) => version).join();
+}
