@@ -181,6 +181,18 @@ it('atomic makes all its operations or none, and reads versions for its checks',
   expect(await json('atomic get t3 -k strong')).toEqual({ key: 't3' });
 });
 
+it('the receipt of a refused write does not say that a server applied it', async () => {
+  await shell('put taken x -k strong');
+  for (const line of [
+    'put taken y --if-absent',
+    'atomic check taken absent put taken y',
+    'atomic check taken absent put free y',
+  ]) {
+    const { code, err } = await shell(`${line} -k strong --receipt`);
+    expect([code, err], line).toEqual([3, expect.stringMatching(/^(?![^]*applied)[^]*2 needed/)]);
+  }
+});
+
 it('a write that may have been made ends with 4', async () => {
   const unknown = new KvError('WRITE_UNKNOWN', 'the write may be stored', { outcome: 'unknown' });
   vi.spyOn(Keyspace.prototype, 'set').mockRejectedValueOnce(unknown);

@@ -21,6 +21,7 @@ import {
   versionOfMeta,
 } from '@kv/wire';
 import { committedRecord, committedVersionIn } from '../../base/intents.ts';
+import { conflictReceipt } from '../strong/change-messages.ts';
 import type { RegisterReading } from '../strong/dependencies.ts';
 
 export type StepAnswer = StepOutcome & { readonly receipt: Receipt };
@@ -96,7 +97,7 @@ async function attemptChange(
       return {
         outcome: 'conflict',
         failed: failedIndexes(parts, answer.isOwn ? [primary, ...refusing] : refusing),
-        receipt,
+        receipt: conflictReceipt(receipt),
       };
     case 'unavailable':
       registers.inBackground(drop);

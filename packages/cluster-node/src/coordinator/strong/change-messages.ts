@@ -39,6 +39,14 @@ export function appliedResult(version: Version, receipt: Receipt, count?: number
     : { outcome: 'applied', version, receipt, deadline };
 }
 
+/** The owners accept a round even if it refuses the change. They then hold the current value, and have applied nothing of the change. */
+export function conflictReceipt(receipt: Receipt): Receipt {
+  const replicas = receipt.replicas.map((each) =>
+    each.answer === 'applied' ? { ...each, answer: 'held' as const } : each,
+  );
+  return { ...receipt, replicas };
+}
+
 export function changeReply(result: ChangeResult, wantCurrent: boolean): ChangeReply {
   if (result.outcome !== 'conflict') return { type: 'change-reply', ...result };
   const { current, ...conflict } = result;

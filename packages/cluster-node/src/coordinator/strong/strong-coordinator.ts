@@ -16,7 +16,7 @@ import { pendingIntentIn } from '../../base/intents.ts';
 import { isExpired, openRecord, tombstoneRecord } from '../../base/record.ts';
 import type { ChangeResult } from '../../base/requests.ts';
 import type { StoredReadResult } from '../request/read-driver.ts';
-import { appliedResult } from './change-messages.ts';
+import { appliedResult, conflictReceipt } from './change-messages.ts';
 import type {
   Priority,
   RegisterReading,
@@ -225,7 +225,7 @@ export class StrongCoordinator {
     };
     const report = ({ current, ...conflict }: ConflictOutcome, receipt: Receipt): void => {
       const opened = current && openRecord(current, codec, nowMs);
-      answer({ receipt, ...conflict, ...(opened !== undefined && { current: opened }) });
+      answer({ receipt: conflictReceipt(receipt), ...conflict, ...(opened !== undefined && { current: opened }) });
     };
     const proposal = { request, change: make, bytes, deletes: record === tombstoneRecord, done: ended };
     let withdraw: Withdraw | undefined;
