@@ -1,5 +1,5 @@
 import { define, type Section } from '../command-line/command.ts';
-import { ca, choice, flag, text, textOr, yes } from '../command-line/options.ts';
+import { ca, choice, flag, list, text, textOr, yes } from '../command-line/options.ts';
 
 const keyspace = { ...textOr('default', 'NAME', 'the keyspace'), short: 'k' };
 const cluster = { timeout: text('TIME', 'how long each request may take (default: 5s)'), ca };
@@ -235,14 +235,26 @@ export const data: Section = {
     }),
     define({
       name: 'import',
-      summary: 'store the records of a CSV or JSON file, or of an export',
+      summary: 'store the records of CSV or JSON files, of dumps, or of an export',
       about: [
-        'With --key it reads CSV, JSON Lines or a JSON array, and stores each record whole as JSON. Fields of CSV stay text, and numbers in JSON keep their digits. The header of CSV is the first row that has the field. Without --key it reads what kv export wrote.',
-        'A record replaces what its key has, siblings too, so it is safe to run an import again. The import stops at the first bad line, names it, and says what it has written.',
+        'With --key it reads CSV, JSON Lines or a JSON array, and stores each record whole as JSON. Fields of CSV stay text, and numbers in JSON keep their digits. The header of CSV is the first row that has the field. Without --key it reads what kv export wrote. A file in gzip is decompressed.',
+        `Formats:
+  csv, json   recognised without --format
+  tsv         tabs between the fields; quotes are text
+  psql        \\copy TABLE to FILE, with its escapes
+  cqlsh       COPY TABLE TO FILE, with its escapes
+  dynamodb    an export to S3, or aws dynamodb scan; needs --key
+  etcd        etcdctl get --prefix '' -w json
+  consul      consul kv export
+  workers-kv  the file of wrangler kv bulk put`,
+        'A record replaces what its key has, siblings too, so it is safe to run an import again. The import stops at the first bad line, names it, and says what it has written. It counts all lines that it skips.',
       ],
-      forms: ['FILE|- [--key FIELD]'],
+      forms: ['FILE…|- [--key FIELD]'],
       options: {
-        key: text('FIELD', 'the column or member that is the key; user.id names a member of a member'),
+        key: list('FIELD', 'the column or member that is the key, or a part of it; user.id names a member of a member'),
+        'key-separator': textOr(':', 'TEXT', 'put this between the parts of a key'),
+        columns: text('NAMES', 'the columns of a table without a header, such as id,name'),
+        expires: text('FIELD', 'the field that has the deadline: seconds since 1970, or a time with its zone'),
         keyspace,
         prefix: text('PREFIX', 'put this before each key'),
         ttl: text(
@@ -251,14 +263,22 @@ export const data: Section = {
         ),
         'dry-run': flag('only check the input, and name every bad line'),
         'keep-going': flag('skip bad lines, name them, and end with 1'),
-        format: choice(['csv', 'json'], 'the format, if the beginning of the input misleads'),
+        format: {
+          ...choice(
+            ['csv', 'json', 'tsv', 'psql', 'cqlsh', 'dynamodb', 'etcd', 'consul', 'workers-kv'],
+            'the format of the input',
+          ),
+          value: 'NAME',
+        },
         charset: text('NAME', 'the encoding, such as windows-1252, if it is not UTF-8 or UTF-16'),
         ...{ ...levels, ...cluster },
       },
-      args: [1, 1],
+      args: [1, Infinity],
       examples: [
         ['customers.csv --key id --prefix customer:', 'store each row under a key such as customer:17'],
         ['orders.json --key number --dry-run', 'check a file'],
+        ['data/*.json.gz --format dynamodb --key pk --key sk --expires ttl', 'store an export of DynamoDB'],
+        ['users.txt --format psql --columns id,name --key id', 'store a table of PostgreSQL'],
         ['data.jsonl --keyspace copy', 'store an export in another keyspace'],
       ],
       synonyms: ['load'],

@@ -5,9 +5,9 @@ import { failureOf } from '../data/failures.ts';
 import { InFlight } from '../data/in-flight.ts';
 import { maxValueBytes } from '../data/values.ts';
 import { CommandError } from '../terminal/command-error.ts';
-import { BadLine } from './bad-line.ts';
-import type { ImportEntry, ImportValue } from './import-entry.ts';
-import type { Notes } from './notes.ts';
+import { BadLine } from './entries/bad-line.ts';
+import type { ImportEntry, ImportValue } from './entries/import-entry.ts';
+import type { Notes } from './entries/notes.ts';
 import { fingerprintOf, SeenKeys } from './seen-keys.ts';
 
 export interface ImportTarget {
@@ -18,10 +18,17 @@ export interface ImportTarget {
   /** Is put before each key. */
   readonly prefix: Uint8Array;
   readonly isDryRun: boolean;
+}
+
+/** One file of an import. */
+export interface ImportSource {
+  readonly groups: AsyncIterable<Iterable<ImportEntry | BadLine>>;
+  readonly notes: Notes;
   /** With it the import goes on after a bad record. Default: the import stops there. */
   readonly onBadLine?: ((bad: BadLine) => void) | undefined;
 }
 
+/** The counts include the earlier files. */
 export interface ImportResult {
   /** Entries that the cluster has acknowledged. In a dry run: entries that passed the checks. */
   readonly written: number;
@@ -29,7 +36,7 @@ export interface ImportResult {
   readonly unknown: number;
   /** Records that `onBadLine` got. */
   readonly bad: number;
-  /** All good entries that begin before this line are written. */
+  /** All good entries that begin before this line of the last file are written. */
   readonly doneBefore: number;
   /** Why the import stopped before the end of its input. */
   readonly error: unknown;
@@ -45,31 +52,30 @@ export class Importer {
   #failure: { readonly line: number; readonly error: unknown } | undefined;
   readonly #inFlight = new InFlight();
   readonly #target: ImportTarget;
-  readonly #notes: Notes;
   readonly #seen = new SeenKeys();
 
-  constructor(target: ImportTarget, notes: Notes) {
+  constructor(target: ImportTarget) {
     this.#target = target;
-    this.#notes = notes;
   }
 
-  /** Stops at the first failure. It returns when all its writes have ended. */
-  async run(groups: AsyncIterable<Iterable<ImportEntry | BadLine>>, stopped: AbortSignal): Promise<ImportResult> {
-    const inputError = await this.#addAll(groups, stopped).catch((error: unknown): unknown => stopped.reason ?? error);
+  /** Stops at the first failure. It returns when all its writes have ended. Call it for each file, until one fails. */
+  async run(source: ImportSource, stopped: AbortSignal): Promise<ImportResult> {
+    this.#lastLine = 0;
+    const readError = await this.#addAll(source, stopped).catch((error: unknown) => error);
     await this.#inFlight.untilEmpty();
+    const inputError: unknown = stopped.reason ?? readError;
     const stoppedAt = inputError instanceof BadLine ? Math.min(inputError.line, this.#lastLine + 1) : this.#lastLine;
     const { line = stoppedAt, error = inputError } = this.#failure ?? {};
     return { written: this.written, unknown: this.#unknown, bad: this.#bad, doneBefore: line, error };
   }
 
-  async #addAll(groups: AsyncIterable<Iterable<ImportEntry | BadLine>>, stopped: AbortSignal): Promise<void> {
-    const { onBadLine } = this.#target;
+  async #addAll({ groups, notes, onBadLine }: ImportSource, stopped: AbortSignal): Promise<void> {
     for await (const group of groups) {
       for (const entry of group) {
         if (this.#inFlight.isFull) await this.#inFlight.untilRoom();
         if (this.#failure !== undefined) return;
         stopped.throwIfAborted();
-        const bad = entry instanceof BadLine ? entry : this.#add(entry);
+        const bad = entry instanceof BadLine ? entry : this.#add(entry, notes);
         if (bad === undefined) continue;
         if (onBadLine === undefined) throw bad;
         this.#bad += 1;
@@ -79,18 +85,18 @@ export class Importer {
   }
 
   /** Starts the write, or returns why the entry cannot be written. Entries with the same key are written in their order. */
-  #add(entry: ImportEntry): BadLine | undefined {
+  #add(entry: ImportEntry, notes: Notes): BadLine | undefined {
     const { line } = entry;
     const { prefix, isDryRun } = this.#target;
     const own = typeof entry.key === 'string' ? Buffer.from(entry.key) : entry.key;
     const key = prefix.length === 0 ? own : Buffer.concat([prefix, own]);
     const flaw = this.#flawOf(entry, key);
-    if (flaw !== undefined) return new BadLine(line, flaw);
-    if (typeof entry.key === 'string' && entry.key !== entry.key.trim()) this.#notes.add('padded-key', line);
+    if (flaw !== undefined) return new BadLine(entry, flaw);
+    if (typeof entry.key === 'string' && entry.key !== entry.key.trim()) notes.add('padded-key', line);
     const values = entry.values.filter(({ expiresAt }) => expiresAt === undefined || expiresAt > Date.now());
-    if (values.length === 0) return void this.#notes.add('expired', line);
+    if (values.length === 0) return void notes.add('expired', line);
     const fingerprint = fingerprintOf(key);
-    if (!this.#seen.add(fingerprint)) this.#notes.add('repeated-key', line);
+    if (!this.#seen.add(fingerprint)) notes.add('repeated-key', line);
     const bytes = values.reduce((sum, value) => sum + value.bytes.length, key.length);
     this.#lastLine = line;
     if (isDryRun) this.written += 1;

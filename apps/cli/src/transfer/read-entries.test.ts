@@ -1,40 +1,12 @@
-import { Readable } from 'node:stream';
+import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { exportLine } from '../data/entry-line.ts';
-import { BadLine } from './bad-line.ts';
-import type { ImportEntry } from './import-entry.ts';
-import { Notes } from './notes.ts';
-import { type InputOptions, readEntries } from './read-entries.ts';
-
-async function entriesIn(input: string | Buffer, options: InputOptions, chunkBytes = 65_536, notes = new Notes()) {
-  const bytes = Buffer.from(input);
-  const chunks = Array.from({ length: Math.ceil(bytes.length / chunkBytes) }, (_, index) =>
-    bytes.subarray(index * chunkBytes, (index + 1) * chunkBytes),
-  );
-  const found: (ImportEntry | Error)[] = [];
-  try {
-    for await (const group of readEntries(Readable.from(chunks), options, notes)) {
-      for (const entry of group) found.push(entry);
-    }
-  } catch (error) {
-    found.push(error as Error);
-  }
-  return found;
-}
-
-/** Returns `key=value` for each entry, and the message of each error. The result must not depend on where chunks end. */
-async function read(input: string | Buffer, options: InputOptions = { key: 'id' }): Promise<string[]> {
-  const textOf = (entry: ImportEntry | Error) =>
-    entry instanceof Error
-      ? entry.message
-      : `${String(entry.key)}=${entry.values.map(({ bytes }) => Buffer.from(bytes).toString()).join('|')}`;
-  const whole = (await entriesIn(input, options)).map(textOf);
-  if (!whole.some((text) => /the text is not|must be a JSON object/.test(text))) {
-    expect((await entriesIn(input, options, 1)).map(textOf)).toEqual(whole);
-  }
-  return whole;
-}
+import { entriesIn, notesOn, read } from '../testing/read-input.ts';
+import { BadLine } from './entries/bad-line.ts';
+import type { ImportEntry } from './entries/import-entry.ts';
+import { Notes } from './entries/notes.ts';
+import { readEntries } from './read-entries.ts';
 
 const utf16 = (text: string) => Buffer.from(text, 'utf16le');
 
@@ -49,8 +21,10 @@ describe('CSV', () => {
   it.each<[string, string | Buffer]>([
     ['nothing unusual', clean],
     ['a byte order mark', `\uFEFF${clean}`],
-    ['CRLF', clean.replaceAll('\n', '\r\n')],
-    ['CR', clean.replaceAll('\n', '\r')],
+    ['CRLF', clean.replaceAll(/\n(?!second)/g, '\r\n')],
+    ['CR', clean.replaceAll(/\n(?!second)/g, '\r')],
+    ['gzip', gzipSync(clean)],
+    ['gzip in two parts', Buffer.concat([gzipSync(clean.slice(0, 20)), gzipSync(clean.slice(20))])],
     ['no last line end', clean.trimEnd()],
     ['UTF-16', utf16(`\uFEFF${clean}`)],
     ['UTF-16 without a mark', utf16(clean)],
@@ -75,7 +49,7 @@ describe('CSV', () => {
 
   it('reads Windows-1252 only if it is named', async () => {
     const input = Buffer.from(clean.replace('€', '\x80'), 'latin1');
-    expect(await read(input, { key: 'id', charset: 'windows-1252' })).toEqual(expected);
+    expect(await read(input, { charset: 'windows-1252' })).toEqual(expected);
     expect(await read(input)).toEqual([
       expect.stringMatching(/^line 2: the text is not UTF-8.*--charset windows-1252/),
     ]);
@@ -93,18 +67,80 @@ describe('CSV', () => {
     const notes = new Notes();
     const input = ',2,__proto__,id,1\na,b,c,d,e';
     expect(await read(input)).toEqual(['d={"column 1":"a","2":"b","__proto__":"c","id":"d","1":"e"}']);
-    await entriesIn(input, { key: 'id' }, 100, notes);
+    await entriesIn(input, {}, 100, notes);
     expect(notes.all).toEqual([{ code: 'unnamed-column', count: 1, firstLine: 1 }]);
   });
 
-  it('ignores the case of the field only if no row has it as it was typed', async () => {
+  it.each([
+    'ID,Language\nde,German\nid,Indonesian',
+    ',ID,Language\n0,de,German\n1,id,Indonesian',
+    'ID;Language\nde;Deutsch,id,x\nid;Indonesian',
+    'Sorted by,ID\n\nid,Language,Script\nde,German,Latin\nid,Indonesian,Latin',
+  ])('takes no row of data for the header of %j', async (input) => {
+    expect(await read(input)).toEqual([expect.stringMatching(/^de=/), expect.stringMatching(/^id=.*Indonesian/)]);
+  });
+
+  it('reads a file without a header only with the names of its columns', async () => {
+    const input = '3;bolt, large\n1;screw';
+    expect(await read(input, { keys: ['1'] })).toEqual([expect.stringMatching(/looks like the rows above.*--columns/)]);
+    expect(await notesOn(input, { keys: ['3'] })).toEqual([expect.stringMatching(/^line 1: .*--columns/)]);
+    expect(await read('3;bolt\n1;"a;b"', { columns: ['id', 'n'] })).toEqual([
+      '3={"id":"3","n":"bolt"}',
+      '1={"id":"1","n":"a;b"}',
+    ]);
+  });
+
+  it('follows a later header with another order, or with another column', async () => {
+    expect(await read('id,a,b\n1,x,y\n\uFEFF"b",id,a\ny,2,x\nID,a,c\n3,x,z')).toEqual([
+      '1={"id":"1","a":"x","b":"y"}',
+      '2={"b":"y","id":"2","a":"x"}',
+      '3={"ID":"3","a":"x","c":"z"}',
+    ]);
+  });
+
+  it('reads quotes between tabs as text, if each line is then a whole row', async () => {
+    const input = 'id\tm\tn\n1\t"\t4\n2\tBolt\t5\n3\t"\t6\n4\t"Blue" songs\t7\n5\t"\t8\n';
+    const makers = ['"', 'Bolt', '"', '"Blue" songs', '"'];
+    const rows = makers.map((m, at) => `${at + 1}=${JSON.stringify({ id: `${at + 1}`, m, n: `${at + 4}` })}`);
+    expect([await read(input), await read(input, { format: 'tsv' })]).toEqual([rows, rows]);
+    expect(await notesOn(input)).toEqual([expect.stringMatching(/^line 2 and 2 more: the quotes are read as text/)]);
+    expect(await notesOn(input, { format: 'csv' })).toEqual([expect.stringMatching(/^line 2: quotes join lines/)]);
+  });
+
+  it.each([
+    ['psql', '1\ta\\tb\\r\\n\\\\n "q" \\303\\251\\x41\t\\N\n\\.\n', { a: 'a\tb\r\n\\n "q" éA', b: null }],
+    ['cqlsh', '1,"x, \\"y\\" z",\\"a\\\\nb\\\\\\\\n\\\\x00\r\n', { a: 'x, "y" z', b: '"a\nb\\n\0' }],
+  ] as const)('decodes the escapes of %s, and names its format otherwise', async (format, input, fields) => {
+    const columns = ['id', 'a', 'b'];
+    expect(await read(input, { format, columns })).toEqual([`1=${JSON.stringify({ id: '1', ...fields })}`]);
+    expect([await notesOn(input, { columns }), await read(input, { columns })].join()).toContain(`--format ${format}`);
+  });
+
+  it('joins the fields of a key, and refuses a part that would make two keys equal', async () => {
+    const [input, keys] = ['a,b\nx,y:z\nx:y,z', ['a', 'b']];
+    expect(await read(input, { keys })).toEqual([
+      'x:y:z={"a":"x","b":"y:z"}',
+      expect.stringMatching(/^line 3: "x:y" contains the separator.*--key-separator/),
+    ]);
+    expect(await entriesIn(input, { keys, separator: '/' })).toMatchObject([{ key: 'x/y:z' }, { key: 'x:y/z' }]);
+  });
+
+  it('takes a deadline from a field', async () => {
+    const input = 'id,t\n1,4102444800\n2,2100-01-01 02:00:00+02\n3,0\n4,4102444800000\n5,2100-01-01 00:00:00';
+    const refused = { message: expect.stringContaining('a deadline is seconds since 1970') as unknown };
+    const until = (expiresAt?: number) => ({ values: [{ expiresAt }] });
+    const year2100 = until(Date.UTC(2100, 0));
+    expect(await entriesIn(input, { expires: 't' })).toMatchObject([year2100, year2100, until(), refused, refused]);
+  });
+
+  it('ignores the case of the field, unless a column has it as it was typed', async () => {
     expect(await read('ID,a\n1,x')).toEqual(['1={"ID":"1","a":"x"}']);
     expect(await read('ID\nID,id\n1,2')).toEqual(['2={"ID":"1","id":"2"}']);
   });
 
   it('points out a repeated header and a row of totals', async () => {
     const notes = new Notes();
-    await entriesIn('id,a\n1,2\nid,a\nTotal,2', { key: 'id' }, 100, notes);
+    await entriesIn('id,a\n1,2\nid,a\nTotal,2', {}, 100, notes);
     expect(notes.all.map(({ code, firstLine }) => `${code} ${firstLine}`)).toEqual([
       'repeated-header 3',
       'total-row 4',
@@ -113,7 +149,7 @@ describe('CSV', () => {
 
   it('names a bad row by its line in the file, and goes on', async () => {
     expect(await read('title\r\n\r\nid,a\r\n1,"x\r\ny"\r\n\r\n2\r\n3,x,y\r\n4,x\r\n')).toEqual([
-      '1={"id":"1","a":"x\\ny"}',
+      '1={"id":"1","a":"x\\r\\ny"}',
       'line 7: the row has 1 field, and the header names 2',
       'line 8: the row has 3 fields, and the header names 2',
       '4={"id":"4","a":"x"}',
@@ -134,7 +170,7 @@ describe('CSV', () => {
     ['id,a,a\n1,2,3', 'line 1: two columns have the name "a"'],
     ['Title\nnumber;name\n1;Ada', 'no header has the field "id": line 2 has "number", "name"'],
     ['[1,2]', 'the input was read as CSV: if it is JSON, add --format json'],
-    [Buffer.from('1f8b0800', 'hex'), 'it is compressed'],
+    [gzipSync('id\n1').subarray(0, 12), 'the compressed input is damaged or cut off'],
     ['PK\x03\x04', 'save the table as CSV'],
     [Buffer.from('fffe000069000000', 'hex'), 'it is UTF-32'],
   ])('refuses %j', async (input, message) => {
@@ -167,7 +203,7 @@ describe('JSON', () => {
 
   it('takes a key from an inner object, unless a member has the whole name', async () => {
     const lines = ['{"a":{"b":1.0}}', '{"a.b":"outer","a":{"b":"inner"}}'];
-    expect(await read(lines.join('\n'), { key: 'a.b' })).toEqual([`1.0=${lines[0]}`, `outer=${lines[1]}`]);
+    expect(await read(lines.join('\n'), { keys: ['a.b'] })).toEqual([`1.0=${lines[0]}`, `outer=${lines[1]}`]);
   });
 
   it('names each bad line, and goes on', async () => {
@@ -176,7 +212,7 @@ describe('JSON', () => {
       expect.stringMatching(/^line 2: the record is not valid JSON/),
       'line 4: a record must be a JSON object, got "[3]"',
       'line 5: the record has no field "id": it has "ID"',
-      'line 6: a key must be text or a number, and "id" is "null"',
+      'line 6: a key must be text or a number, and "id" is null',
       '7={"id":7}',
     ]);
   });
@@ -184,7 +220,7 @@ describe('JSON', () => {
   it.each(['{"id":1', '{"id":"a', '{', 'd":1}', '{id:1}', '[1]'])('goes on after the first line %s', async (first) => {
     const bad = (line: number) => expect.stringMatching(`^line ${line}: `) as unknown;
     for (const format of [undefined, 'json'] as const) {
-      const options = { key: 'id', format };
+      const options = { format };
       expect(await read(`${first}\n{"id":2}\n`, options)).toEqual([bad(1), '2={"id":2}']);
       const found = await read(`${first}\n${first}\n\n${'{"id":4}\n'.repeat(20)}`, options);
       expect(found).toEqual([bad(1), bad(2), ...Array<string>(20).fill('4={"id":4}')]);
@@ -203,17 +239,58 @@ describe('JSON', () => {
     expect(await read(input)).toEqual(['1={"id":1}', message]);
   });
 
+  it.each([
+    ['in one line', `{"Count":2,"tags":["id"],"page":{"id":"[{"},"Items":[${records.join(',')}],"next":[{"a":1}]}`],
+    ['indented', `{\r\n "Items": [\r\n${spread.join(',\r\n')}\r\n ],\r\n "Count": 2\r\n}\r\n`],
+    ['for each page', records.map((record) => `{"Count":1,"Items":[${record}]}\n`).join('')],
+  ])('reads the list of an object %s, and names the other members', async (_, input) => {
+    expect(await read(input)).toEqual(expected);
+    expect(await notesOn(input)).toEqual([expect.stringContaining('read "Items", skipped "Count"')]);
+  });
+
+  it('reads a list that is longer than any record', async () => {
+    const item = `{"id":1,"a":"${'x'.repeat(900_000)}"}`;
+    const entries = await entriesIn(`{"data":[${Array<string>(10).fill(item).join()}]}`);
+    expect(entries).toMatchObject(Array<object>(10).fill({ key: '1' }));
+  });
+
+  it.each([
+    ['{"parts":[{"id":2}],"id":1}', ['1={"parts":[{"id":2}],"id":1}']],
+    ['{"a":[{"id":1}],"b":[{"id":2}]}', ['line 1: the record has no field "id": it has "a", "b"']],
+    ['{"a":[{"n":1}]}', ['line 1: the record has no field "id": it has "n"']],
+    ['{"a":[{"n":1}]}\n{"id":2}', ['line 1: the record has no field "id": it has "a"', '2={"id":2}']],
+    ['{"a":[{"id":1}]}\n{"id":2}', ['1={"id":1}', 'line 2: the object has no list "a"']],
+    ['{"a":[{"id":1}],"b"', ['1={"id":1}', 'line 1: the input ends before the object does: it may be cut off']],
+  ])('tells a record from a list of records in %s', async (input, result) => {
+    expect(await read(input)).toEqual(result);
+  });
+
   it('yields the first records of an array before it reads the rest', async () => {
     let chunks = 0;
     const endless = async function* () {
       for (yield Buffer.from('['); ; chunks += 1) yield await Promise.resolve(Buffer.from('{"id":1},'.repeat(10_000)));
     };
-    for await (const [first] of readEntries(endless(), { key: 'id' }, new Notes())) {
+    for await (const [first] of readEntries(endless(), { keys: ['id'], separator: ':' }, new Notes())) {
       expect(first).toMatchObject({ key: '1' });
       break;
     }
     expect(chunks).toBeLessThan(20);
   });
+});
+
+it.each([
+  ['a long text', `{"id":1,"a":"${'a\\n'.repeat(3e6)}"}\n{"id":2}`, 'line 1: the record is longer than 8 MiB'],
+  ['a long text in an array', `[{"id":1,\n"a":"${'a'.repeat(9e6)}"},{"id":2}]`, 'lines 1 to 2: the record is longer'],
+  ['many objects', `{"id":1,"a":[${'{},'.repeat(4e5)}{}]}\n{"id":2}`, 'line 1: the record has at least 1200017 bytes'],
+  ['a deep key', `{"id":${'['.repeat(2e4)}${']'.repeat(2e4)}}\n{"id":2}`, '"id" is a list'],
+  ['many fields', `id,a\n1,${'7,'.repeat(2.1e6)}\n2,x`, 'line 2: the record is longer than 4 MiB'],
+  [
+    'a field of many lines',
+    `id,a\n1,"${`${'x'.repeat(999)}\n`.repeat(5000)}"\n2,x`,
+    'lines 2 to 5002: the record is longer',
+  ],
+])('refuses %s as a bad line, and goes on', async (_, input, message) => {
+  expect(await read(input)).toEqual([expect.stringContaining(message), expect.stringMatching(/^2=/)]);
 });
 
 describe('lines of kv export', () => {
@@ -232,7 +309,7 @@ describe('lines of kv export', () => {
 
   it('are read back byte for byte', async () => {
     const property = fc.asyncProperty(key, fc.array(value, { minLength: 1, maxLength: 3 }), async (key, values) => {
-      const [entry] = (await entriesIn(exportLine(key, values), {})) as ImportEntry[];
+      const [entry] = (await entriesIn(exportLine(key, values), { keys: [] })) as ImportEntry[];
       const back = entry?.values.map(({ bytes, contentType, expiresAt }) => {
         return { value: new Uint8Array(bytes), contentType, expiresAt };
       });
@@ -251,7 +328,7 @@ describe('lines of kv export', () => {
     ['{"key":"a","contentType":"é","value":{"json":1}}', 'a content type has'],
     ['{"key":"a","siblings":[]}', 'siblings is a list of objects'],
   ])('%s is refused', async (line, message) => {
-    const [error] = await entriesIn(line, {});
+    const [error] = await entriesIn(line, { keys: [] });
     expect(error).toBeInstanceOf(BadLine);
     expect(error).toMatchObject({ line: 1, message: expect.stringContaining(message) as unknown });
   });

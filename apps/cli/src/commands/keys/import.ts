@@ -1,4 +1,4 @@
-/** `kv import`: stores the records of a file. */
+/** `kv import`: stores the records of files. */
 import { createReadStream, fstatSync, statSync } from 'node:fs';
 import { addAbortSignal, type Readable } from 'node:stream';
 import type { Invocation, Report } from '../../command-line/command.ts';
@@ -11,73 +11,93 @@ import { withProgress } from '../../terminal/progress.ts';
 import { warn } from '../../terminal/say.ts';
 import { untilStopped } from '../../terminal/until-stopped.ts';
 import { Importer, type ImportResult } from '../../transfer/importer.ts';
-import { describeNote, Notes } from '../../transfer/notes.ts';
-import { type InputOptions, readEntries } from '../../transfer/read-entries.ts';
+import { readInputOptions, type TypedInputOptions } from '../../transfer/input-options.ts';
+import { describeNote, Notes } from '../../transfer/entries/notes.ts';
+import { readEntries } from '../../transfer/read-entries.ts';
 
-interface Options extends KeyspaceOptions, LevelOptions, InputOptions {
+interface Options extends KeyspaceOptions, LevelOptions, TypedInputOptions {
   readonly prefix?: string;
   readonly ttl?: string;
   readonly 'dry-run': boolean;
   readonly 'keep-going': boolean;
 }
 
+/** A file, or `-` for standard input. */
 interface Input {
-  readonly stream: Readable;
-  /** Undefined for a pipe. */
-  readonly bytes: number | undefined;
+  readonly file: string;
+  /** Begins each message about the file, if there are several. */
+  readonly label: string;
+  /** 0 for a pipe. */
+  readonly bytes: number;
+  readonly notes: Notes;
 }
 
-export async function run({ options, args: [file = ''], json }: Invocation<Options>): Promise<Report> {
+interface Ended extends ImportResult {
+  /** The last file that was read. */
+  readonly input: Input;
+}
+
+export async function run({ options, args: files, json }: Invocation<Options>): Promise<Report> {
   const { 'dry-run': isDryRun, keyspace: name } = options;
-  if (options.key === '') throw usageError('--key needs the name of a column or member');
+  const reading = readInputOptions(options);
   // An exported value without a deadline lives for ever, whatever the default of the keyspace is.
-  const ttlMs = readTtl(options.ttl) ?? (options.key === undefined ? 0 : undefined);
+  const isExport = reading.keys.length === 0 && (reading.format ?? 'json') === 'json';
+  const ttlMs = readTtl(options.ttl) ?? (isExport ? 0 : undefined);
   const prefix = Buffer.from(intact(options.prefix ?? '', 'a prefix must be text'));
-  const format = options.format ?? formatByName(file);
-  const notes = new Notes();
+  const inputs = findInputs(files);
   const result = await withKeyspace(options, ({ keyspace, info }) => {
-    const writes = { ...levelsOf(options, info), ttlMs };
-    const onBadLine = isDryRun || options['keep-going'] ? ({ message }: Error) => warn(message) : undefined;
-    const importer = new Importer({ keyspace, info, options: writes, prefix, isDryRun, onBadLine }, notes);
-    return withInput(file, importer, (source, stopped) =>
-      importer.run(readEntries(source, { ...options, format }, notes), stopped),
-    );
+    const importer = new Importer({ keyspace, info, options: { ...levelsOf(options, info), ttlMs }, prefix, isDryRun });
+    return eachInput(inputs, importer, ({ file, label, notes }, source, stopped) => {
+      const onBadLine = isDryRun || options['keep-going'] ? ({ message }: Error) => warn(label + message) : undefined;
+      const groups = readEntries(source, { ...reading, fileName: file }, notes);
+      return importer.run({ groups, notes, onBadLine }, stopped);
+    });
   });
-  if (!json) for (const note of notes.all) warn(describeNote(note));
-  const { written, unknown, bad, error } = result;
+  if (!json) for (const { label, notes } of inputs) for (const note of notes.all) warn(label + describeNote(note));
+  const { written, unknown, bad, error, input } = result;
   const report = {
     keyspace: name,
     ...(isDryRun ? { wouldWrite: written } : { written, unknown }),
     bad,
-    notes: notes.all,
+    notes: inputs.flatMap(({ file, label, notes }) => notes.all.map((note) => ({ ...note, ...(label && { file }) }))),
   };
   const text = `${isDryRun ? 'would import' : 'imported'} ${counted(written, 'record')} into keyspace ${name}`;
-  if (error !== undefined)
-    throw failureAfter(error, isDryRun ? 'nothing was written' : whatRemains(text, result), report);
+  if (error !== undefined) {
+    const done = isDryRun ? 'nothing was written' : whatRemains(text, result);
+    throw failureAfter(inFile(error, input), done, report);
+  }
   if (bad > 0)
     throw new CommandError(`${text}, without ${counted(bad, 'bad record')}`, 'BAD_LINE', { details: report });
   return { text, json: report };
 }
 
-function formatByName(file: string): InputOptions['format'] {
-  if (/\.[ct]sv$/i.test(file)) return 'csv';
-  return /\.(nd)?jsonl?$/i.test(file) ? 'json' : undefined;
+/** Looks at all files first, so that a wrong name stops the import before it writes. @throws CommandError */
+function findInputs(files: readonly string[]): [Input, ...Input[]] {
+  if (files.indexOf('-') !== files.lastIndexOf('-')) throw usageError('standard input can be read only once');
+  const inputOf = (file: string): Input => {
+    const stats = file === '-' ? fstatSync(0) : statSync(file, { throwIfNoEntry: false });
+    if (stats === undefined) throw new CommandError(`there is no file ${file}`, 'ENOENT');
+    if (stats.isDirectory()) throw new CommandError(`${file} is a folder: name its files`, 'EISDIR');
+    return { file, label: files.length > 1 ? `${file}: ` : '', bytes: stats.size, notes: new Notes() };
+  };
+  const [first = '', ...others] = files;
+  return [inputOf(first), ...others.map(inputOf)];
 }
 
-/** Reads the file with a progress bar, until Ctrl-C. */
-function withInput(
-  file: string,
+/** Reads one file after the other with a progress bar, until a failure or Ctrl-C. */
+function eachInput(
+  [first, ...others]: readonly [Input, ...Input[]],
   importer: Importer,
-  work: (source: AsyncIterable<Uint8Array>, stopped: AbortSignal) => Promise<ImportResult>,
-): Promise<ImportResult> {
-  const { stream, bytes } = open(file);
+  work: (input: Input, source: AsyncIterable<Uint8Array>, stopped: AbortSignal) => Promise<ImportResult>,
+): Promise<Ended> {
+  const total = others.reduce((sum, { bytes }) => sum + bytes, first.bytes);
+  let read = 0;
   return untilStopped((stopped) =>
-    withProgress((show) => {
-      async function* source(): AsyncGenerator<Uint8Array> {
-        let read = 0;
+    withProgress(async (show) => {
+      async function* chunksOf(stream: Readable): AsyncGenerator<Uint8Array> {
         try {
           for await (const chunk of addAbortSignal(stopped, stream) as AsyncIterable<Buffer>) {
-            show({ text: counted(importer.written, 'record'), fraction: bytes && read / bytes });
+            show({ text: counted(importer.written, 'record'), fraction: total > 0 ? read / total : undefined });
             read += chunk.length;
             yield chunk;
           }
@@ -86,26 +106,27 @@ function withInput(
           throw new CommandError(`cannot read the input: ${message}`, code);
         }
       }
-      return work(source(), stopped);
+      const importFrom = async (input: Input): Promise<Ended> => {
+        if (input.file === '-' && process.stdin.isTTY) warn('type the records, and end them with Ctrl-D');
+        const stream = input.file === '-' ? process.stdin : createReadStream(input.file);
+        return { ...(await work(input, chunksOf(stream), stopped).finally(() => stream.destroy())), input };
+      };
+      let ended = await importFrom(first);
+      for (const input of others) if (ended.error === undefined) ended = await importFrom(input);
+      return ended;
     }),
-  ).finally(() => stream.destroy());
+  );
 }
 
-/** @throws CommandError */
-function open(file: string): Input {
-  if (file === '-') {
-    if (process.stdin.isTTY) warn('type the records, and end them with Ctrl-D');
-    return { stream: process.stdin, bytes: fstatSync(0).size || undefined };
-  }
-  const stats = statSync(file, { throwIfNoEntry: false });
-  if (stats === undefined) throw new CommandError(`there is no file ${file}`, 'ENOENT');
-  if (stats.isDirectory()) throw new CommandError(`${file} is a folder: name a file`, 'EISDIR');
-  return { stream: createReadStream(file), bytes: stats.size || undefined };
+function inFile(error: unknown, { file, label }: Input): unknown {
+  if (label === '' || !(error instanceof CommandError)) return error;
+  const { message, code, exitCode, details } = error;
+  return new CommandError(label + message, code, { exitCode, details: { ...details, file } });
 }
 
-function whatRemains(imported: string, { written, unknown, doneBefore }: ImportResult): string {
+function whatRemains(imported: string, { written, unknown, doneBefore, input }: Ended): string {
   if (written + unknown === 0) return 'nothing was written';
-  const complete = doneBefore > 1 ? `, including all before line ${doneBefore}` : '';
+  const before = [doneBefore > 1 && `line ${doneBefore}`, input.label && input.file].filter(Boolean).join(' of ');
   const unsure = unknown > 0 ? `; ${unknown} more may be stored` : '';
-  return `${imported}${complete}${unsure}. It is safe to run the import again`;
+  return `${imported}${before && `, including all before ${before}`}${unsure}. It is safe to run the import again`;
 }

@@ -1,6 +1,7 @@
 /** `kv import` and `kv export`, against a node that speaks TLS. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { connect, fromEnv, Keyspace, KvError } from '@kv/client-sdk';
 import { TestCertificates } from '@kv/node/testing';
 import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
@@ -10,7 +11,7 @@ import { shell, useCluster } from '../../testing/shell.ts';
 const certificates = await TestCertificates.create();
 const cluster = useCluster({ nodes: 1, certificates });
 
-function file(name: string, content: string): string {
+function file(name: string, content: string | Buffer): string {
   writeFileSync(join(cluster().folder, name), content);
   return join(cluster().folder, name);
 }
@@ -106,7 +107,32 @@ describe('a file with bad lines', () => {
   });
 });
 
+it('imports several files in their order, and names the file in each message', async () => {
+  const first = file('first.csv.gz', gzipSync('a,b,n\nx,1,old\nx,2,old\n'));
+  const second = file('second.json', '{"Items":[\n{"a":"x","b":1,"n":"new"},\n{"a":"y"}]}');
+  const { code, err } = await shell(`import ${first} ${second} ${first} --key a --key b --prefix files/`);
+  expect([code, ...err.split('\n')]).toEqual([
+    1,
+    `${second}: line 2: an earlier record has the same key, and the last one counts`,
+    `${second}: line 3: the record has no field "b": it has "a"`,
+    `imported 3 records into keyspace default, including all before line 3 of ${second}. It is safe to run the import again`,
+    '',
+  ]);
+  expect((await shell('list files/ --values')).out).toMatch(/^files\/x:1\t.*"new"}\nfiles\/x:2\t.*"old"}\n$/);
+});
+
+it('stores the values of a dump with their deadlines', async () => {
+  const input = '[{"key":"port","value":"ODA4MA==","base64":true,"expiration":4102444800}]';
+  expect(await shell('import - --format workers-kv --prefix dump/', { input })).toMatchObject({ code: 0, err: '' });
+  expect((await shell('export dump/')).out).toContain('"deadline":"2100-01-01T00:00:00.000Z","value":{"text":"8080"}');
+});
+
 it.each([
+  ['import - --format consul --key key', '', 'leave out --key'],
+  ['import - --format dynamodb', '', 'name the field of the key'],
+  ['import - --format json --columns id --key id', '', '--columns is for tables'],
+  ['import - --columns a,b --key id', '1,2', '--columns does not name the key "id"'],
+  ['import - no-such.csv --key id', 'id\n1', 'there is no file no-such.csv'],
   ['import -', siblingsLine, 'line 1: the key has 2 siblings, and keyspace default keeps only one value'],
   ['import -', 'id\n1', 'name the column of the keys with --key FIELD'],
   ['import - --key id', '{"id":"\\ud800"}', 'line 1: the key has half a surrogate pair'],

@@ -1,4 +1,7 @@
-/** Tells from the beginning of a text whether it is JSON, and how its records are laid out. No text here begins with white space. */
+/**
+ * Tells from the beginning of a text whether it is JSON, and how its records are laid out. Lines end with LF here, and no text begins
+ * with white space.
+ */
 
 /** JSON Lines are recognised even if nearly so many lines at their beginning are broken. */
 export const maxLayoutLines = 10;

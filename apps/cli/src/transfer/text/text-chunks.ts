@@ -1,39 +1,61 @@
 /** Decodes a file as people save it, piece by piece. */
+import { pipeline } from 'node:stream';
 import { TextDecoder } from 'node:util';
+import { createGunzip } from 'node:zlib';
 import { encodingOf } from '@kv/node/system';
-import { CommandError } from '../terminal/command-error.ts';
-import { BadLine, countOf } from './bad-line.ts';
+import { CommandError } from '../../terminal/command-error.ts';
+import { BadLine } from '../entries/bad-line.ts';
+import { countLineEnds } from './lines.ts';
 
 /** The first bytes of files that people take for tables, and what to do with them. */
 const otherFormats: readonly (readonly [hex: string, advice: string])[] = [
-  ['1f8b', 'it is compressed: write gunzip -c FILE | kv import -'],
+  ['1f8b', 'it is compressed twice: write gunzip -c FILE | kv import -'],
   ['28b52ffd', 'it is compressed: write zstd -dc FILE | kv import -'],
   ['504b0304', 'it is a spreadsheet or a ZIP archive: save the table as CSV'],
   ['d0cf11e0', 'it is a spreadsheet: save the table as CSV'],
 ];
 
 /**
- * Yields the text without a byte order mark, and with `\n` for every kind of line end.
+ * Yields the text without a byte order mark. No chunk ends between a CR and its LF. A file in gzip is decompressed.
  * @param charset the encoding of a file without a byte order mark. Default: UTF-8, or UTF-16 if the first bytes show it
  * @throws CommandError; BadLine for bytes that are not valid in the encoding
  */
 export async function* textChunks(source: AsyncIterable<Uint8Array>, charset?: string): AsyncGenerator<string> {
   let decoder: TextDecoder | undefined;
   let line = 1;
-  let endedWithReturn = false;
-  for await (const bytes of withWholeHead(source)) {
+  let held = '';
+  for await (const bytes of withWholeHead(decompressed(withWholeHead(source)))) {
     decoder ??= decoderFor(bytes, charset);
-    const decoded = decode(decoder, bytes, line);
-    if (decoded === '') continue;
-    const text = withPlainLineEnds(endedWithReturn && decoded.startsWith('\n') ? decoded.slice(1) : decoded);
-    endedWithReturn = decoded.endsWith('\r');
-    line += countOf('\n', text);
-    yield text;
+    const decoded = held + decode(decoder, bytes, line);
+    held = decoded.endsWith('\r') ? '\r' : '';
+    const text = decoded.slice(0, decoded.length - held.length);
+    line += countLineEnds(text);
+    if (text !== '') yield text;
   }
+  if (held !== '') yield held;
   if (decoder !== undefined) decode(decoder, undefined, line);
 }
 
-/** Makes the first chunk long enough to tell the encoding. */
+async function* decompressed(chunks: AsyncGenerator<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const first = await chunks.next();
+  if (first.done) return;
+  const head = first.value;
+  async function* all(): AsyncGenerator<Uint8Array, void> {
+    yield head;
+    yield* chunks;
+  }
+  if (head[0] !== 0x1f || head[1] !== 0x8b) return yield* all();
+  try {
+    // The reader of the last stream gets every error.
+    yield* pipeline(all(), createGunzip({ chunkSize: 65_536 }), () => undefined);
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    if (!code?.startsWith('Z_')) throw error;
+    throw new CommandError(`the compressed input is damaged or cut off: ${message}`, 'DAMAGED_INPUT');
+  }
+}
+
+/** Makes the first chunk long enough to tell the compression and the encoding. */
 async function* withWholeHead(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   let head: Uint8Array | undefined = new Uint8Array();
   for await (const bytes of source) {
@@ -64,18 +86,14 @@ function decode(decoder: TextDecoder, bytes: Uint8Array | undefined, line: numbe
     return decoder.decode(bytes, { stream: bytes !== undefined });
   } catch {
     const name = decoder.encoding.toUpperCase();
-    if (bytes === undefined) throw new BadLine(line, `the input ends in the middle of a character of ${name}`);
+    if (bytes === undefined) throw new BadLine({ line }, `the input ends in the middle of a character of ${name}`);
     const remedy = 'name its encoding, such as --charset windows-1252 for a file from Excel, or save it as UTF-8';
-    throw new BadLine(line + linesBeforeFlaw(decoder.encoding, bytes), `the text is not ${name}: ${remedy}`);
+    throw new BadLine({ line: line + linesBeforeFlaw(decoder.encoding, bytes) }, `the text is not ${name}: ${remedy}`);
   }
 }
 
 function linesBeforeFlaw(encoding: string, bytes: Uint8Array): number {
   // A chunk can begin with the rest of a character, which is no flaw.
   const text = new TextDecoder(encoding).decode(bytes).replace(/^\uFFFD{1,3}/, '');
-  return countOf('\n', withPlainLineEnds(text.slice(0, Math.max(0, text.indexOf('\uFFFD')))));
-}
-
-function withPlainLineEnds(text: string): string {
-  return text.includes('\r') ? text.replace(/\r\n?/g, '\n') : text;
+  return countLineEnds(text.slice(0, Math.max(0, text.indexOf('\uFFFD'))));
 }

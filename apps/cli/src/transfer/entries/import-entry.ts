@@ -1,0 +1,82 @@
+/** A key and its values, as every format yields them. */
+import type { Key } from '@kv/client-sdk';
+import { BadLine, type Place, quoted } from './bad-line.ts';
+import type { Notes } from './notes.ts';
+
+export interface ImportValue {
+  readonly bytes: Uint8Array;
+  readonly contentType: string;
+  /** In milliseconds since 1970. */
+  readonly expiresAt?: number | undefined;
+}
+
+export interface ImportEntry {
+  readonly line: number;
+  readonly key: Key;
+  /** More than one are siblings. */
+  readonly values: readonly ImportValue[];
+}
+
+/** The fields that make the key and the deadline of a record. */
+export interface KeyFields {
+  /** Empty if the format has keys of its own. */
+  readonly keys: readonly string[];
+  /** Stands between the parts of a key. */
+  readonly separator: string;
+  readonly expires?: string | undefined;
+}
+
+/** A record that is stored whole, with the contents of its {@link KeyFields}. */
+interface WholeRecord {
+  readonly json: string;
+  readonly keyParts: readonly string[];
+  readonly expiry: unknown;
+}
+
+/** @throws BadLine */
+export function recordEntry(place: Place, record: WholeRecord, fields: KeyFields, notes: Notes): ImportEntry {
+  const { line } = place;
+  const key = joinKey(place, record.keyParts, fields.separator);
+  const expiresAt = fields.expires === undefined ? undefined : readExpiry(place, record.expiry);
+  if (fields.expires !== undefined && expiresAt === undefined) notes.add('no-expiry', line);
+  return { line, key, values: [{ bytes: Buffer.from(record.json), contentType: 'application/json', expiresAt }] };
+}
+
+/** Only the last part may contain the separator. Otherwise `a:b` with `c`, and `a` with `b:c`, would replace each other. */
+function joinKey(place: Place, parts: readonly string[], separator: string): string {
+  const unclear = parts.slice(0, -1).find((part) => (part + separator).indexOf(separator) < part.length);
+  if (unclear === undefined) return parts.some(Boolean) ? parts.join(separator) : '';
+  const remedy = 'choose another one with --key-separator';
+  throw new BadLine(place, `${quoted(unclear)} contains the separator of the key, ${quoted(separator)}: ${remedy}`);
+}
+
+/** As seconds, a larger number is a time after the year 5000. It is probably milliseconds. */
+const maxSeconds = 1e11;
+
+/** Reads seconds since 1970, or a time with its zone. Returns undefined for an empty field, or 0. @throws BadLine */
+export function readExpiry(place: Place, expiry: unknown): number | undefined {
+  if (expiry === undefined || expiry === null || expiry === '') return undefined;
+  const text = typeof expiry === 'string' || typeof expiry === 'number' ? String(expiry) : '';
+  if (/^\d+(\.\d+)?$/.test(text) && Number(text) < maxSeconds) return Math.round(Number(text) * 1000) || undefined;
+  const time = parseTime(text);
+  if (time !== undefined) return time;
+  const forms = 'seconds since 1970, or a time with its zone, such as 2030-12-31T23:59:00Z';
+  throw new BadLine(place, `a deadline is ${forms}${text && `, got ${quoted(text)}`}`);
+}
+
+/** Reads RFC 3339, also with the space and the short zone that psql and cqlsh write. A time without a zone has no certain meaning. */
+export function parseTime(text: string): number | undefined {
+  const form = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d(?:\.\d+)?)(?:Z|([+-]\d\d)(?::?(\d\d))?)$/;
+  const [, day, time, hours = '+00', minutes = '00'] = form.exec(text) ?? [];
+  const parsed = day === undefined ? Number.NaN : Date.parse(`${day}T${time}${hours}:${minutes}`);
+  return Number.isNaN(parsed) ? undefined : parsed;
+}
+
+export function orBadLine(read: () => ImportEntry): ImportEntry | BadLine {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof BadLine) return error;
+    throw error;
+  }
+}

@@ -1,0 +1,48 @@
+/** Counts the lines that an import skips, and those that it accepts although its user may not expect the result. */
+
+const meanings = {
+  title: 'the line is above the header, and is skipped',
+  empty: 'the line is empty, and is skipped',
+  'repeated-header': 'the row is another header: it is skipped, and names the columns below it',
+  'end-mark': 'the line marks the end of the data, and is skipped',
+  expired: 'the deadline has passed, and the record is skipped',
+  list: 'the records are the items of a list, and the rest of the object is skipped',
+  'repeated-key': 'an earlier record has the same key, and the last one counts',
+  'padded-key': 'the key begins or ends with white space, which is kept',
+  'total-row': 'the row looks like a total, and is stored like the others',
+  'header-as-data': 'the key is the name of its column: the row may be a header, but is stored like the others',
+  'unnamed-column': 'a column has no name in the header, and is stored as "column N"',
+  'numeric-header': 'this row is taken as the header: if it is data, name the columns with --columns',
+  'quotes-as-text': 'the quotes are read as text, not as CSV: to choose, add --format tsv or --format csv',
+  'joined-rows': 'quotes join lines into one record, although each of them looks like a whole row',
+  'other-format': 'the record is stored as it is, although it seems to need decoding',
+  'no-expiry': 'the record has no time in the field of --expires, and gets no deadline from it',
+  lease: 'the key has a lease, and the dump does not say when it ends: to let it expire, add --ttl',
+  'dropped-member': 'only the key, the value and the deadline are stored',
+} as const;
+
+export interface Note {
+  readonly code: keyof typeof meanings;
+  readonly count: number;
+  readonly firstLine: number;
+  /** More about the first line. */
+  readonly detail?: string;
+}
+
+export class Notes {
+  readonly #notes = new Map<Note['code'], Note>();
+
+  add(code: Note['code'], line: number, detail?: string): void {
+    const before = this.#notes.get(code) ?? { code, count: 0, firstLine: line, ...(detail && { detail }) };
+    this.#notes.set(code, { ...before, count: before.count + 1 });
+  }
+
+  get all(): Note[] {
+    return [...this.#notes.values()];
+  }
+}
+
+export function describeNote({ code, count, firstLine, detail }: Note): string {
+  const others = count === 1 ? '' : ` and ${(count - 1).toLocaleString('en')} more`;
+  return `line ${firstLine}${others}: ${meanings[code]}${detail === undefined ? '' : `: ${detail}`}`;
+}

@@ -1,0 +1,83 @@
+import { describe, expect, it } from 'vitest';
+import { entriesIn, notesOn, read } from '../../testing/read-input.ts';
+
+describe.each([
+  [
+    'consul',
+    '[\n\t{\n\t\t"key": "port",\n\t\t"flags": 0,\n\t\t"value": "ODA4MA=="\n\t},\n{"key":"e","flags":0,"value":""}]',
+  ],
+  ['consul', '[{"LockIndex":0,"Key":"port","Flags":0,"Value":"ODA4MA=="},{"Key":"e","Flags":0,"Value":null}]'],
+  ['workers-kv', '[{"key":"port","value":"ODA4MA==","base64":true},{"key":"e","value":""}]'],
+  [
+    'etcd',
+    '{"header":{"revision":2},"kvs":[{"key":"cG9ydA==","mod_revision":2,"value":"ODA4MA=="},{"key":"ZQ==","mod_revision":1}],"count":2}',
+  ],
+] as const)('a dump of %s', (format, input) => {
+  it('is decoded with its format', async () => {
+    expect(await read(input, { format, keys: [] })).toEqual(['port=8080', 'e=']);
+  });
+
+  it('is not decoded without it, and the refusal or a warning names it', async () => {
+    const [refusal] = await read(input, { keys: [] });
+    expect(refusal).toMatch(new RegExp(`^line.*--format ${format} without --key`));
+    const keys = [input.includes('"Key"') ? 'Key' : 'key'];
+    expect((await read(input, { keys }))[0]).toContain('"ODA4MA=="');
+    expect((await notesOn(input, { keys })).join()).toContain(`--format ${format}`);
+    expect((await notesOn(input, { keys, format: 'json' })).join()).not.toContain('--format');
+  });
+});
+
+it('keeps the deadlines of Workers KV, where a time to live wins', async () => {
+  const input =
+    '[{"key":"a","value":"1","expiration":4102444800},{"key":"b","value":"1","expiration":1,"expiration_ttl":3600}]';
+  const inAnHour = expect.closeTo(Date.now() + 3_600_000, -6) as number;
+  expect(await entriesIn(input, { format: 'workers-kv', keys: [] })).toMatchObject([
+    { values: [{ expiresAt: Date.UTC(2100, 0), contentType: 'text/plain; charset=utf-8' }] },
+    { values: [{ expiresAt: inAnHour }] },
+  ]);
+});
+
+it.each([
+  ['etcd', '{"kvs":[{"key":"YQ==","mod_revision":1,"lease":7587883271238117000}]}', 'the key has a lease'],
+  ['consul', '[{"key":"a","flags":42,"value":""}]', 'skipped "flags"'],
+  ['workers-kv', '[{"key":"a","value":"","metadata":{"a":1}}]', 'skipped "metadata"'],
+] as const)('says what it cannot keep of %s', async (format, input, note) => {
+  expect(await notesOn(input, { format, keys: [] })).toEqual([expect.stringContaining(note)]);
+});
+
+it.each([
+  ['consul', '[{"key":"a","flags":0,"value":"80 80"}]', 'line 1: the value is not base64'],
+  ['etcd', '[{"key":"a","flags":0,"value":""}]', 'line 1: the record is not from etcd: it has "key", "flags", "value"'],
+  [
+    'workers-kv',
+    '[{"key":"a","value":"","expiration_ttl":"1h"}]',
+    'line 1: expiration_ttl must be a number of seconds',
+  ],
+] as const)('refuses a broken record of %s', async (format, input, message) => {
+  expect(await read(input, { format, keys: [] })).toEqual([message]);
+});
+
+describe('a dump of DynamoDB', () => {
+  const options = { format: 'dynamodb', keys: ['pk', 'sk'] } as const;
+  const item =
+    '{"pk":{"S":"user#1"},"sk":{"N":"12345678901234567890"},"ttl":{"N":"4102444800"},"Item":{"M":{' +
+    '"l":{"L":[{"BOOL":true},{"NULL":true},{"B":"AP8="}]},"s":{"SS":["a"]},"n":{"NS":["1.10"]},"b":{"BS":["AA=="]}}}}';
+  const plain =
+    '{"pk":"user#1","sk":12345678901234567890,"ttl":4102444800,"Item":{"l":[true,null,"AP8="],"s":["a"],"n":[1.10],"b":["AA=="]}}';
+
+  it.each([`{"Item":${item}}\n`, `{"Items":[${item}],"Count":1}`, item])('becomes plain JSON', async (input) => {
+    expect(await read(input, options)).toEqual([`user#1:12345678901234567890=${plain}`]);
+    expect(await entriesIn(input, { ...options, expires: 'ttl' })).toMatchObject([
+      { values: [{ expiresAt: Date.UTC(2100, 0) }] },
+    ]);
+    expect(await read(input, { keys: ['pk'] })).toEqual([expect.stringContaining('--format dynamodb with --key')]);
+  });
+
+  it.each([
+    ['{"Items":[],"Count":0}', []],
+    ['{"pk":{"N":"1,\\"x\\":2"}}', ['line 1: "pk" is not a value of DynamoDB, such as {"S": "text"}']],
+    [`{"pk":${'{"L":['.repeat(2e4)}${']}'.repeat(2e4)}}`, ['line 1: an item has at most 64 levels']],
+  ])('may be empty or broken (%#)', async (input, result) => {
+    expect(await read(input, options)).toEqual(result);
+  });
+});

@@ -1,0 +1,69 @@
+/** Tells an object that holds the records in a list, as web APIs answer, from an object that is a record itself. */
+import { BadLine } from '../entries/bad-line.ts';
+import type { Lookahead } from '../text/lookahead.ts';
+import { JsonObjects } from './json-objects.ts';
+import { Members } from './members.ts';
+import { type JsonObject, memberAt, parseRecord, pathTo } from './parse-record.ts';
+
+/** The first object of the input, as far as the head has it. */
+interface Outline {
+  /** The text from the start of each of its first lists. */
+  readonly lists: ReadonlyMap<string, string>;
+  /** True if another object follows it. */
+  readonly isFollowed: boolean;
+}
+
+/** No record is longer, so a field that makes the object a record cannot come later. */
+const maxObjectLength = 8 * 2 ** 20;
+const maxLists = 20;
+
+/**
+ * Returns the name of the list whose items have the key. Returns undefined if the first object has the key itself.
+ * @param known the name that the list has in the format of the input, if there is one
+ */
+export async function findList(input: Lookahead, keys: readonly string[], known?: string): Promise<string | undefined> {
+  const outline = await outlineOf(input, known === undefined ? keys : []);
+  if (outline === undefined) return undefined;
+  if (known !== undefined) return outline.lists.has(known) ? known : undefined;
+  const lists = [...outline.lists].flatMap(([name, text]) => {
+    const item = firstItem(text);
+    return item === undefined
+      ? []
+      : [{ name, hasKey: keys.every((key) => memberAt(item, pathTo(key, item)) !== undefined) }];
+  });
+  const withKey = lists.filter(({ hasKey }) => hasKey);
+  // Items without the key are bad lines. But their message names the fields that the user can choose from.
+  const [only, other] = withKey.length > 0 || outline.isFollowed ? withKey : lists;
+  return other === undefined ? only?.name : undefined;
+}
+
+/** Returns undefined unless the input begins with an object that has none of the fields. */
+async function outlineOf(input: Lookahead, fields: readonly string[]): Promise<Outline | undefined> {
+  const ownNames = fields.flatMap((field) => [field, field.split('.')[0] ?? '']);
+  const members = new Members();
+  const offsets = new Map<string, number>();
+  let head = await input.head(() => true);
+  let at = head.search(/\S/);
+  if (head[at] !== '{') return undefined;
+  do {
+    const list = members.step(head.charAt(at));
+    if (list !== undefined && offsets.size < maxLists) offsets.set(list, at);
+    if (head[at] === ':' && ownNames.some((name) => members.names.has(name))) return undefined;
+    // The head is copied each time that it grows, so it grows in large steps.
+    if (++at === head.length && members.depth > 0)
+      head = await input.head(() => false, Math.min(4 * at, maxObjectLength));
+  } while (members.depth > 0 && at < head.length);
+  if (members.depth === 0) head = await input.head((text) => /\S/.test(text.slice(at)), maxObjectLength);
+  const lists = new Map(Array.from(offsets, ([name, offset]) => [name, head.slice(offset)]));
+  return { lists, isFollowed: /\S/.test(head.slice(at)) };
+}
+
+function firstItem(list: string): JsonObject | undefined {
+  if (!/^\[\s*\{/.test(list)) return undefined;
+  const [record] = new JsonObjects(2).read(list);
+  try {
+    return record === undefined || record instanceof BadLine ? {} : parseRecord(record, 2);
+  } catch {
+    return {};
+  }
+}

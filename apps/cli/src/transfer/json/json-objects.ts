@@ -1,0 +1,113 @@
+/** Cuts JSON input into the texts of its records, without parsing them. */
+import { BadLine, quoted, quotedNames } from '../entries/bad-line.ts';
+import type { Notes } from '../entries/notes.ts';
+import { countLineEnds, lineEnd, Lines, type RecordReader, RecordText, type TextRecord } from '../text/lines.ts';
+import { Members } from './members.ts';
+
+/** Reads JSON Lines. A broken line does not affect the next one. */
+export function jsonLines(maxMib: number, notes: Notes): RecordReader<TextRecord> {
+  const lines = new Lines(maxMib);
+  return {
+    *read(chunk) {
+      for (const record of lines.read(chunk)) {
+        // `trim` also removes the byte order marks of files that were joined.
+        const trimmed = record instanceof BadLine ? record : { line: record.line, text: record.text.trim() };
+        if (trimmed instanceof BadLine || trimmed.text !== '') yield trimmed;
+        else notes.add('empty', record.line);
+      }
+    },
+  };
+}
+
+/** The records are the items of this member of each outer object, as in `{"Items": […]}`. */
+export interface List {
+  readonly name: string;
+  /** Gets the names of the other members. */
+  readonly notes: Notes;
+}
+
+/** Reads the objects of JSON arrays, or objects that follow each other over several lines, as `jq` prints them. */
+export class JsonObjects implements RecordReader<TextRecord> {
+  readonly #text: RecordText;
+  readonly #list: List | undefined;
+  /** Inside an object that holds the list. */
+  #outer: { readonly line: number; readonly members: Members; hasList: boolean } | undefined;
+  #line = 1;
+  /** The line on which the unfinished record began. */
+  #firstLine = 1;
+  /** The open braces of that record; 0 between records. */
+  #depth = 0;
+  #isInString = false;
+  #isEscaped = false;
+  #isInArray = false;
+
+  constructor(maxMib: number, list?: List) {
+    this.#text = new RecordText(maxMib);
+    this.#list = list;
+  }
+
+  *read(chunk: string | undefined): Generator<TextRecord | BadLine> {
+    if (chunk === undefined) return this.#checkEnd();
+    for (let at = 0; at < chunk.length; ) {
+      if (this.#depth === 0) {
+        this.#firstLine = this.#line;
+        if (chunk[at] !== '{' || (this.#list !== undefined && !this.#isInArray)) {
+          const bad = this.#passBetweenRecords(chunk, at++);
+          if (bad !== undefined) yield bad;
+          continue;
+        }
+      }
+      const piece = chunk.slice(at, (at = this.#endOfRecord(chunk, at)));
+      this.#text.add(piece, this.#firstLine);
+      this.#line += countLineEnds(piece);
+      if (this.#depth === 0) yield this.#text.take(this.#firstLine, this.#line);
+    }
+  }
+
+  #passBetweenRecords(chunk: string, at: number): BadLine | undefined {
+    const character = chunk.charAt(at);
+    if (character === '\n' || (character === '\r' && chunk[at + 1] !== '\n')) this.#line += 1;
+    else if (this.#isInArray && character === ']') {
+      this.#isInArray = false;
+      this.#outer?.members.step(character);
+    } else if (this.#list !== undefined && !this.#isInArray && (this.#outer !== undefined || character === '{')) {
+      return this.#passOuterObject(character, this.#list);
+    } else if (this.#list === undefined && !this.#isInArray && character === '[') this.#isInArray = true;
+    else if (character !== ',' && character.trim() !== '') {
+      const [found = ''] = chunk.slice(at, at + 20).split(lineEnd);
+      throw new BadLine({ line: this.#line }, `a record must be a JSON object, got ${quoted(found)}`);
+    }
+    return undefined;
+  }
+
+  #passOuterObject(character: string, { name, notes }: List): BadLine | undefined {
+    const outer = (this.#outer ??= { line: this.#line, members: new Members(), hasList: false });
+    const { line, members } = outer;
+    if (members.step(character) === name) this.#isInArray = outer.hasList = true;
+    if (members.depth > 0) return undefined;
+    this.#outer = undefined;
+    if (!outer.hasList) return new BadLine({ line, lastLine: this.#line }, `the object has no list ${quoted(name)}`);
+    const others = [...members.names].filter((other) => other !== name);
+    if (others.length > 0) notes.add('list', line, `read ${quoted(name)}, skipped ${quotedNames(others)}`);
+    return undefined;
+  }
+
+  /** Returns the offset after the record, or the length of the chunk if the record goes on. */
+  #endOfRecord(chunk: string, from: number): number {
+    for (let at = from; at < chunk.length; at += 1) {
+      const character = chunk[at];
+      if (this.#isEscaped) this.#isEscaped = false;
+      else if (character === '"') this.#isInString = !this.#isInString;
+      else if (this.#isInString) this.#isEscaped = character === '\\';
+      else if (character === '{') this.#depth += 1;
+      else if (character === '}' && --this.#depth === 0) return at + 1;
+    }
+    return chunk.length;
+  }
+
+  #checkEnd(): void {
+    if (this.#depth > 0) throw new BadLine({ line: this.#firstLine }, 'the input ends before this record does');
+    const open = this.#isInArray ? 'array' : this.#outer && 'object';
+    if (open) throw new BadLine({ line: this.#line }, `the input ends before the ${open} does: it may be cut off`);
+  }
+}

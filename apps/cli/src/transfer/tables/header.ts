@@ -1,0 +1,118 @@
+/** Finds the header of a table below its title, and learns the delimiter from it. */
+import { CommandError, usageError } from '../../terminal/command-error.ts';
+import { BadLine, quoted, quotedNames } from '../entries/bad-line.ts';
+import type { Notes } from '../entries/notes.ts';
+import { lineEnd, Lines } from '../text/lines.ts';
+import type { Dialect, DialectsOf } from './dialects.ts';
+
+/** A line of the file, read in one dialect. */
+export interface Header {
+  readonly line: number;
+  /** The number of characters above it. */
+  readonly offset: number;
+  readonly dialect: Dialect;
+  /** Without white space around them. */
+  readonly cells: readonly string[];
+}
+
+/** The header is sought in this many lines. */
+export const maxTitleLines = 100;
+
+const delimiters = [',', ';', '\t', '|'];
+const withoutHeader = 'If the file has no header, name its columns, as in --columns id,name';
+
+/**
+ * Returns the first row that has all fields of the key and is no title. A later row with these words is data.
+ * @param head whole lines from the beginning of the file
+ * @throws CommandError
+ */
+export function findHeader(head: string, dialectsOf: DialectsOf, keys: readonly string[], notes: Notes): Header {
+  const rows = [...rowsIn(head, dialectsOf)];
+  const candidates = rows.filter(({ cells }) => keys.every((key) => columnOf(key, cells) >= 0));
+  const header = candidates.find((row) => !isTitle(row, candidates, rows));
+  if (header === undefined) {
+    const [widest] = rows.sort(byWidth);
+    const seen = widest === undefined ? '' : `: line ${widest.line} has ${quotedNames(widest.cells)}`;
+    const fields = `${keys.length === 1 ? 'field' : 'fields'} ${quotedNames(keys)}`;
+    throw new CommandError(`no header has the ${fields}${seen}. ${withoutHeader}`, 'NO_HEADER');
+  }
+  if (keys.every((key) => /^\d+$/.test(key))) {
+    // The user probably means the number of a column, and a row of data happens to have it.
+    if (rows.some((row) => row.line < header.line && byWidth(row, header) === 0)) {
+      const found = `line ${header.line} has ${quotedNames(keys)}, but it looks like the rows above it`;
+      throw new CommandError(`--key takes the name of a column: ${found}. ${withoutHeader}`, 'NO_HEADER');
+    }
+    notes.add('numeric-header', header.line);
+  }
+  return header;
+}
+
+/** A title may have the name of the key too. It is narrower than the header, and than the row below it. */
+function isTitle(row: Header, candidates: readonly Header[], rows: readonly Header[]): boolean {
+  const isWider = (other: Header | undefined): boolean => other !== undefined && widthOf(other) > widthOf(row);
+  if (!candidates.some((other) => other.line > row.line && isWider(other))) return false;
+  const below = rows.filter(({ line, dialect }) => line > row.line && dialect.delimiter === row.dialect.delimiter);
+  return widthOf(row) === 1 || isWider(below.find((other) => widthOf(other) > 0));
+}
+
+/** Returns a header for a file that has none. The first row with several fields shows the delimiter. @throws CommandError */
+export function givenHeader(head: string, dialectsOf: DialectsOf, keys: readonly string[], cells: string[]): Header {
+  const missing = keys.find((key) => columnOf(key, cells) < 0);
+  if (missing !== undefined) throw usageError(`--columns does not name the key ${quoted(missing)}`);
+  const rows = [...rowsIn(head, dialectsOf)];
+  const fitting = rows.find((row) => row.cells.length === cells.length && cells.length > 1);
+  const dialect = (fitting ?? rows.find((row) => widthOf(row) > 0) ?? rows[0])?.dialect;
+  if (dialect === undefined) throw new BadLine({ line: 1 }, 'the row is longer than 1 MiB');
+  return { line: 1, offset: 0, dialect, cells };
+}
+
+/** Upper and lower case count as equal, unless a column has exactly this name. Returns -1 if there is no such column. */
+export function columnOf(field: string, names: readonly string[]): number {
+  const [exact, lower] = [names.indexOf(field), field.toLowerCase()];
+  return exact >= 0 ? exact : names.findIndex((name) => name.length === field.length && name.toLowerCase() === lower);
+}
+
+/**
+ * Returns the names of the columns, up to the last one that the header names.
+ * @throws BadLine if two columns have the same name, because an object could keep only one of them
+ */
+export function columnNames(cells: readonly string[], line: number, notes: Notes): string[] {
+  const named = cells.slice(0, widthOf({ cells }));
+  if (named.includes('')) notes.add('unnamed-column', line);
+  const names = new Set<string>();
+  for (const [index, cell] of named.entries()) {
+    const name = cell || `column ${index + 1}`;
+    if (names.has(name)) throw new BadLine({ line }, `two columns have the name ${quoted(name)}: rename one of them`);
+    names.add(name);
+  }
+  return [...names];
+}
+
+/** Reads each line with each delimiter, first with the one that finds the most fields. */
+function* rowsIn(head: string, dialectsOf: DialectsOf): Generator<Header> {
+  // Excel takes the delimiter from such a first line.
+  const named = /^"?sep=(.)"?[,;\t]*[\r\n]/i.exec(head)?.[1];
+  let offset = 0;
+  for (const [index, text] of head.split(lineEnd, maxTitleLines).entries()) {
+    yield* dialectsOf(text, named === undefined ? delimiters : [named])
+      .map((dialect) => ({ line: index + 1, offset, dialect, cells: firstCells(head.slice(offset), dialect) }))
+      .sort(byWidth);
+    offset += text.length + (head.startsWith('\r\n', offset + text.length) ? 2 : 1);
+  }
+}
+
+function byWidth(a: Header, b: Header): number {
+  return widthOf(b) - widthOf(a);
+}
+
+/** Without the empty cells at the end. */
+function widthOf({ cells }: Pick<Header, 'cells'>): number {
+  return cells.findLastIndex(Boolean) + 1;
+}
+
+/** A title need not be a valid row. It then has no cells. */
+function firstCells(text: string, dialect: Dialect): string[] {
+  const [row] = new Lines(1, dialect.quotes?.()).read(text);
+  const cells = row === undefined || row instanceof BadLine ? [] : dialect.split(row.text);
+  return typeof cells === 'string' ? [] : cells.map((cell) => cell?.trim() ?? '');
+}

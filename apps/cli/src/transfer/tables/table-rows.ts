@@ -1,0 +1,170 @@
+/** Reads the rows of a table. Each becomes a JSON object with the names of the header, and every field stays text. */
+import { BadLine, type Place } from '../entries/bad-line.ts';
+import { type ImportEntry, type KeyFields, orBadLine, recordEntry } from '../entries/import-entry.ts';
+import type { Notes } from '../entries/notes.ts';
+import { countLineEnds, lineEnd, Lines, type RecordReader, type TextRecord } from '../text/lines.ts';
+import type { Lookahead } from '../text/lookahead.ts';
+import type { QuoteFlaw } from './csv.ts';
+import { type Cell, type Dialect, formatOfEscapes, type TableFormat, tableFormats } from './dialects.ts';
+import { columnNames, columnOf, findHeader, givenHeader, type Header, maxTitleLines } from './header.ts';
+
+export interface TableOptions extends KeyFields {
+  /** Default: CSV, with hints at the other formats. */
+  readonly format?: TableFormat | undefined;
+  /** The names of the columns, if the table has no header. */
+  readonly columns?: string[] | undefined;
+}
+
+/** Enough for the longest escapes of a value of 1 MiB. */
+const maxRowMib = 4;
+
+const flaws: Readonly<Record<QuoteFlaw, string>> = {
+  unclosed: 'a quote is never closed',
+  stray: 'a field has a stray quote: put quotes around the whole field, and double each quote in it',
+};
+
+/** @throws CommandError if there is no usable header */
+export async function openTable(input: Lookahead, options: TableOptions, notes: Notes): Promise<TableRows> {
+  const { format = 'csv', keys, columns } = options;
+  const begun = await input.head((text) => countLineEnds(text) > 2 * maxTitleLines);
+  const head = input.isAtEnd
+    ? `${begun}\n`
+    : begun.slice(0, Math.max(...['\n', '\r'].map((end) => begun.lastIndexOf(end))) + 1);
+  const header =
+    columns === undefined
+      ? findHeader(head, tableFormats[format], keys, notes)
+      : givenHeader(head, tableFormats[format], keys, columns);
+  return new TableRows(header, options, notes);
+}
+
+export class TableRows implements RecordReader<ImportEntry> {
+  readonly #dialect: Dialect;
+  readonly #options: TableOptions;
+  readonly #notes: Notes;
+  readonly #lines: Lines;
+  /** Undefined if the names of the columns were given. */
+  readonly #headerLine: number | undefined;
+  /** The characters above the header that are still to skip. */
+  #titleLength: number;
+  #columns: Columns;
+
+  constructor({ line, offset, dialect, cells }: Header, options: TableOptions, notes: Notes) {
+    this.#dialect = dialect;
+    this.#options = options;
+    this.#notes = notes;
+    this.#lines = new Lines(maxRowMib, dialect.quotes?.(), line);
+    this.#headerLine = options.columns === undefined ? line : undefined;
+    this.#titleLength = offset;
+    for (let above = 1; above < line; above += 1) notes.add('title', above);
+    this.#columns = new Columns(columnNames(cells, line, notes), options);
+  }
+
+  *read(chunk: string | undefined): Generator<ImportEntry | BadLine> {
+    const text = chunk?.slice(this.#titleLength);
+    this.#titleLength = Math.max(0, this.#titleLength - (chunk?.length ?? 0));
+    for (const row of this.#lines.read(text)) {
+      if (row instanceof BadLine) yield row;
+      else if (row.line !== this.#headerLine) yield* this.#entriesIn(row);
+    }
+  }
+
+  *#entriesIn(row: TextRecord): Generator<ImportEntry | BadLine> {
+    const { format } = this.#options;
+    const { line, lastLine } = row;
+    // Files that were joined have a byte order mark before each header.
+    const text = row.text.startsWith('\uFEFF') ? row.text.slice(1) : row.text;
+    if (format === 'psql' && text === '\\.') return this.#notes.add('end-mark', line);
+    const escaping = format === undefined ? formatOfEscapes(text, this.#dialect) : undefined;
+    const advice = escaping && `if ${escaping} wrote the file, add --format ${escaping}`;
+    const cells = this.#dialect.split(text);
+    const plainRows = typeof cells === 'string' || lastLine !== line ? this.#withoutQuotes(text) : undefined;
+    // Databases write tabs between fields, and no quotes around them. With other delimiters, a quoted field may well look like rows.
+    if (plainRows !== undefined && format === undefined && this.#dialect.delimiter === '\t') {
+      this.#notes.add('quotes-as-text', line);
+      for (const [index, plain] of plainRows.entries()) yield* this.#entryOf(plain, { line: line + index });
+      return;
+    }
+    if (typeof cells === 'string') {
+      const remedy = this.#dialect.delimiter === '\t' ? 'if quotes are text in this file, add --format tsv' : advice;
+      throw new BadLine({ line }, remedy === undefined ? flaws[cells] : `${flaws[cells]}; ${remedy}`);
+    }
+    if (plainRows !== undefined) this.#notes.add('joined-rows', line);
+    if (advice !== undefined) this.#notes.add('other-format', line, advice);
+    yield* this.#entryOf(cells, row);
+  }
+
+  /** Reads the quotes as text. Returns undefined unless each line is then a whole row, or empty. */
+  #withoutQuotes(text: string): string[][] | undefined {
+    const rows: string[][] = [];
+    const { length } = this.#columns.names;
+    for (const line of text.split(lineEnd)) {
+      const cells = line.split(this.#dialect.delimiter, length + 1);
+      if (length === 1 || (cells.length !== length && line !== '')) return undefined;
+      rows.push(cells);
+    }
+    return rows;
+  }
+
+  /** Returns no entry for a row that is skipped. */
+  #entryOf(cells: readonly Cell[], place: Place): (ImportEntry | BadLine)[] {
+    const { line } = place;
+    if (cells.every(isBlank)) this.#notes.add('empty', line);
+    else if (this.#columns.isHeader(cells)) {
+      this.#notes.add('repeated-header', line);
+      this.#columns = new Columns(columnNames(cells.map(trimmed), line, this.#notes), this.#options);
+    } else return [orBadLine(() => this.#columns.entryOf(cells, place, this.#notes))];
+    return [];
+  }
+}
+
+/** The columns that one header names. */
+class Columns {
+  readonly names: readonly string[];
+  readonly #fields: KeyFields;
+  /** For each column: the JSON before its value. */
+  readonly #members: readonly string[];
+  readonly #keyColumns: readonly number[];
+  readonly #expiryColumn: number;
+
+  constructor(names: readonly string[], fields: KeyFields) {
+    this.names = names;
+    this.#fields = fields;
+    this.#members = names.map((name, index) => `${index ? ',' : '{'}${JSON.stringify(name)}:`);
+    this.#keyColumns = fields.keys.map((key) => columnOf(key, names));
+    this.#expiryColumn = fields.expires === undefined ? -1 : columnOf(fields.expires, names);
+  }
+
+  /**
+   * Files that were joined have several headers, and their columns may differ. A header names the key and most of the columns so far.
+   * A row with only one of the names may as well be data.
+   */
+  isHeader(row: readonly Cell[]): boolean {
+    const cells = row.map(trimmed);
+    if (!this.#fields.keys.every((key) => columnOf(key, cells) >= 0)) return false;
+    const lower = new Set(cells.map((cell) => cell.toLowerCase()));
+    const known = this.names.filter((name) => lower.has(name.toLowerCase())).length;
+    return known >= Math.max(2, this.names.length / 2);
+  }
+
+  /** @throws BadLine */
+  entryOf(row: readonly Cell[], place: Place, notes: Notes): ImportEntry {
+    const members = this.#members;
+    if (row.length < members.length || !row.slice(members.length).every(isBlank)) {
+      const fields = row.length === 1 ? '1 field' : `${row.length} fields`;
+      throw new BadLine(place, `the row has ${fields}, and the header names ${members.length}`);
+    }
+    const text = members.reduce((before, member, index) => before + member + JSON.stringify(row[index]), '');
+    const keyParts = this.#keyColumns.map((column) => row[column] ?? '');
+    if (/^(grand |sub)?totals?:?$/i.test(keyParts[0] ?? '')) notes.add('total-row', place.line);
+    if (this.#keyColumns.every((column) => row[column] === this.names[column])) notes.add('header-as-data', place.line);
+    return recordEntry(place, { json: `${text}}`, keyParts, expiry: row[this.#expiryColumn] }, this.#fields, notes);
+  }
+}
+
+function trimmed(cell: Cell): string {
+  return cell?.trim() ?? '';
+}
+
+function isBlank(cell: Cell): boolean {
+  return cell?.trim() === '';
+}
