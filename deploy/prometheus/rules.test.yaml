@@ -45,7 +45,7 @@ tests:
         eval_time: 55m
         exp_samples:
           - { labels: '{alertname="KvNodeDown"}', value: 2 }
-          - { labels: '{alertname="KvNodesDown"}', value: 1 }
+          - { labels: '{alertname="KvClusterDown"}', value: 1 }
           - { labels: '{alertname="KvNotReady"}', value: 1 }
           - { labels: '{alertname="KvMemberUnheard"}', value: 1 }
           - { labels: '{alertname="KvReadsFail"}', value: 1 }
@@ -68,6 +68,27 @@ tests:
           - { labels: '{alertname="KvCredentialExpires"}', value: 1 }
           - { labels: '{alertname="KvAccessRefused"}', value: 1 }
           - { labels: '{alertname="KvFewFilesLeft"}', value: 1 }
+
+  - name: the same two dead nodes put one cluster out of service, use up the margin of another, and do not endanger a third
+    interval: 1m
+    input_series:
+      - { series: 'kv_can_lose_members{job="three-copies", instance="a", keeping="availability"}', values: '-1+0x20' }
+      - { series: 'kv_can_lose_members{job="five-copies", instance="a", keeping="availability"}', values: '0+0x20' }
+      - { series: 'kv_members{job="five-copies", instance="a", state="down"}', values: '2+0x20' }
+      - { series: 'kv_can_lose_members{job="seven-copies", instance="a", keeping="availability"}', values: '1+0x20' }
+      - { series: 'kv_can_lose_members{job="seven-copies", instance="cut-off", keeping="availability"}', values: '-1+0x20' }
+      - { series: 'kv_health_problem{job="seven-copies", instance="cut-off", problem="no-majority"}', values: '1+0x20' }
+      - { series: 'kv_health_problem{job="seven-copies", instance="hung", problem="cannot-sync"}', values: '1+0x20' }
+      - { series: 'kv_can_lose_members{job="one-copy", instance="a", keeping="availability"}', values: '0+0x20' }
+      - { series: 'kv_members{job="one-copy", instance="a", state="down"}', values: '0+0x20' }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing", alertname!="KvMemberUnheard"})
+        eval_time: 19m
+        exp_samples:
+          - { labels: '{alertname="KvKeysUnavailable", job="three-copies"}', value: 1 }
+          - { labels: '{alertname="KvNoFailureLeft", job="five-copies"}', value: 1 }
+          - { labels: '{alertname="KvNoMajority", job="seven-copies"}', value: 1 }
+          - { labels: '{alertname="KvSteppedBack", job="seven-copies"}', value: 1 }
 
   - name: somebody has paused a move of copies, and nobody resumes it
     interval: 1m

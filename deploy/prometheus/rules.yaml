@@ -9,13 +9,45 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} does not answer'
           runbook: docs/operations/failure-modes.md#one-owner-of-a-key-is-down
-      - alert: KvNodesDown
-        expr: count by (job) (up{job="kv"} == 0) > 1
+      - alert: KvClusterDown
+        expr: max by (job) (up{job="kv"}) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: '{{ $value }} nodes do not answer: keys that two of them own may be unavailable'
+          summary: 'no node answers'
+          runbook: docs/operations/failure-modes.md#all-owners-of-a-key-are-down
+      # A node that is cut off sees the worst, so these two take the best view of all nodes.
+      - alert: KvKeysUnavailable
+        expr: max by (job) (kv_can_lose_members{keeping="availability"}) < 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'some keys have lost the majority of their copies: kv status says which members are missing'
           runbook: docs/operations/failure-modes.md#two-owners-of-a-key-are-down
+      # With one or two copies there is never a margin, so something must also be wrong.
+      - alert: KvNoFailureLeft
+        expr: >-
+          max by (job) (kv_can_lose_members{keeping="availability"}) == 0
+          and (min by (job) (kv_members{state="down"}) > 0 or max by (job) (kv_health_problem) > 0)
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: 'if one more node fails, some requests fail'
+          runbook: docs/operations/failure-modes.md#one-owner-of-a-key-is-down
+      - alert: KvSteppedBack
+        expr: kv_health_problem{problem=~"cannot-sync|cannot-read"} == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} serves nothing, because its disk hangs or fails'
+          runbook: docs/operations/failure-modes.md#a-disk-hangs
+      - alert: KvNoMajority
+        expr: kv_health_problem{problem="no-majority"} == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} does not hear a majority of the voters'
+          runbook: docs/operations/failure-modes.md#most-voters-are-down
       - alert: KvNotReady
         expr: kv_ready == 0
         for: 5m
@@ -104,7 +136,7 @@ groups:
           summary: 'only {{ $value | humanizePercentage }} of the disk of {{ $labels.instance }} is free'
           runbook: docs/operations/failure-modes.md#a-disk-is-full
       - alert: KvDiskSlow
-        expr: rate(kv_storage_stalled_seconds_total[5m]) > 0.1
+        expr: rate(kv_storage_stalled_seconds_total[5m]) > 0.1 or kv_disk_slow == 1
         for: 10m
         labels: { severity: warning }
         annotations:

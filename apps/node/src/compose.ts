@@ -10,7 +10,7 @@ import {
 } from '@kv/cluster-node';
 import { accelerateAllocation, allocateValue } from '@kv/lsm-storage';
 import { makeFolder, systemClock, systemRandom, systemTimers, threadPool, whenReady } from '@kv/member-host';
-import { diskPorts } from '@kv/member-host/disk';
+import { serverDiskPorts } from '@kv/member-host/disk';
 import { KeptLog } from './backups/kept-log.ts';
 import { LastBackup } from './backups/last-backup.ts';
 import { StorageCopy } from './backups/storage-copy.ts';
@@ -37,6 +37,7 @@ import { PeerLinks } from './peers/peer-links.ts';
 import type { Credentials } from './security/credentials.ts';
 import { Gate } from './security/gate.ts';
 import { checkSafety } from './security/safe-start.ts';
+import { hangSyncsWhile } from './system/hang-disk.ts';
 import { createLog, type ProcessLog } from './system/log.ts';
 import { maxConnections, openFileLimit } from './system/open-files.ts';
 import { readRelease } from './system/release.ts';
@@ -53,6 +54,8 @@ export interface NodeEvents {
   listening(): void;
   /** The node serves, and has heard from the members that it can reach. */
   ready(): void;
+  /** A call to the disk has waited for two seconds; or, without a reason, the disk answers again. */
+  diskStalled?(reason: string | undefined): void;
   /** The node must stop. Called at most once. */
   fatal(error: Error): void;
 }
@@ -116,6 +119,7 @@ class Node implements RunningNode {
   #stopWaiting: () => void = () => undefined;
   #closing: Promise<void> | undefined;
   #draining = false;
+  #stall: string | undefined;
 
   constructor(
     log: Log,
@@ -185,7 +189,7 @@ class Node implements RunningNode {
         ...(gate !== undefined && viewExpiries(gate)),
       }),
       isDraining: () => this.#draining,
-      waiting: () => founder.waiting,
+      waiting: () => founder.waiting ?? this.#stall,
       founding: () => ({ clusterId, ...founder.record }),
       connections: () => this.#frames.connections + this.#redis.connections,
       closings: limiter.closings,
@@ -242,13 +246,18 @@ class Node implements RunningNode {
       framePool,
       log: this.log,
       tracer: this.#tracer,
-      ...diskPorts(config.data),
+      ...serverDiskPorts(config.data),
+      diskStalled: (reason: string | undefined) => {
+        this.#stall = reason && `this node waits: ${reason}`;
+        events.diskStalled?.(reason);
+      },
       release: readRelease(),
       autoscaler: scalingPorts(config),
       // If the write fails, the member learns the id again at its next start.
       storeFounding: (learned: string) => void this.#founder.learned(learned).catch(() => undefined),
       fatal: (error: Error) => this.#fatal(error),
     };
+    if (config.hangDiskFile !== undefined) hangSyncsWhile(config.hangDiskFile, ports.fileSystem);
     const options = optionsOf(config);
     const { restored } = config;
     const addresses = { address: self.address, seeds: config.join?.split(',') };
@@ -320,7 +329,7 @@ class Node implements RunningNode {
 
   #serving(): ClusterNode {
     if (this.#member === undefined || this.#closing !== undefined) {
-      throw new RequestError('NOT_READY', this.#founder.waiting ?? 'this node is starting or stopping');
+      throw new RequestError('NOT_READY', this.#founder.waiting ?? this.#stall ?? 'this node is starting or stopping');
     }
     return this.#member;
   }

@@ -4,11 +4,11 @@ import {
   chmodSync,
   existsSync,
   mkdirSync,
-  readdirSync,
   readFileSync,
+  readdirSync,
   renameSync,
-  rmdirSync,
   rmSync,
+  rmdirSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
@@ -27,6 +27,7 @@ class FakeProcess extends EventEmitter {
   readonly env: NodeJS.ProcessEnv = {};
   readonly messages: ProcessMessage[] = [];
   readonly exits: number[] = [];
+  readonly signals: string[] = [];
   printed = '';
   errors = '';
   readonly stdout = { write: (text: string) => (this.printed += text) };
@@ -44,6 +45,8 @@ class FakeProcess extends EventEmitter {
   };
 
   readonly exit = (code: number): void => void this.exits.push(code);
+
+  readonly kill = (_pid: number, signal: string): void => void this.signals.push(signal);
 
   start(): this {
     runProcess(this as unknown as Parameters<typeof runProcess>[0]);
@@ -210,6 +213,22 @@ describe('a node process', () => {
     expect(await ask('/v1/keyspaces/default/keys/none')).toBe(404);
     expect(await process.ended()).toBe(0);
     expect(performance.now() - startedAt).toBeGreaterThan(390);
+  });
+
+  it('says why it does not start while its disk hangs, and then ends by SIGKILL when it is told to stop', async () => {
+    const hangFile = join(cluster.folder, 'hang');
+    writeFileSync(hangFile, '');
+    const process = start({ 'hang-disk-file': hangFile });
+    const ask = () => send({ port: cluster.ports[0] ?? 0, path: '/readyz' }).catch(() => undefined);
+    await eventually(async () => (await ask())?.body.includes('its disk does not answer a sync') === true);
+    process.emit('SIGTERM');
+    expect([process.signals, process.exits]).toEqual([['SIGKILL'], []]);
+    expect(process.errors).toMatch(/^node-1: ends by SIGKILL, because its disk does not answer/);
+    // The fake process survives, so the start goes on.
+    rmSync(hangFile);
+    await process.ready();
+    process.emit('disconnect');
+    await process.ended();
   });
 
   it('does not wait for a request that never ends', async () => {

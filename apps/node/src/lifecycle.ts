@@ -24,7 +24,7 @@ const stopWithinMs = 4500;
 /** How long a failing process may take to send the reason to its parent. */
 const reportWithinMs = 500;
 
-type Host = Pick<NodeJS.Process, 'argv' | 'env' | 'on' | 'send' | 'exit' | 'stdout' | 'stderr'>;
+type Host = Pick<NodeJS.Process, 'argv' | 'env' | 'on' | 'send' | 'exit' | 'kill' | 'pid' | 'stdout' | 'stderr'>;
 
 export function runProcess(host: Host): void {
   spaceOutCollections();
@@ -38,6 +38,8 @@ class Lifecycle {
   #node: RunningNode | undefined;
   #log: ProcessLog | undefined;
   #stopping = false;
+  /** Why the disk is stalled. Undefined while it answers. */
+  #stall: string | undefined;
 
   constructor(host: Host) {
     this.#host = host;
@@ -80,8 +82,8 @@ class Lifecycle {
     const message = `${this.#who}: ${reason.replaceAll(/\s*\n\s*/g, ' ')}`;
     this.#node?.log.error('failed', { error });
     this.#host.stderr.write(`${message}\n`);
-    this.#report({ type: 'failed', message }, () => this.#host.exit(1));
-    setTimeout(() => this.#host.exit(1), reportWithinMs);
+    this.#report({ type: 'failed', message }, () => this.#exit(1));
+    setTimeout(() => this.#exit(1), reportWithinMs);
   }
 
   async #run(config: Config): Promise<void> {
@@ -89,6 +91,7 @@ class Lifecycle {
       logging: (log) => (this.#log = log),
       listening: () => this.#report({ type: 'listening' }),
       ready: () => this.#report({ type: 'ready' }),
+      diskStalled: (reason) => (this.#stall = reason),
       fatal: (error) => {
         const rejoinAt = rejoinAddressesIn(error);
         if (rejoinAt !== undefined) {
@@ -123,7 +126,7 @@ class Lifecycle {
   #stop(reason: string, drainMs = 0): void {
     const node = this.#node;
     if (this.#stopping || node === undefined) {
-      this.#host.exit(this.#stopping ? 1 : 0);
+      this.#exit(this.#stopping ? 1 : 0);
       return;
     }
     this.#stopping = true;
@@ -134,11 +137,18 @@ class Lifecycle {
   }
 
   #close(node: RunningNode): void {
-    setTimeout(() => this.#host.exit(1), stopWithinMs);
+    setTimeout(() => this.#exit(1), stopWithinMs);
     node.close().then(
-      () => this.#host.exit(0),
+      () => this.#exit(0),
       (error: unknown) => this.fail(error),
     );
+  }
+
+  /** An orderly exit waits for the threads that wait for the disk. Acknowledged writes are synced, so a kill loses nothing. */
+  #exit(code: number): void {
+    if (this.#stall === undefined) return this.#host.exit(code);
+    this.#host.stderr.write(`${this.#who}: ends by SIGKILL, because ${this.#stall}\n`);
+    this.#host.kill(this.#host.pid, 'SIGKILL');
   }
 
   #report(message: ProcessMessage, done: () => void = () => undefined): void {

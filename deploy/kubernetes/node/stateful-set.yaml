@@ -83,9 +83,9 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # The next pod is evicted only when this one has the writes that it missed.
+          # The next pod is evicted only when this one is healthy and has the writes that it missed.
           readinessProbe:
-            httpGet: { path: '/readyz?caught-up', port: kv, scheme: HTTPS }
+            httpGet: { path: '/readyz?caught-up&healthy', port: kv, scheme: HTTPS }
             periodSeconds: 5
             timeoutSeconds: 5
           volumeMounts:

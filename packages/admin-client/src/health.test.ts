@@ -12,6 +12,17 @@ function statusWith(down: number, more: Partial<HealthStatus> = {}): HealthStatu
 const full = statusWith(0, { name: 'n2', diskFullForMs: 0 });
 const tooFew = 'too few copies of some keys are available';
 
+it('names why a member has stepped back, and counts a member that reports a problem only once', () => {
+  const [first, second, third] = statusWith(1).members;
+  const hung = { ...third!, health: { problems: ['cannot-sync'], reason: 'its disk hangs' } };
+  const noRoom = { ...second!, health: { problems: ['no-room'] } };
+  expect(problemsIn(statusWith(1, { name: 'n3', ready: false, members: [first!, second!, hung] }), [])).toEqual([]);
+  expect(problemsIn(statusWith(1, { members: [first!, noRoom, { ...third!, state: 'alive' }] }), [full])).toEqual([]);
+  expect(problemsIn(statusWith(2, { members: [first!, noRoom, hung] }), [full])).toEqual([
+    `${tooFew}: the disk of n2 is full, n3 is down (its disk hangs)`,
+  ]);
+});
+
 it.each<[string, HealthStatus, HealthStatus[], string[]]>([
   ['all are alive', statusWith(0, all), [], []],
   ['one is down', statusWith(1), [], []],

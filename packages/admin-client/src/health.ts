@@ -7,7 +7,12 @@ export interface HealthStatus {
   readonly ready: boolean;
   readonly diskFullForMs?: number;
   readonly canLose?: { readonly availability: number };
-  readonly members: readonly { readonly name: string; readonly address: string; readonly state: string }[];
+  readonly members: readonly {
+    readonly name: string;
+    readonly address: string;
+    readonly state: string;
+    readonly health?: { readonly problems: readonly string[]; readonly reason?: string | undefined } | undefined;
+  }[];
   readonly keyspaces: readonly {
     readonly name: string;
     readonly replicas: number;
@@ -19,7 +24,7 @@ export interface HealthStatus {
 
 /**
  * Returns a sentence for each reason why requests may fail. It also asks the other members that are alive, because only a member itself
- * knows that its disk is full.
+ * knows that it is still starting or, before release 0.4.0, that its disk is full.
  */
 export async function findProblems(status: HealthStatus, credentials?: Credentials): Promise<string[]> {
   const others = status.members.filter(({ name, state }) => name !== status.name && state === 'alive');
@@ -30,8 +35,16 @@ export async function findProblems(status: HealthStatus, credentials?: Credentia
 
 export function problemsIn(status: HealthStatus, others: readonly HealthStatus[]): string[] {
   const { members, keyspaces, canLose } = status;
-  const away = members.filter(({ state }) => state !== 'alive').map(({ name, state }) => `${name} is ${state}`);
+  const away = members.flatMap(({ name, state, health }) => {
+    if (state !== 'alive')
+      return [health?.reason === undefined ? `${name} is ${state}` : `${name} is ${state} (${health.reason})`];
+    return health?.problems.includes('no-room') ? [`the disk of ${name} is full`] : [];
+  });
+  const isCounted = (name: string): boolean =>
+    members.some((each) => each.name === name && (each.state !== 'alive' || each.health?.problems.includes('no-room')));
+  // `canLose` has counted the members in `away`, but not these.
   const refusing = [status, ...others].flatMap(({ name, ready, diskFullForMs }) => {
+    if (isCounted(name)) return [];
     if (!ready) return [`${name} does not serve`];
     return diskFullForMs === undefined ? [] : [`the disk of ${name} is full`];
   });

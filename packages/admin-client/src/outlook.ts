@@ -4,11 +4,18 @@ import { askNode, type Credentials } from './ask-node.ts';
 interface Losable {
   readonly data: number;
   readonly availability: number;
+  readonly reads?: number;
   readonly rack?: LosableDomain;
   readonly dataCentre?: LosableDomain;
 }
 
 type LosableDomain = Readonly<Record<'data' | 'availability' | 'voters', boolean>>;
+
+interface Member {
+  readonly name: string;
+  readonly state: string;
+  readonly health?: { readonly reason?: string; readonly slow?: true };
+}
 
 interface Healing {
   readonly maintenanceMs?: number | undefined;
@@ -34,8 +41,17 @@ export async function fetchOutlook(address: string, credentials?: Credentials): 
 
 /** The same from the answers of `GET /v1/cluster/status` and `GET /v1/cluster/plan`. */
 export function describeOutlook(status: unknown, plan: unknown): string[] {
-  const { canLose, healing } = (status ?? {}) as { readonly canLose?: Losable; readonly healing?: Healing };
+  const {
+    canLose,
+    healing,
+    members = [],
+  } = (status ?? {}) as {
+    readonly canLose?: Losable;
+    readonly healing?: Healing;
+    readonly members?: readonly Member[];
+  };
   return [
+    ...members.flatMap(describeHealth),
     ...(canLose === undefined ? [] : [describeLosable(canLose)]),
     ...(canLose?.rack === undefined ? [] : [describeDomain('rack', canLose.rack)]),
     ...(canLose?.dataCentre === undefined ? [] : [describeDomain('data centre', canLose.dataCentre)]),
@@ -44,8 +60,15 @@ export function describeOutlook(status: unknown, plan: unknown): string[] {
   ];
 }
 
-function describeLosable({ data, availability }: Losable): string {
+function describeHealth({ name, state, health: { reason, slow } = {} }: Member): string[] {
+  if (reason !== undefined)
+    return [`${name} ${state === 'down' ? 'has stepped back' : 'serves what it can'}: ${reason}`];
+  return slow ? [`${name} has a slow disk, so requests prefer the others`] : [];
+}
+
+function describeLosable({ data, availability, reads = availability }: Losable): string {
   if (data < 0) return 'no member that answers has a copy of some keys';
+  if (availability < 0 && reads >= 0) return 'too few copies of some keys have room: some writes fail';
   if (availability < 0) return 'too few copies of some keys answer: some requests fail';
   if (availability === 0) return 'if one more node fails, some requests fail';
   return `any ${availability === 1 ? 'node' : `${availability} nodes`} can fail, and requests still succeed`;

@@ -7,6 +7,7 @@
  *       starter.lock     the process that runs this cluster
  *       starter.url      where this process offers "Try it"
  *       node-1.pid       the process that runs this node, and the process that launched it
+ *       node-1.hang      present while "Try it" hangs the disk of this node
  *       node-1/          the node's own files, and node.log
  */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
@@ -94,6 +95,11 @@ export class DataFolder {
 
   nodeLog(name: string): string {
     return join(this.path, name, 'node.log');
+  }
+
+  /** While this file exists, the disk of the node hangs. */
+  nodeHangFile(name: string): string {
+    return join(this.path, `${name}.hang`);
   }
 
   nodePidFile(name: string): string {

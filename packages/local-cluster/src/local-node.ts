@@ -1,5 +1,5 @@
 /** A node of a local cluster: the same member across the processes that run it one after another. */
-import { existsSync } from 'node:fs';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fetchStatus } from '@kv/admin-client';
 import { type LocalMember, numberOf } from '@kv/member-host';
@@ -113,6 +113,7 @@ export class LocalNode {
     this.#isWanted = true;
     await requireStopped(folder, name);
     if (!this.#isWanted) throw new LocalClusterError('NODE_FAILED', `${name} was stopped before it started`);
+    this.resumeDisk();
     const members = folder.readCluster()?.members ?? [];
     const known = members.find((member) => member.name === name);
     const created = known?.created ?? false;
@@ -128,6 +129,7 @@ export class LocalNode {
     const { redisAddress } = this;
     const environment = {
       KV_NODES_ON_MACHINE: String(nodes),
+      KV_HANG_DISK_FILE: folder.nodeHangFile(name),
       ...(starter && { KV_STARTER: starter }),
       ...(cors && { KV_CORS: cors }),
       ...(healAfter && { KV_HEAL_AFTER: healAfter }),
@@ -185,9 +187,27 @@ export class LocalNode {
     this.#process?.kill(signal);
   }
 
+  /** Makes the node's syncs wait until {@link resumeDisk}, or until it is stopped or started again. */
+  hangDisk(): void {
+    writeFileSync(this.#hangFile, '');
+  }
+
+  resumeDisk(): void {
+    rmSync(this.#hangFile, { force: true });
+  }
+
+  get isDiskHung(): boolean {
+    return existsSync(this.#hangFile);
+  }
+
+  get #hangFile(): string {
+    return this.#options.folder.nodeHangFile(this.name);
+  }
+
   /** Stops the process, and kills it after `timeoutMs`. Does nothing if there is no process. */
   async stop(timeoutMs = 10_000): Promise<void> {
     this.#isWanted = false;
+    if (this.running) this.resumeDisk();
     await this.#process?.stop(timeoutMs);
   }
 

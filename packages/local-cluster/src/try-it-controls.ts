@@ -18,6 +18,7 @@ export interface TryItNode {
   readonly address: string;
   readonly state: 'running' | 'starting' | 'stopped';
   readonly pid?: number;
+  readonly isDiskHung?: boolean;
 }
 
 export class Controls {
@@ -47,7 +48,7 @@ export class Controls {
       const { number, name, address, runningPid: pid } = node;
       if (this.#starting.has(node)) return { number, name, address, state: 'starting' };
       if (pid === undefined || pid === this.#killed.get(node)) return { number, name, address, state: 'stopped' };
-      return { number, name, address, state: 'running', pid };
+      return { number, name, address, state: 'running', pid, ...(node.isDiskHung && { isDiskHung: true }) };
     });
   }
 
@@ -56,10 +57,12 @@ export class Controls {
     if (path === '/load/start') return this.#load.start(this.running.map(({ address }) => address));
     if (path === '/load/stop') return Promise.resolve(this.#load.stop());
     if (path === '/nodes') return this.#add();
-    const [, number, action] = /^\/nodes\/(\d{1,2})\/(kill|start|remove)$/.exec(path) ?? [];
+    const [, number, action] = /^\/nodes\/(\d{1,2})\/(kill|start|remove|hang|resume)$/.exec(path) ?? [];
     if (action === 'kill') return this.#kill(Number(number));
     if (action === 'start') return this.#start(Number(number));
     if (action === 'remove') return this.#remove(Number(number));
+    if (action === 'hang') return Promise.resolve(this.#cluster.node(Number(number)).hangDisk());
+    if (action === 'resume') return Promise.resolve(this.#cluster.node(Number(number)).resumeDisk());
     return undefined;
   }
 

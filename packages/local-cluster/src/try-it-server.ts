@@ -69,7 +69,8 @@ async function route(incoming: IncomingMessage, outgoing: ServerResponse, contro
   }
   if (url.startsWith('/v1/')) {
     const silent = (): void => refuse(outgoing, 502, 'NO_ANSWER', 'no node answered');
-    const [node] = controls.running;
+    const { running } = controls;
+    const node = running.find(({ isDiskHung }) => !isDiskHung) ?? running[0];
     return node === undefined ? silent() : relay(incoming, outgoing, node.address).catch(silent);
   }
   if (method === 'GET' && url === '/state') return send(outgoing, 200, controls.state);

@@ -2,7 +2,8 @@
  * The storage ports of a member whose data is in a folder on disk. This entry loads SQLite and Zstandard, which are compiled packages.
  * @packageDocumentation
  */
-import type { ClusterNodePorts } from '@kv/cluster-node';
+import { statfs } from 'node:fs/promises';
+import type { ClusterNodePorts, DiskSpace } from '@kv/cluster-node';
 import { diskSpaceOf, NodeFileSystem, openManifestOnWorker, WorkerJobs, ZstdCodec } from '@kv/lsm-storage';
 
 export type StoragePorts = Pick<ClusterNodePorts, 'fileSystem' | 'diskSpace' | 'openManifest' | 'jobs' | 'codec'>;
@@ -18,5 +19,25 @@ export function diskPorts(folder: string): StoragePorts {
     openManifest: async () => openManifestOnWorker(folder),
     jobs: new WorkerJobs({ directory: folder, compression: 'zstd' }),
     codec: new ZstdCodec(),
+  };
+}
+
+/** Like {@link diskPorts}, for a server: no call blocks the main thread, so the member keeps answering while its disk hangs. */
+export function serverDiskPorts(folder: string): StoragePorts {
+  const fileSystem = new NodeFileSystem(folder, { alwaysPooled: true });
+  return { ...diskPorts(folder), fileSystem, diskSpace: lastDiskSpace(folder) };
+}
+
+/** Each call returns the last reading and starts the next one. A member asks several times a second. */
+function lastDiskSpace(folder: string): () => DiskSpace {
+  let space = diskSpaceOf(folder);
+  let reading: Promise<unknown> | undefined;
+  return () => {
+    reading ??= statfs(folder)
+      .then((stats) => (space = diskSpaceOf(folder, stats)))
+      // The member's probe reports a disk that fails.
+      .catch(() => undefined)
+      .finally(() => (reading = undefined));
+    return space;
   };
 }

@@ -33,7 +33,7 @@ export async function readMembers(endpoint: Endpoint): Promise<Members> {
   const status = await readStatus(endpoint);
   const { clusterId, founding = defaultFounding, epoch, keyspaces, members, canLose } = status;
   const absent = namesIn(status, 'down');
-  if (canLose.availability < 0) throw await explainShortage(endpoint, status);
+  if ((canLose.reads ?? canLose.availability) < 0) throw await explainShortage(endpoint, status);
   return { clusterId, founding, epoch, keyspaces, present: members.filter(({ state }) => state !== 'down'), absent };
 }
 

@@ -11,6 +11,7 @@ import { readDuration } from '../terminal/units.ts';
 interface Options {
   readonly ca?: string;
   readonly 'caught-up': boolean;
+  readonly healthy: boolean;
   readonly wait?: string;
 }
 
@@ -20,11 +21,12 @@ export async function run({ options, args }: Invocation<Options>): Promise<Repor
   const deadline = performance.now() + (options.wait === undefined ? 0 : readDuration('wait', options.wait));
   const endpoint = narrowedTo(findEndpoint(options.ca), args);
   const caughtUp = options['caught-up'];
+  const query = (['caught-up', 'healthy'] as const).filter((name) => options[name]).join('&');
   const [address = ''] = endpoint.addresses;
   await withProgress(async (show) => {
     for (; ; await pause(pollMs)) {
       try {
-        return await checkReady(endpoint, address, caughtUp);
+        return await checkReady(endpoint, address, query);
       } catch (error) {
         if (performance.now() >= deadline) throw error;
         show({ text: (error as Error).message });
@@ -36,8 +38,8 @@ export async function run({ options, args }: Invocation<Options>): Promise<Repor
 }
 
 /** @throws CommandError */
-async function checkReady(endpoint: Endpoint, address: string, caughtUp: boolean): Promise<void> {
-  const request = { method: 'GET', path: `/readyz${caughtUp ? '?caught-up' : ''}`, ...authOf(endpoint) };
+async function checkReady(endpoint: Endpoint, address: string, query: string): Promise<void> {
+  const request = { method: 'GET', path: `/readyz${query && `?${query}`}`, ...authOf(endpoint) };
   const answer = await requestText(address, request).catch(({ message }: Error) => {
     throw new CommandError(`${address} does not answer: ${message}`, 'UNREACHABLE');
   });

@@ -50,11 +50,12 @@ export const cluster: Section = {
       forms: ['HOST[:PORT]'],
       options: {
         'caught-up': flag('also require that it has the writes that it missed while it was down'),
+        healthy: flag('also require that it hears a majority, has room and has no damaged data'),
         wait: text('DURATION', 'keep asking for up to this time, such as 5m'),
         ca,
       },
       args: [1, 1],
-      examples: [['10.0.0.1 --caught-up --wait 10m', 'wait until it is safe to restart the next node']],
+      examples: [['10.0.0.1 --caught-up --healthy --wait 10m', 'wait until it is safe to restart the next node']],
       load: () => import('../commands/ready.ts'),
     }),
     define({

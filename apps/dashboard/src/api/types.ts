@@ -22,6 +22,7 @@ export interface StatusMember {
   readonly name: string;
   readonly address: string;
   readonly state: 'alive' | 'suspect' | 'down';
+  readonly health?: { readonly reason?: string; readonly slow?: true };
   readonly change?: 'joining' | 'leaving';
   readonly share: number;
   readonly voter: boolean;
@@ -46,12 +47,13 @@ export interface Status {
   readonly canLose: {
     readonly data: number;
     readonly availability: number;
+    readonly reads?: number;
     readonly rack?: LostDomain;
     readonly dataCentre?: LostDomain;
   };
-  readonly cutOffForMs?: number;
-  readonly diskFullForMs?: number;
-  readonly lostRanges: number;
+  readonly healing?: {
+    readonly members: readonly { readonly name: string; readonly downForMs: number; readonly because: string }[];
+  };
   readonly scaling: {
     readonly members: number;
     readonly wanted: number;

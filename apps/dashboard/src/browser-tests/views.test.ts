@@ -364,6 +364,16 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await shows('All hints are handed over');
     });
 
+    it('hangs a disk, and shows its node step back and return', async () => {
+      await button('Hang disk node-3').click();
+      await shows('node-3: its disk does not answer a sync');
+      await shows('node-3 has stepped back.');
+      expect(await findFlaws(page)).toEqual([]);
+      await button('Resume disk node-3').click();
+      await shows('node-3 has returned by itself');
+      await shows('All 3 members are up');
+    });
+
     /** The test pauses the move itself, because it could end before a slow browser has shown it. */
     async function addNode() {
       await button('Add a node').click();

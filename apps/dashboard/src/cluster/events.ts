@@ -20,6 +20,7 @@ const memberEvents: Readonly<Record<MemberState, Told>> = {
   up: ['good', 'is up'],
   silent: ['warning', 'does not answer'],
   suspect: ['warning', 'is suspected by gossip'],
+  'stepped-back': ['bad', 'has stepped back: its disk does not work'],
   down: ['bad', 'is believed down'],
 };
 
@@ -34,10 +35,13 @@ export function eventsBetween(before: Look, after: Look, atMs: number): ClusterE
   for (const { id, name, state } of after.members) {
     const earlier = before.members.find((member) => member.id === id);
     if (earlier === undefined) told.push(['good', `${name} has joined`]);
+    else if (earlier.state === 'stepped-back' && state === 'up') told.push(['good', `${name} has returned by itself`]);
     else if (earlier.state !== state) told.push([memberEvents[state][0], `${name} ${memberEvents[state][1]}`]);
   }
-  for (const { id, name } of before.members) {
-    if (!after.members.some((member) => member.id === id)) told.push(['neutral', `${name} has left`]);
+  for (const { id, name, state } of before.members) {
+    if (after.members.some((member) => member.id === id)) continue;
+    const wasDown = state === 'down' || state === 'stepped-back';
+    told.push(['neutral', wasDown ? `${name} was removed, and the others restore its copies` : `${name} has left`]);
   }
   const [hadHints, hasHints] = [before, after].map(({ members }) => sumOf(members, ({ hints }) => hints.count) > 0);
   if (hasHints && !hadHints) told.push(['neutral', 'Members keep hints for an owner that missed writes']);

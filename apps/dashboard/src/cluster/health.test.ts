@@ -6,7 +6,7 @@ import type { Member } from './members.ts';
 
 function health(states: string, availability: number, more: object = {}, canLose: object = {}) {
   const members = states.split(' ').map((state, at) => ({ name: `n${at + 1}`, state }) as Member);
-  const status = { name: 'n1', ready: true, lostRanges: 0, canLose: { data: 1, availability, ...canLose }, ...more };
+  const status: object = { name: 'n1', ready: true, canLose: { data: 1, availability, ...canLose }, ...more };
   const { tone, headline, outlook, warnings } = healthOf(status as Status, members, 0);
   return `${tone}: ${[headline, outlook, ...warnings].join(' ')}`;
 }
@@ -15,6 +15,11 @@ describe('the health', () => {
   it.each([
     ['up up up', 1, 'good: All 3 members are up. Every key stays available if one member fails.'],
     ['up', 0, 'good: The only member is up. Every key is available, but one failure could make some unavailable.'],
+    [
+      'up stepped-back up up up',
+      1,
+      'warning: n2 has stepped back. Every key stays available if one more member fails.',
+    ],
     ['up up down up up', 1, 'warning: n3 is down. Every key stays available if one more member fails.'],
     [
       'up silent up',
@@ -39,11 +44,26 @@ describe('the health', () => {
     expect(health('up down', -1, {}, { data: -1 })).toContain('Some keys have no copy on a member that is up.');
   });
 
+  it('gives the reason of each member, and says why one is not removed', () => {
+    const members = [
+      { name: 'n1', state: 'stepped-back', health: { reason: 'its disk hangs' } },
+      { name: 'n2', state: 'up', health: { reason: 'it has no room' } },
+    ] as Member[];
+    const healing = { members: [{ name: 'n1', downForMs: 5000, because: 'it may return' }] };
+    const status: object = { name: 'n1', ready: false, canLose: { data: 1, availability: -1, reads: 0 }, healing };
+    expect(healthOf(status as Status, members, 0)).toMatchObject({
+      outlook: 'Too few copies of some keys have room, so writes to them can fail.',
+      warnings: [
+        'n1: its disk hangs.',
+        'n2: it has no room.',
+        expect.stringMatching(/^n1 has been down for 5.*: it may return/),
+      ],
+    });
+  });
+
   it('warns although all members are up', () => {
     const certificateExpires = new Date(3 * 86_400_000).toISOString();
-    expect(health('up up up', 1, { certificateExpires, diskFullForMs: 0 })).toMatch(
-      /^warning: .*disk of n1 is full.*expires in 3 days/,
-    );
+    expect(health('up up up', 1, { certificateExpires })).toMatch(/^warning: .*expires in 3 days/);
   });
 });
 

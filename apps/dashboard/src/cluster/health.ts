@@ -1,6 +1,6 @@
 /** Says in words how the cluster is, and what may still fail. */
 import type { Status } from '../api/types.ts';
-import { formatDuration, formatNames, plural } from '../base/format.ts';
+import { formatDuration, formatNames } from '../base/format.ts';
 import type { Member } from './members.ts';
 
 export type Tone = 'good' | 'warning' | 'bad';
@@ -13,6 +13,8 @@ export interface Health {
   readonly warnings: readonly string[];
 }
 
+/** The banner gives reasons for this many members. */
+const maxNamed = 5;
 const soonMs = 14 * 86_400_000;
 
 export function healthOf(status: Status, members: readonly Member[], nowMs: number): Health {
@@ -27,12 +29,17 @@ function headlineOf(members: readonly Member[], away: readonly Member[]): string
   if (away.length === 0)
     return members.length === 1 ? 'The only member is up.' : `All ${members.length} members are up.`;
   const names = formatNames(away.map(({ name }) => name));
-  if (away.every(({ state }) => state === 'down')) return `${names} ${away.length === 1 ? 'is' : 'are'} down.`;
+  if (away.every(({ state }) => state === 'stepped-back'))
+    return `${names} ${away.length === 1 ? 'has' : 'have'} stepped back.`;
+  if (away.every(({ state }) => state === 'down' || state === 'stepped-back'))
+    return `${names} ${away.length === 1 ? 'is' : 'are'} down.`;
   return `${names} ${away.length === 1 ? 'does' : 'do'} not answer.`;
 }
 
 function outlookOf({ canLose }: Status, away: readonly Member[]): string {
   if (canLose.data < 0) return 'Some keys have no copy on a member that is up.';
+  if (canLose.availability < 0 && (canLose.reads ?? -1) >= 0)
+    return 'Too few copies of some keys have room, so writes to them can fail.';
   if (canLose.availability < 0)
     return 'Some keys have lost the majority of their copies, so requests for them can fail.';
   // `canLose` still counts silent members as alive.
@@ -47,17 +54,21 @@ function outlookOf({ canLose }: Status, away: readonly Member[]): string {
 }
 
 function warningsOf(status: Status, members: readonly Member[], nowMs: number): string[] {
-  const { name, ready, insecure, cutOffForMs, diskFullForMs, lostRanges, certificateExpires } = status;
+  const { name, ready, insecure, healing, certificateExpires } = status;
   const validForMs = certificateExpires === undefined ? Infinity : Date.parse(certificateExpires) - nowMs;
   const crowded = members.filter(({ figures: { disk } = {} }) => disk !== undefined && disk.free < disk.total / 20);
   return [
-    !ready && `${name} does not serve requests yet.`,
+    !ready &&
+      members.every((member) => member.name !== name || member.state !== 'stepped-back') &&
+      `${name} does not serve requests yet.`,
     insecure && `${name} runs with --insecure: everybody who reaches it can change all data.`,
-    cutOffForMs !== undefined &&
-      `${name} has not heard from a majority of the voters for ${formatDuration(cutOffForMs)}.`,
-    diskFullForMs !== undefined && `The disk of ${name} is full, so it refuses writes.`,
+    ...members
+      .flatMap((member) => (member.health?.reason ? [`${member.name}: ${member.health.reason}.`] : []))
+      .slice(0, maxNamed),
+    ...(healing?.members ?? [])
+      .slice(0, maxNamed)
+      .map((down) => `${down.name} has been down for ${formatDuration(down.downForMs)}: ${down.because}.`),
     crowded.length > 0 && `Less than 5 % of the disk is free on ${formatNames(crowded.map((member) => member.name))}.`,
-    lostRanges > 0 && `${name} has damaged data in ${plural(lostRanges, 'range')}.`,
     validForMs <= 0 && `The certificate of ${name} has expired.`,
     validForMs > 0 && validForMs < soonMs && `The certificate of ${name} expires in ${formatDuration(validForMs)}.`,
   ].filter((warning) => typeof warning === 'string');

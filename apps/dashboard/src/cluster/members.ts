@@ -2,8 +2,8 @@
 import type { ClusterActivity, MemberFigures, Status, StatusMember } from '../api/types.ts';
 import { byName } from '../base/format.ts';
 
-/** `silent`: it did not answer just now, and gossip has not noticed yet. */
-export type MemberState = 'up' | 'silent' | 'suspect' | 'down';
+/** `silent`: it did not answer just now, and gossip has not noticed yet. `stepped-back`: it runs, but its disk hangs or fails. */
+export type MemberState = 'up' | 'silent' | 'suspect' | 'stepped-back' | 'down';
 
 export interface Member extends Omit<StatusMember, 'state'> {
   readonly state: MemberState;
@@ -18,9 +18,10 @@ export function membersOf(status: Status, activity: ClusterActivity | undefined)
   const members = status.members.map((member): Member => {
     const report = reports.get(member.id);
     const isSilent = report?.state === 'silent' || report?.state === 'down';
+    const hasSteppedBack = member.state === 'down' && member.health !== undefined;
     return {
       ...member,
-      state: member.state !== 'alive' ? member.state : isSilent ? 'silent' : 'up',
+      state: hasSteppedBack ? 'stepped-back' : member.state !== 'alive' ? member.state : isSilent ? 'silent' : 'up',
       figures: report?.state === 'reported' ? report : undefined,
       isOld: report?.state === 'too-old',
     };

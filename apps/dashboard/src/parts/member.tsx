@@ -31,11 +31,14 @@ const states = {
   up: ['good', 'Up'],
   silent: ['warning', 'No answer'],
   suspect: ['warning', 'Suspect'],
+  'stepped-back': ['bad', 'Stepped back'],
   down: ['bad', 'Down'],
 } as const;
 
-export function MemberBadge({ member: { state, change } }: { readonly member: Member }): VNode {
+export function MemberBadge({ member: { state, change, health } }: { readonly member: Member }): VNode {
   if (state === 'up' && change) return <Badge tone="accent">{change === 'joining' ? 'Joining' : 'Leaving'}</Badge>;
+  if (state === 'up' && health?.reason) return <Badge tone="warning">Impaired</Badge>;
+  if (state === 'up' && health?.slow) return <Badge tone="warning">Slow disk</Badge>;
   const [tone, text] = states[state];
   return <Badge tone={tone}>{text}</Badge>;
 }

@@ -25,7 +25,8 @@ const rejoinSchema = z.object({
 export type Rejoin = z.output<typeof rejoinSchema>;
 
 /** The files of a member. The data folder may be a mount point, and may also hold the log, certificates or the configuration. */
-const memberFiles = /^(\d{10,}\..+|manifest\.db.*|identity\.json|hash-trees|join\.json|checkpoints|kept|last-backup)$/;
+const memberFiles =
+  /^(\d{10,}\..+|manifest\.db.*|identity\.json|hash-trees|disk-probe|join\.json|checkpoints|kept|last-backup)$/;
 
 export function setAsideFolder(data: string, { formerly }: Pick<Rejoin, 'formerly'>): string {
   return join(data, `removed-${formerly}`);

@@ -260,6 +260,8 @@ describe('the configuration', () => {
       'data',
       'dataCentre',
       'drain',
+      'hangDiskFile',
+      'healAfter',
       'insecure',
       'join',
       'listen',

@@ -190,6 +190,9 @@ const options = z.strictObject({
     .optional()
     .meta({ value: 'TIME', description: 'read and verify all files once in this time, or `off`: `7d` if not given' }),
   ...autoscalingOptions,
+  hangDiskFile: text
+    .optional()
+    .meta({ value: 'FILE', description: 'for drills: while this file exists, the node acts as if its disk hung' }),
   logFile: text.optional().meta({ value: 'FILE', description: 'append the log there instead of to standard output' }),
   logLevel: z
     .enum(['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'], {

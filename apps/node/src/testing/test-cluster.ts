@@ -91,6 +91,11 @@ export class TestCluster {
     return join(this.folder, `node-${index + 1}`);
   }
 
+  /** While this file exists, the disk of the node hangs. */
+  hangFile(index: number): string {
+    return join(this.folder, `node-${index + 1}.hang`);
+  }
+
   config(index: number, create = false): Config {
     const tls = this.#tls.get(memberId(index));
     const redisPort = this.redisPorts[index];
@@ -100,6 +105,7 @@ export class TestCluster {
       topology: this.topologyFile,
       node: `node-${index + 1}`,
       data: this.dataFolder(index),
+      hangDiskFile: this.hangFile(index),
       create,
       restored: false,
       allowAddress: [],

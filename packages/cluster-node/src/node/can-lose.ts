@@ -16,6 +16,8 @@ export interface CanLose {
    * room does not count, because it refuses writes.
    */
   readonly availability: number;
+  /** Like `availability`, but members without room count. Absent if it does not differ. */
+  readonly reads?: number;
   /** Absent if no member names a rack. A member without a rack counts as a rack of its own. */
   readonly rack?: CanLoseDomain;
   /** Absent if no member names a data centre. */
@@ -66,9 +68,11 @@ export function canLose({ health, stateOf, topology: current }: CanLoseParts): C
       voters: left(alive(voters)) >= majority(voters.length),
     };
   };
+  const [availability, reads] = [margin(writable, healthy, majority), margin(alive, intact, majority)];
   return {
     data: margin(alive, intact, () => 1),
-    availability: margin(writable, healthy, majority),
+    availability,
+    ...(reads !== availability && { reads }),
     ...(members.some(({ rack }) => rack !== undefined) && { rack: afterLosing(rackOf) }),
     ...(members.some(({ dataCentre }) => dataCentre !== undefined) && { dataCentre: afterLosing(dataCentreOf) }),
   };

@@ -23,6 +23,11 @@ export interface NodeFileSystemOptions {
    * others. By default all calls except small writes run in that pool.
    */
   readonly blocking?: boolean;
+  /**
+   * If true, small writes and reads that the page cache would probably answer also run in the pool. That costs 30 to 50 µs for each,
+   * but a disk that hangs cannot freeze the calling thread. Methods that are synchronous by name still block. Default false.
+   */
+  readonly alwaysPooled?: boolean;
   /** The cache of descriptors for reading. Default: the one that all stores of this thread share. */
   readonly openFiles?: OpenFiles;
 }
@@ -31,13 +36,18 @@ export class NodeFileSystem implements FileSystem {
   readonly #root: string;
   readonly #calls: FileCalls;
   readonly #openFiles: OpenFiles;
+  readonly #alwaysPooled: boolean;
   #lock: HeldLock | undefined;
 
   /** `root` must be an existing directory. */
-  constructor(root: string, { blocking = false, openFiles = filesOfThread }: NodeFileSystemOptions = {}) {
+  constructor(
+    root: string,
+    { blocking = false, alwaysPooled = false, openFiles = filesOfThread }: NodeFileSystemOptions = {},
+  ) {
     // Every store on a real disk uses this class, even if an application composes the storage ports itself.
     accelerateCrc32(crc32);
     this.#openFiles = openFiles;
+    this.#alwaysPooled = alwaysPooled;
     this.#root = resolve(root);
     this.#calls = blocking ? blockingCalls : pooledCalls;
   }
@@ -49,7 +59,7 @@ export class NodeFileSystem implements FileSystem {
       if (mode === 'read') return this.#openFiles.open(resolved, this.#calls);
       return new KeptDescriptor(await this.#open(resolved, FLAGS[mode]), this.#calls);
     });
-    return new NodeFile(path, descriptor, mode !== 'read', this.#calls);
+    return new NodeFile(path, descriptor, mode !== 'read', this.#calls, this.#alwaysPooled);
   }
 
   async list(directory: string): Promise<readonly string[]> {

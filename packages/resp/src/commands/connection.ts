@@ -103,8 +103,10 @@ export const connectionCommands: Commands = {
   ping: {
     arity: -1,
     inTransaction: 'queued',
-    answer: (args) => {
+    answer: (args, { host }) => {
       if (args.length > 1) throw wrongArity('ping');
+      const reason = host.whyDown?.();
+      if (reason !== undefined) throw new ReplyError(reason, 'MASTERDOWN');
       return args[0] ?? pong;
     },
   },

@@ -8,6 +8,8 @@ export interface Host {
   readonly guard?: Guard | undefined;
   /** Default: only the limits of each connection apply. */
   readonly budget?: Budget | undefined;
+  /** Returns why the server cannot serve keys now, or undefined if it can. `PING` then fails, so that health checks notice. */
+  whyDown?(): string | undefined;
   /** Called when the connection begins to work on commands, and when it has answered all of them. */
   onBusy?(isBusy: boolean): void;
 }

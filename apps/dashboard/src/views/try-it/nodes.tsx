@@ -58,7 +58,13 @@ interface NodeProps {
   readonly press: Press;
 }
 
-function Node({ node: { number, name, state, pid }, member, hasSpare, isGateway, press }: NodeProps): VNode {
+function Node({
+  node: { number, name, state, pid, isDiskHung },
+  member,
+  hasSpare,
+  isGateway,
+  press,
+}: NodeProps): VNode {
   const action = useAction();
   const button = (path: string, label: string, look: string): VNode => (
     <button
@@ -80,10 +86,12 @@ function Node({ node: { number, name, state, pid }, member, hasSpare, isGateway,
         </strong>
         {state === 'stopped' && <Badge tone="bad">Stopped</Badge>}
         {state === 'starting' && <Badge tone="accent">Starting</Badge>}
-        {state === 'running' && member && <MemberBadge member={member} />}
+        {state === 'running' &&
+          (member ? <MemberBadge member={member} /> : isDiskHung && <Badge tone="bad">Removed</Badge>)}
       </div>
       <p class="muted">
         {pid === undefined ? 'no process' : `process ${pid}`}
+        {isDiskHung && <strong> · disk hangs</strong>}
         <br />
         {figures
           ? `${formatRate(figures.total.perSecond)} ops/s · ${plural(figures.hints.count, 'hint')}`
@@ -94,7 +102,13 @@ function Node({ node: { number, name, state, pid }, member, hasSpare, isGateway,
       ) : (
         <div class="row">
           {state === 'running' ? button('kill', 'Kill', 'danger') : button('start', 'Start', 'primary')}
-          {state === 'running' && hasSpare && member?.change !== 'leaving' && button('remove', 'Remove', '')}
+          {state === 'running' &&
+            (isDiskHung ? button('resume', 'Resume disk', 'primary') : button('hang', 'Hang disk', ''))}
+          {state === 'running' &&
+            !isDiskHung &&
+            hasSpare &&
+            member?.change !== 'leaving' &&
+            button('remove', 'Remove', '')}
         </div>
       )}
       <Failure error={action.error} />

@@ -101,8 +101,14 @@ export class RedisServer {
       isProtected = isBusy && host.isAuthenticated;
       if (isProtected) limiter.begin(socket);
     };
+    const whyDown = (): string | undefined => {
+      const { refusal, health } = member;
+      return (
+        refusal ?? (health.problems.includes('no-majority') ? `this node serves no keys: ${health.reason}` : undefined)
+      );
+    };
     socket.allowHalfOpen = true;
-    const session = new Session(socket, { databases, guard: gate && host, budget: host, onBusy });
+    const session = new Session(socket, { databases, guard: gate && host, budget: host, onBusy, whyDown });
     this.#served.set(socket, { session, stall: undefined, stalledChecks: 0 });
     socket.once('close', () => this.#served.delete(socket));
   }

@@ -10,7 +10,6 @@ import { answerHeader, type FrameHeader } from '@kv/wire';
 import type { Factory, Uses } from '../../base/basics.ts';
 import type { DiskWatch } from '../../base/disk-watch.ts';
 import type { Clock } from '../../base/ports.ts';
-import type { MemberHealth } from '../health/member-health.ts';
 import { ownersOnly } from '../topology/keyspace-settings.ts';
 import { otherRingMembers } from '../topology/places.ts';
 import type { PlacedTopology } from '../topology/topology.ts';
@@ -23,7 +22,7 @@ interface MemberClocksParts
     'clock' | 'corrected' | 'counters' | 'engine' | 'failures' | 'hlc' | 'log' | 'options' | 'self' | 'timers'
   > {
   readonly disk: DiskWatch;
-  readonly health: { readonly own: MemberHealth; readonly hasSteppedBack: boolean };
+  readonly health: { readonly own: { readonly slow?: true }; readonly hasSteppedBack: boolean };
   readonly deletions: { readonly hasAny: boolean };
   readonly strategies: { readonly clockOffsets: Factory<typeof ClockOffsets> };
   readonly topology: () => PlacedTopology;

@@ -132,7 +132,7 @@ it('a member without room says so, stays up, and does not count towards availabi
   free = 1000;
   await cluster.elapse(500);
   expect(viewOf(full, first)).toMatchObject({ state: 'alive', health: { problems: ['no-room'], disk: { free } } });
-  expect(statusOf(first).canLose).toEqual({ data: 2, availability: 0 });
+  expect(statusOf(first).canLose).toEqual({ data: 2, availability: 0, reads: 1 });
   expect(full.node!.ready).toBe(true);
   free = 1e9;
   await cluster.elapse(500);

@@ -121,6 +121,7 @@ export class Entrance {
 
   /** Asks the voters for the topology. `done` gets TOO_FEW_VOTERS if too few answered and the keyspace is still unknown. */
   refresh(keyspace: KeyspaceRef, done: Refreshed): void {
+    if (this.#member.refusal !== undefined) return done(new RequestError('NOT_READY', this.#member.refusal));
     this.#member.refreshTopology((refusal) => done(this.knows(keyspace) ? undefined : refusal));
   }
 

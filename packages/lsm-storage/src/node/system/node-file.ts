@@ -24,13 +24,15 @@ export class NodeFile implements StorageFile {
   readonly #descriptor: Descriptor;
   readonly #writable: boolean;
   readonly #calls: FileCalls;
+  readonly #alwaysPooled: boolean;
   #closed = false;
 
-  constructor(path: string, descriptor: Descriptor, writable: boolean, calls: FileCalls) {
+  constructor(path: string, descriptor: Descriptor, writable: boolean, calls: FileCalls, alwaysPooled = false) {
     this.path = path;
     this.#descriptor = descriptor;
     this.#writable = writable;
     this.#calls = calls;
+    this.#alwaysPooled = alwaysPooled;
   }
 
   async size(): Promise<number> {
@@ -73,7 +75,7 @@ export class NodeFile implements StorageFile {
 
   isQuick(): boolean {
     // Without a descriptor, the read may have to wait for other reads, which it can do only asynchronously.
-    isTried = this.#descriptor.isOpen && quickReads.mayTry();
+    isTried = !this.#alwaysPooled && this.#descriptor.isOpen && quickReads.mayTry();
     return isTried;
   }
 
@@ -83,7 +85,7 @@ export class NodeFile implements StorageFile {
     let bytes = 0;
     for (const chunk of chunks) bytes += chunk.length;
     try {
-      if (bytes > SMALL_WRITE_BYTES) return await this.#writeLarge(position, chunks);
+      if (bytes > SMALL_WRITE_BYTES || this.#alwaysPooled) return await this.#writeLarge(position, chunks);
       writeSmall(this.#descriptor.now, chunks, position);
     } catch (cause) {
       throw fileError(cause, `writing ${this.path}`);

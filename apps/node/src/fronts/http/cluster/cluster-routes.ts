@@ -5,6 +5,7 @@ import type { Hono } from 'hono';
 import { describeRoute } from 'hono-openapi';
 import { Problem } from '../../../base/problem-details.ts';
 import { jsonAnswer, problemResponses } from '../openapi/openapi-parts.ts';
+import { whyAvoid } from './member-health.ts';
 import { type Protection, statusSchema, viewStatus } from './status-schema.ts';
 
 export interface ClusterRoutesDependencies {
@@ -54,11 +55,22 @@ export function addClusterRoutes(
             'If it is given, with any value: whether it has also been compared with every other owner that was up since it ' +
             'started. That takes about a minute. Ask so before the next node is restarted.',
         },
+        {
+          name: 'healthy',
+          in: 'query',
+          schema: { type: 'string' },
+          description:
+            'For load balancers. If it is given, the node must also hear a majority of the voters. While most members are ' +
+            'healthy, it must also have room and no damaged data.',
+        },
       ],
       responses: { 200: plain('It serves.'), ...problemResponses([503]) },
     }),
     (context) => {
       const current = status();
+      if (current?.ready === false && current.health?.reason !== undefined) {
+        throw new Problem('NOT_READY', `this node does not serve: ${current.health.reason}`);
+      }
       if (current?.ready !== true || isDraining()) {
         throw new Problem('NOT_READY', waiting() ?? 'this node is starting or stopping');
       }
@@ -66,6 +78,8 @@ export function addClusterRoutes(
       if (expires !== undefined && Date.parse(expires) < Date.now()) {
         throw new Problem('NOT_READY', `the certificate of this node, or its authority, expired on ${expires}`);
       }
+      const problem = context.req.query('healthy') === undefined ? undefined : whyAvoid(current);
+      if (problem !== undefined) throw new Problem('NOT_READY', `this node serves what it can, but ${problem}`);
       if (context.req.query('caught-up') !== undefined && !current.caughtUp) {
         throw new Problem('NOT_READY', 'this node serves, and is still comparing its data with the others');
       }
@@ -90,7 +104,7 @@ export function addClusterRoutes(
 }
 
 function front(status: NodeStatus, { insecure, certificateExpires }: Protection): string {
-  const { name, id, clusterId, address, epoch, members, keyspaces, ready } = status;
+  const { name, id, clusterId, address, epoch, members, keyspaces, ready, health } = status;
   const width = Math.max(...members.map((member) => member.name.length));
   const rows = members.map((member) => {
     const share = `${(member.share * 100).toFixed(1)} %`;
@@ -102,7 +116,8 @@ function front(status: NodeStatus, { insecure, certificateExpires }: Protection)
   return [
     ...(insecure === true ? ['INSECURE: whoever reaches this node may read and change everything', ''] : []),
     `cluster ${clusterId}, epoch ${epoch}`,
-    `node    ${name} (${id}) at ${address}, ${ready ? 'serving' : 'not serving yet'}`,
+    `node    ${name} (${id}) at ${address}, ${ready ? 'serving' : health?.reason ? 'not serving' : 'not serving yet'}`,
+    ...(health?.reason === undefined ? [] : [`problem ${health.reason}`]),
     '',
     ...rows,
     '',

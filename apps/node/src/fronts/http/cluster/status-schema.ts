@@ -4,6 +4,7 @@ import { consistencyLevels } from '@kv/quorum';
 import { z } from 'zod';
 import { scrubStatusSchema } from './disk-routes.ts';
 import { healingSchema } from './maintenance-routes.ts';
+import { healthSchema } from './member-health.ts';
 import { scalingSchema, withoutHotSpot } from './scaling-route.ts';
 
 const count = z.number().int().nonnegative();
@@ -19,6 +20,9 @@ const memberSchema = z.object({
   name: z.string(),
   address: z.string(),
   state: z.enum(['alive', 'suspect', 'down']).meta({ description: "The answering node's opinion." }),
+  health: healthSchema
+    .optional()
+    .meta({ description: 'Its own judgement. Absent if it is silent, or runs a release before 0.4.0.' }),
   share: z.number().meta({ description: 'Its part of all copies of the oldest keyspace, 0 to 1.' }),
   copies: count.meta({ description: 'Copies of partitions that it holds for this keyspace.' }),
   weight: z.number(),
@@ -123,6 +127,7 @@ export const statusSchema = z.object({
   epoch: count,
   partitions: count,
   ready: z.boolean().meta({ description: 'True if the answering node serves requests.' }),
+  health: healthSchema.optional().meta({ description: "The answering node's judgement of itself." }),
   insecure: z
     .literal(true)
     .optional()
@@ -163,7 +168,10 @@ export const statusSchema = z.object({
     .object({
       data: z.number().int().min(-1).meta({ description: 'Until some key has no copy left. -1: one has none now.' }),
       availability: z.number().int().min(-1).meta({
-        description: "Until fewer than a majority of some key's copies answer. -1: fewer do now.",
+        description: "Until fewer than a majority of some key's copies accept writes. -1: fewer do now.",
+      }),
+      reads: z.number().int().min(-1).optional().meta({
+        description: 'The same for reads, where members without room count too. Absent if it does not differ.',
       }),
       rack: lostDomainSchema.optional().meta({ description: 'After the loss of any one rack. Absent: no racks.' }),
       dataCentre: lostDomainSchema.optional().meta({ description: 'The same for any one data centre.' }),

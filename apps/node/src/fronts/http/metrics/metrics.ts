@@ -10,6 +10,7 @@ import {
   type MeasuredBackup,
   type MeasuredGate,
 } from './collectors.ts';
+import { addHealthMetrics } from './health-metrics.ts';
 
 interface MetricName {
   readonly name: string;
@@ -97,6 +98,7 @@ export class NodeMetrics {
   readonly contentType: string;
   readonly #registry = new Registry();
   readonly #metrics = new Map<string, Counter<'outcome'> | Gauge<'outcome'>>();
+  readonly #recordHealth = addHealthMetrics(this.#registry);
   readonly #connections: Gauge;
   readonly #ready: Gauge;
   readonly #members: Gauge<'state'>;
@@ -236,6 +238,7 @@ export class NodeMetrics {
   #record(status: NodeStatus): void {
     const { counters, storage, members, repairDebt, purgeDebt, diskFullForMs, hints } = status;
     this.#recordClocks(status);
+    this.#recordHealth(status);
     this.#requestBytes.set(status.requestBytes);
     this.#watchBytes.set(status.watchBytes ?? 0);
     this.#watchedKeys.set(status.watches?.keys ?? 0);

@@ -1,0 +1,65 @@
+import { rmSync, writeFileSync } from 'node:fs';
+import type { HealthProblem, NodeStatus } from '@kv/cluster-node';
+import { expect, it } from 'vitest';
+import { send } from '../../../testing/raw-http.ts';
+import { RespClient } from '../../../testing/resp-client.ts';
+import { eventually, TestCluster } from '../../../testing/test-cluster.ts';
+import { whyAvoid } from './member-health.ts';
+
+const asker = (cluster: TestCluster) => async (path: string) => {
+  const { status, body } = await send({ port: cluster.ports[0]!, path });
+  return `${status} ${body.toString()}`;
+};
+
+it.concurrent('a node whose disk hangs tells probes, HTTP and Redis clients and Prometheus, and then returns', async () => {
+  const cluster = await TestCluster.start({ nodes: 1, redisDatabases: '0=redis' });
+  const [ask, { member }] = [asker(cluster), cluster.node(0)];
+  using redis = new RespClient(cluster.redisPorts[0]!);
+  try {
+    writeFileSync(cluster.hangFile(0), '');
+    await eventually(() => !member.ready, 60_000);
+    for (const path of ['/readyz', '/readyz?healthy', '/v1/keyspaces/default/keys/a']) {
+      expect(await ask(path)).toMatch(/^503 .*its disk does not answer a sync/);
+    }
+    expect(await ask('/livez')).toBe('200 alive\n');
+    expect(await ask('/v1/cluster/status')).toMatch(/^200 .*"problems":\["cannot-sync"\]/);
+    expect(await ask('/metrics')).toContain('kv_health_problem{problem="cannot-sync"} 1');
+    expect(await redis.run('PING', 'GET a')).toEqual([
+      expect.stringMatching(/^-MASTERDOWN .*stepped back/),
+      expect.stringMatching(/^-TRYAGAIN .*stepped back/),
+    ]);
+    rmSync(cluster.hangFile(0));
+    await eventually(() => member.ready, 60_000);
+    expect(await ask('/readyz?healthy')).toBe('200 ready\n');
+    expect(await redis.send('PING')).toBe('+PONG');
+  } finally {
+    rmSync(cluster.hangFile(0), { force: true });
+    await cluster.close();
+  }
+});
+
+it.concurrent('a node without a majority passes /readyz, so that a cluster can start, but not the checks of a load balancer', async () => {
+  const cluster = await TestCluster.start({ nodes: 1, absent: 2, redisDatabases: '0=redis' });
+  const ask = asker(cluster);
+  using redis = new RespClient(cluster.redisPorts[0]!);
+  try {
+    await eventually(() => cluster.node(0).member.health.problems.length > 0, 60_000);
+    expect(await ask('/readyz')).toBe('200 ready\n');
+    expect(await ask('/readyz?healthy')).toMatch(/^503 .*does not hear a majority/);
+    expect(await redis.send('PING')).toMatch(/^-MASTERDOWN .*does not hear a majority/);
+  } finally {
+    await cluster.close();
+  }
+});
+
+it('a full node stands aside only while most members are healthy', () => {
+  const full = { problems: ['no-room'] as HealthProblem[], reason: 'no room' };
+  const avoidedWith = (fullMembers: number) => {
+    const members = [0, 1, 2].map((index) => ({
+      state: 'alive',
+      health: index < fullMembers ? full : { problems: [] },
+    }));
+    return whyAvoid({ health: full, members: members as unknown as NodeStatus['members'] });
+  };
+  expect([1, 2, 3].map(avoidedWith)).toEqual(['no room', undefined, undefined]);
+});
