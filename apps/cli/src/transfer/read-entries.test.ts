@@ -281,7 +281,7 @@ describe('JSON', () => {
 it.each([
   ['a long text', `{"id":1,"a":"${'a\\n'.repeat(3e6)}"}\n{"id":2}`, 'line 1: the record is longer than 8 MiB'],
   ['a long text in an array', `[{"id":1,\n"a":"${'a'.repeat(9e6)}"},{"id":2}]`, 'lines 1 to 2: the record is longer'],
-  ['many objects', `{"id":1,"a":[${'{},'.repeat(4e5)}{}]}\n{"id":2}`, 'line 1: the record has at least 1200017 bytes'],
+  ['many objects', `{"id":1,"a":[${'{},'.repeat(4e5)}{}]}\n{"id":2}`, 'line 1: the record has at least 12000'],
   ['a deep key', `{"id":${'['.repeat(2e4)}${']'.repeat(2e4)}}\n{"id":2}`, '"id" is a list'],
   ['many fields', `id,a\n1,${'7,'.repeat(2.1e6)}\n2,x`, 'line 2: the record is longer than 4 MiB'],
   [
@@ -291,6 +291,10 @@ it.each([
   ],
 ])('refuses %s as a bad line, and goes on', async (_, input, message) => {
   expect(await read(input)).toEqual([expect.stringContaining(message), expect.stringMatching(/^2=/)]);
+});
+
+it('refuses a first line that does not end', async () => {
+  expect(await read('a,'.repeat(6e5))).toEqual(['line 1: the first line is longer than 1 MiB']);
 });
 
 describe('lines of kv export', () => {

@@ -84,7 +84,7 @@ export const dumps = {
 
 export type DumpFormat = keyof typeof dumps;
 
-/** Enough for a value of 1 MiB in base64, and for an item of DynamoDB with the names of its types. */
+/** Enough for a value of 1 MiB, and for an item of DynamoDB with the names of its types. */
 const maxRecordMib = 3;
 
 /** @throws BadLine */

@@ -8,8 +8,8 @@ import { hasOnly, isObject, type JsonObject, namesIn, parseRecord } from './pars
 
 const valueNames = ['contentType', 'deadline', 'value'];
 
-/** Enough for base64 of one value, and of all siblings that fit into a frame. */
-const [maxValueMib, maxSiblingsMib] = [2, 6];
+/** Enough for one value, and for all siblings that fit into a frame. */
+const [maxValueMib, maxSiblingsMib] = [2, 4.25];
 
 /** @throws BadLine */
 export function exportedEntry(source: TextRecord): ImportEntry {

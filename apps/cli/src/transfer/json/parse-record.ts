@@ -5,12 +5,12 @@ import type { TextRecord } from '../text/lines.ts';
 export type JsonObject = Readonly<Record<string, unknown>>;
 
 /**
- * @param maxMib the most content of a record, in units of 2^20 characters. Parsed JSON can need 30 times the memory of its text
+ * @param maxMib the most content of a record. Parsed JSON can need 30 times the memory of its text
  * @throws BadLine
  */
 export function parseRecord(record: TextRecord, maxMib: number): JsonObject {
   const { text } = record;
-  const length = text.length > maxMib * 2 ** 20 ? contentLength(text) : 0;
+  const length = text.length > maxMib * 2 ** 20 ? leastBytes(text) : 0;
   if (length > maxMib * 2 ** 20) {
     throw new BadLine(record, `the record has at least ${length} bytes, and a value has at most 1 MiB`);
   }
@@ -24,16 +24,17 @@ export function parseRecord(record: TextRecord, maxMib: number): JsonObject {
   throw new BadLine(record, `a record must be a JSON object, got ${quoted(text)}`);
 }
 
-/** Counts the characters without the white space between tokens. An escape counts as one. */
-function contentLength(json: string): number {
+/** The fewest bytes that the text can stand for: white space is removed, an escape is one character, and a string may be base64. */
+function leastBytes(json: string): number {
   let [length, isInString] = [0, false];
   for (let at = 0; at < json.length; at += 1) {
     const character = json.charAt(at);
-    if (isInString || character > ' ') length += 1;
+    if (isInString) length += 0.75;
+    else if (character > ' ') length += 1;
     if (character === '"') isInString = !isInString;
     else if (character === '\\') at += json[at + 1] === 'u' ? 5 : 1;
   }
-  return length;
+  return Math.floor(length);
 }
 
 /** @param field the name of a member, or a path such as `user.id` */

@@ -31,7 +31,7 @@ export function findHeader(head: string, dialectsOf: DialectsOf, keys: readonly 
   const candidates = rows.filter(({ cells }) => keys.every((key) => columnOf(key, cells) >= 0));
   const header = candidates.find((row) => !isTitle(row, candidates, rows));
   if (header === undefined) {
-    const [widest] = rows.sort(byWidth);
+    const [widest] = rows.filter((row) => widthOf(row) > 0).sort(byWidth);
     const seen = widest === undefined ? '' : `: line ${widest.line} has ${quotedNames(widest.cells)}`;
     const fields = `${keys.length === 1 ? 'field' : 'fields'} ${quotedNames(keys)}`;
     throw new CommandError(`no header has the ${fields}${seen}. ${withoutHeader}`, 'NO_HEADER');
@@ -61,8 +61,9 @@ export function givenHeader(head: string, dialectsOf: DialectsOf, keys: readonly
   if (missing !== undefined) throw usageError(`--columns does not name the key ${quoted(missing)}`);
   const rows = [...rowsIn(head, dialectsOf)];
   const fitting = rows.find((row) => row.cells.length === cells.length && cells.length > 1);
-  const dialect = (fitting ?? rows.find((row) => widthOf(row) > 0) ?? rows[0])?.dialect;
-  if (dialect === undefined) throw new BadLine({ line: 1 }, 'the row is longer than 1 MiB');
+  const dialect = (fitting ?? rows.find((row) => widthOf(row) > 0))?.dialect;
+  if (dialect === undefined)
+    throw new BadLine({ line: 1 }, 'the file does not begin with a row: a quote may be broken');
   return { line: 1, offset: 0, dialect, cells };
 }
 

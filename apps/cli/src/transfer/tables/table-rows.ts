@@ -27,9 +27,9 @@ const flaws: Readonly<Record<QuoteFlaw, string>> = {
 export async function openTable(input: Lookahead, options: TableOptions, notes: Notes): Promise<TableRows> {
   const { format = 'csv', keys, columns } = options;
   const begun = await input.head((text) => countLineEnds(text) > 2 * maxTitleLines);
-  const head = input.isAtEnd
-    ? `${begun}\n`
-    : begun.slice(0, Math.max(...['\n', '\r'].map((end) => begun.lastIndexOf(end))) + 1);
+  const lastEnd = Math.max(begun.lastIndexOf('\n'), begun.lastIndexOf('\r'));
+  const head = input.isAtEnd ? `${begun}\n` : begun.slice(0, lastEnd + 1);
+  if (head === '') throw new BadLine({ line: 1 }, 'the first line is longer than 1 MiB');
   const header =
     columns === undefined
       ? findHeader(head, tableFormats[format], keys, notes)
