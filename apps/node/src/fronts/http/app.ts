@@ -23,7 +23,6 @@ import { addRemovalRoute } from './cluster/removal-route.ts';
 import { addRepairRoutes, type RepairRoutesDependencies } from './cluster/repair-routes.ts';
 import { addScalingRoute } from './cluster/scaling-route.ts';
 import { serveDashboard } from './dashboard/serve-dashboard.ts';
-import { relayToStarter, starterPaths } from './dashboard/starter-relay.ts';
 import { allowCrossOrigin, refuseForeignPages, refuseReboundPages } from './foreign-pages.ts';
 import { addKeyRoutes, keyHandlers, type KeyRoutesDependencies } from './keys/key-routes.ts';
 import { keyShortcut, type Shortcut } from './keys/key-shortcut.ts';
@@ -34,6 +33,7 @@ import { authenticatedCaller, type HttpAccess, requireAuthentication } from './r
 import { routingPath } from './request/request-target.ts';
 import { followTraces } from './request/traces.ts';
 import { addScanRoutes } from './scans/scan-routes.ts';
+import { relayToStarter, starterPaths } from './starter-relay.ts';
 import { addWatchRoutes, type WatchRoutesDependencies } from './watches/watch-routes.ts';
 
 export type HttpApp = Hono<{ Bindings: HttpBindings }> & {

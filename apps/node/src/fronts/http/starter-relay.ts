@@ -5,8 +5,8 @@
 import type { HttpBindings } from '@hono/node-server';
 import type { MiddlewareHandler } from 'hono';
 import { every } from 'hono/combine';
-import { Problem } from '../../../base/problem-details.ts';
-import { refuseForeignPages, refuseReboundPages } from '../foreign-pages.ts';
+import { Problem } from '../../base/problem-details.ts';
+import { refuseForeignPages, refuseReboundPages } from './foreign-pages.ts';
 
 export const starterPaths = '/ui/try-it/*';
 
