@@ -78,6 +78,9 @@ function Node({
     </button>
   );
   const figures = state === 'running' ? member?.figures : undefined;
+  const load = figures
+    ? `${formatRate(figures.total.perSecond)} ops/s · ${plural(figures.hints.count, 'hint')}`
+    : 'no figures';
   return (
     <li class={state} aria-label={name}>
       <div class="row">
@@ -91,11 +94,8 @@ function Node({
       </div>
       <p class="muted">
         {pid === undefined ? 'no process' : `process ${pid}`}
-        {isDiskHung && <strong> · disk hangs</strong>}
         <br />
-        {figures
-          ? `${formatRate(figures.total.perSecond)} ops/s · ${plural(figures.hints.count, 'hint')}`
-          : 'no figures'}
+        {isDiskHung ? <strong>its disk hangs</strong> : load}
       </p>
       {isGateway ? (
         <p class="muted">It must stay: this page reaches no other node.</p>
