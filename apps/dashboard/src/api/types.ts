@@ -42,6 +42,7 @@ export interface Status {
   readonly ready: boolean;
   readonly insecure?: true;
   readonly certificateExpires?: string;
+  readonly expiring?: readonly { readonly kind: string; readonly name: string; readonly expires: string }[];
   readonly members: readonly StatusMember[];
   readonly keyspaces: readonly Keyspace[];
   readonly canLose: {

@@ -61,6 +61,11 @@ describe('the health', () => {
     });
   });
 
+  it('warns of a token that expires', () => {
+    const expiring = [{ kind: 'token', name: 'web', expires: new Date(3 * 86_400_000).toISOString() }];
+    expect(health('up up up', 1, { expiring })).toMatch(/^warning: .*The token web expires in 3 days/);
+  });
+
   it('warns although all members are up', () => {
     const certificateExpires = new Date(3 * 86_400_000).toISOString();
     expect(health('up up up', 1, { certificateExpires })).toMatch(/^warning: .*expires in 3 days/);

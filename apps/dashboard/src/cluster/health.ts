@@ -71,5 +71,9 @@ function warningsOf(status: Status, members: readonly Member[], nowMs: number): 
     crowded.length > 0 && `Less than 5 % of the disk is free on ${formatNames(crowded.map((member) => member.name))}.`,
     validForMs <= 0 && `The certificate of ${name} has expired.`,
     validForMs > 0 && validForMs < soonMs && `The certificate of ${name} expires in ${formatDuration(validForMs)}.`,
+    ...(status.expiring ?? []).map(({ kind, name: holder, expires }) => {
+      const left = formatDuration(Math.max(0, Date.parse(expires) - nowMs));
+      return `The ${kind === 'token' ? 'token' : 'certificate of client'} ${holder} expires in ${left}.`;
+    }),
   ].filter((warning) => typeof warning === 'string');
 }

@@ -59,6 +59,7 @@ export class ExpiryWatch {
     const chain = new Set<DetailedPeerCertificate>([socket.getPeerCertificate(true)]);
     // A root is its own issuer.
     for (const { issuerCertificate } of chain) if (issuerCertificate) chain.add(issuerCertificate);
+    // No certificate of `kv certificate` outlives its authority. If both end together, the authority's long life counts.
     const first = [...chain]
       .map((link) => ({ createdMs: Date.parse(link.valid_from), expiresMs: Date.parse(link.valid_to) }))
       .reduce((a, b) => (b.expiresMs <= a.expiresMs ? b : a));
