@@ -31,6 +31,7 @@ import type { Scanner } from '../../coordinator/scan/page-scan.ts';
 import type { ScanEntry, ScanResult } from '../../coordinator/scan/scan-request.ts';
 import { askAgainMs, askMember } from './ask-member.ts';
 import { ChangeFeed, type ChangeFeedParts } from './change-feed.ts';
+import { ListingSlots } from './listing-slots.ts';
 import type { WatchMemory } from './state-reader.ts';
 
 export interface ChangePollsParts extends ChangeFeedParts, Uses<'options' | 'random'> {
@@ -50,10 +51,12 @@ const noBytes = new Uint8Array(0);
 export class ChangePolls {
   readonly feeds: LongPolls<ChangeFeed>;
   readonly #parts: ChangePollsParts;
+  readonly #listings: ListingSlots;
 
   constructor(parts: ChangePollsParts) {
     this.#parts = parts;
     this.feeds = new LongPolls(parts);
+    this.#listings = new ListingSlots(parts.timers);
   }
 
   /** Rejects with a RequestError: INVALID_CURSOR, CHANGES_NOT_KEPT, BUSY, and those of a scan. */
@@ -150,10 +153,13 @@ export class ChangePolls {
     };
     // A page must fit into a small budget too.
     const bytes = Math.min(options.scanPageBytes, Math.floor(options.requestBytes / 16));
-    if (!memory.take(bytes)) return this.#stall(cursor);
-    const page = await new Promise<ScanResult>((done) => scanner.scan(request, done))
-      .catch(unlessInvalidCursor)
-      .finally(() => memory.give(bytes));
+    const read = await this.#listings.during(async () => {
+      if (!memory.take(bytes)) return undefined;
+      const scanning = new Promise<ScanResult>((done) => scanner.scan(request, done));
+      return { page: await scanning.catch(unlessInvalidCursor).finally(() => memory.give(bytes)) };
+    });
+    if (read === undefined) return this.#stall(cursor);
+    const { page } = read;
     if (page === undefined) return undefined;
     if (page.outcome !== 'page') return this.#stall(cursor);
     const states = page.entries.map(listedState);
