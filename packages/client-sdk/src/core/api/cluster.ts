@@ -125,7 +125,8 @@ export class Cluster implements ClusterView {
     const queuePorts = { clock: ports.clock, timers: ports.timers, heardAt: () => this.#sessions.heardAt };
     this.#callClock = new CallClock(ports, timeoutMs);
     const isStrong = (name: string): boolean => this.topology.keyspace(name).mode === 'strong';
-    this.locking = { ports, timeoutMs, closed: this.#closed.signal, isStrong };
+    const boundLatency = (ms: number): (() => void) => this.#queue.boundLatency(ms);
+    this.locking = { ports, timeoutMs, closed: this.#closed.signal, isStrong, boundLatency };
     this.#queue = new SendQueue(queuePorts);
     this.#lockQueue = new SendQueue(queuePorts);
     this.#writes = new KeyQueues(queuePorts);

@@ -36,19 +36,22 @@ export class HeldLock implements Lock {
   /** Aborting it ends the pause before the next renewal. */
   #pause = new AbortController();
   readonly #forgetClient: () => void;
+  readonly #endBound: () => void;
   #lease: Lease;
   #expiry: Timer | undefined;
   /** The error of the last renewal, if it failed. */
   #failure: unknown;
   #released: Promise<boolean> | undefined;
 
-  constructor(key: LockKey, { ports, closed }: LockDependencies, lease: Lease) {
+  constructor(key: LockKey, dependencies: LockDependencies, lease: Lease) {
+    const { ports, closed } = dependencies;
     this.name = key.name;
     // The stamp of a strong key's version rises with every write, also after its tombstone was purged.
     this.token = BigInt(`0x${lease.version.slice(0, 16)}`);
     this.#key = key;
     this.#ports = ports;
     this.#lease = lease;
+    this.#endBound = dependencies.boundLatency(lease.othersWithinMs);
     this.#forgetClient = onAbort(closed, () => this.#end(closedError()));
     this.#extend(lease);
     void this.#renewAlways();
@@ -124,6 +127,7 @@ export class HeldLock implements Lock {
   #end(reason: KvError): void {
     this.#expiry?.cancel();
     this.#forgetClient();
+    this.#endBound();
     this.#over.abort(reason);
     this.#pause.abort();
   }

@@ -29,6 +29,8 @@ export interface LockDependencies {
   readonly closed: AbortSignal;
   /** @throws KvError UNKNOWN_KEYSPACE */
   isStrong(keyspace: string): boolean;
+  /** Makes the client send fewer requests at once while they take longer than this. Returns a function that ends the bound. */
+  boundLatency(ms: number): () => void;
 }
 
 /** A write of the lock that is known to be made. The times are monotonic milliseconds. */
@@ -37,12 +39,17 @@ export interface Lease {
   readonly renewAt: number;
   /** The holder must stop by then. */
   readonly endsAt: number;
+  /** How long the holder's other requests may take, in milliseconds. At the nodes a renewal waits behind them. */
+  readonly othersWithinMs: number;
 }
 
 /** Shares of the time to live, counted from before the write is sent. */
 const renewShare = 1 / 3;
 /** The rest allows for late timers, for the error of the clocks, and for the holder to stop. */
 const trustedShare = 0.8;
+
+/** How much the holder's other requests may slow a renewal. The send limit overshoots this several times before it falls. */
+const delayShare = 1 / 50;
 
 const maxPauseMs = 250;
 
@@ -95,7 +102,8 @@ export class LockKey {
     const timeoutMs = Math.max(1, Math.min(Math.ceil((until ?? endsAt) - now), this.#dependencies.timeoutMs));
     const options = { ifMatch, ttlMs, timeoutMs, signal, contentType: lockContentType };
     const { version } = await this.#store.set(this.name, this.#value, options);
-    return { version, renewAt: now + renewShare * ttlMs, endsAt };
+    const tookMs = this.#dependencies.ports.clock.monotonicMs() - now;
+    return { version, renewAt: now + renewShare * ttlMs, endsAt, othersWithinMs: tookMs + delayShare * ttlMs };
   }
 
   /**

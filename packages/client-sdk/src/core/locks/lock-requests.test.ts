@@ -63,3 +63,23 @@ it('a lock does not wait behind the other writes of its client', async () => {
   await cluster.settle(Promise.all(writes));
   await kv.close();
 });
+
+it('a holder sends fewer writes at once while they would delay its renewals at the nodes', async () => {
+  freezes = false;
+  const kv = await cluster.connect();
+  const locks = kv.keyspace('locks');
+  const lock = await cluster.settle(locks.lock('name', { ttlMs: 1000 }));
+  const receipt = cluster.receipt(2, 2);
+  let freeAt = 0;
+  // The cluster serves one request after another, each in 2 ms.
+  cluster.everywhere((message, node) => {
+    if (message.type !== 'change') return 'silence';
+    const now = cluster.time.clock.monotonicMs();
+    freeAt = Math.max(freeAt, now) + 2;
+    node.worksForMs = freeAt - now;
+    return { type: 'change-reply', outcome: 'applied', version, receipt };
+  });
+  await cluster.settle(Promise.all(Array.from({ length: 1500 }, (_, row) => locks.set(`row/${row}`, row))));
+  expect(lock.signal.aborted).toBe(false);
+  await kv.close();
+});

@@ -69,7 +69,13 @@ beforeEach(() => {
   let ids = 0;
   const random = { next: () => 0.5, bytes: (count: number) => new Uint8Array(count).fill((ids += 1)) };
   const ports = { clock: { wallMs: () => 0, monotonicMs: () => Date.now() }, timers, random };
-  locks = new Locks(store, { ports, timeoutMs: 5000, closed: closed.signal, isStrong: () => true });
+  locks = new Locks(store, {
+    ports,
+    timeoutMs: 5000,
+    closed: closed.signal,
+    isStrong: () => true,
+    boundLatency: () => () => undefined,
+  });
 });
 afterEach(() => vi.useRealTimers());
 

@@ -110,7 +110,7 @@ export class EntryReader<Value> {
     for await (const watched of states) {
       const entry = await this.#watchedOf(key, watched).catch((error: unknown) => {
         if (!(error instanceof KvError)) throw error;
-        return onUnreadable === undefined ? unreadableEntry<Value>(key, watched, error) : void onUnreadable(error);
+        return onUnreadable === undefined ? this.#unreadable(key, watched, error) : void onUnreadable(error);
       });
       if (entry !== undefined) yield entry;
     }
@@ -194,6 +194,16 @@ export class EntryReader<Value> {
     return decoded;
   }
 
+  /** An entry whose `value` and `siblings` throw the error. Its version or context lets the caller replace the value. */
+  #unreadable(key: Key, { state, route }: WatchedState, error: KvError): WatchedEntry<Value> {
+    const newest = this.#described(versionedValue(state.values.at(-1) as WatchedValue));
+    const receipt = clientReceipt(state.receipt, route.nameOf);
+    const entry = { found: true, key, ...newest, context: contextText(state.context), receipt };
+    const throwing = { get: (): never => fail(error) };
+    const fields = route.conflict === 'siblings' ? { value: throwing, siblings: throwing } : { value: throwing };
+    return Object.defineProperties(entry, fields) as WatchedEntry<Value>;
+  }
+
   #described(sibling: VersionedValue): Omit<Sibling<never>, 'value'> {
     return { ...describedSibling(sibling), expiresAt: this.#expiresAt(sibling.deadline) };
   }
@@ -208,16 +218,6 @@ export class EntryReader<Value> {
     if (this.#resolve === undefined) throw unresolved(read);
     return resolved(this.#resolve, read);
   }
-}
-
-/** An entry whose `value` and `siblings` throw the error. Its version or context lets the caller replace the value. */
-function unreadableEntry<Value>(key: Key, { state, route }: WatchedState, error: KvError): WatchedEntry<Value> {
-  const newest = describedSibling(versionedValue(state.values.at(-1) as WatchedValue));
-  const receipt = clientReceipt(state.receipt, route.nameOf);
-  const entry = { found: true, key, ...newest, context: contextText(state.context), receipt };
-  const throwing = { get: (): never => fail(error) };
-  const fields = route.conflict === 'siblings' ? { value: throwing, siblings: throwing } : { value: throwing };
-  return Object.defineProperties(entry, fields) as WatchedEntry<Value>;
 }
 
 function versionedValue({ version, contentType, deadline, value: bytes }: WatchedValue): VersionedValue {

@@ -16,9 +16,20 @@ export class SendLimit {
   /** Counts since the limit was last adjusted. */
   #ended = 0;
   #late = 0;
+  readonly #bounds = new Set<{ readonly ms: number }>();
+  /** The lowest of the bounds. It rises only when the limit is adjusted. */
+  #boundMs = Number.POSITIVE_INFINITY;
 
   get requests(): number {
     return this.#requests;
+  }
+
+  /** Counts requests as late after this many milliseconds too, until the returned function is called. */
+  boundLatency(ms: number): () => void {
+    const bound = { ms };
+    this.#bounds.add(bound);
+    this.#boundMs = Math.min(this.#boundMs, ms);
+    return () => void this.#bounds.delete(bound);
   }
 
   /**
@@ -27,11 +38,13 @@ export class SendLimit {
    */
   ended(afterMs: number, timeoutMs: number): void {
     this.#ended += 1;
-    if (afterMs > timeoutMs * lateShare) this.#late += 1;
+    if (afterMs > Math.min(timeoutMs * lateShare, this.#boundMs)) this.#late += 1;
     if (this.#ended < this.#requests) return;
     const isTooMuch = this.#late > this.#ended / 2;
     this.#requests = isTooMuch ? Math.max(minLimit, this.#requests / 2) : Math.min(maxLimit, this.#requests * 2);
     this.#ended = 0;
     this.#late = 0;
+    this.#boundMs = Number.POSITIVE_INFINITY;
+    for (const { ms } of this.#bounds) this.#boundMs = Math.min(this.#boundMs, ms);
   }
 }

@@ -55,6 +55,11 @@ export class SendQueue {
     if (!this.#isLettingIn) this.#letIn();
   }
 
+  /** As {@link SendLimit.boundLatency}. */
+  boundLatency(ms: number): () => void {
+    return this.#limit.boundLatency(ms);
+  }
+
   /** Fails all queued requests. */
   close(): void {
     for (const waiting of [...this.#waiting.read, ...this.#waiting.write]) waiting.fail(closedError());
