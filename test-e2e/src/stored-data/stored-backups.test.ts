@@ -31,9 +31,7 @@ it.each(await readdir(samples))('restores the backups that %s made', { timeout: 
     expect(said.includes('did not list its segments')).toBe(release === '7e47b67' && name !== 'plain');
     const restored = await readAnswers(`${running.url(1)}/v1/keyspaces`);
     expect(restored.map(contentOf)).toEqual(answers.map(contentOf));
-    // A restore writes the time that is left, so a deadline moves by the time that its write takes.
-    const moved = restored.map((answer, index) => Math.abs(deadlineOf(answer) - deadlineOf(answers[index])));
-    expect(Math.max(...moved)).toBeLessThan(60_000);
+    expect(restored.map(deadlineOf)).toEqual(answers.map(deadlineOf));
   }
 });
 

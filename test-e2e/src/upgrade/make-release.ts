@@ -13,7 +13,7 @@ const [, , commit = '', version = ''] = process.argv;
 const workspace = fileURLToPath(new URL('../../..', import.meta.url));
 const source = mkdtempSync(join(tmpdir(), 'kv-release-'));
 const archive = join(source, 'source.tar');
-execFileSync('git', ['archive', '--output', archive, commit, 'package.json', 'apps/node', 'packages'], {
+execFileSync('git', ['archive', '--output', archive, commit, 'package.json', 'apps', 'packages'], {
   cwd: workspace,
 });
 execFileSync('tar', ['-xf', archive, '-C', source]);
@@ -21,18 +21,23 @@ const links = join(source, 'node_modules/@kv');
 mkdirSync(links, { recursive: true });
 for (const name of readdirSync(join(source, 'packages')))
   symlinkSync(join(source, 'packages', name), join(links, name));
+symlinkSync(join(source, 'apps/node'), join(links, 'node'));
 
 /** A bundled engine looks for the code of its worker threads in its installed package. */
 const engine = 'node_modules/@kv/lsm-storage';
-/** The commands `kv backup` and `kv restore`. Release 0.1.0 has none. */
-const setup = 'apps/node/src/setup/main.ts';
-const hasBackups = existsSync(join(source, 'apps/node/src/setup/backup.ts'));
+/** The entries that only some releases have, each with a file that shows whether this one has it. */
+const optional: readonly (readonly [name: string, entry: string, proof?: string])[] = [
+  ['setup', 'apps/node/src/setup/main.ts', 'apps/node/src/setup/backup.ts'],
+  ['setup', 'apps/cli/src/main.ts'],
+  [`${engine}/dist/node/manifest-worker`, 'packages/lsm-storage/src/node/manifest-worker.ts'],
+];
+const present = optional.filter(([, entry, proof = entry]) => existsSync(join(source, proof)));
 const bundle = await rolldown({
   input: {
     node: 'apps/node/src/main.ts',
     [`${engine}/dist/node/job-worker`]: 'packages/lsm-storage/src/node/job-worker.ts',
     client: 'packages/client-sdk/src/node/index.ts',
-    ...(hasBackups && { setup }),
+    ...Object.fromEntries(present.map(([name, entry]) => [name, entry])),
   },
   external: (id) => !/^(@kv\/|[./])/.test(id),
   resolve: { conditionNames: ['@kv/source', 'node', 'import', 'default'] },
@@ -42,6 +47,8 @@ const bundle = await rolldown({
 });
 await bundle.write({ dir: join(source, 'dist'), minify: true });
 writeFileSync(join(source, 'dist', engine, 'package.json'), JSON.stringify({ version, type: 'module' }));
+const imports = { '#manifest': './package.json', '#node-program': './node.js' };
+writeFileSync(join(source, 'dist/package.json'), JSON.stringify({ version, type: 'module', imports }));
 const made = fileURLToPath(new URL(`release-${version}.tar.gz`, import.meta.url));
 execFileSync('tar', ['-czf', made, '-C', join(source, 'dist'), ...readdirSync(join(source, 'dist'))]);
 rmSync(source, { recursive: true });

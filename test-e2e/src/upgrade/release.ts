@@ -16,9 +16,10 @@ export interface Release {
   readonly command: string;
 }
 
-const commandScript = `import { main } from './setup.js';
-process.exitCode = await main(process.argv[2], process.argv.slice(3), 'kv');
-`;
+function commandScript(version: string): string {
+  const words = version === '0.2.0' ? 'process.argv[2], process.argv.slice(3)' : 'process.argv.slice(2)';
+  return `import { main } from './setup.js';\nprocess.exitCode = await main(${words}, 'kv');\n`;
+}
 
 /** The archive is in `src`, also if this module runs from `dist`. */
 function archiveOf(version: string): string {
@@ -33,6 +34,6 @@ export async function unpackRelease(version: string, folder: string): Promise<Re
   await symlink(fileURLToPath(new URL('../../../node_modules', import.meta.url)), join(folder, 'node_modules'));
   const client = (await import(pathToFileURL(join(programs, 'client.js')).href)) as Pick<Release, 'connect'>;
   const command = join(programs, 'kv.mjs');
-  await writeFile(command, commandScript);
+  await writeFile(command, commandScript(version));
   return { program: join(programs, 'node.js'), connect: client.connect, command };
 }

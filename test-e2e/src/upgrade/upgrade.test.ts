@@ -21,15 +21,17 @@ const present = {
 const refusals = {
   '0.1.0': /manifest\.db has format version 3, this engine reads version 2/,
   '0.2.0': /got a topology with a part that this version does not know/,
+  '0.3.0': /got a topology with a part that this version does not know/,
 };
 
 const upgrades = [
   { earlier: '0.1.0', backup: 'none' },
+  { earlier: '0.3.0', backup: 'earlier' },
   { earlier: '0.2.0', backup: 'earlier' },
   { earlier: '0.2.0', backup: 'present' },
 ] as const;
 
-it.for(upgrades.slice(0, process.env['KV_THOROUGH'] === undefined ? 2 : 3))(
+it.for(process.env['KV_THOROUGH'] === undefined ? upgrades.slice(0, 2) : upgrades)(
   'upgrades $earlier under load (backup command: $backup), and no call fails',
   { timeout: 300_000 },
   async ({ earlier, backup }) => {
@@ -59,11 +61,11 @@ it.for(upgrades.slice(0, process.env['KV_THOROUGH'] === undefined ? 2 : 3))(
     await using followed = backup === 'none' ? undefined : await follow(command, url, join(folder.path, 'backups'));
 
     for (const number of [1, 2, 3]) {
-      await expectNewCallsRefused(now);
+      if (earlier !== '0.3.0') await expectNewCallsRefused(now);
       await restartAs(number, present);
     }
-    if (backup === 'present') {
-      // The way back to 0.2.0 is still open.
+    if (backup === 'present' || earlier === '0.3.0') {
+      // The way back is still open.
       await restartAs(1, release);
       await restartAs(1, present);
     }
@@ -77,6 +79,7 @@ it.for(upgrades.slice(0, process.env['KV_THOROUGH'] === undefined ? 2 : 3))(
     expect(load.calls).toBeGreaterThan(500);
 
     await expectNewCallsWork(now);
+    if (earlier === '0.3.0') await endWayBack(url);
     // Now there is no way back. The earlier release leaves the folder as it is.
     await expect(restartAs(1, release)).rejects.toThrow(refusals[earlier]);
     await restartAs(1, present);
@@ -105,6 +108,12 @@ async function follow(command: string, url: string, target: string) {
     }
   };
   return { restore, [Symbol.asyncDispose]: stop };
+}
+
+/** Maintenance is stored in a part of the topology that release 0.3.0 does not know. */
+async function endWayBack(url: string): Promise<void> {
+  const env = { ...process.env, KV_URL: url };
+  await promisify(execFile)(process.execPath, [present.command, 'maintenance', '1h'], { env });
 }
 
 function transfer(client: KvClient): Promise<unknown> {
