@@ -5,56 +5,7 @@ import type { Key } from './key.ts';
 import type { Receipt } from './receipt.ts';
 import type { Sibling } from './siblings.ts';
 
-/**
- * Frozen: programs compare these codes. Add, never rename.
- *
- * - `INVALID_TARGET`: the text or options given to `connect` do not name a cluster.
- * - `INVALID_OPTION`: there is no option of this name.
- * - `INVALID_TIMEOUT`: the timeout is out of range.
- * - `UNREACHABLE`: no node answered.
- * - `CLUSTER_REPLACED`: another cluster answers at the given address, and no node of this client's cluster does: connect again.
- * - `UNAUTHENTICATED`: the client's token or certificate is missing, or no longer valid.
- * - `FORBIDDEN`: its token may not do this.
- * - `CLOSED`: the client was closed.
- * - `ABORTED`: the caller's signal aborted the call.
- * - `KEY_EMPTY`, `KEY_TOO_LONG`, `KEY_INVALID`: keys are 1 to 4096 bytes, and well-formed text if given as text.
- * - `INVALID_KEYS`: an atomic call has no key or more than 128, or two checks or two writes of one key.
- * - `ANSWER_TOO_LARGE`: the values of an atomic read have more than 3 MiB.
- * - `VALUE_TOO_LARGE`, `INVALID_VALUE`, `INVALID_CONTENT_TYPE`, `INVALID_TTL`: the value cannot be stored.
- * - `UNDECODABLE_VALUE`: the stored bytes are not what their content type says, or hold an integer that would be rounded; `key`
- *   names the value, and `raw` holds the bytes.
- * - `SCHEMA`: the keyspace's schema refuses the value; `cause` holds its issues, and a stored value also sets `key` and `raw`.
- * - `KEYSPACE_EXISTS`, `KEYSPACE_FIXED`, `INVALID_KEYSPACE`, `TOO_MANY_KEYSPACES`: keyspaces cannot be changed like this.
- * - `KEYSPACE_RESIZING`, `MEMBER_DOWN`, `MEMBERS_TOO_OLD`, `NO_ROOM`: a keyspace cannot get another number of replicas now.
- *   `MEMBERS_TOO_OLD` also refuses an atomic call while a member runs an earlier release.
- * - `CONFIRMATION_NEEDED`: this erases a keyspace: pass its name once more as `confirm`.
- * - `INVALID_LIMIT`, `INVALID_CURSOR`: an option of a scan is wrong. A cursor is valid for one keyspace, prefix, range and order only.
- * - `CHANGES_NOT_KEPT`: `changes` needs a keyspace with the setting `changesKeptMs`.
- * - `SIBLINGS`: the key has several values and nothing to resolve them; `siblings` holds them, and `context` lets a write replace them.
- * - `TOO_MANY_SIBLINGS`: the key has reached its limit of siblings: read them, and write one with the context of the read.
- * - `RESOLVE`: the keyspace's `resolve` threw the error in `cause`; `siblings` and `context` are as in `SIBLINGS`.
- * - `INVALID_CONTEXT`: the context was not read from this key.
- * - `WRITE_TOO_OLD`: the write is so old that it may have been made before, and replaced or deleted since.
- * - `UNKNOWN_KEYSPACE`, `INVALID_QUORUM`, `NOT_SUPPORTED`: the cluster cannot do what was asked.
- * - `TOO_FEW_REPLICAS`, `TOO_FEW_VOTERS`, `REPAIR_INCOMPLETE`, `NOT_READY`, `STAMP_TOO_FAR_AHEAD`: the cluster cannot do it now.
- * - `DISK_FULL`: no owner of the key that is up has room left; nothing was written.
- * - `TIMEOUT`: a read was not answered by its deadline, an update lost to other writers until then, or a call
- *   of any kind was not begun by then.
- * - `INVALID_CONDITION`: the condition of a change is not a version, or there are two of them.
- * - `CONFLICT`: the condition of a change did not hold; nothing was changed. `version` is the key's current version.
- *   After an atomic change, `keys` names the keys that failed.
- * - `LOCK_LOST`: the reason of a lock's signal: the lock could not be renewed, or was removed.
- * - `LOCK_DELAYED`: a write of a lock came too soon after a rename or restore of its keyspace. `lock` waits instead.
- * - `BUSY`: the nodes were overloaded; the call was not begun.
- * - `QUEUE_FULL`: the client's send queue is full; the call was not begun.
- * - `OPERATION_FORGOTTEN`: so many changes of the key, or of keyspaces, came after this one that no node remembers it;
- *   it was not made.
- * - `WRITE_UNKNOWN`: a write may have happened, now or later; the receipt, if any, names the replicas that hold it.
- * - `SUM_UNKNOWN`: an increment was applied, but the key does not remember its sum. Repeating the call would add again.
- * - `SOME_FAILED`: some of many keys could not be read or written; `outcomes` says which, `cause` is the first failure.
- * - `DEFECT`: one of many operations failed with an unexpected error, which is the `cause`.
- * - `REFUSED`: nodes refused for a reason that this version does not know, or gave an answer that it cannot read.
- */
+/** Frozen: programs compare these codes. Add, never rename. docs/reference/client-errors.md explains each one. */
 export type KvErrorCode =
   | 'INVALID_TARGET'
   | 'INVALID_OPTION'
