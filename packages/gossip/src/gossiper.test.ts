@@ -140,6 +140,15 @@ describe('an exchange', () => {
 });
 
 describe('news of a member', () => {
+  it('is no sign of life if its sender suspects that member', () => {
+    const gossiper = newGossiper('a');
+    gossiper.receive('b', tell(stateOf('b'), stateOf('c')), 0);
+    gossiper.receive('b', { ...tell(stateOf('c', { heartbeat: 50 })), suspects: ['c'] }, 100);
+    expect(gossiper.member('c')).toMatchObject({ heartbeat: 50, liveness: 'suspect' });
+    gossiper.receive('b', tell(stateOf('c', { heartbeat: 51 })), 200);
+    expect(gossiper.member('c')?.liveness).toBe('alive');
+  });
+
   it('is its joining, alive if it speaks for itself', () => {
     expect(newGossiper('a').receive('b', tell(stateOf('b')), 500)).toEqual([
       { type: 'member-joined', member: { ...stateOf('b'), liveness: 'alive', lastHeardAt: 500 } },

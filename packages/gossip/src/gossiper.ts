@@ -313,7 +313,7 @@ export class Gossiper {
       case 'gossip-ack':
         return this.#answerAck(from, message, now);
       case 'gossip-ack2':
-        return this.#mergeAll(from, message.states, now);
+        return this.#mergeAll(from, message, now);
     }
   }
 
@@ -328,7 +328,7 @@ export class Gossiper {
 
   #answerAck(from: string, message: GossipAck, now: number): GossipEffect[] {
     this.#answers += 1;
-    const effects = this.#mergeAll(from, message.states, now);
+    const effects = this.#mergeAll(from, message, now);
     if (this.#isSilenced()) return effects;
     const states = statesWanted(this.#membership, message.digests);
     const address = this.#membership.record(from)?.state.address ?? null;
@@ -336,12 +336,12 @@ export class Gossiper {
     return effects;
   }
 
-  #mergeAll(from: string, states: readonly MemberState[], now: number): GossipEffect[] {
+  #mergeAll(from: string, { states, suspects }: Pick<GossipAck, 'states' | 'suspects'>, now: number): GossipEffect[] {
     const effects: GossipEffect[] = [];
     let turnedAway = 0;
     for (const state of states) {
       if (this.#membership.isLaterSelf(state)) return [...effects, ...this.#surrender(state.generation)];
-      const news = this.#membership.merge(state, from, now);
+      const news = this.#membership.merge(state, from, now, suspects.includes(state.id));
       if (news === undefined) turnedAway += 1;
       else effects.push(...news);
     }

@@ -106,12 +106,15 @@ export class Membership {
     return state.id === this.#self.id && compareStates(state, this.#self) > 0;
   }
 
-  /** Merges a state that `from` sent, and returns the resulting events; `undefined` if the table is full. */
-  merge(state: MemberState, from: string, now: number): GossipEffect[] | undefined {
+  /**
+   * Merges a state that `from` sent, and returns the resulting events; `undefined` if the table is full.
+   * @param isStale true if the sender itself suspects the member. The state may be new here, but is no sign of life
+   */
+  merge(state: MemberState, from: string, now: number, isStale = false): GossipEffect[] | undefined {
     if (state.id === this.#self.id) return [];
     const record = this.#records.get(state.id);
     if (record === undefined) return this.#meet(state, from === state.id ? 'spoke' : 'hearsay', now);
-    return compareStates(state, record.state) <= 0 ? [] : this.#update(record, state, now);
+    return compareStates(state, record.state) <= 0 ? [] : this.#update(record, state, now, isStale);
   }
 
   /** Removes the member permanently, up to the given generation. */
@@ -145,7 +148,7 @@ export class Membership {
     return [{ type: 'member-joined', member: viewOf(record) }];
   }
 
-  #update(record: MemberRecord, state: MemberState, now: number): GossipEffect[] {
+  #update(record: MemberRecord, state: MemberState, now: number, isStale: boolean): GossipEffect[] {
     const previous = record.state;
     const wasAlive = record.liveness.liveness === 'alive';
     const restarted = state.generation > previous.generation;
@@ -157,7 +160,7 @@ export class Membership {
     if (state.status === 'left') {
       record.leftAt ??= now;
       record.liveness.leave();
-    } else if (!restarted) {
+    } else if (!restarted && !isStale) {
       record.liveness.heard(now);
     }
     return describeChange(record, previous, wasAlive);

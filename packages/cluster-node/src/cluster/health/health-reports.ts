@@ -1,6 +1,6 @@
 /**
  * Sends this member's health to the others, and keeps theirs. A report goes to all members when it changes, and to one when it
- * connects. Reports are also repeated in turn, because frames can be lost.
+ * connects. Reports are also repeated, because frames can be lost: to all while this member has a problem, otherwise in turn.
  */
 import { features } from '@kv/wire';
 import type { HealthReport } from '@kv/wire/internal';
@@ -58,7 +58,7 @@ export class HealthReports {
     this.#repeatAt = now + repeatMs;
     const others = topology().state.members.filter(({ id }) => id !== self);
     this.#turn = (this.#turn + 1) % Math.max(1, others.length);
-    const due = hasChanged || hasSteppedBack(own) ? others : others.slice(this.#turn, this.#turn + 1);
+    const due = hasChanged || own.problems.length > 0 ? others : others.slice(this.#turn, this.#turn + 1);
     for (const { id } of due) this.#sendTo(id);
   }
 

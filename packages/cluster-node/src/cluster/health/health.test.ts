@@ -143,7 +143,9 @@ it('a member without a majority says so, and serves what it can', async () => {
   const [first, second, alone] = await start();
   await cluster.put(alone, 'key', 'value');
   for (const other of [first, second]) cluster.cut(alone, other);
-  await cluster.elapse(25_000);
+  await cluster.elapse(11_000);
+  expect(statusOf(alone).canLose.availability).toBe(-1);
+  await cluster.elapse(14_000);
   expect(statusOf(alone)).toMatchObject({ ready: true, health: { problems: ['no-majority'] } });
   expect(alone.warned).toContain('no-majority');
   expect((await cluster.get(alone, 'key', { r: 1 })).outcome).toBe('found');

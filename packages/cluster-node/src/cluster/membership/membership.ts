@@ -197,6 +197,12 @@ export class Membership {
     return this.viewOf(member)?.liveness ?? (this.#silent.has(member) ? 'down' : 'unheard');
   }
 
+  /** The time since the member's heartbeat last rose. 0 for this member, and for one that has not been heard. */
+  silentForMs(member: string): number {
+    const view = member === this.#parts.self ? undefined : this.viewOf(member);
+    return view === undefined ? 0 : this.#parts.clock.monotonicMs() - view.lastHeardAt;
+  }
+
   viewOf(member: string): MemberView | undefined {
     return this.#gossiper.member(member);
   }
