@@ -163,6 +163,7 @@ class Node implements RunningNode {
     });
     this.#frames = new FrameServer({
       member: () => this.#member,
+      isMember: (member) => this.member.topology.member(member) !== undefined,
       heard: (member) => this.#links.heard(member),
       connected: (member) => this.#links.connected(member),
       met: (hello) => void founder.meet(origin.self, hello, this.member).catch((error: Error) => this.#fatal(error)),

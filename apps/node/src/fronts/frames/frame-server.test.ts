@@ -52,6 +52,7 @@ let server: Server;
 let frames: FrameServer;
 let member: NotingMember;
 let present: boolean;
+let isMember: boolean;
 let heard: string[];
 let lost: string[];
 let causes: unknown[];
@@ -61,6 +62,7 @@ let closings: string[];
 beforeEach(async () => {
   member = new NotingMember();
   present = true;
+  isMember = true;
   heard = [];
   // A connection of the previous test may report its end late. That must not count in this test.
   const reasons: string[] = [];
@@ -70,6 +72,7 @@ beforeEach(async () => {
   closings = [];
   frames = new FrameServer({
     member: () => (present ? member : undefined),
+    isMember: () => isMember,
     heard: (from) => heard.push(from),
     faults: {
       report: (_event, cause, more) => {
@@ -126,6 +129,15 @@ describe('Upgrade: kv/1', () => {
     await eventually(() => connection.text.includes('http\n'));
     await connection.write(upgrade);
     await eventually(() => connection.text.includes('101 Switching'));
+    connection.socket.destroy();
+  });
+
+  it('ends the connection of a member that has been removed, so that its next hello is refused', async () => {
+    const connection = dial();
+    await connection.write(upgrade + bytesOf(helloFrame(helloOf('node'))) + bytesOf(request));
+    await eventually(() => heard.length === 1);
+    isMember = false;
+    await eventually(() => connection.socket.readableEnded);
     connection.socket.destroy();
   });
 

@@ -34,6 +34,8 @@ export interface FrameServerDependencies {
   readonly limiter?: Pick<ConnectionLimiter, 'begin' | 'end' | 'countClosing'>;
   /** A member has opened a connection. Called before its first frame is received. */
   readonly connected?: (member: string) => void;
+  /** False once the member has been removed. Default: true. */
+  readonly isMember?: (member: string) => boolean;
   /** Authenticates the sender of a hello. Default: every caller may do everything. @throws Problem UNAUTHENTICATED */
   readonly admit?: ((socket: Duplex, hello: Hello) => Caller) | undefined;
   /** The name of a member, for the log. Default: its id. */
@@ -76,6 +78,8 @@ export class FrameServer {
   readonly #dependencies: FrameServerDependencies;
   readonly #connections = new Set<Connection>();
   readonly #clients = new Map<Connection, ClientSession>();
+  /** The member at the other end of each connection that is not a client's. */
+  readonly #peers = new Map<Connection, string>();
   /** Connections that came before the member was open. */
   #early: Arrival[] = [];
   #refusing = false;
@@ -84,10 +88,10 @@ export class FrameServer {
   constructor(dependencies: FrameServerDependencies) {
     this.#dependencies = dependencies;
     const { unreadTimeoutMs = defaultUnreadTimeoutMs } = dependencies;
-    this.#progressTimer = setInterval(
-      () => this.#endUnread(unreadTimeoutMs),
-      unreadTimeoutMs / maxStalledChecks,
-    ).unref();
+    this.#progressTimer = setInterval(() => {
+      this.#endUnread(unreadTimeoutMs);
+      this.#endFormer();
+    }, unreadTimeoutMs / maxStalledChecks).unref();
   }
 
   get connections(): number {
@@ -156,6 +160,18 @@ export class FrameServer {
     }
   }
 
+  /**
+   * A member that was removed while it was frozen still has its connections, and nobody dials it any more. It learns
+   * of its removal when its next hello is refused.
+   */
+  #endFormer(): void {
+    for (const [connection, member] of this.#peers) {
+      if (this.#dependencies.isMember?.(member) !== false) continue;
+      this.#peers.delete(connection);
+      connection.end();
+    }
+  }
+
   get #limiter(): NonNullable<FrameServerDependencies['limiter']> {
     return this.#dependencies.limiter ?? noConnectionLimit;
   }
@@ -190,6 +206,7 @@ export class FrameServer {
       closed: (error) => {
         this.#connections.delete(connection);
         this.#clients.delete(connection);
+        this.#peers.delete(connection);
         if (error !== undefined) this.#lost(who, error);
       },
     };
@@ -223,6 +240,7 @@ export class FrameServer {
     }
     const from = hello.nodeId;
     limiter.begin(socket);
+    this.#peers.set(connection, from);
     this.#dependencies.connected?.(from);
     return (frame) => {
       this.#dependencies.heard(from);
