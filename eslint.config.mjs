@@ -110,6 +110,7 @@ const layersOf = {
     'watches',
     'keyspaces',
     'scenario',
+    'unattended',
     'planted-bugs',
     'cli',
   ],

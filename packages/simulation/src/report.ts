@@ -24,6 +24,7 @@ export interface FailedSeed {
   readonly violations: readonly Violation[];
   readonly options: SeedResult['options'];
   readonly plan: SeedResult['plan'];
+  readonly incidents?: SeedResult['incidents'];
 }
 
 export interface Report {
@@ -94,12 +95,12 @@ export function makeReport(campaign: CampaignResults): Report {
   };
 }
 
-function failedSeed({ seed, violations, options, plan }: SeedResult, campaign: CampaignResults): FailedSeed {
+function failedSeed({ seed, violations, options, plan, incidents }: SeedResult, campaign: CampaignResults): FailedSeed {
   const { without, reductions } = campaign;
   const replay = replayCommand(campaign, seed, without);
   const unneeded = reductions.get(seed) ?? [];
   const reduced = unneeded.length > 0 && { reduced: replayCommand(campaign, seed, [...without, ...unneeded]) };
-  return { seed, replay, ...reduced, violations, options, plan };
+  return { seed, replay, ...reduced, violations, options, plan, ...(incidents && { incidents }) };
 }
 
 function replayCommand({ scenario, bug }: CampaignResults, seed: number, without: readonly PlannedKind[]): string {

@@ -32,6 +32,7 @@ const knownSeeds: Record<string, number> = {
   'forgets-given-watermark': 9,
   'forgets-promises': 43,
   'forgets-seals': 29,
+  'forgets-removed': 11,
   'keeps-first-deadline': 634,
   'merge-drops-siblings': 9,
   'no-last-look': 16,
@@ -55,6 +56,7 @@ const oneOfEachScenario = [
   'counts-hint-twice',
   'forgets-given-watermark',
   'forgets-operations',
+  'forgets-removed',
   'no-sync-before-ack',
   'watch-reuses-read',
   'watchers-read-apart',
@@ -160,7 +162,7 @@ describe('runSeed', () => {
   it.each(searchedBugs)('finds a node that $wrong', async (bug) => {
     const scenario = bug.within ?? 'eventual';
     const isSmall = ({ options: { cluster } }: Pick<Simulation, 'options'>): boolean =>
-      cluster.nodes <= 4 && cluster.partitions <= 16;
+      scenario === 'unattended' || (cluster.nodes <= 4 && cluster.partitions <= 16);
     let runs = 0;
     for (const seed of promisingSeeds(bug.name, scenario, knownSeeds[bug.name] ?? firstSeed, isSmall)) {
       if ((await runSeed({ scenario, seed, bug })).violations.length > 0) {

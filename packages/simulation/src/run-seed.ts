@@ -6,6 +6,8 @@ import type { ScenarioOptions } from './scenario/options.ts';
 import type { OperationCounts } from './scenario/recorder.ts';
 import { checkKeyspaces, type ScenarioName } from './scenario/scenarios.ts';
 import { type SeedSettings, Simulation } from './scenario/simulation.ts';
+import type { Incident } from './unattended/draw.ts';
+import { UnattendedRun } from './unattended/unattended-run.ts';
 import type { FaultCount, FaultKind } from './world/kernel/fault-log.ts';
 
 export interface SeedResult {
@@ -25,11 +27,13 @@ export interface SeedResult {
   readonly virtualMs: number;
   readonly options: ScenarioOptions;
   readonly plan: readonly FaultEpisode[];
+  /** The faults of the scenario `unattended`, whose `plan` is empty. */
+  readonly incidents?: readonly Incident[];
 }
 
 /** An error in a run is a violation. Rejects only if a check itself fails. */
 export async function runSeed(settings: SeedSettings): Promise<SeedResult> {
-  const simulation = new Simulation(settings);
+  const simulation = settings.scenario === 'unattended' ? new UnattendedRun(settings) : new Simulation(settings);
   const violations: Violation[] = [];
   try {
     const copies = await simulation.run();
@@ -45,7 +49,9 @@ export async function runSeed(settings: SeedSettings): Promise<SeedResult> {
     violations,
     faults: world.faults.counts(),
     kills: world.faults.kills(),
-    availability: simulation.availability,
+    ...(simulation instanceof Simulation
+      ? { availability: simulation.availability }
+      : { incidents: simulation.incidents }),
     counts: recorder.counts,
     events: world.scheduler.events,
     virtualMs: world.now,

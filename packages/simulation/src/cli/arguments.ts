@@ -4,6 +4,7 @@ import { parseArgs } from 'node:util';
 import { plantedBug, plantedBugs } from '../planted-bugs/all-planted-bugs.ts';
 import { type PlannedKind, plannedKinds } from '../scenario/fault-plan.ts';
 import { type ScenarioName, scenarioNames } from '../scenario/scenarios.ts';
+import { incidentKinds } from '../unattended/draw.ts';
 
 export interface SimulateArguments {
   readonly scenario: ScenarioName;
@@ -63,7 +64,7 @@ export function parseArguments(args: readonly string[]): SimulateArguments | und
     without: (values.without ?? '')
       .split(',')
       .filter(Boolean)
-      .map((kind) => oneOf('--without', kind, plannedKinds)),
+      .map((kind) => oneOf('--without', kind, [...new Set([...plannedKinds, ...incidentKinds])])),
     bug,
     trace,
     members: (values.members ?? '')

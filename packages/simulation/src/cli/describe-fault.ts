@@ -1,11 +1,12 @@
 /** Formats a planned fault as one short line, with rounded numbers. The JSON report has the exact plan. */
 import type { Direction, FaultEpisode } from '../scenario/fault-plan.ts';
+import type { Incident } from '../unattended/draw.ts';
 
 /** Longer lists of directions or machines are summarized. */
 const maxListed = 4;
 
 /** `partition, 6399 to 7776 ms: between node-1 and node-2, node-3; strikeAfterMs 19.3`. */
-export function describeFault(episode: FaultEpisode): string {
+export function describeFault(episode: FaultEpisode | Incident): string {
   const { kind, at, until, ...more } = episode;
   const time = until > at ? `${Math.round(at)} to ${Math.round(until)} ms` : `${Math.round(at)} ms`;
   const details = Object.entries(more)

@@ -35,14 +35,14 @@ function printPlantedBugs({ planted, found, medianSeeds, each }: Report['planted
 
 function printFailure(
   scenario: string,
-  { seed, replay, reduced, violations, options, plan }: FailedSeed,
+  { seed, replay, reduced, violations, options, plan, incidents = [] }: FailedSeed,
   print: Print,
 ): void {
   print(`seed ${seed} of ${scenario} broke ${violations.length} promise${violations.length === 1 ? '' : 's'}:`);
   for (const violation of violations.slice(0, violationsShown)) print(`  ${describeViolation(violation)}`);
   if (violations.length > violationsShown) print(`  and ${violations.length - violationsShown} more`);
   print(`  options ${JSON.stringify(options)}`);
-  for (const episode of plan) print(`  fault   ${describeFault(episode)}`);
+  for (const episode of [...plan, ...incidents]) print(`  fault   ${describeFault(episode)}`);
   print(`  replay with: ${replay}`);
   if (reduced !== undefined) print(`  fails also with fewer faults: ${reduced}`);
   print('');

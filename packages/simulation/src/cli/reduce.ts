@@ -10,11 +10,11 @@ import type { SeedTask } from './seed-task.ts';
 /** Returns the kinds that can be left out together. Takes at most one run for each kind in the seed's plan. */
 export async function reduceFaults(
   task: SeedTask,
-  { plan }: Pick<SeedResult, 'plan'>,
+  { plan, incidents = [] }: Pick<SeedResult, 'plan' | 'incidents'>,
   runner: TaskRunner,
 ): Promise<PlannedKind[]> {
   const without: PlannedKind[] = [];
-  for (const kind of new Set(plan.map(plannedKindOf))) {
+  for (const kind of new Set([...plan, ...incidents].map(plannedKindOf))) {
     const { violations } = await runner.run({ ...task, without: [...task.without, ...without, kind] });
     if (violations.length > 0) without.push(kind);
   }

@@ -1,5 +1,5 @@
 /** Checks the greeting before each frame. An admitted sender is not checked again while its greeting stays the same. */
-import type { ClusterNode } from '@kv/cluster-node';
+import { type ClusterNode, ClusterNodeError } from '@kv/cluster-node';
 import { copyBytes, type Hello } from '@kv/wire';
 import { decodeGreeting, endOfGreeting } from './greeted-frame.ts';
 
@@ -10,10 +10,13 @@ interface AdmittedSender {
 
 export class GreetingChecker {
   readonly #node: Pick<ClusterNode, 'checkHello'>;
+  readonly #refused: ((sender: string, error: ClusterNodeError) => void) | undefined;
   readonly #admitted = new Map<string, AdmittedSender>();
 
-  constructor(node: Pick<ClusterNode, 'checkHello'>) {
+  /** @param refused called with the address of each sender that is no member */
+  constructor(node: Pick<ClusterNode, 'checkHello'>, refused?: (sender: string, error: ClusterNodeError) => void) {
     this.#node = node;
+    this.#refused = refused;
   }
 
   /**
@@ -24,18 +27,19 @@ export class GreetingChecker {
     const known = this.#admitted.get(from);
     if (known !== undefined && beginsWith(bytes, known.greeting)) return known.hello;
     const greeting = copyBytes(bytes.subarray(0, endOfGreeting(bytes)));
-    const hello = this.#judge(greeting);
+    const hello = this.#judge(from, greeting);
     // Refusals are not cached: the sender may be a member next time.
     if (hello !== undefined) this.#admitted.set(from, { greeting, hello });
     return hello;
   }
 
-  #judge(greeting: Uint8Array): Hello | undefined {
+  #judge(from: string, greeting: Uint8Array): Hello | undefined {
     const hello = decodeGreeting(greeting);
     try {
       this.#node.checkHello(hello);
       return hello;
-    } catch {
+    } catch (error) {
+      if (error instanceof ClusterNodeError) this.#refused?.(from, error);
       return undefined;
     }
   }

@@ -23,6 +23,8 @@ export interface OperatorEvents {
   readonly failed: (what: string) => void;
   /** A node has left the cluster, as requested. */
   readonly left: (node: SimulatedNode) => void;
+  /** A node has stopped, because healing has removed it. Absent if the cluster does not heal. */
+  readonly removed?: ((node: SimulatedNode, error: unknown) => void) | undefined;
 }
 
 export class Operator {
@@ -39,6 +41,7 @@ export class Operator {
     const code = codeOf(error);
     const { disk } = node.machine;
     if (node.isToLeave && code === 'LEFT') this.#events.left(node);
+    else if (this.#events.removed !== undefined && code === 'LEFT') this.#events.removed(node, error);
     else if (disk.wiped && code === 'IDENTITY_MISSING') node.leaveOut();
     else if (disk.isSetBack && code === 'GENERATION_BEHIND') this.#restoreLatest(node);
     else if (disk.rot.happened && isValidRefusal(what, code)) this.#tryAgain(node);

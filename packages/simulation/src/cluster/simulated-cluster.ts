@@ -1,5 +1,5 @@
 /** The nodes of one simulated cluster. */
-import type { MemberConfig, Topology, TopologyConfig } from '@kv/cluster-node';
+import type { ClusterNodeError, ClusterNodeOptions, MemberConfig, Topology, TopologyConfig } from '@kv/cluster-node';
 import { ZstdCodec } from '@kv/lsm-storage';
 import { noCodec } from '@kv/lsm-storage/core';
 import type { ClusterOptions } from '../options/cluster-options.ts';
@@ -19,6 +19,14 @@ export interface SimulatedClusterConfig {
   readonly replacements: Replacements;
   readonly random: SeededRandom;
   readonly failed: (what: string) => void;
+  /** Set if the cluster heals itself. Its nodes then know their free space, and learn why others refuse them. */
+  readonly unattended?: {
+    /** The rack of each founder. */
+    readonly racks: readonly string[];
+    readonly options: Partial<ClusterNodeOptions>;
+    /** A node has stopped, because the cluster has removed it. */
+    readonly removed: (node: SimulatedNode, error: unknown) => void;
+  };
 }
 
 export type Recruit = Pick<MemberConfig, 'id' | 'name' | 'address'>;
@@ -37,15 +45,15 @@ export class SimulatedCluster {
   #members: number;
 
   constructor(world: World, config: SimulatedClusterConfig) {
-    const { options, keyspaces, random, failed } = config;
+    const { options, keyspaces, random, failed, unattended } = config;
     const names = Array.from({ length: options.nodes }, (_, index) => nameOf(index + 1));
     this.#world = world;
     this.#config = config;
     this.#clocks = random.fork('clocks');
     this.#recruits = random.fork('recruits');
     const hasCentres = keyspaces.some(({ replicas }) => typeof replicas !== 'number');
-    this.topology = { ...drawTopology(random, names, options, hasCentres), keyspaces };
-    this.#operator = new Operator(world, { failed, left: (node) => this.dismiss(node) });
+    this.topology = { ...drawTopology(random, names, options, hasCentres, unattended?.racks), keyspaces };
+    this.#operator = new Operator(world, { failed, left: (node) => this.dismiss(node), removed: unattended?.removed });
     this.#members = names.length;
     for (const member of this.topology.members) this.recruit(member);
   }
@@ -74,17 +82,18 @@ export class SimulatedCluster {
 
   /** Creates the member's node on a new machine. */
   recruit({ id, name, address }: Recruit): SimulatedNode {
-    const { options, disk, clockSpreadMs, replacements } = this.#config;
+    const { options, disk, clockSpreadMs, replacements, unattended } = this.#config;
     const clockAheadMs = this.#clocks.between(-clockSpreadMs, clockSpreadMs);
     const node = new SimulatedNode(this.#world, this.#world.machine(name, { disk, clockAheadMs }), {
       topology: this.topology,
       nodeId: id,
       address,
-      options: nodeOptions(options),
+      options: { ...nodeOptions(options), ...unattended?.options },
       codec: options.compress ? new ZstdCodec() : noCodec,
       jobWaitMs: options.jobWaitMs,
       replacements,
       ended: (ending, what, error) => this.#operator.attend(ending, what, error),
+      ...(unattended && { knowsSpace: true, refused: (sender, error) => this.#tellRefusal(sender, error) }),
     });
     this.#nodes.set(name, node);
     this.#allNodes.set(name, node);
@@ -149,6 +158,13 @@ export class SimulatedCluster {
     });
   }
 
+  #tellRefusal(address: string, { code, epoch = 0 }: ClusterNodeError): void {
+    const refused = [...this.#nodes.values()].find(({ config }) => config.address === address);
+    refused?.machine.incarnation?.runAfter(this.#world.network.options.latencyMs, () =>
+      refused.node?.refused(code, epoch),
+    );
+  }
+
   #topologyOfAny(): Topology | undefined {
     return [...this.nodes.values()].find(({ node }) => node !== undefined)?.node?.topology;
   }
@@ -169,6 +185,7 @@ function drawTopology(
   names: readonly string[],
   options: ClusterOptions,
   hasCentres: boolean,
+  racks: readonly string[] = [],
 ): Omit<TopologyConfig, 'keyspaces'> {
   return {
     clusterId: drawUuid(random),
@@ -176,6 +193,7 @@ function drawTopology(
     members: names.map((name, index) => ({
       ...{ id: drawUuid(random), name, address: addressOfNode(name) },
       ...(hasCentres && { dataCentre: centreOf(index, names.length) }),
+      ...(racks[index] !== undefined && { rack: racks[index] }),
     })),
   };
 }

@@ -5,6 +5,7 @@
 import {
   type ClientBudget,
   ClusterNode,
+  type ClusterNodeError,
   type ClusterNodeOptions,
   type ClusterNodePorts,
   defaultStrategies,
@@ -46,7 +47,14 @@ export interface SimulatedNodeConfig {
   readonly replacements: Replacements;
   /** The node could not start, stopped by itself, or failed to close. */
   readonly ended: (node: SimulatedNode, what: string, error: unknown) => void;
+  /** Called when the node refuses the greeting from this address. Default: its sender never learns why. */
+  readonly refused?: (sender: string, error: ClusterNodeError) => void;
+  /** True if the node can query the free space of its disk. Default: it finds the disk full only when a write fails. */
+  readonly knowsSpace?: boolean;
 }
+
+/** The size that a disk reports. The data of a run takes next to nothing of it. */
+const diskBytes = 2 ** 30;
 
 export class SimulatedNode {
   readonly machine: Machine;
@@ -187,7 +195,7 @@ export class SimulatedNode {
 
   #listen(node: ClusterNode, greeting: Uint8Array): Endpoint {
     const { network } = this.#world;
-    const greetings = new GreetingChecker(node);
+    const greetings = new GreetingChecker(node, this.config.refused);
     const clients = new Map<string, ClientBudget>();
     const endpoint: Endpoint = this.machine.listen(this.config.address, {
       receive: (from, packed) => {
@@ -239,7 +247,9 @@ export class SimulatedNode {
   }
 
   #ports(incarnation: Incarnation, send: (address: string, frame: Uint8Array) => void): ClusterNodePorts {
-    const { codec, jobWaitMs, replacements, ended } = this.config;
+    const { codec, jobWaitMs, replacements, ended, knowsSpace } = this.config;
+    const { space, options } = this.machine.disk;
+    const diskSpace = () => ({ total: diskBytes, free: Math.min(diskBytes, space.freePages * options.pageBytes) });
     const random = this.machine.randomOfLife();
     const plain = this.machine.fileSystem();
     const fileSystem = replacements.fileSystem?.(plain) ?? plain;
@@ -253,6 +263,7 @@ export class SimulatedNode {
       },
       log: { info: nothing, warn: nothing, error: nothing },
       fileSystem,
+      ...(knowsSpace === true && { diskSpace }),
       openManifest: async () => {
         const manifest = await openManifestImage(fileSystem);
         // The image is in memory. A disk call simulates the round trip to the manifest's thread.

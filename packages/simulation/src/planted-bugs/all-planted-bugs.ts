@@ -1,6 +1,7 @@
 /** Every bug that can be planted, by name. */
 import * as atomic from './atomic-bugs.ts';
 import * as eventual from './eventual-bugs.ts';
+import * as healing from './healing-bugs.ts';
 import * as membership from './membership-bugs.ts';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 import { type ScenarioName, scenarios } from '../scenario/scenarios.ts';
@@ -21,6 +22,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...showing('strong', strong),
   ...showing('membership', membership),
   ...showing('atomic', atomic),
+  ...showing('unattended', healing),
 ].sort((a, b) => (a.name < b.name ? -1 : 1));
 
 /** @param bugs a module that exports nothing else */
@@ -34,7 +36,7 @@ function showing(
 /** Returns the bugs that a scenario searches for. */
 export function bugsWithin(scenario: ScenarioName): readonly PlantedBug[] {
   const { keyspaces } = scenarios[scenario];
-  const hasOwnBugs = ['watch', 'strong-watch', 'membership', 'atomic'].includes(scenario);
+  const hasOwnBugs = ['watch', 'strong-watch', 'membership', 'atomic', 'unattended'].includes(scenario);
   if (hasOwnBugs) return plantedBugs.filter(({ within }) => within === scenario);
   return plantedBugs.filter(({ within }) => within === undefined || keyspaces.some((kind) => kind === within));
 }

@@ -7,9 +7,12 @@ import { needsLeaps, purgesTombstones } from '../options/purge-options.ts';
 import type { FaultEpisode } from '../scenario/fault-plan.ts';
 import type { ScenarioName } from '../scenario/scenarios.ts';
 import { Simulation } from '../scenario/simulation.ts';
+import { healAfterMs, type Incident } from '../unattended/draw.ts';
+import { UnattendedRun } from '../unattended/unattended-run.ts';
 
 /** The settings and faults of a seed. */
-type Drawn = Pick<Simulation, 'copiesMove' | 'focus' | 'options' | 'plan'>;
+type Drawn = Pick<Simulation, 'options' | 'plan'> &
+  Partial<Pick<Simulation, 'copiesMove' | 'focus'> & Pick<UnattendedRun, 'incidents'>>;
 type Condition = (drawn: Drawn) => boolean;
 
 const has =
@@ -55,6 +58,25 @@ const hasOneCopy = keyspace('eventual', ({ replicas, keys }) => replicas === 1 &
 const trimsSoon = keyspace('eventual', ({ changesKeptMs = 0 }) => changesKeptMs <= 2000);
 const hasThreeCopies = keyspace('strong', ({ replicas }) => replicas === 3);
 
+const incident =
+  (kind: Incident['kind'], isSo: (incident: Incident, all: readonly Incident[]) => boolean): Condition =>
+  ({ incidents = [] }) =>
+    incidents.some((each) => each.kind === kind && isSo(each, incidents));
+const isLong = ({ at, until }: Incident): boolean => until - at > 1.5 * healAfterMs;
+const hasSpareNodes =
+  (copies: number, spare: number): Condition =>
+  ({ options: { cluster, keyspaces } }) =>
+    keyspaces[0]?.replicas === copies && cluster.nodes >= copies + spare;
+const hasNoRacks: Condition = ({ options }) => options.cluster.nodes < 6;
+/** The machines of a rack have neighbouring numbers, the odd one first. */
+const hitsRack = ({ machines }: Incident): boolean =>
+  ['node-1,node-2', 'node-3,node-4', 'node-5,node-6'].includes(machines.join());
+/** Another incident of this kind, on other machines, that matches the time of a death. */
+const deathWith = (kind: Incident['kind'], matches: (other: Incident, deathAt: number) => boolean): Condition =>
+  incident('death', ({ at, machines: [dead = ''] }, all) =>
+    all.some((other) => other.kind === kind && !other.machines.includes(dead) && matches(other, at)),
+  );
+
 /** By the name of the bug. A bug that is not listed shows in most kinds of seeds. */
 export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = {
   'answers-before-taken': [keysAreBusy],
@@ -64,17 +86,42 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'drops-last-segment': [losesPower],
   'expires-held-values': [({ options }) => options.clockSpreadMs <= 10],
   'entry-after-record': [({ options }) => options.cluster.cacheBytes <= 4096],
-  'forgets-departures': [hasOneCopy, ({ copiesMove }) => copiesMove],
+  'forgets-departures': [hasOneCopy, ({ copiesMove }) => copiesMove === true],
   'forgets-hints-early': [keyspace('eventual', ({ sloppy }) => sloppy), ownersMissWrites],
   'forgets-others': [has('set-back')],
   'forgets-promises': [losesPower],
+  'forgets-removed': [hasSpareNodes(3, 1), incident('outage', (each) => isLong(each) && each.machines.length === 1)],
   'forgets-seals': [purges],
+  'heals-without-room': [
+    hasSpareNodes(3, 1),
+    keyspace('eventual', ({ keys }) => keys > 10),
+    deathWith(
+      'disk-full',
+      ({ at, until, freeBytes = 0 }, deathAt) =>
+        freeBytes > 1e6 && at < deathAt + 5000 && until > deathAt + 2 * healAfterMs,
+    ),
+  ],
   'keeps-first-deadline': [keyspace('eventual', ({ ttlShare }) => ttlShare > 0.5), ownersMissWrites],
   'no-directory-sync': [losesPower],
   'no-repair-before-answer': [keyspace('eventual', usesMajorities), ownersMissWrites, framesOvertake],
   'no-sync-before-ack': [losesPower],
   'no-sync-of-runs': [losesPower],
+  'one-voter-removes': [
+    hasSpareNodes(3, 1),
+    hasNoRacks,
+    deathWith(
+      'outage',
+      ({ at, until }, deathAt) => until - at < 3000 && at > deathAt + 12_000 && until < deathAt + 25_000,
+    ),
+  ],
   'purges-by-age': [purges, ownersMissWrites],
+  'removes-at-once': [hasSpareNodes(3, 1), incident('death', () => true)],
+  'removes-many': [hasSpareNodes(5, 2), incident('death', ({ machines }) => machines.length === 2)],
+  'removes-needed-owner': [
+    hasSpareNodes(3, 3),
+    incident('outage', (each) => isLong(each) && each.machines.length === 2 && !hitsRack(each)),
+  ],
+  'removes-rack': [hasSpareNodes(3, 3), incident('outage', (each) => isLong(each) && hitsRack(each))],
   'repairs-backwards': [repairs, staysWhole, ownersMissWrites],
   'skips-purged-deletions': [
     ({ options }) => purgesTombstones(options.cluster.purge) && !needsLeaps(options.cluster.purge),
@@ -103,8 +150,9 @@ export function* promisingSeeds(
   ...more: readonly Condition[]
 ): Generator<number, void> {
   const conditions = [...(conditionsOfBugs[bug] ?? []), ...more];
+  const Run = scenario === 'unattended' ? UnattendedRun : Simulation;
   for (let seed = first, skipped = 0; skipped < maxSkipped; seed += 1) {
-    const drawn = conditions.length === 0 ? undefined : new Simulation({ scenario, seed });
+    const drawn = conditions.length === 0 ? undefined : new Run({ scenario, seed });
     const isPromising = drawn === undefined || conditions.every((holds) => holds(drawn));
     skipped = isPromising ? 0 : skipped + 1;
     if (isPromising) yield seed;

@@ -150,7 +150,7 @@ export type FaultEpisode =
 export type PlannedKind = Exclude<FaultKind, 'lost-bytes' | 'lost-entries' | 'torn-write' | 'restart'>;
 
 /** Returns the kind that leaves this episode out. A planned restart belongs to the clock jumps around it. */
-export function plannedKindOf({ kind }: FaultEpisode): PlannedKind {
+export function plannedKindOf({ kind }: { readonly kind: PlannedKind | 'restart' }): PlannedKind {
   return kind === 'restart' ? 'clock-jump' : kind;
 }
 
@@ -270,6 +270,12 @@ function drawEpisode(kind: PlannedKind, random: SeededRandom, request: FaultPlan
       const machines = random.shuffled(request.nodes).slice(0, random.pick([1, 1, 1, 2, request.nodes.length]));
       return { kind, ...strike, machines, pages: Math.floor(random.logBetween(1, 60)) - 1 };
     }
+    // Only the scenario `unattended` has these.
+    case 'death':
+    case 'outage':
+    case 'disk-hang':
+    case 'disk-slow':
+      return [];
     case 'ambush':
       return request.copiesMove === true ? drawAmbush(random, span) : [];
     case 'bit-rot':

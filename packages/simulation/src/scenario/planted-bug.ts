@@ -10,9 +10,9 @@ export interface PlantedBug extends Replacements {
   /**
    * The kind of keyspace in which the bug shows, at least in the seeds that `promising-seeds.ts` selects. Absent: any
    * kind. Scenarios with that kind search for it. The `membership` scenario searches for the rebalance bugs and no
-   * others, and `atomic` for those of atomic changes.
+   * others, `atomic` for those of atomic changes, and `unattended` for those of healing.
    */
-  readonly within?: KeyspaceKindName | 'watch' | 'strong-watch' | 'membership' | 'atomic';
+  readonly within?: KeyspaceKindName | 'watch' | 'strong-watch' | 'membership' | 'atomic' | 'unattended';
 }
 
 /** A run with another planted bug has no bank, which would only make the search for that bug slower. */

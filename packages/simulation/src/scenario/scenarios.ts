@@ -39,6 +39,7 @@ export interface Scenario {
  * - `calm`: no faults, and no changes of members.
  * - `centres`: two data centres, which are cut off from each other for a while.
  * - `atomic`: mainly the bank. In some seeds servers join and leave.
+ * - `unattended`: the keyspaces of `mixed`, in a cluster that must heal itself. It has its own run, see `unattended/`.
  */
 export const scenarioNames = [
   'eventual',
@@ -51,6 +52,7 @@ export const scenarioNames = [
   'strong-watch',
   'centres',
   'atomic',
+  'unattended',
 ] as const;
 export type ScenarioName = (typeof scenarioNames)[number];
 
@@ -80,6 +82,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   },
   centres: { keyspaces: ['centres'], faults: true },
   atomic: { keyspaces: ['strong'], faults: true, moving: 0.2, hasFocus: true, bank: 1 },
+  unattended: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
 };
 
 export function drawKeyspaces(name: ScenarioName, random: SeededRandom, surroundings: Surroundings): KeyspaceOptions[] {

@@ -92,6 +92,7 @@ export class Machine {
       trace,
       random: this.#random.fork(`disk/${this.#incarnationCount}`),
       options: this.disk.options,
+      stalls: this.disk.stalls,
       incarnation: this.#requireIncarnation(),
       owner: this.name,
       listener: (kind, path) => this.#diskListeners.forEach((listener) => listener(kind, path)),

@@ -247,15 +247,14 @@ export class LostMembers implements Service {
   }
 
   #votesAgainst({ voters }: TopologyState, answers: Answers): Hold | undefined {
-    const needed = this.#parts.strategies.healing.votesNeeded(voters.length);
-    const dues = voters.flatMap((voter) => answers.get(voter)?.dueInMs ?? []).sort((a, b) => a - b);
-    const dueInMs = dues[needed - 1];
+    const votes = voters.flatMap((voter) => answers.get(voter)?.dueInMs ?? []);
+    const dueInMs = this.#parts.strategies.healing.dueInMs(votes, voters.length);
     if (dueInMs === 0) return undefined;
     if (dueInMs !== undefined) {
       return { rule: 'waiting', because: `it is removed in ${describeMs(dueInMs)}, unless it comes back` };
     }
-    const found = `${dues.length} of the ${voters.length} voters have --heal-after and miss it`;
-    return { rule: 'waiting', because: `only ${found}, and ${needed} must` };
+    const found = `${votes.length} of the ${voters.length} voters have --heal-after and miss it`;
+    return { rule: 'waiting', because: `only ${found}, and a majority must` };
   }
 
   async #ask(lost: Lost): Promise<Answers> {

@@ -36,8 +36,12 @@ type Rule = (lost: Lost, situation: Situation) => string | undefined;
 
 /** The simulator replaces one of these at a time, to prove that it would notice the lack of that rule. */
 export interface HealingRules {
-  /** How many voters must each have missed the members for the whole time. */
-  readonly votesNeeded: (voters: number) => number;
+  /**
+   * Returns when a majority of the voters will each have missed the members for the whole time, or undefined if too few
+   * of them count the time.
+   * @param votes the times that are left for the voters that count
+   */
+  readonly dueInMs: (votes: readonly number[], voters: number) => number | undefined;
   readonly failureDomain: Rule;
   readonly liveOwners: Rule;
   readonly enoughMembers: Rule;
@@ -49,7 +53,7 @@ export interface HealingRules {
 }
 
 export const healingRules: HealingRules = {
-  votesNeeded: majority,
+  dueInMs: (votes, voters) => votes.toSorted((a, b) => a - b)[majority(voters) - 1],
   failureDomain,
   liveOwners,
   enoughMembers,

@@ -33,6 +33,7 @@ export interface DiskCallsDependencies {
   readonly trace: Trace;
   readonly random: SeededRandom;
   readonly options: DiskOptions;
+  readonly stalls: { admit(kind: DiskCallKind, proceed: (delayMs: number) => void): void };
   readonly incarnation: Incarnation;
   /** The machine's name in the trace. */
   readonly owner: string;
@@ -61,15 +62,13 @@ export class DiskCalls {
     bytes?: readonly Uint8Array[],
   ): Promise<Result> {
     return new Promise((resolve, reject) => {
-      const { incarnation, listener } = this.#dependencies;
+      const { incarnation, listener, stalls } = this.#dependencies;
       if (!incarnation.alive) return;
       this.#record(kind, path, bytes);
       const outcome = attempt(effect);
       listener(kind, path);
-      incarnation.runAfter(this.#latency(kind), () => {
-        if (outcome.failed) reject(outcome.error);
-        else resolve(completion(outcome.value));
-      });
+      const end = (): void => (outcome.failed ? reject(outcome.error) : resolve(completion(outcome.value)));
+      stalls.admit(kind, (delayMs) => incarnation.runAfter(delayMs + this.#latency(kind), end));
     });
   }
 

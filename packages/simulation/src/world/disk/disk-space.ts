@@ -19,6 +19,11 @@ export class DiskSpace {
     this.#free = Infinity;
   }
 
+  /** `Infinity` if there is no limit. */
+  get freePages(): number {
+    return this.#free;
+  }
+
   /** True if no page is free. Creating a name then fails too, although it takes no page. */
   get isFull(): boolean {
     return this.#free < 1;

@@ -10,6 +10,7 @@ import type { CrashLosses, CrashOutcome } from './crash.ts';
 import { Directory, type Node } from './directory.ts';
 import { defaultDiskOptions, type DiskOptions } from './disk-options.ts';
 import { DiskSpace } from './disk-space.ts';
+import { DiskStalls } from './disk-stalls.ts';
 
 /** A name in an existing directory. The name itself need not exist. */
 export interface DirectoryEntry {
@@ -22,6 +23,7 @@ export class SimulatedDisk {
   readonly options: DiskOptions;
   readonly space: DiskSpace = new DiskSpace();
   readonly rot: BitRot = new BitRot();
+  readonly stalls: DiskStalls = new DiskStalls();
   #root = new Directory();
   #wiped = false;
   /** The content from before an older copy replaced it. */

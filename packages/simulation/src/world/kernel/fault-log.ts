@@ -23,6 +23,10 @@ export const faultKinds = [
   'set-back',
   'ambush',
   'clean-stop',
+  'death',
+  'outage',
+  'disk-hang',
+  'disk-slow',
 ] as const;
 
 export type FaultKind = (typeof faultKinds)[number];

@@ -1,0 +1,45 @@
+/** Each of these bugs leaves out one rule of healing. */
+import { type HealingRules, healingRules } from '@kv/cluster-node/internal';
+import type { PlantedBug } from '../scenario/planted-bug.ts';
+
+function withRule(name: string, wrong: string, replaced: Partial<HealingRules>): PlantedBug {
+  return { name, wrong, strategies: (defaults) => ({ ...defaults, healing: { ...healingRules, ...replaced } }) };
+}
+
+const allows = (): undefined => undefined;
+
+export const removesAtOnce: PlantedBug = withRule('removes-at-once', 'removes a member as soon as it is down', {
+  dueInMs: () => 0,
+});
+
+export const oneVoterRemoves: PlantedBug = withRule(
+  'one-voter-removes',
+  'removes a member that only one voter has missed for the whole time',
+  { dueInMs: (votes) => healingRules.dueInMs(votes, 1) },
+);
+
+export const removesNeededOwner: PlantedBug = withRule(
+  'removes-needed-owner',
+  'removes a member although its ranges lack a majority of live owners',
+  { liveOwners: allows },
+);
+
+export const removesRack: PlantedBug = withRule('removes-rack', 'removes the members of a rack that is down', {
+  failureDomain: allows,
+});
+
+export const removesMany: PlantedBug = withRule(
+  'removes-many',
+  'removes a member before the copies of the last one are restored',
+  { oneAtATime: allows },
+);
+
+export const healsWithoutRoom: PlantedBug = withRule(
+  'heals-without-room',
+  'removes a member although the others have no room for its copies',
+  { removal: (lost) => ({ ...healingRules.removal(lost), ignoreRoom: true }) },
+);
+
+export const forgetsRemoved: PlantedBug = withRule('forgets-removed', 'does not let a removed server join again', {
+  remember: (state) => state,
+});

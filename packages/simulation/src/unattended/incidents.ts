@@ -1,0 +1,169 @@
+/**
+ * Carries the incidents out. Outages, cuts and stalls strike on time, in any combination. Deaths and rot destroy
+ * copies, so they wait until a majority of every range would survive them: beyond that no cluster can heal itself.
+ */
+import { addressOfNode, nameOf, type SimulatedCluster } from '../cluster/simulated-cluster.ts';
+import type { SimulatedNode } from '../cluster/simulated-node.ts';
+import { processCrash, totalPowerLoss } from '../world/disk/crash.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
+import type { World } from '../world/world.ts';
+import { durationMs, healAfterMs, type Incident } from './draw.ts';
+import type { Servers } from './servers.ts';
+import type { Truth } from './truth.ts';
+
+interface IncidentsDependencies {
+  readonly world: World;
+  readonly cluster: SimulatedCluster;
+  readonly random: SeededRandom;
+  readonly servers: Servers;
+  readonly truth: Truth;
+  readonly copies: number;
+}
+
+/** More machines than any run has. A partition also cuts a node off from those that join later. */
+const maxMachines = 20;
+const retryMs = 1000;
+/** The files that hold records. A node verifies the others only when it starts, so their rot would strike at any later time. */
+const recordFiles = /\.(run|values|log)$/;
+
+export class Incidents {
+  readonly #dependencies: IncidentsDependencies;
+  /** For each disk whose rot is not yet healed: the process that ran when it rotted, and its scrubs until then. */
+  readonly #rotten = new Map<SimulatedNode, { readonly process: object | undefined; readonly passes: number }>();
+  /** How many incidents keep each machine off, and each disk full. */
+  readonly #off = new Map<SimulatedNode, number>();
+  readonly #full = new Map<SimulatedNode, number>();
+  #active = 0;
+  #endsAt = 0;
+
+  constructor(dependencies: IncidentsDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  get areActive(): boolean {
+    return this.#active > 0;
+  }
+
+  /** The nodes whose rot is not yet found and healed. */
+  get rotten(): SimulatedNode[] {
+    const { cluster } = this.#dependencies;
+    for (const [each, { process, passes }] of this.#rotten) {
+      const { node } = each;
+      // The first pass that ends after the rot may have begun before it.
+      const isScrubbed = node !== undefined && node.counters.scrubPasses >= (node === process ? passes : 0) + 2;
+      const isHealed = isScrubbed && each.lostRanges === 0 && node.health.problems.length === 0;
+      if (isHealed || each.isOut || !cluster.nodes.has(each.machine.name)) this.#rotten.delete(each);
+    }
+    return [...this.#rotten.keys()];
+  }
+
+  begin(incidents: readonly Incident[]): void {
+    const { world } = this.#dependencies;
+    this.#endsAt = world.now + durationMs;
+    for (const incident of incidents) world.scheduler.after(incident.at, () => this.#strike(incident));
+  }
+
+  #strike(incident: Incident): void {
+    const { world, servers } = this.#dependencies;
+    const { kind, machines, at, until } = incident;
+    if (kind === 'death' || kind === 'bit-rot') {
+      for (const machine of machines) this.#destroy(machine, incident);
+      return;
+    }
+    const nodes = servers.at(machines);
+    const ends = kind === 'one-way-cut' ? [this.#cutLink(nodes)] : nodes.map((node) => this.#afflict(node, incident));
+    this.#active += 1;
+    world.scheduler.after(until - at, () => {
+      this.#active -= 1;
+      for (const end of ends) end();
+    });
+  }
+
+  /** Returns the function that ends it. */
+  #afflict(node: SimulatedNode, { kind, onlySyncs = false, delayMs = Infinity, freeBytes = 0 }: Incident): () => void {
+    const { world, random, truth } = this.#dependencies;
+    const { machine, config } = node;
+    if (kind === 'partition') {
+      const block = { kind, holds: false };
+      for (let number = 1; number <= maxMachines; number += 1) {
+        world.network.block(block, config.address, addressOfNode(nameOf(number)));
+        world.network.block(block, addressOfNode(nameOf(number)), config.address);
+      }
+      truth.cutOff.set(block, node);
+      return () => {
+        truth.cutOff.delete(block);
+        world.network.lift(block);
+      };
+    }
+    world.faults.fired(kind);
+    if (kind === 'outage') {
+      if (machine.running) node.crash(random.pick([totalPowerLoss, processCrash]));
+      return count(this.#off, node, () => {
+        if (!node.isOut && !machine.running) node.start();
+      });
+    }
+    if (kind === 'disk-full') {
+      machine.disk.space.limit(Math.floor(freeBytes / machine.disk.options.pageBytes));
+      return count(this.#full, node, () => machine.disk.space.lift());
+    }
+    const stall = { onlySyncs, delayMs };
+    machine.disk.stalls.begin(stall);
+    return () => machine.disk.stalls.end(stall);
+  }
+
+  #cutLink([from, to]: readonly SimulatedNode[]): () => void {
+    const { world, truth } = this.#dependencies;
+    const block = { kind: 'one-way-cut', holds: false } as const;
+    if (from !== undefined && to !== undefined) {
+      world.network.block(block, from.config.address, to.config.address);
+      truth.halfDeaf.set(block, to);
+    }
+    return () => {
+      truth.halfDeaf.delete(block);
+      world.network.lift(block);
+    };
+  }
+
+  #destroy(founder: string, incident: Incident): void {
+    const { world, random, servers, copies } = this.#dependencies;
+    const [node] = servers.at([founder]);
+    if (node === undefined || world.now >= this.#endsAt) return;
+    if (2 * (this.#lossesBeside(node) + 1) > copies) {
+      world.scheduler.after(retryMs, () => this.#destroy(founder, incident));
+    } else if (incident.kind === 'death') {
+      node.leaveOut();
+      world.faults.fired('death');
+    } else {
+      const { disk } = node.machine;
+      const files = disk.files().filter(({ path }) => recordFiles.test(path));
+      const rules = { mayBeTorn: (path: string) => path.endsWith('.log') };
+      for (let bit = 0; bit < (incident.bits ?? 1); bit += 1) disk.rot.turnOne(files, random, rules);
+      this.#rotten.set(node, { process: node.node, passes: node.node?.counters.scrubPasses ?? 0 });
+      world.faults.fired('bit-rot');
+    }
+  }
+
+  /** An upper bound of the copies that any range has lost, or is about to lose by a removal. */
+  #lossesBeside(victim: SimulatedNode): number {
+    const { cluster, truth } = this.#dependencies;
+    const { members, elastic } = truth.topology.state;
+    const { rotten } = this;
+    const isLost = (node: SimulatedNode): boolean =>
+      node.isOut || rotten.includes(node) || truth.unhealthyForMs(node) > healAfterMs / 2;
+    const nodes = [...cluster.allNodes.values()].filter(({ config }) => members.some(({ id }) => id === config.nodeId));
+    const missing = (elastic?.moving ?? []).map((range) => {
+      const { owners = [], step } = truth.topology.moveOf(range) ?? {};
+      return owners.filter((id) => truth.topology.member(id) === undefined || id === step?.to).length;
+    });
+    return nodes.filter((node) => node !== victim && isLost(node)).length + Math.max(0, ...missing);
+  }
+}
+
+/** Counts one more incident for the node. Returns the function that ends it, which calls `last` unless another one lasts. */
+function count(counts: Map<SimulatedNode, number>, node: SimulatedNode, last: () => void): () => void {
+  counts.set(node, (counts.get(node) ?? 0) + 1);
+  return () => {
+    counts.set(node, (counts.get(node) ?? 1) - 1);
+    if (counts.get(node) === 0) last();
+  };
+}

@@ -1,0 +1,88 @@
+/**
+ * What happens around the cluster without a person. A server that healing has removed joins again when it learns of
+ * that, and a provider starts a new server when the cluster says that it has too few.
+ *
+ * A server that joins again gets a new machine here. A real one sets its files aside, which leaves it as empty.
+ */
+import { type ClusterNode, ClusterNodeError } from '@kv/cluster-node';
+import type { Recruit, SimulatedCluster } from '../cluster/simulated-cluster.ts';
+import type { SimulatedNode } from '../cluster/simulated-node.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
+import type { World } from '../world/world.ts';
+
+interface ServersDependencies {
+  readonly world: World;
+  readonly cluster: SimulatedCluster;
+  readonly random: SeededRandom;
+  readonly copies: number;
+  readonly violated: (violation: { readonly check: string; readonly message: string }) => void;
+}
+
+const askEveryMs = 3000;
+const timeoutMs = 2500;
+
+export class Servers {
+  readonly #dependencies: ServersDependencies;
+  /** The node that stands for each founder. */
+  readonly #seats: Map<string, SimulatedNode>;
+  #joining = 0;
+
+  constructor(dependencies: ServersDependencies) {
+    this.#dependencies = dependencies;
+    this.#seats = new Map(dependencies.cluster.nodes);
+  }
+
+  get areJoining(): boolean {
+    return this.#joining > 0;
+  }
+
+  /** Returns the nodes that stand for these founders, unless they are gone for good. */
+  at(founders: readonly string[]): SimulatedNode[] {
+    return founders.flatMap((name) => this.#seats.get(name) ?? []).filter(({ isOut }) => !isOut);
+  }
+
+  /** The node has stopped, because it is no member any more. */
+  onRemoved(node: SimulatedNode, error: unknown): void {
+    const { cluster, violated } = this.#dependencies;
+    cluster.dismiss(node);
+    if (error instanceof ClusterNodeError && error.rejoinAt !== undefined) this.#add(node, node.config.nodeId);
+    else violated({ check: 'joins-again', message: `${node.machine.name} has returned, and may not join again` });
+  }
+
+  /** Call it with the status of a member. */
+  provide({ healing }: ReturnType<ClusterNode['status']>): void {
+    const { cluster, copies } = this.#dependencies;
+    const usable = [...cluster.nodes.values()].filter(({ isOut }) => !isOut).length + this.#joining;
+    const dead = [...this.#seats.values()].find(({ isOut }) => isOut);
+    const isAsked = healing?.members.some(({ rule }) => rule === 'too-few-members') === true;
+    if (isAsked && usable < copies && dead !== undefined && !this.areJoining) this.#add(dead, undefined);
+  }
+
+  #add(predecessor: SimulatedNode, formerly: string | undefined): void {
+    const { cluster } = this.#dependencies;
+    const member = cluster.drawMember();
+    this.#joining += 1;
+    this.#ask(member, formerly, (node) => {
+      this.#joining -= 1;
+      for (const [founder, each] of this.#seats) if (each === predecessor) this.#seats.set(founder, node);
+    });
+  }
+
+  #ask(member: Recruit, formerly: string | undefined, joined: (node: SimulatedNode) => void): void {
+    const { world, cluster, random } = this.#dependencies;
+    const asked = random.pick([...cluster.nodes.values()]).node;
+    let isOver = false;
+    world.scheduler.after(askEveryMs, () => {
+      if (!isOver) this.#ask(member, formerly, joined);
+      isOver = true;
+    });
+    if (asked?.ready !== true) return;
+    asked.changeMembers({ kind: 'join', member, formerly }, timeoutMs, (result) => {
+      if (isOver || result.outcome !== 'changed') return;
+      isOver = true;
+      const node = cluster.recruit(member);
+      node.join(result.topology);
+      joined(node);
+    });
+  }
+}

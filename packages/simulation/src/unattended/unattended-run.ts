@@ -1,0 +1,238 @@
+/**
+ * One run without an operator. Clients work while servers die, hang, fill up and rot, and the nodes run with healing.
+ * Afterwards the cluster must become whole by itself. Then every key is read at R = N, and the disks are inspected.
+ */
+import type { Frame } from '@kv/wire';
+import { checkDisks } from '../checkers/check-disks.ts';
+import type { SimulatedClient } from '../cluster/simulated-client.ts';
+import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
+import { readStoredCopies } from '../cluster/stored-copies.ts';
+import { isAcknowledged, type KeyspaceHistory, type StoredCopy, type Violation } from '../history/history.ts';
+import { configOf, keysOf } from '../options/keyspace-options.ts';
+import { purgesTombstones } from '../options/purge-options.ts';
+import type { FaultEpisode } from '../scenario/fault-plan.ts';
+import { FinalReads } from '../scenario/final-reads.ts';
+import { limits } from '../scenario/limits.ts';
+import { makeClients } from '../scenario/make-clients.ts';
+import type { ScenarioOptions } from '../scenario/options.ts';
+import { Recorder } from '../scenario/recorder.ts';
+import type { SeedSettings } from '../scenario/simulation.ts';
+import { Witnesses } from '../scenario/witnesses.ts';
+import { Workload } from '../scenario/workload.ts';
+import { totalPowerLoss } from '../world/disk/crash.ts';
+import { SeededRandom } from '../world/kernel/seeded-random.ts';
+import { World } from '../world/world.ts';
+import { checkAnyCanFail, checkRemoval, type Finding } from './check-healing.ts';
+import { drawIncidents, drawLayout, durationMs, healAfterMs, type Incident, scrubIntervalMs } from './draw.ts';
+import { Incidents } from './incidents.ts';
+import { Servers } from './servers.ts';
+import { Truth } from './truth.ts';
+
+const observeEveryMs = 500;
+/** The time for the repairs of the last reads to arrive. */
+const settleMs = 8000;
+
+export class UnattendedRun {
+  readonly world: World;
+  readonly options: ScenarioOptions;
+  readonly recorder: Recorder;
+  readonly incidents: readonly Incident[];
+  /** The faults of the other scenarios, of which this one has none. */
+  readonly plan: readonly FaultEpisode[] = [];
+  readonly #random: SeededRandom;
+  readonly #cluster: SimulatedCluster;
+  readonly #clients: readonly SimulatedClient[];
+  readonly #witnesses: Witnesses;
+  readonly #truth: Truth;
+  readonly #servers: Servers;
+  readonly #faults: Incidents;
+  /** The first finding of each check. */
+  readonly #findings = new Map<string, Violation>();
+  /** The removals that have been judged, each as its epoch and member. */
+  readonly #judged = new Set<string>();
+  #observations = 0;
+  #isOver = false;
+
+  constructor({ seed, without, bug, onTrace }: SeedSettings) {
+    const random = new SeededRandom(`${seed}/unattended`);
+    const layout = drawLayout(random.fork('layout'));
+    const { options, copies, racks } = layout;
+    const { purge } = options.cluster;
+    const clocks = () => [...this.#cluster.allNodes.values()].map(({ machine }) => machine.wallClock);
+    const recorder = new Recorder(
+      options.keyspaces,
+      clocks,
+      purgesTombstones(purge) ? { forgetsAfterMs: purge.afterMs } : {},
+    );
+    const world = new World({ seed, network: options.network, operationsUnderWay: () => recorder.underWay, onTrace });
+    const cluster = new SimulatedCluster(world, {
+      options: options.cluster,
+      keyspaces: options.keyspaces.map(configOf),
+      disk: options.disk,
+      clockSpreadMs: options.clockSpreadMs,
+      replacements: bug ?? {},
+      random: random.fork('cluster'),
+      failed: (message) => this.#note({ check: 'node-failed', message }),
+      unattended: {
+        racks,
+        options: { removeDownAfterMs: healAfterMs, scrubIntervalMs },
+        removed: (node, error) => this.#servers.onRemoved(node, error),
+      },
+    });
+    const shared = { world, cluster, copies };
+    const strongKeys = options.keyspaces.filter(({ mode }) => mode === 'strong').flatMap(keysOf);
+    this.world = world;
+    this.options = options;
+    this.recorder = recorder;
+    this.incidents = drawIncidents(random.fork('incidents'), layout, without);
+    this.#random = random;
+    this.#cluster = cluster;
+    this.#clients = makeClients({ ...shared, random }, options);
+    this.#witnesses = new Witnesses({ ...shared, purge, strongKeys, copiesMove: true });
+    this.#truth = new Truth(world, cluster);
+    this.#servers = new Servers({ ...shared, random: random.fork('servers'), violated: (found) => this.#note(found) });
+    this.#faults = new Incidents({
+      ...shared,
+      random: random.fork('faults'),
+      servers: this.#servers,
+      truth: this.#truth,
+    });
+  }
+
+  get histories(): readonly KeyspaceHistory[] {
+    return this.recorder.histories;
+  }
+
+  /** The violations found during the run. The checks of the history come on top. */
+  get violations(): readonly Violation[] {
+    return [...this.#findings.values(), ...this.#witnesses.violations];
+  }
+
+  /** Returns the replicas' final copies. */
+  async run(): Promise<StoredCopy[]> {
+    const { world, recorder, options } = this;
+    const clients = this.#clients;
+    this.#witnesses.begin();
+    this.#witnesses.onSent((_from, _to, frame) => this.#judgeProposal(frame));
+    for (const node of this.#cluster.nodes.values()) node.start(true);
+    await this.#until('the nodes were not ready', limits.ready, () => this.#cluster.ready);
+    this.#observe();
+    const working = { world, recorder, clients, random: this.#random.fork('workload') };
+    const workload = new Workload(
+      { ...working, faultActive: () => this.#faults.areActive },
+      options.keyspaces,
+      options.workload,
+    );
+    workload.begin();
+    this.#faults.begin(this.incidents);
+    await world.run(durationMs);
+    await this.#until('operations did not end', limits.workload, () => workload.ended);
+    if (!(await this.#becomesWhole())) return [];
+    const finalReads = new FinalReads({ ...working, hasDamagedOwner: () => false }, options.keyspaces);
+    finalReads.begin();
+    await this.#until('not every key could be read from all its owners', limits.finalReads, () => finalReads.ended);
+    await world.run(settleMs);
+    this.#isOver = true;
+    return this.#inspectDisks();
+  }
+
+  #observe(): void {
+    if (this.#isOver) return;
+    this.world.scheduler.after(observeEveryMs, () => this.#observe());
+    this.#truth.observe();
+    const { topology } = this.#truth;
+    const nodes = [...this.#cluster.nodes.values()];
+    for (const each of nodes) {
+      if (each.isOut && topology.member(each.config.nodeId) === undefined) this.#cluster.dismiss(each);
+    }
+    // A status takes time to compute, so the members are asked in turn.
+    this.#observations += 1;
+    const { node } = nodes[this.#observations % nodes.length] ?? {};
+    if (node === undefined) return;
+    const status = node.status();
+    this.#servers.provide(status);
+    if (status.canLose.availability >= 1) this.#note(...checkAnyCanFail(node, this.#truth));
+  }
+
+  #judgeProposal({ message }: Frame): void {
+    if (message.type !== 'topology-accept') return;
+    const [before, after] = [this.#truth.topology, message.topology];
+    if (after.epoch !== before.epoch + 1) return;
+    const hasData = (keyspaceId: number, partition: number): boolean =>
+      this.histories
+        .flatMap(({ writes }) => writes.filter(isAcknowledged))
+        .some(({ key }) => this.#cluster.rangeOf(key) === `${keyspaceId} ${partition}`);
+    for (const member of before.state.members.filter(({ id }) => !after.members.some((each) => each.id === id))) {
+      const removal = `${after.epoch} ${member.id}`;
+      if (!this.#judged.has(removal))
+        this.#note(...checkRemoval(member, { before, after, truth: this.#truth, hasData }));
+      this.#judged.add(removal);
+    }
+  }
+
+  async #becomesWhole(): Promise<boolean> {
+    for (let waited = 0; waited < limits.moved; waited += 1000) {
+      if (this.#lack() === undefined) return true;
+      await this.world.run(1000);
+    }
+    this.#note({ check: 'copies-return', message: `long after the last fault, ${this.#lack()}` });
+    return false;
+  }
+
+  /** Returns what keeps the cluster from having all copies of every key on healthy members. */
+  #lack(): string | undefined {
+    const { epoch, state } = this.#truth.topology;
+    const nodes = [...this.#cluster.nodes.values()];
+    const running = nodes.flatMap(({ node }) => (node?.ready === true ? node : []));
+    const [held] = running.flatMap((node) => node.healing.status().members);
+    if (held !== undefined) return `${held.name} is still down: ${held.because}`;
+    const behind = nodes.find(({ node }) => node?.ready !== true || node.topology.epoch !== epoch);
+    if (behind !== undefined) return `${behind.machine.name} does not serve as a member`;
+    if (this.#servers.areJoining || state.members.length !== nodes.length) return 'a server has not joined';
+    if (!this.#cluster.isStill) return `copies still move: ${running[0]?.plans.current().stalled?.because}`;
+    const [rotten] = this.#faults.rotten;
+    if (rotten !== undefined) return `the rot on ${rotten.machine.name} is not healed`;
+    const unsure = running.map((node) => node.status()).find(({ canLose }) => canLose.availability < 1);
+    if (unsure !== undefined) return `${unsure.name} does not say that any node can fail`;
+    const short = state.keyspaces.find(({ replicas }) => replicas !== this.options.keyspaces[0]?.replicas);
+    return short && `${short.name} has ${short.replicas} copies`;
+  }
+
+  async #inspectDisks(): Promise<StoredCopy[]> {
+    const nodes = [...this.#cluster.nodes.values()];
+    const { topology } = this.#truth;
+    await this.#await('the nodes did not close', Promise.all(nodes.map((node) => node.close())));
+    for (const node of nodes) node.crash(totalPowerLoss);
+    const mayPurge = purgesTombstones(this.options.cluster.purge);
+    const keys = this.options.keyspaces
+      .filter(({ mode }) => mode === 'eventual')
+      .flatMap((keyspace) =>
+        keysOf(keyspace).map((key) => ({ keyspaceId: keyspace.id, key, purgesTombstones: mayPurge })),
+      );
+    const read = Promise.all(nodes.map((node) => readStoredCopies(node, topology, keys)));
+    const disks = await this.#await('the disks could not be read', read);
+    this.#note(...checkDisks(disks, 0));
+    // A disk that has rotted is healed by now, so its copies get no excuse.
+    return disks.flatMap(({ copies }) => copies).map(({ damaged: _, ...copy }) => copy);
+  }
+
+  async #until(otherwise: string, limitMs: number, done: () => boolean): Promise<void> {
+    await this.world.run(limitMs, done);
+    if (!done()) throw new Error(`${otherwise} within ${limitMs / 1000} virtual seconds`);
+  }
+
+  async #await<T>(otherwise: string, promise: Promise<T>): Promise<T> {
+    let settled = false;
+    const settle = (): void => void (settled = true);
+    promise.then(settle, settle);
+    await this.#until(otherwise, limits.closed, () => settled);
+    return promise;
+  }
+
+  #note(...findings: readonly Finding[]): void {
+    for (const { check, message } of findings) {
+      if (this.#findings.has(check)) continue;
+      this.#findings.set(check, { check, operations: [], message: `${message} (at ${this.world.now.toFixed(1)})` });
+    }
+  }
+}
