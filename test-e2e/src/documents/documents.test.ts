@@ -25,3 +25,6 @@ for (const document of ['README.md', 'packages/client-sdk/README.md', ...guides]
     testShellExamples(document);
   });
 }
+
+// This guide has no programs.
+describe('docs/guides/command-line.md', () => testShellExamples('docs/guides/command-line.md'));
