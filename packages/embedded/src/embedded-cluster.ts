@@ -7,6 +7,7 @@ import { Network } from './network.ts';
 import type { Store } from './store.ts';
 import { BackgroundTimers, type Clocks, defer, foregroundTimers, keepAlive, storeClocks } from './time.ts';
 
+const never = Number.POSITIVE_INFINITY;
 const mebibyte = 1024 * 1024;
 /** Only a defect makes a start take this long. */
 const startTimeoutMs = 60_000;
@@ -121,7 +122,7 @@ export class EmbeddedCluster {
     const ports = { clock: this.clocks.member, timers, random: systemRandom, transport, log: silentLog, fatal };
     const storage = { memoryBudget: this.#memoryBudget * mebibyte, readsInFlight: threadPool().readsInFlight };
     // An idle store must write nothing, and it has no other machine to turn to.
-    const options = { ...quickRestart, storage, diskProbeMs: Number.POSITIVE_INFINITY };
+    const options = { ...quickRestart, storage, diskProbeMs: never, scrubIntervalMs: never };
     const given = { topology, nodeId: id, address: this.#addresses.get(id), founding: defaultFounding, options };
     const member = await this.#store.openMember(id, (storagePorts, create) =>
       ClusterNode.open({ ...ports, ...storagePorts }, { ...given, create }, strategies),

@@ -6,6 +6,7 @@ import { copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync,
 import { basename, dirname, join, posix } from 'node:path';
 import { readJson, root } from '../places.mjs';
 import { packedReadme } from './packed-readme.mjs';
+import { withoutStraightCodecs } from './without-straight-codecs.mjs';
 
 /**
  * The folders of `packages/` that are published as bundles. To add one, name it here and set the `packageRoot` of its
@@ -110,7 +111,7 @@ async function writeCode(name, target, bundled) {
       ...shared,
       transform: oldestNode,
       plugins: hasEngine ? [withInstalledFolderHost] : [withoutMemberMessages],
-      input: { ...entries, ...variantsOf(name), ...more },
+      input: { ...entries, ...more },
     });
   const code = await build({});
   await code.write({ dir: target });
@@ -119,6 +120,12 @@ async function writeCode(name, target, bundled) {
     ...{ dir: join(target, 'cjs'), format: 'cjs', exports: 'named', esModule: true },
     intro: hasEngine ? `${textCodecs}\n${bytesOfNode}` : textCodecs,
   });
+
+  const variants = variantsOf(name);
+  if (Object.keys(variants).length > 0) {
+    const plugins = [withoutMemberMessages, withoutStraightCodecs];
+    await (await rolldown({ ...shared, transform: oldestNode, plugins, input: variants })).write({ dir: target });
+  }
 
   const tsconfig = join(root, 'packages', name, 'tsconfig.lib.json');
   const plugins = [dts({ oxc: true, emitDtsOnly: true, sourcemap: false, tsconfig })];
