@@ -2,6 +2,7 @@
  * Carries the incidents out. Outages, cuts and stalls strike on time, in any combination. Deaths and rot destroy
  * copies, so they wait until a majority of every range would survive them: beyond that no cluster can heal itself.
  */
+import type { ClusterNode } from '@kv/cluster-node';
 import { addressOfNode, nameOf, type SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SimulatedNode } from '../cluster/simulated-node.ts';
 import { processCrash, totalPowerLoss } from '../world/disk/crash.ts';
@@ -50,8 +51,8 @@ export class Incidents {
     for (const [each, { process, passes }] of this.#rotten) {
       const { node } = each;
       // The first pass that ends after the rot may have begun before it.
-      const isScrubbed = node !== undefined && node.counters.scrubPasses >= (node === process ? passes : 0) + 2;
-      const isHealed = isScrubbed && each.lostRanges === 0 && node.health.problems.length === 0;
+      const isScrubbed = node?.ready === true && node.counters.scrubPasses >= (node === process ? passes : 0) + 2;
+      const isHealed = isScrubbed && each.lostRanges === 0 && isClean(node.scrubs.progress());
       if (isHealed || each.isOut || !cluster.nodes.has(each.machine.name)) this.#rotten.delete(each);
     }
     return [...this.#rotten.keys()];
@@ -166,4 +167,9 @@ function count(counts: Map<SimulatedNode, number>, node: SimulatedNode, last: ()
     counts.set(node, (counts.get(node) ?? 1) - 1);
     if (counts.get(node) === 0) last();
   };
+}
+
+/** True if the last whole pass found nothing. Damage that was found counts as a loss only once it is cut out. */
+function isClean({ bytesLeft, damagedFiles, healing }: ReturnType<ClusterNode['scrubs']['progress']>): boolean {
+  return bytesLeft === undefined && damagedFiles === 0 && healing.files === 0;
 }
