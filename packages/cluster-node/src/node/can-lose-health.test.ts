@@ -10,7 +10,12 @@ it('damage uses up the margin but proves no shortage, and members without room s
   await cluster.close();
   const given = (...problems: HealthProblem[]) => {
     const of = (member: string) => ({ problems: problems.filter((_, index) => cluster.members[index]!.id === member) });
-    return canLose({ topology: () => topology, stateOf: () => 'alive', health: { of } });
+    return canLose({
+      membership: { silentForMs: () => 0 },
+      topology: () => topology,
+      stateOf: () => 'alive',
+      health: { of },
+    });
   };
   expect(given('no-majority')).toEqual({ data: 2, availability: 1 });
   expect(given('damaged')).toEqual({ data: 1, availability: 0 });

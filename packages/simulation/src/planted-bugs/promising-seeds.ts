@@ -67,6 +67,12 @@ const hasSpareNodes =
   (copies: number, spare: number): Condition =>
   ({ options: { cluster, keyspaces } }) =>
     keyspaces[0]?.replicas === copies && cluster.nodes >= copies + spare;
+/** No other long fault makes a death or a removal wait. */
+const diesOnTime: Condition = ({ incidents = [] }) =>
+  !incidents.some(
+    (each) =>
+      each.kind === 'bit-rot' || (isLong(each) && !['disk-full', 'disk-slow', 'one-way-cut'].includes(each.kind)),
+  );
 const hasNoRacks: Condition = ({ options }) => options.cluster.nodes < 6;
 /** The machines of a rack have neighbouring numbers, the odd one first. */
 const hitsRack = ({ machines }: Incident): boolean =>
@@ -93,8 +99,10 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'forgets-removed': [hasSpareNodes(3, 1), incident('outage', (each) => isLong(each) && each.machines.length === 1)],
   'forgets-seals': [purges],
   'heals-without-room': [
-    hasSpareNodes(3, 1),
-    keyspace('eventual', ({ keys }) => keys > 10),
+    // Each of the three that are left gains copies, and gives none up.
+    ({ options }) => options.cluster.nodes === 4,
+    diesOnTime,
+    keyspace('eventual', ({ keys }) => keys > 5),
     deathWith(
       'disk-full',
       ({ at, until, freeBytes = 0 }, deathAt) =>
@@ -116,7 +124,7 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   ],
   'purges-by-age': [purges, ownersMissWrites],
   'removes-at-once': [hasSpareNodes(3, 1), incident('death', () => true)],
-  'removes-many': [hasSpareNodes(5, 2), incident('death', ({ machines }) => machines.length === 2)],
+  'removes-many': [hasSpareNodes(5, 2), diesOnTime, incident('death', ({ machines }) => machines.length === 2)],
   'removes-needed-owner': [
     hasSpareNodes(3, 3),
     incident('outage', (each) => isLong(each) && each.machines.length === 2 && !hitsRack(each)),
