@@ -7,8 +7,8 @@ import { needsLeaps, purgesTombstones } from '../options/purge-options.ts';
 import type { FaultEpisode } from '../scenario/fault-plan.ts';
 import type { ScenarioName } from '../scenario/scenarios.ts';
 import { Simulation } from '../scenario/simulation.ts';
-import { healAfterMs, type Incident } from '../unattended/draw.ts';
-import { UnattendedRun } from '../unattended/unattended-run.ts';
+import { drawRun, healAfterMs, type Incident } from '../unattended/draw.ts';
+import type { UnattendedRun } from '../unattended/unattended-run.ts';
 
 /** The settings and faults of a seed. */
 type Drawn = Pick<Simulation, 'options' | 'plan'> &
@@ -158,9 +158,10 @@ export function* promisingSeeds(
   ...more: readonly Condition[]
 ): Generator<number, void> {
   const conditions = [...(conditionsOfBugs[bug] ?? []), ...more];
-  const Run = scenario === 'unattended' ? UnattendedRun : Simulation;
+  const draw = (seed: number): Drawn =>
+    scenario === 'unattended' ? { ...drawRun(seed), plan: [] } : new Simulation({ scenario, seed });
   for (let seed = first, skipped = 0; skipped < maxSkipped; seed += 1) {
-    const drawn = conditions.length === 0 ? undefined : new Run({ scenario, seed });
+    const drawn = conditions.length === 0 ? undefined : draw(seed);
     const isPromising = drawn === undefined || conditions.every((holds) => holds(drawn));
     skipped = isPromising ? 0 : skipped + 1;
     if (isPromising) yield seed;

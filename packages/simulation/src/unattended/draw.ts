@@ -3,7 +3,7 @@ import { nameOf } from '../cluster/simulated-cluster.ts';
 import type { PlannedKind } from '../scenario/fault-plan.ts';
 import { withFocus } from '../scenario/focus.ts';
 import { drawOptions, type ScenarioOptions } from '../scenario/options.ts';
-import type { SeededRandom } from '../world/kernel/seeded-random.ts';
+import { SeededRandom } from '../world/kernel/seeded-random.ts';
 
 /** The nodes' `--heal-after`. */
 export const healAfterMs = 20_000;
@@ -39,7 +39,7 @@ export interface Incident {
   readonly bits?: number;
 }
 
-export interface Layout {
+interface Layout {
   readonly options: ScenarioOptions;
   /** The number of copies in every keyspace. */
   readonly copies: number;
@@ -47,8 +47,15 @@ export interface Layout {
   readonly racks: readonly string[];
 }
 
+/** Returns everything that a seed decides in advance. */
+export function drawRun(seed: number, without?: ReadonlySet<PlannedKind>): Layout & { readonly incidents: Incident[] } {
+  const random = new SeededRandom(`${seed}/unattended`);
+  const layout = drawLayout(random.fork('layout'));
+  return { ...layout, incidents: drawIncidents(random.fork('incidents'), layout, without) };
+}
+
 /** Every write needs a majority of its owners, so every one that is acknowledged must survive. */
-export function drawLayout(random: SeededRandom): Layout {
+function drawLayout(random: SeededRandom): Layout {
   const shapes = [
     ...[3, 4, 4, 5].map((nodes) => ({ nodes, copies: 3, racks: '' })),
     ...['aabbcc', 'aabbccd'].map((racks) => ({ nodes: racks.length, copies: 3, racks })),
@@ -69,7 +76,7 @@ export function drawLayout(random: SeededRandom): Layout {
 }
 
 /** Each kind has its own random stream, so leaving one out changes no other. */
-export function drawIncidents(random: SeededRandom, layout: Layout, without?: ReadonlySet<PlannedKind>): Incident[] {
+function drawIncidents(random: SeededRandom, layout: Layout, without?: ReadonlySet<PlannedKind>): Incident[] {
   const incidents = incidentKinds.flatMap((kind) => {
     const stream = random.fork(kind);
     const count = stream.pick(kind === 'death' || kind === 'outage' ? [0, 1, 1, 2] : [0, 0, 1, 2]);

@@ -23,7 +23,7 @@ import { totalPowerLoss } from '../world/disk/crash.ts';
 import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { World } from '../world/world.ts';
 import { checkAnyCanFail, checkRemoval, type Finding } from './check-healing.ts';
-import { drawIncidents, drawLayout, durationMs, healAfterMs, type Incident, scrubIntervalMs } from './draw.ts';
+import { drawRun, durationMs, healAfterMs, type Incident, scrubIntervalMs } from './draw.ts';
 import { Incidents } from './incidents.ts';
 import { Servers } from './servers.ts';
 import { Truth } from './truth.ts';
@@ -55,8 +55,7 @@ export class UnattendedRun {
 
   constructor({ seed, without, bug, onTrace }: SeedSettings) {
     const random = new SeededRandom(`${seed}/unattended`);
-    const layout = drawLayout(random.fork('layout'));
-    const { options, copies, racks } = layout;
+    const { options, copies, racks, incidents } = drawRun(seed, without);
     const { purge } = options.cluster;
     const clocks = () => [...this.#cluster.allNodes.values()].map(({ machine }) => machine.wallClock);
     const recorder = new Recorder(
@@ -84,7 +83,7 @@ export class UnattendedRun {
     this.world = world;
     this.options = options;
     this.recorder = recorder;
-    this.incidents = drawIncidents(random.fork('incidents'), layout, without);
+    this.incidents = incidents;
     this.#random = random;
     this.#cluster = cluster;
     this.#clients = makeClients({ ...shared, random }, options);
