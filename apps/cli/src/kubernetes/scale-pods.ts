@@ -6,7 +6,7 @@ import { hostOf } from '../certificates/typed-server.ts';
 import { type ClusterSize, type Member, type Provider, reasonOf, wantsFewer } from '../scaling/follow-cluster.ts';
 import { emptiest, fullest } from '../scaling/places.ts';
 import { CommandError } from '../terminal/command-error.ts';
-import type { StatefulSet, Volume } from './stateful-set.ts';
+import type { Scale, StatefulSet, Volume } from './stateful-set.ts';
 
 /** What a poll has found of one StatefulSet. */
 export interface Pods {
@@ -32,55 +32,50 @@ export class PodProvider implements Provider {
   }
 
   async follow(size: ClusterSize, leave: (member: string) => Promise<void>): Promise<void> {
-    // The manifests of earlier releases give no right to list or mark volumes. Pods still start and end then.
-    let problem: Error | undefined;
-    const found = await Promise.all(
-      this.#sets.map(async (set) => {
-        const scale = await set.readScale();
-        const volumes = await markVolumes(set, size).catch((error: Error) => void (problem = error));
-        return { set, scale, volumes: volumes ?? [], left: (volumes ?? []).filter((each) => hasLeft(set, each, size)) };
-      }),
-    );
-    const steps = nextSteps(
-      found.map(({ set, scale, left }) => ({
-        set: set.name,
-        replicas: scale.replicas,
-        left: left.map(({ pod }) => pod),
-      })),
-      size,
-    );
+    const found = await Promise.all(this.#sets.map((set) => readPods(set, size)));
+    const steps = nextSteps(found, size);
     const before = this.#due;
     this.#due = steps.map((step) => JSON.stringify(step));
     for (const step of steps) {
       if (step.type === 'leave') await leave(step.member);
-      const {
-        set,
-        scale,
-        volumes = [],
-        left = [],
-      } = found.find((each) => 'set' in step && each.set.name === step.set) ?? {};
-      if (step.type === 'leave' || set === undefined || scale === undefined) continue;
       // End pods only on the second poll: the node that answered may not have known of a new member yet.
-      if (step.type === 'end' && !before.includes(JSON.stringify(step))) continue;
-      const own = membersIn(set.name, size);
-      for (const volume of volumes.filter(({ pod }) => pod >= scale.replicas && pod < step.replicas && !own.has(pod))) {
-        if (left.includes(volume)) await set.removeVolume(volume);
-        else
-          this.#say(
-            `${volume.name} is kept, because no member that has left is known to have used it: if its pod does not join, check the volume and delete it`,
-          );
+      else if (step.type === 'start' || before.includes(JSON.stringify(step))) {
+        for (const pods of found) if (pods.set === step.set) await this.#resize(pods, step.replicas, size);
       }
-      await set.setReplicas(step.replicas, scale);
-      const why =
-        step.type === 'end'
-          ? 'no member is in the others'
-          : own.has(step.replicas - 1)
-            ? 'a member has none'
-            : reasonOf(size);
-      this.#say(`${set.name} is to have ${step.replicas} pods: ${why}`);
     }
+    const problem = found.find((pods) => pods.problem !== undefined)?.problem;
     if (problem !== undefined) throw problem;
   }
+
+  async #resize({ api, scale, volumes, left }: FoundPods, replicas: number, size: ClusterSize): Promise<void> {
+    const own = membersIn(api.name, size);
+    const reused = volumes.filter(({ pod }) => pod >= scale.replicas && pod < replicas && !own.has(pod));
+    for (const volume of reused) {
+      const advice = 'if its pod does not join, check the volume and delete it';
+      if (left.includes(volume.pod)) await api.removeVolume(volume);
+      else this.#say(`${volume.name} is kept, because its member is not known to have left: ${advice}`);
+    }
+    await api.setReplicas(replicas, scale);
+    const whyMore = own.has(replicas - 1) ? 'a member has none' : reasonOf(size);
+    const why = replicas < scale.replicas ? 'no member is in the others' : whyMore;
+    this.#say(`${api.name} is to have ${replicas} pods: ${why}`);
+  }
+}
+
+interface FoundPods extends Pods {
+  readonly api: StatefulSet;
+  readonly scale: Scale;
+  readonly volumes: readonly Volume[];
+  /** Why the volumes are unknown. Pods still start and end, because the manifests of earlier releases give no right to list volumes. */
+  readonly problem: Error | undefined;
+}
+
+async function readPods(api: StatefulSet, size: ClusterSize): Promise<FoundPods> {
+  const scale = await api.readScale();
+  const marked = await markVolumes(api, size).catch((error: Error) => error);
+  const [volumes, problem] = marked instanceof Error ? [[], marked] : [marked, undefined];
+  const left = volumes.filter((volume) => hasLeft(api, volume, size)).map(({ pod }) => pod);
+  return { set: api.name, replicas: scale.replicas, left, api, scale, volumes, problem };
 }
 
 /** @throws CommandError if no member runs in a pod of these StatefulSets */
