@@ -1,4 +1,4 @@
-/** `npm run e2e -- kill`, `faults`, `fuzz`, `slow`, `elastic`, `centres` or `autoscaling`: the long form of the end-to-end tests, with their figures; `sample`: data for one. */
+/** `npm run e2e -- kill`, `faults`, `fuzz`, `slow`, `elastic`, `centres`, `autoscaling` or `unattended`: the long form of the end-to-end tests, with their figures; `sample`: data for one. */
 import { autoscalingCommand } from './autoscaling/command.ts';
 import { centresCommand } from './centres/command.ts';
 import { elasticCommand } from './elastic/command.ts';
@@ -8,6 +8,7 @@ import { killCommand } from './kill/command.ts';
 import { mirrorCommand } from './mirror/command.ts';
 import { slowCommand } from './slow-clients/command.ts';
 import { sampleCommand } from './stored-data/command.ts';
+import { unattendedCommand } from './unattended/command.ts';
 
 const commands: Readonly<Record<string, (args: readonly string[]) => Promise<number>>> = {
   kill: killCommand,
@@ -18,6 +19,7 @@ const commands: Readonly<Record<string, (args: readonly string[]) => Promise<num
   elastic: elasticCommand,
   centres: centresCommand,
   autoscaling: autoscalingCommand,
+  unattended: unattendedCommand,
   sample: sampleCommand,
 };
 const usage = [
@@ -29,6 +31,7 @@ const usage = [
   '       npm run e2e -- elastic [--quick]',
   '       npm run e2e -- centres [--quick]',
   '       npm run e2e -- autoscaling [--quick]',
+  '       npm run e2e -- unattended [--port N]',
   '       npm run e2e -- sample --program <main.js of a release> [--backup <its kv.js>] --to <folder>',
 ].join('\n');
 

@@ -26,7 +26,7 @@ const tasks = {
     return become('tools/bench/dist/cli.js', argv);
   },
   async e2e(argv, progress) {
-    await build(['test-e2e', 'node'], progress);
+    await build(['test-e2e', 'node', 'cli'], progress);
     return become('test-e2e/dist/cli.js', argv);
   },
   async example([name = 'quickstart', ...argv], progress) {
@@ -103,7 +103,7 @@ function listExamples() {
  */
 async function soak(argv, progress) {
   if (argv.length > 0) return soakTests('packages/lsm-storage', 40, argv);
-  await build(['test-e2e', 'node', 'simulation'], progress);
+  await build(['test-e2e', 'node', 'cli', 'simulation'], progress);
   /** @type {string[]} */
   const outcomes = [];
   let failed = 0;
@@ -163,6 +163,7 @@ const longTests = [
   'tools/bench elastic --quick --values 50000 --rate 1000',
   'test-e2e centres',
   'test-e2e autoscaling',
+  'test-e2e unattended',
 ];
 
 /**
