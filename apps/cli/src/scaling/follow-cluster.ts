@@ -98,7 +98,8 @@ async function readSize(
       if (size.ready !== false && size.cutOffForMs === undefined) return { address, size };
       failures.push(`${address} ${size.ready === false ? 'does not serve' : 'is cut off from the voters'}`);
     } catch (error) {
-      failures.push((error as Error).message);
+      const { code, message } = error as CommandError;
+      failures.push(code === 'UNREACHABLE' ? message : `${address} says: ${message}`);
     }
   }
   throw new CommandError(`no node can say what the cluster wants: ${failures.join('; ')}`, 'UNREACHABLE');
