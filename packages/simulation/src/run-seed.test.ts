@@ -33,6 +33,7 @@ const knownSeeds: Record<string, number> = {
   'forgets-promises': 43,
   'forgets-seals': 29,
   'forgets-removed': 11,
+  'heals-without-room': 6378,
   'keeps-first-deadline': 634,
   'merge-drops-siblings': 9,
   'no-last-look': 16,

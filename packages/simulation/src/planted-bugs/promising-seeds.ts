@@ -124,7 +124,13 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   ],
   'purges-by-age': [purges, ownersMissWrites],
   'removes-at-once': [hasSpareNodes(3, 1), incident('death', () => true)],
-  'removes-many': [hasSpareNodes(5, 2), diesOnTime, incident('death', ({ machines }) => machines.length === 2)],
+  'removes-many': [
+    hasSpareNodes(5, 2),
+    diesOnTime,
+    // Quick disks restore the copies before the leader's next round.
+    ({ options }) => options.cluster.partitions > 8 && options.disk.stallChance > 0.01 && options.disk.stallMs > 50,
+    incident('death', ({ machines }) => machines.length === 2),
+  ],
   'removes-needed-owner': [
     hasSpareNodes(3, 3),
     incident('outage', (each) => isLong(each) && each.machines.length === 2 && !hitsRack(each)),
