@@ -126,7 +126,6 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'removes-at-once': [hasSpareNodes(3, 1), incident('death', () => true)],
   'removes-many': [
     hasSpareNodes(5, 2),
-    diesOnTime,
     // Quick disks restore the copies before the leader's next round.
     ({ options }) => options.cluster.partitions > 8 && options.disk.stallChance > 0.01 && options.disk.stallMs > 50,
     incident('death', ({ machines }) => machines.length === 2),
