@@ -1,4 +1,9 @@
 import { mergeConfig } from 'vitest/config';
 import { base } from '../../vitest.config.base.mts';
 
-export default mergeConfig(base, { test: { setupFiles: ['src/testing/plain-memory.ts'] } });
+export default mergeConfig(base, {
+  test: {
+    include: ['docs/{calls,durability,backup,integration}.md'],
+    setupFiles: ['src/testing/plain-memory.ts'],
+  },
+});

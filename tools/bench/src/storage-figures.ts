@@ -1,9 +1,9 @@
 /**
- * The figures of the storage engine's README, from a report of `npm run bench -- storage --json`:
- * `npx tsx --conditions=@kv/source tools/bench/src/storage-figures.ts REPORT.json [--write]`. With `--write` the table goes into the
- * README, between its markers, and the plot beside it.
+ * The figures of the storage engine's docs/speed.md, from a report of `npm run bench -- storage --json`:
+ * `npx tsx --conditions=@kv/source tools/bench/src/storage-figures.ts REPORT.json [--write]`. With `--write` the table goes into
+ * that page, between its markers, and the plot beside it.
  */
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { plotRatios } from './storage/report/plot-ratios.ts';
 import { makeReadmeTable } from './storage/report/readme-table.ts';
@@ -13,10 +13,10 @@ const packageFolder = join(import.meta.dirname, '../../../packages/lsm-storage')
 const begin = '<!-- figures:benchmark -->';
 const end = '<!-- /figures:benchmark -->';
 
-function insert(readme: string, content: string): string {
-  const [from, to] = [readme.indexOf(begin), readme.indexOf(end)];
-  if (from < 0 || to < from) throw new Error(`the README needs the markers ${begin} and ${end}`);
-  return `${readme.slice(0, from + begin.length)}\n\n${content}\n\n${readme.slice(to)}`;
+function insert(page: string, content: string): string {
+  const [from, to] = [page.indexOf(begin), page.indexOf(end)];
+  if (from < 0 || to < from) throw new Error(`the page needs the markers ${begin} and ${end}`);
+  return `${page.slice(0, from + begin.length)}\n\n${content}\n\n${page.slice(to)}`;
 }
 
 const [file] = process.argv.slice(2).filter((argument) => !argument.startsWith('--'));
@@ -25,8 +25,7 @@ const report = JSON.parse(readFileSync(file, 'utf8')) as StorageReport;
 const table = makeReadmeTable(report);
 console.log(table);
 if (process.argv.includes('--write')) {
-  const readme = join(packageFolder, 'README.md');
-  writeFileSync(readme, insert(readFileSync(readme, 'utf8'), table));
-  mkdirSync(join(packageFolder, 'docs'), { recursive: true });
+  const page = join(packageFolder, 'docs/speed.md');
+  writeFileSync(page, insert(readFileSync(page, 'utf8'), table));
   writeFileSync(join(packageFolder, 'docs/benchmark.svg'), plotRatios(report.ratios));
 }

@@ -1,4 +1,4 @@
-/** The README's tables name every fault, check and planted bug that there is. */
+/** The tables in docs/ name every fault, check and planted bug that there is. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { plantedBugs } from './planted-bugs/all-planted-bugs.ts';
@@ -14,18 +14,20 @@ const checks = files.flatMap((path) =>
   ),
 );
 
-const readme = readFileSync(new URL('../README.md', import.meta.url), 'utf8');
+const docs = ['scenarios', 'checks']
+  .map((page) => readFileSync(new URL(`../docs/${page}.md`, import.meta.url), 'utf8'))
+  .join('\n');
 
-describe('README', () => {
+describe('the documentation', () => {
   it.each(plantedBugs)('tells what $name does', ({ name, wrong }) => {
-    expect(readme).toMatch(new RegExp(`\\| \`${name}\` +\\| ${wrong} +\\|`));
+    expect(docs).toMatch(new RegExp(`\\| \`${name}\` +\\| ${wrong} +\\|`));
   });
 
   it.each(faultKinds)('tells what %s is', (kind) => {
-    expect(readme).toContain(`\`${kind}\``);
+    expect(docs).toContain(`\`${kind}\``);
   });
 
   it.each([...new Set(checks)])('tells what %s checks', (name) => {
-    expect(readme).toContain(`\`${name}\``);
+    expect(docs).toContain(`\`${name}\``);
   });
 });
