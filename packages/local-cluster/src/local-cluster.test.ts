@@ -73,6 +73,13 @@ describe('a local cluster', () => {
     );
   });
 
+  it('is not ready while a node sees the others, but does not serve yet', async () => {
+    const cluster = await start();
+    await cluster.waitReady();
+    writeFileSync(join(data, 'node-2', 'starting'), '');
+    await expect(cluster.waitReady(0)).rejects.toThrow('node-2 does not answer');
+  });
+
   it('leaves no process and no claim behind after stop', async () => {
     const cluster = await start();
     const pids = cluster.nodes.map(({ pid }) => pid);

@@ -1,6 +1,6 @@
 /** A cluster of real nodes on this machine: one process each, on the loopback address, over one data folder. */
 import { existsSync } from 'node:fs';
-import { askToLeave, type Credentials, fetchStatus, type MemberStatus } from '@kv/admin-client';
+import { askNode, askToLeave, type Credentials, fetchStatus, type MemberStatus, parseStatus } from '@kv/admin-client';
 import { inventCluster, numberOf, topologyOf } from '@kv/member-host';
 import type { CommandLines, Launcher } from './command-lines.ts';
 import { DataFolder } from './data-folder.ts';
@@ -230,7 +230,9 @@ export class LocalCluster implements AsyncDisposable {
     const stopped = this.nodes.filter(({ runningPid }) => runningPid === undefined);
     if (stopped.length === 0) return;
     const views = await Promise.all(
-      this.nodes.filter((node) => !stopped.includes(node)).map(({ address }) => this.#ask(address)),
+      this.nodes
+        .filter((node) => !stopped.includes(node))
+        .map(({ address }) => fetchStatus(address, undefined, this.#credentials)),
     );
     const isRemoved = ({ name }: LocalNode): boolean =>
       views.length > 0 && views.every((members) => members?.every((member) => member.name !== name));
@@ -249,7 +251,7 @@ export class LocalCluster implements AsyncDisposable {
   }
 
   /**
-   * Waits until every node sees every member alive, and returns the members as the first node sees them. Throws
+   * Waits until every node serves and sees every member alive, and returns the members as the first node sees them. Throws
    * `NODE_FAILED` as soon as a node is not running, and `NOT_READY` with the reason after `timeoutMs`.
    */
   async waitReady(timeoutMs = 60_000): Promise<readonly MemberStatus[]> {
@@ -260,7 +262,7 @@ export class LocalCluster implements AsyncDisposable {
       if (stopped !== undefined && (await stopped.hasLeft())) this.follow();
       else if (stopped !== undefined) throw new LocalClusterError('NODE_FAILED', `${stopped.name} is not running`);
       const statuses = new Map(
-        await Promise.all(this.nodes.map(async ({ id, address }) => [id, await this.#ask(address)] as const)),
+        await Promise.all(this.nodes.map(async ({ id, address }) => [id, await this.#askIfServing(address)] as const)),
       );
       const reason = whyNotReady(this.nodes, statuses);
       if (reason === undefined) return statuses.get(this.nodes[0]?.id ?? '') ?? [];
@@ -274,8 +276,12 @@ export class LocalCluster implements AsyncDisposable {
     }
   }
 
-  #ask(address: string): Promise<readonly MemberStatus[] | undefined> {
-    return fetchStatus(address, undefined, this.#credentials);
+  /** A node sees the others before it serves: it first waits until they have confirmed its start. */
+  async #askIfServing(address: string): Promise<readonly MemberStatus[] | undefined> {
+    const status = await askNode<{ readonly ready?: boolean }>(address, '/v1/cluster/status', {
+      credentials: this.#credentials,
+    });
+    return status?.ready === false ? undefined : parseStatus(status);
   }
 
   /** The command lines for hints, with the options that this cluster was started with. */

@@ -25,7 +25,7 @@ import { redisKeyspace } from '../../config/redis-options.ts';
 import { asReplyError, unavailable, unknownOutcome } from './refusals.ts';
 import { ask, changeOnce, mayTryAgain, tryTimeoutMs as timeoutMs } from './retries.ts';
 
-export type RedisMember = Pick<ClusterNode, 'entrance' | 'health' | 'refusal' | 'issueVersion' | 'wallMs'>;
+export type RedisMember = Pick<ClusterNode, 'entrance' | 'health' | 'refusal' | 'issueVersion' | 'wallMs' | 'status'>;
 
 export class KeyspaceStore implements Store<Version> {
   readonly keyspace: string;

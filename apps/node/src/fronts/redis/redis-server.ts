@@ -2,6 +2,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
 import { Session, type Store } from '@kv/resp';
+import { isCutOff } from '../../base/cut-off.ts';
 import type { ConnectionLimiter } from '../../network/connection-limiter.ts';
 import { keepAliveMs } from '../../network/connection.ts';
 import { superviseTls, tlsOptionsOf } from '../../network/tls-connections.ts';
@@ -103,9 +104,8 @@ export class RedisServer {
     };
     const whyDown = (): string | undefined => {
       const { refusal, health } = member;
-      return (
-        refusal ?? (health.problems.includes('no-majority') ? `this node serves no keys: ${health.reason}` : undefined)
-      );
+      if (refusal !== undefined || health.problems.length === 0) return refusal;
+      return isCutOff(member.status()) ? `this node is cut off: ${health.reason}` : undefined;
     };
     socket.allowHalfOpen = true;
     const session = new Session(socket, { databases, guard: gate && host, budget: host, onBusy, whyDown });

@@ -140,6 +140,7 @@ function canSpare(owners: readonly number[], from: number, situation: Situation)
   const { isUp, isAway, mayHoldRequests = false } = situation;
   const others = owners.filter((owner) => owner !== from && owner !== vacant && isUp(owner));
   if (owners.length < 3 || others.length >= majority(owners.length)) return true;
+  if (!mayHoldRequests) return false;
   const isSettled = owners.every((owner) => owner !== vacant && (isUp(owner) || isAway(owner)));
-  return mayHoldRequests && isSettled && isUp(from) && others.length + 1 >= majority(owners.length);
+  return isSettled && isUp(from) && others.length + 1 >= majority(owners.length);
 }

@@ -63,3 +63,10 @@ it('a full node stands aside only while most members are healthy', () => {
   };
   expect([1, 2, 3].map(avoidedWith)).toEqual(['no room', undefined, undefined]);
 });
+
+it('a node without a majority of the voters stays in its load balancer while it hears most members', () => {
+  const health = { problems: ['no-majority' as const], reason: 'no voters' };
+  const hearing = (alive: number) =>
+    Array.from({ length: 9 }, (_, index) => ({ state: index < alive ? 'alive' : 'down', health })) as never;
+  expect([4, 6].map((alive) => whyAvoid({ health, members: hearing(alive) }))).toEqual(['no voters', undefined]);
+});

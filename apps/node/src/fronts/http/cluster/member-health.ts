@@ -1,6 +1,7 @@
 /** A member's health in the HTTP API: its schema, and the rule of `/readyz?healthy`. */
 import type { NodeStatus } from '@kv/cluster-node';
 import { z } from 'zod';
+import { isCutOff } from '../../../base/cut-off.ts';
 
 export const healthSchema = z.object({
   problems: z
@@ -18,7 +19,8 @@ export const healthSchema = z.object({
  * Returns why a load balancer should prefer other nodes, or undefined. A full or damaged node still serves most requests, so it
  * stands aside only while most members are healthy. Otherwise full disks would leave no node through which to delete keys.
  */
-export function whyAvoid({ health, members }: Pick<NodeStatus, 'health' | 'members'>): string | undefined {
+export function whyAvoid(status: Pick<NodeStatus, 'health' | 'members'>): string | undefined {
+  const { health, members } = status;
   const healthy = members.filter((member) => member.state === 'alive' && member.health?.reason === undefined);
-  return health?.problems.includes('no-majority') || 2 * healthy.length > members.length ? health?.reason : undefined;
+  return isCutOff(status) || 2 * healthy.length > members.length ? health?.reason : undefined;
 }
