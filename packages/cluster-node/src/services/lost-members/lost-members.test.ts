@@ -1,4 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
+import { decodeFrame } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';
 import { TestCluster, type TestClusterSettings } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
@@ -135,6 +136,26 @@ describe('healing removes nobody', () => {
     await cluster.elapse(afterMs - 1000);
     expect(namesAt(first)).toHaveLength(6);
     await untilHealed(first, 5);
+  });
+
+  it('while a member that would get its copies lacks room, or does not tell its room', async () => {
+    const total = 3_000_000;
+    let isFull = false;
+    const diskSpace = ({ id }: TestMember) => ({ total, free: isFull && id === second.id ? 1_050_000 : 2_500_000 });
+    const [first, second, , fourth] = await start({ members: 4, diskSpace });
+    for (let key = 0; key < 20; key += 1) await cluster.put(first, `key ${key}`, 'x'.repeat(1000));
+    isFull = true;
+    await cluster.kill(fourth);
+    await cluster.elapse(longMs);
+    expect(rulesAt(first)).toEqual(['node-4 no-room']);
+    second.intercept = (frame, from) => {
+      if (decodeFrame(frame).message.type !== 'room-request') second.node?.receive(from, frame);
+    };
+    await cluster.elapse(10_000);
+    expect(holdsAt(first)).toMatchObject([{ rule: 'no-room', because: 'the room of node-2 is not known yet' }]);
+    second.intercept = undefined;
+    isFull = false;
+    await untilHealed(first, 3);
   });
 
   it('during maintenance, which outlasts its leader and ends by itself', async () => {

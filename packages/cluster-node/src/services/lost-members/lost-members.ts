@@ -233,7 +233,10 @@ export class LostMembers implements Service {
     let hold = judge(topology());
     if (hold !== undefined) return hold;
     const change = strategies.healing.removal(lost);
-    await plans.preview(change);
+    const { unchecked = [] } = (await plans.preview(change)).room ?? {};
+    // The room is checked in every round, so one late report would otherwise let a refused removal through.
+    const unsure = topology().state.members.find(({ id, name }) => answers.has(id) && unchecked.includes(name));
+    if (unsure !== undefined) return { rule: 'no-room', because: `the room of ${unsure.name} is not known yet` };
     const result = await this.#agree((current) => {
       const isCurrent = lost.every(({ id }) => current.members.some((member) => member.id === id));
       const isFresh = clock.monotonicMs() - askedAt < freshMs;
