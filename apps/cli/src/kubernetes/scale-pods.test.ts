@@ -249,6 +249,12 @@ describe('the next step', () => {
     ],
     ['a new pod where a member is down', [1, 1, 1], size('a-0 b-0! c-0', { wanted: 4 }), [start(2, 'kv-b')]],
     [
+      'new pods only in the others while all pods of one are down',
+      [2, 2, 2],
+      size('a-0 a-1 b-0! b-1! c-0 c-1', { wanted: 8 }),
+      [start(3, 'kv-a'), start(3, 'kv-c')],
+    ],
+    [
       'a leave from the fullest',
       [1, 2, 1],
       size('a-0 b-0 b-1 c-0', { wanted: 3 }),
