@@ -60,6 +60,31 @@ describe('update', () => {
     expect(await updated(sorted, [2, 1, 3], (numbers) => numbers.filter((n) => n !== 2))).toEqual([1, 3]);
   });
 
+  it('never converts a field of a changed item twice, if the list has changed too', async () => {
+    const [a, b] = [5, 5].map((price, views) => ({ views, price }));
+    const list = z.array(item);
+    const changes: ((items: z.output<typeof list>) => unknown)[] = [
+      ([first]) => [{ ...first, views: 9 }],
+      ([first, second]) => [{ ...first, views: 9 }, second, { views: 0, price: 0 }],
+      ([first, second]) => [{ ...second, views: 9 }, first],
+    ];
+    for (const change of changes) await expect(updated(list, [a, b], change)).rejects.toThrow('cannot change 0.price');
+  });
+
+  it('takes the input of a schema that makes a set, or an instance of a class', async () => {
+    const tags = z.array(z.string()).transform((names) => new Set(names));
+    expect(await updated(tags, ['a'], (names) => [...names, 'b'])).toEqual(['a', 'b']);
+    class Tea {
+      views = 0;
+      price = 0;
+    }
+    const toTea = (fields: Tea) => Object.assign(new Tea(), fields);
+    const view = ({ views, price }: Tea) => ({ views: views + 1, price });
+    const stored = { views: 0, price: 5 };
+    expect(await updated(item.extend({ price: z.number() }).transform(toTea), stored, view)).toEqual(view(stored));
+    await expect(updated(item.transform(toTea), stored, view)).rejects.toThrow('cannot change price');
+  });
+
   it('refuses a change that would read back as another value, and stores nothing', async () => {
     const refusal = {
       code: 'SCHEMA',

@@ -58,8 +58,9 @@ export class KeyspaceValues<Value> {
     // The values are read again, because the function may have changed its argument in place.
     const before = await Promise.all(current.map(read));
     const readings = current.map((stored, index): Reading => [this.#parse(stored), before[index]]);
-    const encoded = encodeValue(storedFormOf(next, readings), { contentType, bigint });
-    const path = alteredPath(next, await read(encoded), before);
+    const form = storedFormOf(next, readings);
+    const encoded = encodeValue(form, { contentType, bigint });
+    const path = alteredPath([form, next], await read(encoded), readings);
     if (path === undefined) return encoded;
     // A schema that converts an older shape cannot read a mix of both, but may read its own output.
     try {

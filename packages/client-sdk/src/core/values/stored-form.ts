@@ -45,23 +45,26 @@ function storedItemsOf(next: readonly unknown[], readings: readonly Reading[]): 
 }
 
 /**
- * Returns the path of a changed part of `next` that reads back as another value, or undefined. A part that reads back as another type
- * can only be meant as input, such as the text of a date.
- * @param before what the function was given at this place
+ * Returns the path of a changed part that reads back as another value, or undefined. A part that reads back as another type can only be
+ * meant as input, such as the text of a date. A part counts as untouched only if it has kept its stored form too.
+ * @param wanted what will be stored at this place, and what the function has returned for it
+ * @param before what was stored at this place, and what the function was given
  */
-export function alteredPath(next: unknown, readBack: unknown, before: readonly unknown[]): string[] | undefined {
+export function alteredPath(wanted: Reading, readBack: unknown, before: readonly Reading[]): string[] | undefined {
+  const [, next] = wanted;
   const isInput = typeof next !== typeof readBack;
-  if (isInput || isEqual(next, readBack) || before.some((old) => isEqual(old, next))) return undefined;
-  const isList = Array.isArray(next) && Array.isArray(readBack) && next.length === readBack.length;
-  if (!isList && !(isFields(next) && isFields(readBack))) return [];
+  if (isInput || isEqual(next, readBack) || before.some((old) => isEqual(old, wanted))) return undefined;
+  // The input of a set is a list, and that of an instance of a class is a plain object.
+  const content =
+    typeof readBack === 'object' && readBack !== null && !isFields(readBack) ? contentOf(readBack) : readBack;
+  const isList = Array.isArray(next) && Array.isArray(content) && next.length === content.length;
+  if (!isList && !(isFields(next) && isFields(content))) return [];
   for (const [name, part] of Object.entries(next)) {
-    const olds = before.map((old) => (old as Fields | undefined)?.[name]);
+    const partOf = (reading: Reading) =>
+      reading.map((whole) => (whole as Fields | undefined)?.[name]) as [unknown, unknown];
     // An untouched item is checked too: a schema that sorts could have matched it with another stored one.
-    const path = alteredPath(
-      part,
-      (readBack as Fields)[name],
-      isList ? olds.filter((old) => !isEqual(old, part)) : olds,
-    );
+    const olds = before.map(partOf).filter(([, read]) => !isList || !isEqual(read, part));
+    const path = alteredPath(partOf(wanted), (content as Fields)[name], olds);
     if (path !== undefined) return [name, ...path];
   }
   return undefined;
