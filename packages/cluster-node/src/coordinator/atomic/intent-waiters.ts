@@ -9,10 +9,11 @@
  * wait again.
  */
 import { compareVersions, sameVersion, type Version } from '@kv/quorum';
-import type { Intent } from '@kv/wire';
+import { features, type Intent } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import type { Timer } from '../../base/ports.ts';
 import { nameOfKey, type RecordKey } from '../../base/range.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { Priority, Retry, StrongRequest } from '../strong/dependencies.ts';
 
@@ -26,6 +27,7 @@ export interface Settler {
 }
 
 interface WaiterParts extends Uses<'clock' | 'counters' | 'timers'> {
+  readonly handshake: Handshake;
   readonly peers: PeerRequests;
 }
 
@@ -182,11 +184,12 @@ export class IntentWaiters {
 
   /** A member that hears nothing of a forwarded change makes it itself, and would outbid this one on a busy key. */
   reassure(member: string | undefined): void {
-    const { clock, peers } = this.#parts;
+    const { clock, handshake, peers } = this.#parts;
     const now = clock.monotonicMs();
     if (member === undefined || now - (this.#reassuredAt.get(member) ?? Number.NEGATIVE_INFINITY) < lookMs / 2) return;
     this.#reassuredAt.set(member, now);
-    peers.send(member, { type: 'changes-waiting' });
+    // A change of a member of release 0.2.0 may wait for a turn, and that release does not know the message.
+    if (handshake.knowsFeature(member, features.intents, true)) peers.send(member, { type: 'changes-waiting' });
   }
 }
 

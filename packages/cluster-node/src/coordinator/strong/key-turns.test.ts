@@ -1,5 +1,6 @@
 /** Many writers of one key, in virtual time. A frame takes 5 ms. */
 import type { Version } from '@kv/quorum';
+import { features } from '@kv/wire';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { ChangeRequest, ChangeResult } from '../../base/requests.ts';
 import {
@@ -140,4 +141,19 @@ it('a claim that is repeated through the other nodes gets one turn', async () =>
   });
   await run(Promise.all(claims));
   expect(now() - startedAt).toBeLessThan(300);
+});
+
+it.each([
+  ['is told', 0, true],
+  ['is not told, if its release lacks the message,', features.intents, false],
+])('a member %s that its change waits for a turn', async (_, lacking, isTold) => {
+  const [owner, other] = cluster.placesOf('key').owners as [TestMember, TestMember];
+  await run(increment(owner, 0));
+  const hello = other.node!.hello('node');
+  owner.node!.checkHello({ ...hello, features: hello.features & ~lacking });
+  const sent = new Set<string>();
+  cluster.tap(({ type }) => sent.add(type));
+  const condition = { type: 'version', version: outdated } as const;
+  await run(Promise.all([1, 2, 3].map((client) => ask(other, client, { to: seven, condition, wantsTurn: true }))));
+  expect(sent.has('changes-waiting')).toBe(isTold);
 });
