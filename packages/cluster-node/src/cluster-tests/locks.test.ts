@@ -64,3 +64,17 @@ it('is not given out within its time to live after a restore', async () => {
   await cluster.elapse(1100);
   expect(await take(b)).toBe('applied');
 });
+
+it('is not given out early by a member that has missed the restore, to a client that knows of it', async () => {
+  expect(await take(a)).toBe('applied');
+  for (const other of [a, b]) cluster.cut(c, other);
+  await cluster.changeKeyspace(a, { kind: 'rename', name: 'restored', to: 'strong', replaces: true });
+  const { topology } = a.node!;
+  const header = { epoch: topology.epoch, keyspaceId: topology.keyspace('strong')!.id };
+  const content = { ...to, codec: 0, rawLength: to.value.length };
+  const asked = { key: Buffer.from('lock'), condition: { type: 'absent' }, to: content, wantCurrent: false } as const;
+  expect(c.node!.topology.epoch).toBeLessThan(topology.epoch);
+  cluster.heal();
+  const { message } = await askAsClient(cluster, c, { type: 'change', ...asked }, header);
+  expect(message).toMatchObject({ type: 'error', code: 'LOCK_DELAYED' });
+});

@@ -16,6 +16,7 @@ import {
   unpackQuorum,
   valueCodecs,
 } from '@kv/wire';
+import { lockContentType } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import { maxTimeoutMs } from '../../base/options.ts';
@@ -141,12 +142,11 @@ export class ClientServer {
     entrance.refresh(header.keyspaceId, (error) => (error === undefined ? handle() : refuse(error)));
   }
 
-  /**
-   * True if the client has a newer topology and asks for more than one replica: the keyspace's replica count may have
-   * changed.
-   */
+  /** True if the client has a newer topology that matters: a quorum depends on the replica count, and a lock waits after a rename. */
   #isBehind({ epoch }: FrameHeader, message: Message): boolean {
-    return epoch > this.#parts.topology().epoch && unpackQuorum(numberIn(message) ?? 1).number > 1;
+    if (epoch <= this.#parts.topology().epoch) return false;
+    if (message.type === 'change') return message.to.type === 'put' && message.to.contentType === lockContentType;
+    return unpackQuorum(numberIn(message) ?? 1).number > 1;
   }
 
   /**
