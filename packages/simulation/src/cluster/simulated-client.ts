@@ -285,7 +285,7 @@ function changeOf(intent: OperationIntent, key: Uint8Array, operation: Version |
   const to = changeTo(intent);
   // Every other stamped change claims a turn if it has a conflict. The client may or may not use that turn.
   const wants =
-    operation !== undefined && operation.ms % 2 === 0
+    condition.type !== 'none' && operation !== undefined && operation.ms % 2 === 0
       ? ({ wantCurrent: true, wantsTurn: true } as const)
       : { wantCurrent: false };
   return { type: 'change', key, ...(operation !== undefined && { operation }), condition, to, ...wants };

@@ -14,7 +14,10 @@ function connect({ reads }: { reads: boolean }) {
   const limiter = { admit: vi.fn(), replace: vi.fn(), begin: vi.fn(), end: vi.fn(), countClosing };
   const server = new RedisServer({ databases: new Map([[0, 'redis']]), limiter, gate: undefined });
   onTestFinished(() => server.close());
-  server.open({ entrance: { admission: new ByteBudget({ total: 1e6, perClient: 1e6 }) } } as unknown as RedisMember);
+  server.open({
+    health: { problems: [] },
+    entrance: { admission: new ByteBudget({ total: 1e6, perClient: 1e6 }) },
+  } as unknown as RedisMember);
   const socket = new Duplex({ read: () => undefined, write: (_, __, done) => void (reads && done()) });
   server.server.emit('connection', socket);
   const sendAndWait = async (text: string, seconds: number) => {
