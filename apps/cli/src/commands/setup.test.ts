@@ -144,7 +144,7 @@ describe('kv init', () => {
   it.each([
     [[], 'name the servers'],
     [['--nodes', '3'], "Unknown option '--nodes': write kv init"],
-    [['--also-named', '--topology'], "Option '--also-named' argument is ambiguous: write kv init"],
+    [['--also-named', '--topology'], '--also-named needs a value: write kv init'],
     [['fd00::7'], 'an IPv6 address in brackets, got "fd00::7"'],
     [['10.0.0.1:0'], 'a server is written'],
     [['a', 'a'], 'two members with the address: a:7400'],

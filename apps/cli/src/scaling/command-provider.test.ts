@@ -208,3 +208,21 @@ it('removes no server that it has not started, and runs only once for a folder',
   );
   await expect(scale(['--start', 'true'])).rejects.toThrow('--start COMMAND --stop COMMAND');
 });
+
+it('stops a removed server only when its copies are restored', async () => {
+  open(starts);
+  wanted = 4;
+  await poll(2);
+  const [name = ''] = names();
+  await joins(name);
+  await poll();
+  wanted = 3;
+  goes(name);
+  const restoring = { clusterId: '', epoch: 1000, members, isMoving: true, scaling: { members: 3, wanted } };
+  for (let polls = 0; polls < 3; polls++) await provider.follow(restoring, vi.fn());
+  // The stop command runs in the background, and needs a few milliseconds.
+  await new Promise((resolve) => setTimeout(resolve, 200));
+  expect(existsSync(join(root, 'stopped'))).toBe(false);
+  await poll(2);
+  expect(await written('stopped')).toBe(name);
+});

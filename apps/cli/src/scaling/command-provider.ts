@@ -149,11 +149,12 @@ export class CommandProvider implements Provider, AsyncDisposable {
     await this.#starting.get(name)?.kill();
   }
 
-  async #stopSpare({ epoch }: ClusterSize): Promise<void> {
+  async #stopSpare({ epoch, isMoving = false }: ClusterSize): Promise<void> {
     const { servers, now } = this.#options;
     for (const { command, deadline } of this.#stopping.values()) if (now() >= deadline) await command.kill();
     const due = servers.all.filter(({ name, joinedIn, failure }) => {
-      const isOver = joinedIn === undefined ? failure !== undefined : epoch > joinedIn;
+      // A member that healing has removed keeps its disk until the others have restored its copies.
+      const isOver = joinedIn === undefined ? failure !== undefined : epoch > joinedIn && !isMoving;
       return isOver && !this.#isMember(name) && !this.#stopping.has(name);
     });
     // Act only on the second poll: the node that answered may not have known of a new member yet.

@@ -1,6 +1,7 @@
 /** The loop of `kv scale`: it reads the size that the cluster wants, and lets a provider start and stop servers. */
 import { askMember } from '../admin/ask.ts';
 import type { Endpoint } from '../admin/endpoint.ts';
+import type { Plan } from '../admin/plan.ts';
 import { CommandError } from '../terminal/command-error.ts';
 
 export interface Member {
@@ -19,6 +20,8 @@ export interface ClusterSize {
   readonly founding?: string;
   readonly epoch: number;
   readonly members: readonly Member[];
+  /** From `GET /v1/cluster/plan`: true while copies move or are restored. */
+  readonly isMoving?: boolean;
   readonly scaling: {
     /** Does not count members that are leaving. */
     readonly members: number;
@@ -95,7 +98,10 @@ async function readSize(
   for (const address of addresses) {
     try {
       const size = (await askMember(endpoint, address, { method: 'GET', path: '/v1/cluster/status' })) as Status;
-      if (size.ready !== false && size.cutOffForMs === undefined) return { address, size };
+      if (size.ready !== false && size.cutOffForMs === undefined) {
+        const plan = (await askMember(endpoint, address, { method: 'GET', path: '/v1/cluster/plan' })) as Plan;
+        return { address, size: { ...size, isMoving: plan.state === 'moving' || plan.state === 'paused' } };
+      }
       failures.push(`${address} ${size.ready === false ? 'does not serve' : 'is cut off from the voters'}`);
     } catch (error) {
       const { code, message } = error as CommandError;

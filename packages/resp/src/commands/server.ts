@@ -14,10 +14,15 @@ const sections = {
   Cluster: ['cluster_enabled:0'],
 };
 
-function info(args: Arguments): Reply {
+/** How a replica of Redis says that it is cut off. Load balancers look for `role:master`. */
+const cutOff = { ...sections, Replication: ['role:slave', 'master_link_status:down'] };
+
+function info(args: Arguments, { host }: Client): Reply {
   const wanted = new Set(args.map((section) => section.toLowerCase()));
   const wantsAll = wanted.size === 0 || ['all', 'default', 'everything'].some((word) => wanted.has(word));
-  const shown = Object.entries(sections).filter(([title]) => wantsAll || wanted.has(title.toLowerCase()));
+  const shown = Object.entries(host.whyDown?.() === undefined ? sections : cutOff).filter(
+    ([title]) => wantsAll || wanted.has(title.toLowerCase()),
+  );
   return verbatim(shown.map(([title, lines]) => `# ${title}\r\n${lines.join('\r\n')}\r\n`).join('\r\n'));
 }
 

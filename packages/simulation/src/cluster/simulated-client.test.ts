@@ -138,7 +138,8 @@ describe('SimulatedClient', () => {
         operation,
         condition,
         to: { type: 'delete' },
-        wantCurrent: false,
+        wantCurrent: true,
+        wantsTurn: true,
       });
     }
   });

@@ -47,6 +47,7 @@ it.concurrent('a node without a majority passes /readyz, so that a cluster can s
     expect(await ask('/readyz')).toBe('200 ready\n');
     expect(await ask('/readyz?healthy')).toMatch(/^503 .*does not hear a majority/);
     expect(await redis.send('PING')).toMatch(/^-MASTERDOWN .*does not hear a majority/);
+    expect(await redis.send('INFO', 'replication')).toContain('role:slave');
   } finally {
     await cluster.close();
   }
