@@ -88,10 +88,10 @@ it('each of several keys restores, also a post-quantum one', async () => {
 it('backups share files and replace each other only if they have the same keys', async () => {
   const [old, current] = [await makeKey('old'), await makeKey('current')];
   await backUp('--name', 'plain');
-  expect(await backUp('--name', 'a', '--encrypt-to', old.publicKey)).toMatch(/(\d+) files, \1 of them new/);
-  expect(await backUp('--name', 'b', '--encrypt-to', current.publicKey)).toMatch(/(\d+) files, \1 of them new/);
+  expect(await backUp('--name', 'a', '--encrypt-to', old.publicKey)).toMatch(/ (\d+) files, \1 of them new/);
+  expect(await backUp('--name', 'b', '--encrypt-to', current.publicKey)).toMatch(/ (\d+) files, \1 of them new/);
   const said = await backUp('--name', 'c', '--encrypt-to', current.publicKey, '--keep', '1');
-  expect(said).not.toMatch(/(\d+) files, \1 of them new/);
+  expect(said).not.toMatch(/ (\d+) files, \1 of them new/);
   expect(said).toMatch(/stay until you remove them: a, plain\nbackup b is removed$/);
   expect(await restoreFrom('--name', 'a', '--key-file', old.file)).toContain('is restored');
   expect(await restoreFrom('--name', 'plain')).toContain('is restored');

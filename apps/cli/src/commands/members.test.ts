@@ -103,7 +103,12 @@ describe('kv status', () => {
     const members = [{ id: 'b', name: 'node-2', address: '', state: 'down', share: 1 }];
     const body = { name: 'node-1', ready: true, members, keyspaces: [], canLose: { data: 1, availability: 0 } };
     nodesThat(() => ({ body }));
-    expect(JSON.parse(await kv('status', '--json', '--check'))).toEqual({ healthy: true, problems: [], ...body });
+    expect(JSON.parse(await kv('status', '--json', '--check'))).toEqual({
+      healthy: true,
+      problems: [],
+      ...body,
+      expiring: [],
+    });
 
     body.canLose.availability = -1;
     const problem = 'too few copies of some keys are available: node-2 is down';
