@@ -28,6 +28,7 @@ export interface StatusMember {
   readonly voter: boolean;
   readonly rack?: string;
   readonly dataCentre?: string;
+  readonly generation?: number;
 }
 
 /** The availability after the loss of any one rack or data centre. */

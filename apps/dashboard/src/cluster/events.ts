@@ -32,10 +32,10 @@ const planEvents: Readonly<Record<Plan['state'], Told>> = {
 
 export function eventsBetween(before: Look, after: Look, atMs: number): ClusterEvent[] {
   const told: Told[] = [];
-  for (const { id, name, state } of after.members) {
+  for (const { id, name, state, hasSteppedBack } of after.members) {
     const earlier = before.members.find((member) => member.id === id);
     if (earlier === undefined) told.push(['good', `${name} has joined`]);
-    else if (earlier.state === 'stepped-back' && state === 'up') told.push(['good', `${name} has returned by itself`]);
+    else if (hasSteppedBack && state === 'up') told.push(['good', `${name} has returned by itself`]);
     else if (earlier.state !== state) told.push([memberEvents[state][0], `${name} ${memberEvents[state][1]}`]);
   }
   for (const { id, name, state } of before.members) {

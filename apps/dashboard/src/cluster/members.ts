@@ -11,16 +11,24 @@ export interface Member extends Omit<StatusMember, 'state'> {
   readonly figures: MemberFigures | undefined;
   /** It runs a release that reports no figures. */
   readonly isOld: boolean;
+  /** True from its stepping back up to the first look that finds it up, unless it restarts. Gossip may still suspect it for a moment after its return. */
+  readonly hasSteppedBack: boolean;
 }
 
-export function membersOf(status: Status, activity: ClusterActivity | undefined): Member[] {
+export function membersOf(
+  status: Status,
+  activity: ClusterActivity | undefined,
+  before: readonly Member[] = [],
+): Member[] {
   const reports = new Map(activity?.members.map((member) => [member.id, member]));
   const members = status.members.map((member): Member => {
     const report = reports.get(member.id);
     const isSilent = report?.state === 'silent' || report?.state === 'down';
     const hasSteppedBack = member.state === 'down' && member.health !== undefined;
+    const earlier = before.find(({ id, generation }) => id === member.id && generation === member.generation);
     return {
       ...member,
+      hasSteppedBack: hasSteppedBack || (earlier?.hasSteppedBack === true && earlier.state !== 'up'),
       state: hasSteppedBack ? 'stepped-back' : member.state !== 'alive' ? member.state : isSilent ? 'silent' : 'up',
       figures: report?.state === 'reported' ? report : undefined,
       isOld: report?.state === 'too-old',

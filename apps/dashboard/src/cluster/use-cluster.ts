@@ -70,7 +70,7 @@ async function poll({ connection, caller }: Session, before: Cluster, signal: Ab
   ]);
   const isSettled = before.plan?.state === 'still' && before.plan.epoch === status.epoch;
   const plan = isSettled ? before.plan : await ask<Plan>('v1/cluster/plan').catch(unlessStarting);
-  const members = membersOf(status, activity);
+  const members = membersOf(status, activity, before.members);
   const nowMs = Date.now();
   const isNew = activity !== undefined && activity.atMs !== before.activity?.atMs;
   const events =
