@@ -11,7 +11,7 @@ it('damage uses up the margin but proves no shortage, and members without room s
   const given = (...problems: HealthProblem[]) => {
     const of = (member: string) => ({ problems: problems.filter((_, index) => cluster.members[index]!.id === member) });
     return canLose({
-      membership: { silentForMs: () => 0 },
+      membership: { isRecentlyHeard: () => true },
       topology: () => topology,
       stateOf: () => 'alive',
       health: { of },

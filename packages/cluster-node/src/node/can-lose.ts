@@ -39,16 +39,10 @@ type Counted = (ids: readonly string[]) => TopologyMember[];
 
 interface CanLoseParts {
   readonly health: { of(member: string): MemberHealth | undefined };
-  readonly membership: { silentForMs(member: string): number };
+  readonly membership: { isRecentlyHeard(member: string): boolean };
   readonly stateOf: StateOf;
   readonly topology: () => PlacedTopology;
 }
-
-/**
- * A member that is cut off doubts its own network first, and waits five times as long before it suspects the others. It
- * must not count on them for that long.
- */
-const maxSilenceMs = 10_000;
 
 export function canLose({ health, membership, stateOf, topology: current }: CanLoseParts): CanLose {
   const topology = current();
@@ -56,7 +50,7 @@ export function canLose({ health, membership, stateOf, topology: current }: CanL
   const aliveWithout = (...problems: HealthProblem[]): Counted => {
     const counts = ({ id }: TopologyMember): boolean =>
       stateOf(id) === 'alive' &&
-      membership.silentForMs(id) < maxSilenceMs &&
+      membership.isRecentlyHeard(id) &&
       !problems.some((problem) => health.of(id)?.problems.includes(problem));
     const counted = new Map(members.filter(counts).map((member) => [member.id, member]));
     return (ids) => ids.flatMap((id) => counted.get(id) ?? []);

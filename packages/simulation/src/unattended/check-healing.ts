@@ -95,8 +95,9 @@ function findUnfinishedRepair({ before, truth }: Removal): string | undefined {
   const isVacant = (member: string): boolean => before.member(member) === undefined;
   const isHealthy = (member: string): boolean => truth.healthyForMs(truth.nodeOf(member)) >= noticedAfterMs;
   const waiting = rangesOf(before).find(
-    ({ owners, goal }) =>
-      owners.some(isVacant) && [...owners, ...goal].every((each) => isVacant(each) || isHealthy(each)),
+    ({ owners, goal, step }) =>
+      owners.some(isVacant) &&
+      [...owners, ...goal, step?.from ?? ''].every((each) => isVacant(each) || isHealthy(each)),
   );
   return waiting && `${waiting.name} still lacks a copy that healthy members can make`;
 }

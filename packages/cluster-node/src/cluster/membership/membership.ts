@@ -43,6 +43,9 @@ const maxRoundTripMs = 5000;
  */
 const unheardForMs = 10_000;
 
+/** A member that is cut off suspects the others five times later. It must not promise for that long that they are there. */
+const maxSilenceMs = 10_000;
+
 export class Membership {
   /** Rises whenever {@link stateOf} may return another state for a member. */
   changes = 0;
@@ -56,6 +59,8 @@ export class Membership {
   readonly #silent = new Set<string>();
   /** The addresses of former members, which still get replies. */
   readonly #former = new Map<string, string>();
+  /** For members that were long silent: the heartbeat that another member then reported. It may be long past too. */
+  readonly #hearsay = new Map<string, GossipState>();
   #silenceEnds = Number.POSITIVE_INFINITY;
 
   constructor(parts: MembershipParts) {
@@ -87,6 +92,7 @@ export class Membership {
       this.#former.set(id, address);
       this.#check.giveUpOn(id);
       this.#answering.delete(id);
+      this.#hearsay.delete(id);
       this.#execute(this.#gossiper.forget(id));
     }
   }
@@ -122,6 +128,7 @@ export class Membership {
       this.#search.end(from);
     }
     const { changes } = this;
+    if (message.type !== 'gossip-syn') this.#noteHearsay(from, message.states);
     const effects = this.#gossiper.receive(from, message, clock.monotonicMs());
     if (announced !== undefined && !effects.some(({ type }) => type === 'refused')) this.#learnAddress(announced);
     this.#execute(effects, operationId);
@@ -197,10 +204,13 @@ export class Membership {
     return this.viewOf(member)?.liveness ?? (this.#silent.has(member) ? 'down' : 'unheard');
   }
 
-  /** The time since the member's heartbeat last rose. 0 for this member, and for one that has not been heard. */
-  silentForMs(member: string): number {
+  /** True if the member's heartbeat has certainly risen lately. Also true for this member, and for one that has not been heard. */
+  isRecentlyHeard(member: string): boolean {
     const view = member === this.#parts.self ? undefined : this.viewOf(member);
-    return view === undefined ? 0 : this.#parts.clock.monotonicMs() - view.lastHeardAt;
+    if (view === undefined) return true;
+    const reported = this.#hearsay.get(member);
+    const isHearsay = reported?.generation === view.generation && reported.heartbeat === view.heartbeat;
+    return !isHearsay && !this.#isLongSilent(view);
   }
 
   viewOf(member: string): MemberView | undefined {
@@ -220,6 +230,17 @@ export class Membership {
   /** Returns the address for frames to the member, or an empty string if it is unknown. */
   addressOf(member: string): string {
     return this.#search.guessFor(member) ?? (this.#parts.addresses.toDial(member) || (this.#former.get(member) ?? ''));
+  }
+
+  #isLongSilent({ lastHeardAt }: MemberView): boolean {
+    return this.#parts.clock.monotonicMs() - lastHeardAt >= maxSilenceMs;
+  }
+
+  #noteHearsay(from: string, states: readonly GossipState[]): void {
+    for (const state of states) {
+      const view = this.viewOf(state.id);
+      if (state.id !== from && view !== undefined && this.#isLongSilent(view)) this.#hearsay.set(state.id, state);
+    }
   }
 
   #giveUpOnUnheard(): void {

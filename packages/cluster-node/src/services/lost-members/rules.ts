@@ -142,7 +142,8 @@ function oneAtATime(_: Lost, { topology, isUp }: Situation): string | undefined 
     const keyspace = topology.keyspaceById(range.keyspaceId);
     const { owners = [], step } = topology.moveOf(range) ?? {};
     if (keyspace === undefined || !(owners.some(isVacant) || step?.kind === 'fill')) return false;
-    const needed = [...owners, ...topology.targetOwners(keyspace, range.partition)];
+    const sender = step?.from === undefined ? [] : [step.from];
+    const needed = [...owners, ...sender, ...topology.targetOwners(keyspace, range.partition)];
     return needed.every((member) => isVacant(member) || isUp(member));
   });
   return restoring.length === 0 ? undefined : `the missing copies of ${restoring.length} ranges are made first`;
