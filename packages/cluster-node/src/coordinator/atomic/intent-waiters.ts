@@ -40,7 +40,8 @@ const lookMs = 100;
 interface Waiter {
   readonly priority: Priority;
   readonly forwardedBy: string | undefined;
-  readonly deadline: Timer;
+  /** First checks whether its turn can come in time, and then ends it at its deadline. */
+  deadline: Timer;
   readonly retry: Retry;
 }
 
@@ -51,6 +52,8 @@ interface Line {
   intent: Intent;
   /** When that intent first blocked one, in monotonic milliseconds. */
   since: number;
+  /** How often the key has changed hands since the line began. */
+  turns: number;
   /** The oldest first. */
   readonly waiters: Waiter[];
   /** The number of woken requests that have not had their round yet. */
@@ -79,7 +82,13 @@ export class IntentWaiters {
     const line = this.#lineFor(plan.recordKey, intent);
     const { waiters } = line;
     const leftMs = Math.max(0, request.deadline - clock.monotonicMs());
-    const deadline = timers.set(leftMs, () => this.#leave(line, waiter, false));
+    const turnsBefore = line.turns;
+    const deadline = timers.set((2 * leftMs) / 3, () => {
+      // A client does not count the time at a busy node. It sends the request again, whose age gives it the same place.
+      const turns = line.turns - turnsBefore;
+      if (turns > 0 && waiters.indexOf(waiter) > turns / 4) return this.#leave(line, waiter, 'busy');
+      waiter.deadline = timers.set(leftMs / 3, () => this.#leave(line, waiter, 'deadline'));
+    });
     const waiter: Waiter = { priority, forwardedBy, deadline, retry };
     waiters.splice(waiters.findLastIndex((other) => comparePriorities(other.priority, priority) <= 0) + 1, 0, waiter);
     counters.intentWaits += 1;
@@ -101,15 +110,15 @@ export class IntentWaiters {
   dismiss(member: string): void {
     for (const line of [...this.#lines.values()]) {
       for (const waiter of line.waiters.filter(({ forwardedBy }) => forwardedBy === member))
-        this.#leave(line, waiter, true);
+        this.#leave(line, waiter, 'deadline');
     }
   }
 
-  #leave(line: Line, waiter: Waiter, isDismissed: boolean): void {
+  #leave(line: Line, waiter: Waiter, failure: 'deadline' | 'busy'): void {
     const index = line.waiters.indexOf(waiter);
     if (index < 0) return;
     this.#take(line, index, 1);
-    waiter.retry(isDismissed, () => undefined);
+    waiter.retry(failure, () => undefined);
   }
 
   #take(line: Line, start: number, count: number): Waiter[] {
@@ -128,9 +137,9 @@ export class IntentWaiters {
     if (known !== undefined) {
       return sameVersion(known.intent.attempt, intent.attempt)
         ? known
-        : Object.assign(known, { intent, since, busy: new Set() });
+        : Object.assign(known, { intent, since, turns: known.turns + 1, busy: new Set() });
     }
-    const line: Line = { recordKey, intent, since, waiters: [], trying: 0, busy: new Set() };
+    const line: Line = { recordKey, intent, since, turns: 0, waiters: [], trying: 0, busy: new Set() };
     this.#lines.set(name, line);
     this.#lookLater(line);
     return line;
@@ -157,7 +166,7 @@ export class IntentWaiters {
       // Requests may fail within the call, and a long line must not become a deep stack.
       void Promise.resolve().then(() => line.intent === freed && this.#wakeOldest(line));
     };
-    for (const { retry } of woken) retry(false, tried);
+    for (const { retry } of woken) retry(undefined, tried);
   }
 
   #lookLater(line: Line): void {

@@ -70,7 +70,14 @@ async function attemptChange(
   const answers = await holdAll(registers, { attempt, operation, primary: primary.key }, rest);
   const refusing = rest.filter((_, index) => answers[index]?.outcome === 'conflict');
   const others = rest.filter((part) => !refusing.includes(part)).map(({ key }) => key);
-  const drop = (at: Registers): Promise<boolean> => releaseAll(at, attempt, others);
+  // A release of a key that was never held would only fill the memory of a busy register.
+  const touched = rest.filter((part, index) => !refusing.includes(part) && answers[index]?.outcome !== 'unavailable');
+  const drop = (at: Registers): Promise<boolean> =>
+    releaseAll(
+      at,
+      attempt,
+      touched.map(({ key }) => key),
+    );
 
   const failure = answers.find((answer) => 'reason' in answer);
   if (failure !== undefined) {

@@ -60,10 +60,10 @@ export interface RegisterReading {
 export type Priority = Pick<Intent, 'operation' | 'attempt'>;
 
 /**
- * @param isDismissed true if the request must end, because the member that forwarded it seems dead
+ * @param failure present if the request must end: the member that forwarded it seems dead, or its turn would come too late
  * @param tried called when the request has had its round: with true if it waits for an intent again
  */
-export type Retry = (isDismissed: boolean, tried: (isBlocked: boolean) => void) => void;
+export type Retry = (failure: 'deadline' | 'busy' | undefined, tried: (isBlocked: boolean) => void) => void;
 
 /** Helps a request for a single key that has found the intent of an atomic change. See ../atomic. */
 export interface Intents {

@@ -157,3 +157,16 @@ it.each([
   await run(Promise.all([1, 2, 3].map((client) => ask(other, client, { to: seven, condition, wantsTurn: true }))));
   expect(sent.has('changes-waiting')).toBe(isTold);
 });
+
+it('a change whose turn would come too late is refused as busy before its deadline, and changes nothing', async () => {
+  await change(first, [add('key', 0), set('a', 'row')]);
+  const startedAt = now();
+  const changes = Array.from({ length: 100 }, (_, index) =>
+    beginChange(memberAt(index), [add('key', 1), set(`a${index}`, 'row')], { timeoutMs: 1000 }),
+  );
+  await until(() => changes.every(({ result }) => result !== undefined));
+  const ends = changes.map(({ result }) => (result?.outcome === 'unavailable' ? result.reason : result?.outcome));
+  expect(new Set(ends)).toEqual(new Set(['applied', 'busy']));
+  expect(now() - startedAt).toBeLessThan(1000);
+  expect(await get(first, 'key')).toBe(`${ends.filter((end) => end === 'applied').length}`);
+});

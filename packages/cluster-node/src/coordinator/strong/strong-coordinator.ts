@@ -280,9 +280,10 @@ export class StrongCoordinator {
       const isBlocked = !isEnded && intent !== undefined && mayWait;
       if (!isBlocked) end(failure, receipt);
       else {
-        atomic.wait(request, intent, priority, (isDismissed, onTried) => {
+        atomic.wait(request, intent, priority, (refusal, onTried) => {
           tried = onTried;
-          if (isDismissed || isEnded || clock.monotonicMs() >= request.deadline) done('deadline', receipt);
+          if (refusal !== undefined || isEnded || clock.monotonicMs() >= request.deadline)
+            done(refusal ?? 'deadline', receipt);
           else run();
         });
       }
