@@ -157,6 +157,8 @@ export class UnattendedRun {
     if (message.type !== 'topology-accept') return;
     const [before, after] = [this.#truth.topology, message.topology];
     if (after.epoch !== before.epoch + 1) return;
+    // The leader may act within the second in which a fault has ended.
+    this.#truth.observe();
     const hasData = (keyspaceId: number, partition: number): boolean =>
       this.histories
         .flatMap(({ writes }) => writes.filter(isAcknowledged))

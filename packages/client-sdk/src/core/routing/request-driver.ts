@@ -329,8 +329,10 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
 
   /** Time spent on busy nodes counts as time in a queue. */
   #countBusyTime(isBusy: boolean): void {
+    // A hedged attempt is still in flight, and may find a busy node too.
+    if (isBusy && this.#uncertain > 0) return;
     const now = this.#now();
-    if (isBusy && this.#uncertain === 0) this.call.waited(this.#busySince, now);
+    if (isBusy) this.call.waited(this.#busySince, now);
     this.#busySince = now;
   }
 
