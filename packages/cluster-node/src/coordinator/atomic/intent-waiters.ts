@@ -36,11 +36,13 @@ interface WaiterParts extends Uses<'clock' | 'counters' | 'timers'> {
  * dead coordinator. It is well below the time after which a member takes over a change that it has forwarded.
  */
 const lookMs = 100;
+/** In a line that moves, a request waits for this share of its time. The rest is for its answer to arrive in time. */
+const waitShare = 0.75;
 
 interface Waiter {
   readonly priority: Priority;
   readonly forwardedBy: string | undefined;
-  /** First checks whether its turn can come in time, and then ends it at its deadline. */
+  /** Ends the wait: early if the line moves, else at the deadline. */
   deadline: Timer;
   readonly retry: Retry;
 }
@@ -52,8 +54,6 @@ interface Line {
   intent: Intent;
   /** When that intent first blocked one, in monotonic milliseconds. */
   since: number;
-  /** How often the key has changed hands since the line began. */
-  turns: number;
   /** The oldest first. */
   readonly waiters: Waiter[];
   /** The number of woken requests that have not had their round yet. */
@@ -82,12 +82,10 @@ export class IntentWaiters {
     const line = this.#lineFor(plan.recordKey, intent);
     const { waiters } = line;
     const leftMs = Math.max(0, request.deadline - clock.monotonicMs());
-    const turnsBefore = line.turns;
-    const deadline = timers.set((2 * leftMs) / 3, () => {
+    const deadline = timers.set(waitShare * leftMs, () => {
       // A client does not count the time at a busy node. It sends the request again, whose age gives it the same place.
-      const turns = line.turns - turnsBefore;
-      if (turns > 0 && waiters.indexOf(waiter) > turns / 4) return this.#leave(line, waiter, 'busy');
-      waiter.deadline = timers.set(leftMs / 3, () => this.#leave(line, waiter, 'deadline'));
+      if (!sameVersion(line.intent.attempt, intent.attempt)) return this.#leave(line, waiter, 'busy');
+      waiter.deadline = timers.set((1 - waitShare) * leftMs, () => this.#leave(line, waiter, 'deadline'));
     });
     const waiter: Waiter = { priority, forwardedBy, deadline, retry };
     waiters.splice(waiters.findLastIndex((other) => comparePriorities(other.priority, priority) <= 0) + 1, 0, waiter);
@@ -137,9 +135,9 @@ export class IntentWaiters {
     if (known !== undefined) {
       return sameVersion(known.intent.attempt, intent.attempt)
         ? known
-        : Object.assign(known, { intent, since, turns: known.turns + 1, busy: new Set() });
+        : Object.assign(known, { intent, since, busy: new Set() });
     }
-    const line: Line = { recordKey, intent, since, turns: 0, waiters: [], trying: 0, busy: new Set() };
+    const line: Line = { recordKey, intent, since, waiters: [], trying: 0, busy: new Set() };
     this.#lines.set(name, line);
     this.#lookLater(line);
     return line;
