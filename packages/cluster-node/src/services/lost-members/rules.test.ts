@@ -1,4 +1,4 @@
-import type { TopologyState } from '@kv/wire';
+import { type TopologyState, vacant } from '@kv/wire';
 import { describe, expect, it } from 'vitest';
 import { firstTopology } from '../../cluster/topology/first-topology.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
@@ -52,6 +52,24 @@ describe('the rules of healing', () => {
   it('do not count an owner that has damaged data', () => {
     expect(judge(clusterOn('abcd'), [4], [1]).rules).toEqual(['too-few-owners']);
     expect(judge(clusterOn('abcdef', 5), [6], [1]).rules).toEqual([undefined]);
+  });
+
+  it('do not wait for a vacant place whose range waits for the lost member to hand a copy over', () => {
+    const removed = judge(clusterOn('abcdefgh', 5), [8]).remove();
+    const { elastic } = removed;
+    const range = elastic!.moving[0]!;
+    const topology = new RingTopology(removed);
+    const goal = topology.targetOwners(removed.keyspaces[0]!, range.partition);
+    const from = removed.members.findIndex(({ id }, index) => !goal.includes(id) && !range.owners.includes(index));
+    const step = {
+      kind: 'relieve',
+      phase: 'handing-over',
+      since: removed.epoch,
+      from,
+      to: range.owners.find((owner) => owner !== vacant)!,
+    } as const;
+    const waiting = { ...removed, elastic: { ...elastic!, moving: [{ ...range, step }] } };
+    expect(judge(waiting, [from + 1]).rules).toEqual([undefined]);
   });
 
   it('keep the second machine while copies of the first one are restored', () => {
