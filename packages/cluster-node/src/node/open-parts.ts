@@ -9,7 +9,7 @@ import { type ExpiryClock, storageClock } from '../cluster/clocks/certain-time.t
 import { forgetGenerations, type GivenAddresses } from '../cluster/membership/address-book.ts';
 import { checkSame, raiseGeneration, readIdentity } from '../cluster/membership/identity.ts';
 import { forgetOthers } from '../cluster/membership/incarnations.ts';
-import { hasLeft } from '../cluster/membership/membership.ts';
+import { hasLeft } from '../cluster/membership/stop-errors.ts';
 import { checkTopologyConfig, type TopologyConfig } from '../cluster/topology/topology-config.ts';
 import { loadTopology } from '../cluster/topology/topology-store.ts';
 import { forgetJournalIds } from '../replica/changes/journals.ts';

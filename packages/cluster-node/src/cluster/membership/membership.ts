@@ -8,7 +8,7 @@
  * Peers reply to the address that they know, so a member that has moved announces its address unasked.
  */
 import { type GossipEffect, Gossiper, type GossipMessage, type MemberView } from '@kv/gossip';
-import type { GossipAck, GossipAck2, GossipState, GossipSyn, IncarnationReport, TopologyState } from '@kv/wire';
+import type { GossipAck, GossipAck2, GossipState, GossipSyn, IncarnationReport } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { ClusterNodeError } from '../../base/errors.ts';
 import type { MemberState } from '../../base/member-state.ts';
@@ -16,12 +16,13 @@ import type { PeerRequests } from '../calls/peer-requests.ts';
 import type { MemberClocks } from '../clocks/member-clocks.ts';
 import type { Health } from '../health/health.ts';
 import { hasSteppedBack } from '../health/member-health.ts';
-import { isVacant, mayRejoin } from '../topology/places.ts';
+import { isVacant } from '../topology/places.ts';
 import type { PlacedTopology, Topology } from '../topology/topology.ts';
 import type { AddressBook } from './address-book.ts';
 import type { Incarnations } from './incarnations.ts';
 import { MemberSearch } from './member-search.ts';
 import { StartCheck } from './start-check.ts';
+import { folderBehind, hasLeft, wasRemoved } from './stop-errors.ts';
 
 interface MembershipParts
   extends Uses<'clock' | 'counters' | 'fatal' | 'faults' | 'identity' | 'log' | 'options' | 'random' | 'self'> {
@@ -59,8 +60,8 @@ export class Membership {
   readonly #silent = new Set<string>();
   /** The addresses of former members, which still get replies. */
   readonly #former = new Map<string, string>();
-  /** For members that were long silent: the heartbeat that another member then reported. It may be long past too. */
-  readonly #hearsay = new Map<string, GossipState>();
+  /** Members that were unknown or long silent, and have not answered since. A heartbeat may be long past when it arrives. */
+  readonly #hearsay = new Set<string>();
   #silenceEnds = Number.POSITIVE_INFINITY;
 
   constructor(parts: MembershipParts) {
@@ -122,13 +123,13 @@ export class Membership {
     const announced = message.type === 'gossip-syn' ? undefined : message.states.find(({ id }) => id === from);
     if (announced !== undefined && !this.#allows(announced)) return;
     if (message.type === 'gossip-syn') this.#search.gossipRequested(from);
+    else this.#noteHearsay(message.states, message.type === 'gossip-ack' ? from : undefined);
     if (message.type === 'gossip-ack') {
       peers.receiveReply(from, operationId, message);
       this.#answering.add(from);
       this.#search.end(from);
     }
     const { changes } = this;
-    if (message.type !== 'gossip-syn') this.#noteHearsay(from, message.states);
     const effects = this.#gossiper.receive(from, message, clock.monotonicMs());
     if (announced !== undefined && !effects.some(({ type }) => type === 'refused')) this.#learnAddress(announced);
     this.#execute(effects, operationId);
@@ -207,10 +208,7 @@ export class Membership {
   /** True if the member's heartbeat has certainly risen lately. Also true for this member, and for one that has not been heard. */
   isRecentlyHeard(member: string): boolean {
     const view = member === this.#parts.self ? undefined : this.viewOf(member);
-    if (view === undefined) return true;
-    const reported = this.#hearsay.get(member);
-    const isHearsay = reported?.generation === view.generation && reported.heartbeat === view.heartbeat;
-    return !isHearsay && !this.#isLongSilent(view);
+    return view === undefined || !(this.#hearsay.has(member) || this.#isLongSilent(view));
   }
 
   viewOf(member: string): MemberView | undefined {
@@ -236,10 +234,15 @@ export class Membership {
     return this.#parts.clock.monotonicMs() - lastHeardAt >= maxSilenceMs;
   }
 
-  #noteHearsay(from: string, states: readonly GossipState[]): void {
-    for (const state of states) {
-      const view = this.viewOf(state.id);
-      if (state.id !== from && view !== undefined && this.#isLongSilent(view)) this.#hearsay.set(state.id, state);
+  /** @param answering the member whose answer has brought the states */
+  #noteHearsay(states: readonly GossipState[], answering: string | undefined): void {
+    const { self, topology } = this.#parts;
+    for (const { id } of states) {
+      if (id === self || this.#hearsay.has(id) || topology().member(id) === undefined) continue;
+      const view = this.viewOf(id);
+      if (view !== undefined && !this.#isLongSilent(view)) continue;
+      this.#hearsay.add(id);
+      if (id !== answering) this.#greet(id);
     }
   }
 
@@ -359,8 +362,10 @@ export class Membership {
     const mayLackAddress = addresses.hasMoved || this.#search.guessFor(to) !== undefined;
     if (!this.#answering.delete(to) && mayLackAddress) this.#announceAddress(to);
     const sentAt = clock.monotonicMs();
-    const answered = ({ wallMs }: GossipAck): void =>
+    const answered = ({ wallMs }: GossipAck): void => {
+      this.#hearsay.delete(to);
       clocks.offsets.heard({ member: to, sentAt, receivedAt: clock.monotonicMs(), wallMs });
+    };
     const deadline = sentAt + maxRoundTripMs;
     peers.ask({ to, keyspaceId: 0, message, deadline, answered, failed: () => undefined });
   }
@@ -375,24 +380,3 @@ export class Membership {
 }
 
 const suspicion: Readonly<Record<MemberState, number>> = { alive: 0, unheard: 1, suspect: 2, down: 3 };
-
-export function hasLeft(self: string, state: TopologyState): ClusterNodeError {
-  if (mayRejoin(state, self)) return wasRemoved(self, state);
-  return new ClusterNodeError(
-    'LEFT',
-    `member ${self} has left the cluster, or was declared lost: delete its folder, unless the cluster lacks data that it had`,
-  );
-}
-
-function wasRemoved(self: string, { members }: TopologyState): ClusterNodeError {
-  const rejoinAt = members.flatMap(({ id, address }) => (id === self ? [] : address));
-  return new ClusterNodeError('LEFT', `the cluster has removed member ${self}, because it stayed down`, { rejoinAt });
-}
-
-function folderBehind(proof: string): ClusterNodeError {
-  return new ClusterNodeError(
-    'GENERATION_BEHIND',
-    `${proof}: the folder was emptied or replaced by an older copy, so writes that the member acknowledged are missing. Put ` +
-      'the original folder back; until then the other members go on without this one',
-  );
-}

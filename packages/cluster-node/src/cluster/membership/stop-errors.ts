@@ -1,0 +1,25 @@
+/** The errors with which a member stops, because the others no longer accept it or its folder. */
+import type { TopologyState } from '@kv/wire';
+import { ClusterNodeError } from '../../base/errors.ts';
+import { mayRejoin } from '../topology/places.ts';
+
+export function hasLeft(self: string, state: TopologyState): ClusterNodeError {
+  if (mayRejoin(state, self)) return wasRemoved(self, state);
+  return new ClusterNodeError(
+    'LEFT',
+    `member ${self} has left the cluster, or was declared lost: delete its folder, unless the cluster lacks data that it had`,
+  );
+}
+
+export function wasRemoved(self: string, { members }: TopologyState): ClusterNodeError {
+  const rejoinAt = members.flatMap(({ id, address }) => (id === self ? [] : address));
+  return new ClusterNodeError('LEFT', `the cluster has removed member ${self}, because it stayed down`, { rejoinAt });
+}
+
+export function folderBehind(proof: string): ClusterNodeError {
+  return new ClusterNodeError(
+    'GENERATION_BEHIND',
+    `${proof}: the folder was emptied or replaced by an older copy, so writes that the member acknowledged are missing. Put ` +
+      'the original folder back; until then the other members go on without this one',
+  );
+}
