@@ -1,5 +1,5 @@
 /** Names that only the packages of this workspace use. They may change in any release. */
-export type { AbsenceReply } from './messages/healing.ts';
+export { type AbsenceReply, maxDamagedRanges } from './messages/healing.ts';
 export type { HealthProblem, HealthReport } from './messages/health.ts';
 export type { Tenant } from './frames/frame.ts';
 export { type DiskRoom, maxMeasuredRanges, type RoomReport } from './messages/room.ts';

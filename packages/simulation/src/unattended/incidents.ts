@@ -149,8 +149,9 @@ export class Incidents {
     const { cluster, truth } = this.#dependencies;
     const { members, elastic } = truth.topology.state;
     const { rotten } = this;
+    // A member that has just come back may still be removed, because the others have not heard from it yet.
     const isLost = (node: SimulatedNode): boolean =>
-      node.isOut || rotten.includes(node) || truth.unhealthyForMs(node) > healAfterMs / 2;
+      node.isOut || rotten.includes(node) || truth.missedForMs(node) > healAfterMs / 2;
     const nodes = [...cluster.allNodes.values()].filter(({ config }) => members.some(({ id }) => id === config.nodeId));
     const missing = (elastic?.moving ?? []).map((range) => {
       const { owners = [], step } = truth.topology.moveOf(range) ?? {};

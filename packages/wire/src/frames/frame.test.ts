@@ -345,7 +345,10 @@ describe('the frozen bytes', () => {
     [{ type: 'room-lacking', free: 1, kept: 2 }, '0000000000000001 0000000000000002'],
     [{ type: 'scaling-told', acts: true, members: 5, rule: 'ab', because: 'c' }, '01 0005 0002 6162 0001 63'],
     [{ type: 'absence-query', members: [] }, '00000000'],
-    [{ type: 'absence-reply', dueInMs: 2, hasDamage: true }, '01 0000000000000002 01'],
+    [
+      { type: 'absence-reply', dueInMs: 2, damaged: [{ partition: 3, keyspaceId: 4 }] },
+      '01 0000000000000002 01 00000001 0003 00000004',
+    ],
     [{ type: 'healing-verdict', members: [], rule: 'ab', because: 'c' }, '00000000 0002 6162 0001 63'],
     [{ type: 'activity-request', samples: true }, '01'],
   ])('of $type', (message, bytes) => {

@@ -3,7 +3,7 @@ import { text } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
 import { uuid } from '../layout/fields.ts';
 import type { Layout } from '../layout/layout.ts';
-import { boolean, quantity, u64 } from '../layout/scalars.ts';
+import { quantity, u16, u32, u64 } from '../layout/scalars.ts';
 
 export interface HealingPart {
   /** No member is removed before this time, in milliseconds since 1970. 0 if no maintenance is announced. */
@@ -32,9 +32,16 @@ export interface AbsenceReply {
   readonly type: 'absence-reply';
   /** When the sender will have missed them all for long enough; 0 if it has. Absent if it does not count the time. */
   readonly dueInMs?: number;
-  /** True if the sender has lost keys of a range that one of them owns too. */
-  readonly hasDamage: boolean;
+  /** The ranges in which the sender has lost keys, and that one of them owns too. Absent if there are too many. */
+  readonly damaged?: readonly DamagedRange[];
 }
+
+interface DamagedRange {
+  readonly partition: number;
+  readonly keyspaceId: number;
+}
+
+export const maxDamagedRanges = 1024;
 
 /** The leader tells the others why it has not removed these members. */
 export interface HealingVerdict {
@@ -62,9 +69,10 @@ export const healingPart: Layout<HealingPart> = struct<HealingPart>({
 });
 
 const members = list(uuid, 1024);
+const damaged = list(struct<DamagedRange>({ partition: u16, keyspaceId: u32 }), maxDamagedRanges);
 
 export const healingMessages: MessageLayouts<HealingMessage> = {
   'absence-query': [160, { members }],
-  'absence-reply': [161, { dueInMs: optional(u64), hasDamage: boolean }],
+  'absence-reply': [161, { dueInMs: optional(u64), damaged: optional(damaged) }],
   'healing-verdict': [162, { members, rule: text(64), because: text(1024) }],
 };

@@ -529,7 +529,10 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
   }),
   ...scalingMessages,
   'absence-query': record({ type: fc.constant('absence-query'), members: fc.array(uuid, few) }),
-  'absence-reply': record({ type: fc.constant('absence-reply'), hasDamage: fc.boolean() }, { dueInMs: u32 }),
+  'absence-reply': record(
+    { type: fc.constant('absence-reply') },
+    { dueInMs: u32, damaged: fc.array(record({ partition: u16, keyspaceId: u32 }), few) },
+  ),
   'healing-verdict': record({
     type: fc.constant('healing-verdict'),
     members: fc.array(uuid, few),

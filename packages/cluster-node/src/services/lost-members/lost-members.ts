@@ -12,11 +12,12 @@
  */
 import { majority } from '@kv/quorum';
 import { features, type TopologyState } from '@kv/wire';
-import type { AbsenceReply } from '@kv/wire/internal';
+import { type AbsenceReply, maxDamagedRanges } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
 import type { StateOf } from '../../base/member-state.ts';
 import type { Clock } from '../../base/ports.ts';
+import { numberOfRange, type Range } from '../../base/range.ts';
 import type { Handlers } from '../../cluster/calls/handler.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
@@ -145,7 +146,7 @@ export class LostMembers implements Service {
     return {
       topology,
       isUp: (member) => this.#parts.stateOf(member) === 'alive' && (answers?.has(member) ?? true),
-      hasDamage: (member) => answers?.get(member)?.hasDamage === true,
+      hasDamage: (member, range) => reportsDamage(answers?.get(member), range),
     };
   }
 
@@ -198,8 +199,12 @@ export class LostMembers implements Service {
     const missedMs = (id: string): number =>
       (stateOf(id) === 'alive' ? undefined : this.#absences.missedForMs(id)) ?? Number.NEGATIVE_INFINITY;
     const dueInMs = Math.ceil(Math.max(0, ...members.map((id) => options.removeDownAfterMs - missedMs(id))));
-    const hasDamage = losses.ranges.some((range) => ownersIn(topology(), range).some((id) => members.includes(id)));
-    return { type: 'absence-reply', ...(Number.isFinite(dueInMs) && { dueInMs }), hasDamage };
+    const damaged = losses.ranges.filter((range) => ownersIn(topology(), range).some((id) => members.includes(id)));
+    return {
+      type: 'absence-reply',
+      ...(Number.isFinite(dueInMs) && { dueInMs }),
+      ...(damaged.length <= maxDamagedRanges && { damaged }),
+    };
   }
 
   #noteVerdict(members: readonly string[], hold: Hold): void {
@@ -287,6 +292,12 @@ export class LostMembers implements Service {
   #agree(next: (current: TopologyState) => TopologyState): Promise<TopologyChangeResult> {
     return new Promise((done) => this.#parts.agree(next, agreeWithinMs, done));
   }
+}
+
+/** A member with more damaged ranges than a reply can list counts as damaged in all of them. */
+function reportsDamage(answer: AbsenceReply | undefined, range: Range): boolean {
+  if (answer === undefined) return false;
+  return answer.damaged?.some((each) => numberOfRange(each) === numberOfRange(range)) ?? true;
 }
 
 function withoutLost(state: TopologyState, lost: Lost): TopologyState {

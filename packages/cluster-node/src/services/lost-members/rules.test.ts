@@ -21,12 +21,13 @@ function clusterOn(hosts: string, replicas = 3): TopologyState {
   });
 }
 
-function judge(state: TopologyState, down: number[], damaged: number[] = []) {
+function judge(state: TopologyState, down: number[], damaged: number[] = [], partitionOf?: (id: string) => number) {
   const isUp = (id: string) => !down.map(idOf).includes(id);
   const situation = {
     topology: new RingTopology(state),
     isUp,
-    hasDamage: (id: string) => damaged.map(idOf).includes(id),
+    hasDamage: (id: string, { partition }: { partition: number }) =>
+      damaged.map(idOf).includes(id) && partition === (partitionOf?.(id) ?? partition),
   };
   const machines = byMachine(
     state,
@@ -52,6 +53,13 @@ describe('the rules of healing', () => {
   it('do not count an owner that has damaged data', () => {
     expect(judge(clusterOn('abcd'), [4], [1]).rules).toEqual(['too-few-owners']);
     expect(judge(clusterOn('abcdef', 5), [6], [1]).rules).toEqual([undefined]);
+  });
+
+  it('count damage only in the range that has it', () => {
+    const state = clusterOn('abcde', 5);
+    expect(judge(state, [5], [1, 2], () => 7).rules).toEqual(['too-few-owners']);
+    // The next rule applies: the removal only waits for a fifth server.
+    expect(judge(state, [5], [1, 2], (id) => (id === idOf(1) ? 7 : 8)).rules).toEqual(['too-few-members']);
   });
 
   it('do not wait for a vacant place whose range waits for the lost member to hand a copy over', () => {

@@ -4,6 +4,7 @@
  */
 import { majority } from '@kv/quorum';
 import type { TopologyMember, TopologyState } from '@kv/wire';
+import type { Range } from '../../base/range.ts';
 import { centresOf } from '../../cluster/topology/data-centres.ts';
 import { dataCentreOf, rackOf } from '../../cluster/topology/failure-domains.ts';
 import { machinesOf } from '../../cluster/topology/machines.ts';
@@ -19,8 +20,8 @@ export interface Situation {
   readonly topology: PlacedTopology;
   /** True if the member answers. */
   readonly isUp: (member: string) => boolean;
-  /** True if the member has lost keys that it shares with the lost members. */
-  readonly hasDamage: (member: string) => boolean;
+  /** True if the member has lost keys of the range. Only ranges of the lost members are asked for. */
+  readonly hasDamage: (member: string, range: Range) => boolean;
 }
 
 /** Why members that are down are still members. */
@@ -104,15 +105,16 @@ function liveOwners(lost: Lost, { topology, isUp, hasDamage }: Situation): strin
     for (let partition = 0; partition < partitions; partition += 1) {
       if (!lost.some(({ id }) => topology.holds(id, keyspace, partition))) continue;
       const owners = topology.owners(keyspace, partition);
-      const { step } = topology.moveOf({ partition, keyspaceId: keyspace.id }) ?? {};
+      const range = { partition, keyspaceId: keyspace.id };
+      const { step } = topology.moveOf(range) ?? {};
       // The copy of a place that is being handed over is still with its sender.
       const holders = owners.flatMap((owner) =>
         hasWholeCopy(owner, topology, keyspace, partition) ? owner : (step?.from ?? []),
       );
       const live = holders.filter(isUp);
-      const whole = live.filter((owner) => !hasDamage(owner));
+      const whole = live.filter((owner) => !hasDamage(owner, range));
       if (whole.length >= majority(owners.length)) continue;
-      const damaged = live.find(hasDamage);
+      const damaged = live.find((owner) => hasDamage(owner, range));
       const damage = damaged === undefined ? '' : `, and ${topology.member(damaged)?.name} has damaged data`;
       const found = `${live.length} of the ${owners.length} copies of some keys of keyspace ${keyspace.name} answer`;
       return `only ${found}${damage}: acknowledged writes could be lost`;
