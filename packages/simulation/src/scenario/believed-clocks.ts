@@ -1,6 +1,9 @@
 /**
  * Tracks which wall clocks a node may have used recently. A node with a wrong clock uses it only until it has heard a
  * majority of right ones. So a wrong clock counts only while its node may be unable to correct it.
+ *
+ * A read of siblings uses no later time than the latest clock that its node has heard. So with siblings, a wrong clock
+ * also counts while some node has heard it and no right one.
  */
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { WallClock } from '../world/kernel/wall-clock.ts';
@@ -14,10 +17,17 @@ export class BelievedClocks {
   readonly #world: World;
   readonly #cluster: Pick<SimulatedCluster, 'nodes' | 'allNodes'>;
   readonly #wrong: ReadonlySet<string>;
-  /** The last virtual time at which each node with a wrong clock may have been unable to correct it. */
+  readonly #hasSiblings: boolean;
+  /** The last virtual time at which a node may have used each wrong clock. */
   readonly #doubtfulAt = new Map<string, number>();
 
-  constructor(world: World, cluster: Pick<SimulatedCluster, 'nodes' | 'allNodes'>, wrong: ReadonlySet<string>) {
+  constructor(
+    world: World,
+    cluster: Pick<SimulatedCluster, 'nodes' | 'allNodes'>,
+    wrong: ReadonlySet<string>,
+    hasSiblings: boolean,
+  ) {
+    this.#hasSiblings = hasSiblings;
     this.#world = world;
     this.#cluster = cluster;
     this.#wrong = wrong;
@@ -42,13 +52,17 @@ export class BelievedClocks {
   #look(): void {
     const { nodes } = this.#cluster;
     const right = [...nodes].filter(([name]) => !this.#wrong.has(name)).map(([, { config }]) => config.nodeId);
+    const heardAlone = [...(this.#hasSiblings && this.#wrong.size > 0 ? nodes.values() : [])]
+      .map(({ node }) => node?.clockOffsets.map(({ member }) => member) ?? [])
+      .filter((heard) => !heard.some((member) => right.includes(member)))
+      .flat();
     for (const name of this.#wrong) {
       const wrong = nodes.get(name);
       if (wrong === undefined) continue;
       const members = wrong.node?.topology.state.members.length ?? nodes.size;
       const offsets = wrong.node?.clockOffsets ?? [];
       const known = offsets.filter(({ member, errorMs }) => right.includes(member) && errorMs <= clockErrorMs).length;
-      if (known <= members / 2) this.#doubtfulAt.set(name, this.#world.now);
+      if (known <= members / 2 || heardAlone.includes(wrong.config.nodeId)) this.#doubtfulAt.set(name, this.#world.now);
     }
   }
 }

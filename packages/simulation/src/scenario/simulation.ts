@@ -163,7 +163,8 @@ export class Simulation {
     const setsClocks = faults && needsTime && without?.has('clock-jump') !== true;
     const clockFaults = random.fork('wrong-clocks');
     const wrong = setsClocks ? drawWrongClocks(clockFaults, first) : new Set<string>();
-    this.#believed = new BelievedClocks(this.world, this.#cluster, wrong);
+    const hasSiblings = options.keyspaces.some(({ conflict }) => conflict === 'siblings');
+    this.#believed = new BelievedClocks(this.world, this.#cluster, wrong, hasSiblings);
     // With an even number of copies, a read may have returned a value that only one replica held.
     const areOdd = options.keyspaces.every(({ replicas }) => replicas % 2 === 1);
     this.#risks = { wrongClocks: wrong, mayLoseOne: areOdd && wrong.size === 0 && toleratesLoss(options) };
