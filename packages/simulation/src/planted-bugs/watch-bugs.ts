@@ -113,8 +113,12 @@ export const forgetsDepartures: PlantedBug = {
       const real = topology();
       const { elastic } = real.state;
       const state = elastic === undefined ? real.state : { ...real.state, elastic: { ...elastic, former: [] } };
+      // A cursor that names an unknown member causes a reset too, so former members must seem known.
+      const member = (id: string): ReturnType<typeof real.member> =>
+        real.member(id) ?? (elastic?.former.includes(id) === true ? state.members[0] : undefined);
       return new Proxy(real, {
         get(target, name) {
+          if (name === 'member') return member;
           const field: unknown = name === 'state' ? state : Reflect.get(target, name);
           return typeof field === 'function' ? (field.bind(target) as unknown) : field;
         },
