@@ -122,7 +122,13 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
       ({ at, until }, deathAt) => until - at < 3000 && at > deathAt + 12_000 && until < deathAt + 25_000,
     ),
   ],
-  'purges-by-age': [purges, ownersMissWrites],
+  'purges-by-age': [
+    purges,
+    has('partition', 'one-way-cut'),
+    // Neither a hint nor a repair then brings the tombstone to the owner that missed it.
+    (drawn) => drawn.options.cluster.hintMaxAgeMs <= 3000 && !repairs(drawn),
+    keyspace('eventual', ({ deleteShare, keys, replicas }) => deleteShare > 0 && keys > 5 && replicas > 1),
+  ],
   'removes-at-once': [hasSpareNodes(3, 1), incident('death', () => true)],
   'removes-many': [
     hasSpareNodes(5, 2),
