@@ -15,7 +15,7 @@ export interface MemberLoad {
   readonly diskLoad?: number | undefined;
   /** The fraction of its requests that it refuses because it is busy. Default 0. */
   readonly refused?: number | undefined;
-  /** What a decision calls this member. */
+  /** The name of this member in decisions. */
   readonly name?: string | undefined;
 }
 

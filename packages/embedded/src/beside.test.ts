@@ -1,4 +1,4 @@
-/** What works beside an application that has a folder open: `backup` and `serve`. */
+/** Tests `backup` and `serve` while an application has the folder open. */
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';

@@ -28,7 +28,7 @@ export interface MemberFile {
 export interface FetchedFile {
   /** The local path of the file. */
   readonly path: string;
-  /** Of the local file, which may be encrypted. In hexadecimal digits. */
+  /** The hash of the local file, which may be encrypted, in hexadecimal digits. */
   readonly sha256: string;
 }
 

@@ -8,7 +8,7 @@ import { emptiest, fullest } from '../scaling/places.ts';
 import { CommandError } from '../terminal/command-error.ts';
 import type { Scale, StatefulSet, Volume } from './stateful-set.ts';
 
-/** What a poll has found of one StatefulSet. */
+/** The state of one StatefulSet at the last poll. */
 export interface Pods {
   readonly set: string;
   readonly replicas: number;

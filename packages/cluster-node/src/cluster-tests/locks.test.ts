@@ -1,4 +1,4 @@
-/** What nodes do for locks: a lock never ends before its holder expects it. */
+/** Tests that a lock never ends before its holder expects it. */
 import { setImmediate } from 'node:timers/promises';
 import { clockIn } from '@kv/wire';
 import { lockContentType } from '@kv/wire/internal';

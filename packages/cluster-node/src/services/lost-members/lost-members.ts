@@ -50,7 +50,7 @@ interface LostMembersParts extends Uses<'clock' | 'log' | 'options' | 'ready' | 
 export interface HealingStatus {
   /** The answering member's option `removeDownAfterMs`. Absent if it only advises. */
   readonly afterMs?: number;
-  /** The rest of the announced maintenance. Absent if there is none. */
+  /** The time until the announced maintenance ends. Absent outside maintenance. */
   readonly maintenanceMs?: number;
   /** The members that are down, and the rule that keeps each of them in the cluster. */
   readonly members: readonly (Hold & { readonly name: string; readonly downForMs: number })[];
