@@ -4,6 +4,9 @@ import * as jsonParser from 'jsonc-eslint-parser';
 import { layers } from './tools/workspace/lint/layers.mjs';
 import { onlyImports } from './tools/workspace/lint/only-imports.mjs';
 
+/** The kinds of project that every program may import. */
+const libraries = ['layer:core', 'layer:protocol', 'layer:member', 'layer:host', 'layer:client'];
+
 /** Each row names a kind of project, and the kinds that it may import. A project without a tag may import nothing. */
 const depConstraints = [
   { sourceTag: 'layer:core', onlyDependOnLibsWithTags: [] },
@@ -12,57 +15,17 @@ const depConstraints = [
   { sourceTag: 'layer:client', onlyDependOnLibsWithTags: ['pkg:wire', 'pkg:hash-ring', 'pkg:quorum'] },
   { sourceTag: 'layer:member', onlyDependOnLibsWithTags: ['layer:core', 'layer:protocol'] },
   { sourceTag: 'layer:host', onlyDependOnLibsWithTags: ['layer:core', 'layer:member'] },
-  {
-    sourceTag: 'layer:embedded',
-    // `serve` uses the fronts of a node.
-    onlyDependOnLibsWithTags: [
-      'layer:core',
-      'layer:protocol',
-      'layer:member',
-      'layer:host',
-      'layer:client',
-      'pkg:node',
-    ],
-  },
+  // `serve` uses the fronts of a node.
+  { sourceTag: 'layer:embedded', onlyDependOnLibsWithTags: [...libraries, 'pkg:node'] },
   {
     sourceTag: 'layer:simulation',
     onlyDependOnLibsWithTags: ['layer:core', 'layer:protocol', 'layer:member', 'layer:client'],
   },
-  {
-    sourceTag: 'layer:app',
-    onlyDependOnLibsWithTags: [
-      'layer:front',
-      'layer:core',
-      'layer:protocol',
-      'layer:member',
-      'layer:host',
-      'layer:client',
-    ],
-  },
-  {
-    sourceTag: 'layer:command',
-    onlyDependOnLibsWithTags: [
-      'layer:core',
-      'layer:protocol',
-      'layer:member',
-      'layer:client',
-      'layer:host',
-      'layer:app',
-      'pkg:local-cluster',
-    ],
-  },
+  { sourceTag: 'layer:app', onlyDependOnLibsWithTags: [...libraries, 'layer:front'] },
+  { sourceTag: 'layer:command', onlyDependOnLibsWithTags: [...libraries, 'layer:app', 'pkg:local-cluster'] },
   {
     sourceTag: 'layer:outside',
-    onlyDependOnLibsWithTags: [
-      'layer:core',
-      'layer:protocol',
-      'layer:member',
-      'layer:host',
-      'layer:client',
-      'layer:embedded',
-      'layer:simulation',
-      'layer:outside',
-    ],
+    onlyDependOnLibsWithTags: [...libraries, 'layer:embedded', 'layer:simulation', 'layer:outside'],
   },
 ];
 
@@ -95,6 +58,7 @@ const layersOf = {
     'web',
     'node',
   ],
+  'packages/local-cluster': ['cluster', 'try-it', 'commands'],
   'packages/lsm-storage': ['core', 'contract', 'node', 'level'],
   'packages/cluster-node': ['base', 'cluster', 'replica', 'coordinator', 'services', 'node'],
   'packages/gossip': ['messages', 'api', 'detection', 'members'],
@@ -114,7 +78,7 @@ const layersOf = {
     'planted-bugs',
     'cli',
   ],
-  'packages/wire': ['bytes', 'layout', 'ids', 'messages', 'records', 'frames', 'connection'],
+  'packages/wire': ['bytes', 'layout', 'ids', 'messages', 'records', 'frames', 'connection', 'watch'],
 };
 
 /** Every module of Node, those included that are known only by their `node:` name. */

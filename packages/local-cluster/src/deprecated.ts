@@ -1,6 +1,6 @@
 /** Exports of earlier releases that have moved to `@kv/admin-client`. */
 import * as admin from '@kv/admin-client';
-import { asLocalClusterError } from './errors.ts';
+import { asLocalClusterError } from './cluster/errors.ts';
 
 /** @deprecated Import it from `@kv/admin-client`. */
 export const askToLeave: typeof admin.askToLeave = (...args) => admin.askToLeave(...args).catch(asLocalClusterError);

@@ -12,17 +12,17 @@
  * @packageDocumentation
  */
 export { askNode, type Credentials, type MemberStatus, requestNode } from '@kv/admin-client';
-export { type Bounds, CommandLines, type Launcher, shellWord } from './command-lines.ts';
+export { type Bounds, CommandLines, type Launcher, shellWord } from './cluster/command-lines.ts';
 export { askToLeave, askToRecover, fetchOutlook, parseStatus } from './deprecated.ts';
-export { LocalClusterError, type LocalClusterErrorCode } from './errors.ts';
-export { clusterLimits } from './limits.ts';
-export { type LaunchedNode, LocalCluster, type LocalClusterOptions } from './local-cluster.ts';
-export type { LocalNode } from './local-node.ts';
-export { nodeCommand, type NodeCommandOptions } from './node-command.ts';
-export type { NodeExit, NodeLaunch } from './node-process.ts';
-export { openLocalNode } from './open-node.ts';
-export { findFreePorts } from './ports.ts';
-export { identify, type ProcessIdentity } from './process-identity.ts';
-export { formatMembers, startCommand, type StartCommandOptions } from './start-command.ts';
-export { alignTable, type Terminal } from './terminal.ts';
-export type { TryItNode, TryItState } from './try-it-controls.ts';
+export { LocalClusterError, type LocalClusterErrorCode } from './cluster/errors.ts';
+export { clusterLimits } from './cluster/limits.ts';
+export { type LaunchedNode, LocalCluster, type LocalClusterOptions } from './cluster/local-cluster.ts';
+export type { LocalNode } from './cluster/local-node.ts';
+export { nodeCommand } from './commands/node-command.ts';
+export type { NodeExit, NodeLaunch } from './cluster/node-process.ts';
+export { type NodeCommandOptions, openLocalNode } from './cluster/open-node.ts';
+export { findFreePorts } from './cluster/ports.ts';
+export { identify, type ProcessIdentity } from './cluster/process-identity.ts';
+export { formatMembers, startCommand, type StartCommandOptions } from './commands/start-command.ts';
+export { alignTable, type Terminal } from './commands/terminal.ts';
+export type { TryItNode, TryItState } from './try-it/controls.ts';

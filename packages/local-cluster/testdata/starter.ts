@@ -1,6 +1,6 @@
 /** The start command as a process of its own, for tests that kill it: `node --import tsx starter.ts DATA PROGRAM`. */
-import { startCommand } from '../src/start-command.ts';
-import type { Terminal } from '../src/terminal.ts';
+import { startCommand } from '../src/commands/start-command.ts';
+import type { Terminal } from '../src/commands/terminal.ts';
 
 const [data = '', program = ''] = process.argv.slice(2);
 const terminal: Terminal = {

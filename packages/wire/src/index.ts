@@ -20,10 +20,10 @@ export {
   negotiate,
   type Offer,
 } from './connection/negotiate.ts';
-export { ChangesFollower } from './connection/changes-follower.ts';
+export { ChangesFollower } from './watch/changes-follower.ts';
 export { highestOperationId, OpenRequests } from './connection/open-requests.ts';
 export { Outbox, type OutboxSocket } from './connection/outbox.ts';
-export { nameOfBytes, type Subscriber, Subscription } from './connection/subscription.ts';
+export { nameOfBytes, type Subscriber, Subscription } from './watch/subscription.ts';
 export { maxWebSocketMessageBytes, webSocketMessages, webSocketPath } from './connection/web-socket.ts';
 export { FrameCutter, type TakeFrame } from './frames/frame-cutter.ts';
 export { FrameDecoder } from './frames/frame-decoder.ts';
@@ -145,7 +145,7 @@ export type {
   JournalReply,
   ReplicaReadMany,
   KeyspaceJournal,
-} from './messages/changes.ts';
+} from './messages/prefix-watch.ts';
 export { type ChangesCursor, decodeChangesCursor, encodeChangesCursor } from './messages/changes-cursor.ts';
 export type {
   CopiedEntry,

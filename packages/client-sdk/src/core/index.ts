@@ -55,7 +55,7 @@ export type { SchemaInput, SchemaIssue, SchemaOutput, SchemaResult, StandardSche
 export type { Stored } from './values/stored.ts';
 export { type ConnectOptions, splitAddress } from './transport/target.ts';
 export type { TlsOptions } from './transport/tls-options.ts';
-export type { Change, ChangesOptions } from './operations/changes.ts';
+export type { Change, ChangesOptions } from './operations/prefix-watch.ts';
 export type { WatchOptions } from './operations/watch.ts';
 export type { TouchOptions } from './operations/touch.ts';
 export type { Span, SpanAttributes, Tracer } from './telemetry/tracing.ts';

@@ -7,7 +7,7 @@ import { list, optional, struct } from '../layout/composites.ts';
 import { uuid } from '../layout/fields.ts';
 import { u32, u64 } from '../layout/scalars.ts';
 import { versionedRecord } from '../layout/versioned.ts';
-import type { JournalPosition } from './changes.ts';
+import type { JournalPosition } from './prefix-watch.ts';
 import { withChecksum, withoutChecksum } from './scan-cursor.ts';
 
 export interface MemberPosition extends JournalPosition {

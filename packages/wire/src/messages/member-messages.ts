@@ -2,7 +2,7 @@
 import type { MessageLayouts } from '../layout/composites.ts';
 import { type ActivityMessage, activityMessages } from './activity.ts';
 import { type AtomicStepMessage, atomicStepMessages } from './atomic.ts';
-import { type JournalMessage, journalMessages } from './changes.ts';
+import { type JournalMessage, journalMessages } from './prefix-watch.ts';
 import { type GossipMessage, gossipMessages } from './gossip.ts';
 import { type HealingMessage, healingMessages } from './healing.ts';
 import { healthMessages, type HealthReport } from './health.ts';

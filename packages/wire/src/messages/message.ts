@@ -7,7 +7,7 @@ import { type Codec, partsOf } from '../layout/straight.ts';
 import { type Refusal, requestMessages, type Traced } from './any-request.ts';
 import { type AtomicMessage, atomicMessages } from './atomic.ts';
 import { type Change, changeMessages, type ChangeReply } from './change.ts';
-import { type ChangesMessage, changesMessages } from './changes.ts';
+import { type ChangesMessage, changesMessages } from './prefix-watch.ts';
 import { type ClientMessage, clientMessages } from './client.ts';
 import { type Hello, helloMessages } from './hello.ts';
 import { type ChangeKeyspace, keyspaceMessages } from './keyspace-change.ts';

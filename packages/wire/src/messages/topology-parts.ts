@@ -12,7 +12,7 @@ import { list, struct } from '../layout/composites.ts';
 import { checkEnd, type Layout } from '../layout/layout.ts';
 import { u32, u48, u64 } from '../layout/scalars.ts';
 import { accessEntries, type AccessEntry } from './access.ts';
-import { type KeyspaceJournal, keyspaceJournals } from './changes.ts';
+import { type KeyspaceJournal, keyspaceJournals } from './prefix-watch.ts';
 import { type Elastic, elastic } from './elastic.ts';
 import { type HealingPart, healingPart } from './healing.ts';
 

@@ -10,7 +10,7 @@ import {
   settleAll,
   writeAll,
 } from '../operations/batch.ts';
-import { type Change, type ChangesOptions, changesOf } from '../operations/changes.ts';
+import { type Change, type ChangesOptions, changesOf } from '../operations/prefix-watch.ts';
 import { type Entry, EntryReader, type WatchedEntry } from '../operations/entry-reader.ts';
 import { fetchedPage } from '../operations/fetched-page.ts';
 import { increment, type IncrementOptions } from '../operations/increment.ts';

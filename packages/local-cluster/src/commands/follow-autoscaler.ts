@@ -1,7 +1,7 @@
 /** Starts nodes, or has them leave, until there are as many as the cluster wants: `GET /v1/cluster/autoscaler`. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { askNode } from '@kv/admin-client';
-import type { LocalCluster } from './local-cluster.ts';
+import type { LocalCluster } from '../cluster/local-cluster.ts';
 import type { Terminal } from './terminal.ts';
 
 interface Scaling {

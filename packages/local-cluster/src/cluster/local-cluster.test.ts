@@ -18,7 +18,7 @@ import { openLocalNode } from './open-node.ts';
 import { findFreePorts } from './ports.ts';
 import { identify } from './process-identity.ts';
 
-const program = fileURLToPath(new URL('../testdata/fake-node.mjs', import.meta.url));
+const program = fileURLToPath(new URL('../../testdata/fake-node.mjs', import.meta.url));
 
 let data: string;
 const clusters: LocalCluster[] = [];

@@ -2,21 +2,10 @@
  * `npm run node -- 2`: runs one node of the cluster in a data folder, in the foreground, until it is told to stop. The next number
  * after the last is a new node, which joins.
  */
-import type { Launcher } from './command-lines.ts';
-import { LocalClusterError } from './errors.ts';
-import { describeExit } from './node-process.ts';
-import { openOrAddNode } from './open-node.ts';
+import { LocalClusterError } from '../cluster/errors.ts';
+import { describeExit } from '../cluster/node-process.ts';
+import { type NodeCommandOptions, openOrAddNode } from '../cluster/open-node.ts';
 import type { Terminal } from './terminal.ts';
-
-export interface NodeCommandOptions {
-  /** 1 for the first. */
-  readonly number: number;
-  readonly data: string;
-  /** Starts a new member in place of the one with this number, whose folder is gone. */
-  readonly replace?: boolean;
-  readonly program?: string;
-  readonly launcher?: Launcher;
-}
 
 /** Returns the exit code: 0 after a requested stop, 1 if the node cannot start or ends by itself. */
 export async function nodeCommand(options: NodeCommandOptions, terminal: Terminal): Promise<number> {

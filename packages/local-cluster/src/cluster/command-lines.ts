@@ -5,7 +5,7 @@
 import { fileURLToPath } from 'node:url';
 
 /** The default data folder of `npm start`. */
-export const defaultDataFolder: string = fileURLToPath(new URL('../../../.data', import.meta.url));
+export const defaultDataFolder: string = fileURLToPath(new URL('../../../../.data', import.meta.url));
 
 /** How the user starts a cluster and a node: by the npm scripts of a checkout, or by the installed command `kv`. */
 export interface Launcher {

@@ -1,8 +1,8 @@
 /** What the buttons of "Try it" do to a local cluster. */
-import { LocalClusterError } from './errors.ts';
-import type { LocalCluster } from './local-cluster.ts';
-import type { LocalNode } from './local-node.ts';
-import { DemoLoad, type LoadState } from './try-it-load.ts';
+import { LocalClusterError } from '../cluster/errors.ts';
+import type { LocalCluster } from '../cluster/local-cluster.ts';
+import type { LocalNode } from '../cluster/local-node.ts';
+import { DemoLoad, type LoadState } from './load.ts';
 
 export interface TryItState {
   readonly nodes: readonly TryItNode[];

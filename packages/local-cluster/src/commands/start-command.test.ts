@@ -4,14 +4,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { Bounds } from './command-lines.ts';
+import type { Bounds } from '../cluster/command-lines.ts';
 import { nodeCommand } from './node-command.ts';
-import { identify } from './process-identity.ts';
+import { identify } from '../cluster/process-identity.ts';
 import { formatMembers, startCommand } from './start-command.ts';
 import type { Terminal } from './terminal.ts';
 
-const program = fileURLToPath(new URL('../testdata/fake-node.mjs', import.meta.url));
-const starter = fileURLToPath(new URL('../testdata/starter.ts', import.meta.url));
+const program = fileURLToPath(new URL('../../testdata/fake-node.mjs', import.meta.url));
+const starter = fileURLToPath(new URL('../../testdata/starter.ts', import.meta.url));
 
 let data: string;
 

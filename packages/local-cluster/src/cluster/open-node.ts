@@ -3,14 +3,24 @@ import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { fetchStatus, type MemberStatus } from '@kv/admin-client';
 import { type LocalMember, numberOf } from '@kv/member-host';
+import type { Launcher } from './command-lines.ts';
 import { DataFolder } from './data-folder.ts';
 import { LocalClusterError } from './errors.ts';
 import { clusterLimits } from './limits.ts';
 import { LocalNode } from './local-node.ts';
-import type { NodeCommandOptions } from './node-command.ts';
 import type { NodeLaunch } from './node-process.ts';
 import { isFree } from './ports.ts';
 import { readTopology } from './topology-file.ts';
+
+export interface NodeCommandOptions {
+  /** 1 for the first. */
+  readonly number: number;
+  readonly data: string;
+  /** Starts a new member in place of the one with this number, whose folder is gone. */
+  readonly replace?: boolean;
+  readonly program?: string;
+  readonly launcher?: Launcher;
+}
 
 /** Opens an existing node at the address that it had in the cluster's latest start. Throws `UNKNOWN_NODE`. */
 export function openLocalNode(options: NodeCommandOptions): LocalNode {
@@ -121,7 +131,7 @@ function folderOf({ data, launcher }: NodeCommandOptions): DataFolder {
 
 /** The node's main script: the given one, or the one in `KV_NODE_PROGRAM`, or the one built in this workspace. Throws `PROGRAM_MISSING`. */
 export function findNodeProgram(program: string | undefined): string {
-  const built = fileURLToPath(new URL('../../../apps/node/dist/main.js', import.meta.url));
+  const built = fileURLToPath(new URL('../../../../apps/node/dist/main.js', import.meta.url));
   const path = program ?? process.env['KV_NODE_PROGRAM'] ?? built;
   if (existsSync(path)) return path;
   throw new LocalClusterError(

@@ -5,7 +5,7 @@
  * about their keys. A cursor has no room for these keys, so it has only the first deadline. A follower that continues from it reports a
  * `reset` at that time, and learns all deadlines from the listing.
  */
-import type { Changes, ChangesReply } from '../messages/changes.ts';
+import type { Changes, ChangesReply } from '../messages/prefix-watch.ts';
 import type { KeyState } from '../messages/watch.ts';
 import { Deadlines } from './deadlines.ts';
 

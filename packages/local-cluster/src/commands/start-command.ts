@@ -1,12 +1,12 @@
 /** `npm start` and `kv start`: starts a local cluster, reports when it is ready, and watches it until it is stopped. */
 import type { MemberStatus } from '@kv/admin-client';
-import { type Bounds, formatBounds } from './command-lines.ts';
-import { LocalClusterError } from './errors.ts';
+import { type Bounds, formatBounds } from '../cluster/command-lines.ts';
+import { LocalClusterError } from '../cluster/errors.ts';
 import { followAutoscaler } from './follow-autoscaler.ts';
-import { LocalCluster, type LocalClusterOptions } from './local-cluster.ts';
-import { describeExit } from './node-process.ts';
+import { LocalCluster, type LocalClusterOptions } from '../cluster/local-cluster.ts';
+import { describeExit } from '../cluster/node-process.ts';
 import { alignTable, type Terminal } from './terminal.ts';
-import { TryItServer } from './try-it-server.ts';
+import { TryItServer } from '../try-it/server.ts';
 import { watchNodes } from './watch-nodes.ts';
 
 export interface StartCommandOptions

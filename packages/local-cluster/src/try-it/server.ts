@@ -5,9 +5,9 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { LocalCluster } from './local-cluster.ts';
-import { Controls } from './try-it-controls.ts';
-import { relay, relayedHeaders } from './try-it-relay.ts';
+import type { LocalCluster } from '../cluster/local-cluster.ts';
+import { Controls } from './controls.ts';
+import { relay, relayedHeaders } from './relay.ts';
 
 export class TryItServer {
   readonly origin: string;

@@ -3,9 +3,9 @@
  * which has joined or left, also through another process.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import type { LocalCluster } from './local-cluster.ts';
-import type { LocalNode } from './local-node.ts';
-import { describeExit } from './node-process.ts';
+import type { LocalCluster } from '../cluster/local-cluster.ts';
+import type { LocalNode } from '../cluster/local-node.ts';
+import { describeExit } from '../cluster/node-process.ts';
 import type { Terminal } from './terminal.ts';
 
 /** The polling interval. The exit of our own child is noticed at once. */

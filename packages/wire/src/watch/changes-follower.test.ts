@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { ChangesReply } from '../messages/changes.ts';
+import type { ChangesReply } from '../messages/prefix-watch.ts';
 import type { KeyState } from '../messages/watch.ts';
 import { ChangesFollower } from './changes-follower.ts';
 
