@@ -74,6 +74,17 @@ it('each line of a table with any flaws is accounted for exactly once', async ()
   await fc.assert(property, runs);
 });
 
+it.each([
+  ['the header', ',"\nID,a\n",id\n', [2, 3]],
+  ['a header with rows below it', 'id\t"size\n1\t3\n2\t5"\n3\t7\n', [2, 3]],
+  ['a repeated header', 'id,a\n1,x\nid,a,"b\n2,y"\n', [3, 4]],
+  ['an empty row', 'id,a\n"\n",\n', [2, 3]],
+])('names the lines that quotes join to %s', async (_, input, skipped) => {
+  const notes = new RecordedNotes();
+  await entriesIn(input, { fileName: 'table.csv' }, 1, notes);
+  expect(notes.skipped).toEqual(skipped);
+});
+
 it('each line of JSON Lines with any flaws is accounted for exactly once', async () => {
   const line = fc.constantFrom(
     '{"id":1}',
@@ -109,7 +120,7 @@ class RecordedNotes extends Notes {
 
   override add(code: Note['code'], line: number): void {
     if (code === 'title') this.titleLines += 1;
-    if (['title', 'empty', 'repeated-header'].includes(code)) this.skipped.push(line);
+    if (['title', 'joined-header', 'empty', 'repeated-header'].includes(code)) this.skipped.push(line);
   }
 }
 

@@ -3,6 +3,7 @@
 const meanings = {
   title: 'the line is above the header, and is skipped',
   empty: 'the line is empty, and is skipped',
+  'joined-header': 'quotes join the line to the header, so it is part of a column name and not a record',
   'repeated-header': 'the row is another header: it is skipped, and names the columns below it',
   'end-mark': 'the line marks the end of the data, and is skipped',
   expired: 'the deadline has passed, and the record is skipped',

@@ -1,7 +1,7 @@
 /** Reads the rows of a table. Each becomes a JSON object with the names of the header, and every field stays text. */
 import { BadLine, type Place } from '../entries/bad-line.ts';
 import { type ImportEntry, type KeyFields, orBadLine, recordEntry } from '../entries/import-entry.ts';
-import type { Notes } from '../entries/notes.ts';
+import type { Note, Notes } from '../entries/notes.ts';
 import { countLineEnds, lineEnd, Lines, type RecordReader, type TextRecord } from '../text/lines.ts';
 import type { Lookahead } from '../text/lookahead.ts';
 import type { QuoteFlaw } from './csv.ts';
@@ -55,7 +55,7 @@ export class TableRows implements RecordReader<ImportEntry> {
     this.#lines = new Lines(maxRowMib, dialect.quotes?.(), line);
     this.#headerLine = options.columns === undefined ? line : undefined;
     this.#titleLength = offset;
-    for (let above = 1; above < line; above += 1) notes.add('title', above);
+    this.#skip('title', { line: 1, lastLine: line - 1 });
     this.#columns = new Columns(columnNames(cells, line, notes), options);
   }
 
@@ -65,7 +65,12 @@ export class TableRows implements RecordReader<ImportEntry> {
     for (const row of this.#lines.read(text)) {
       if (row instanceof BadLine) yield row;
       else if (row.line !== this.#headerLine) yield* this.#entriesIn(row);
+      else this.#skip('joined-header', { line: row.line + 1, lastLine: row.lastLine ?? row.line });
     }
+  }
+
+  #skip(code: Note['code'], { line, lastLine = line }: Place): void {
+    for (let skipped = line; skipped <= lastLine; skipped += 1) this.#notes.add(code, skipped);
   }
 
   *#entriesIn(row: TextRecord): Generator<ImportEntry | BadLine> {
@@ -108,9 +113,9 @@ export class TableRows implements RecordReader<ImportEntry> {
   /** Returns no entry for a row that is skipped. */
   #entryOf(cells: readonly Cell[], place: Place): (ImportEntry | BadLine)[] {
     const { line } = place;
-    if (cells.every(isBlank)) this.#notes.add('empty', line);
+    if (cells.every(isBlank)) this.#skip('empty', place);
     else if (this.#columns.isHeader(cells)) {
-      this.#notes.add('repeated-header', line);
+      this.#skip('repeated-header', place);
       this.#columns = new Columns(columnNames(cells.map(trimmed), line, this.#notes), this.#options);
     } else return [orBadLine(() => this.#columns.entryOf(cells, place, this.#notes))];
     return [];
