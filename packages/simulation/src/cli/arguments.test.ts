@@ -1,3 +1,4 @@
+import { availableParallelism } from 'node:os';
 import { describe, expect, it } from 'vitest';
 import { parseArguments, usage, UsageError } from './arguments.ts';
 
@@ -8,7 +9,8 @@ describe('parseArguments', () => {
       seed: expect.any(Number) as number,
       count: 50,
       json: false,
-      jobs: 2,
+      jobs: Math.max(2, availableParallelism()),
+      bugSearch: true,
       without: [],
     };
     expect(parseArguments([])).toEqual({ ...defaults, bug: undefined, trace: undefined, members: [] });
@@ -18,6 +20,10 @@ describe('parseArguments', () => {
   it('takes what a replay command says', () => {
     const args = parseArguments('--scenario mixed --seed 77 --count 1 --json --without loss,crash'.split(' '));
     expect(args).toMatchObject({ scenario: 'mixed', seed: 77, count: 1, json: true, without: ['loss', 'crash'] });
+  });
+
+  it('turns the search for planted bugs off', () => {
+    expect(parseArguments(['--no-bug-search'])?.bugSearch).toBe(false);
   });
 
   it.each([

@@ -1,5 +1,6 @@
 /** Parses the command line. Each usage error is one sentence. */
 import { randomInt } from 'node:crypto';
+import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { plantedBug, plantedBugs } from '../planted-bugs/all-planted-bugs.ts';
 import { type PlannedKind, plannedKinds } from '../scenario/fault-plan.ts';
@@ -14,6 +15,8 @@ export interface SimulateArguments {
   readonly json: boolean;
   /** Worker processes. */
   readonly jobs: number;
+  /** False if the campaign ends after its seeds, without a search for the planted bugs. */
+  readonly bugSearch: boolean;
   /** A bug to plant into every run. */
   readonly bug: string | undefined;
   readonly without: readonly PlannedKind[];
@@ -23,13 +26,16 @@ export interface SimulateArguments {
   readonly members: readonly number[];
 }
 
+const maxJobs = 256;
+
 export const usage: string = `npm run simulate -- [options]
 
   --scenario NAME   ${scenarioNames.join(', ')} (default mixed)
   --seed N          the first seed (default: a new one each time, which is printed)
   --count M         how many seeds, one after the other (default 50); with 1, planted bugs are not sought
   --json            print the report as JSON
-  --jobs J          worker processes, at least 2: the two runs of a seed are two processes (default 2)
+  --jobs J          worker processes, at least 2 (default: one for each core)
+  --no-bug-search   run only the seeds, and do not search for the planted bugs
   --without KINDS   leave faults out, for example loss,crash
   --bug NAME        run with this bug planted: ${plantedBugs.map(({ name }) => name).join(', ')}
   --trace FILE      write down everything that happens in a single seed
@@ -55,12 +61,14 @@ export function parseArguments(args: readonly string[]): SimulateArguments | und
     throw new UsageError(`--bug must be one of ${plantedBugs.map(({ name }) => name).join(', ')}, got ${bug}`);
   }
   if (trace !== undefined && count !== 1) throw new UsageError('--trace writes down one seed: add --count 1');
+  const jobs = count === 1 ? 2 : Math.min(maxJobs, Math.max(2, availableParallelism()));
   return {
     scenario,
     count,
     seed: integer('--seed', values.seed ?? String(randomInt(2 ** 31)), 0, 2 ** 48),
     json: values.json === true,
-    jobs: integer('--jobs', values.jobs ?? '2', 2, 256),
+    jobs: integer('--jobs', values.jobs ?? String(jobs), 2, maxJobs),
+    bugSearch: values['no-bug-search'] !== true,
     without: (values.without ?? '')
       .split(',')
       .filter(Boolean)
@@ -79,7 +87,7 @@ function parse(args: readonly string[]) {
   const boolean = { type: 'boolean' } as const;
   const numbers = { seed: string, count: string, jobs: string };
   const names = { scenario: string, without: string, bug: string, trace: string, members: string };
-  const options = { ...numbers, ...names, json: boolean, help: boolean };
+  const options = { ...numbers, ...names, json: boolean, 'no-bug-search': boolean, help: boolean };
   try {
     return parseArgs({ args: [...args], options, strict: true, allowPositionals: false }).values;
   } catch (error) {

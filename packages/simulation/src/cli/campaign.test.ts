@@ -19,6 +19,7 @@ const args: SimulateArguments = {
   count: 4,
   json: true,
   jobs: 2,
+  bugSearch: true,
   without: [],
   bug: undefined,
   trace: undefined,
@@ -68,21 +69,19 @@ const bugsFoundAt = (seed: number) => (task: SeedTask) =>
   resultOf(task, { violations: task.bug !== undefined && task.seed >= seed ? [violation] : [] });
 
 describe('runCampaign', () => {
-  it('runs every seed once in each of two processes', async () => {
-    const { list, tasks } = runners(bugsFoundAt(10));
-    await campaign(args, list);
-    for (const noted of tasks) {
-      const seeds = noted.filter(({ bug }) => bug === undefined).map(({ seed }) => seed);
-      expect(seeds.filter((seed) => seed < args.seed + args.count)).toEqual([10, 11, 12, 13]);
-    }
+  it('runs every seed, and repeats every tenth and every failing seed in another process', async () => {
+    const { list, tasks } = runners((task) => resultOf(task, { violations: task.seed === 13 ? [violation] : [] }));
+    const { results } = await campaign({ ...args, count: 21, bugSearch: false }, list);
+    const [first = [], second = []] = tasks.map((noted) => noted.map(({ seed }) => seed));
+    expect(results.map(({ seed }) => seed)).toEqual(Array.from({ length: 21 }, (_, index) => 10 + index));
+    expect(new Set(first.filter((seed) => second.includes(seed)))).toEqual(new Set([10, 13, 20, 30]));
+    expect(tasks.flat()).toHaveLength(25);
   });
 
   it('names the seeds whose two runs were not the same', async () => {
-    const uneven = (task: SeedTask, runner: number) =>
-      resultOf(task, { hash: task.seed === 12 ? `of runner ${runner}` : 'same', ...bugsFound(task) });
-    const bugsFound = ({ bug }: SeedTask) => (bug === undefined ? {} : { violations: [violation] });
-    const report = makeReport(await campaign(args, runners(uneven).list));
-    expect(report).toMatchObject({ hashMismatches: 1, mismatches: [12] });
+    const uneven = (task: SeedTask, runner: number) => resultOf(task, { hash: task.seed === 20 ? `${runner}` : 'same' });
+    const report = makeReport(await campaign({ ...args, count: 21, bugSearch: false }, runners(uneven).list));
+    expect(report).toMatchObject({ hashMismatches: 1, mismatches: [20] });
     expect(isClean(report)).toBe(false);
   });
 

@@ -1,4 +1,4 @@
-/** Runs every seed twice, in two processes, and then searches for the planted bugs from the same first seed. */
+/** Runs the seeds, repeats some in a second process, and then searches for the planted bugs from the same first seed. */
 import { bugsWithin } from '../planted-bugs/all-planted-bugs.ts';
 import { promisingSeeds } from '../planted-bugs/promising-seeds.ts';
 import type { BugSearch, CampaignResults } from '../report.ts';
@@ -15,14 +15,16 @@ export const bugSeedLimit = 200;
 /** The number of failing seeds that are reduced to the faults that they need. */
 const reducedSeeds = 3;
 
+/** One seed in this many runs twice. A source of chance in the product shows in nearly every seed, so a sample finds it. */
+const repeatEvery = 10;
+
 /** Runs tasks one at a time in its own process. */
 export interface TaskRunner {
   run(task: SeedTask): Promise<SeedResult>;
 }
 
 export interface CampaignEvents {
-  /** One seed was run twice. */
-  seedDone(result: SeedResult, mismatch: boolean): void;
+  seedDone(result: SeedResult): void;
   /** One run with a planted bug has ended. */
   bugRunDone(name: string, seedsSoFar: number): void;
 }
@@ -38,30 +40,39 @@ export async function runCampaign(
   seedsFor: SeedsFor = promisingSeeds,
 ): Promise<CampaignResults> {
   const { scenario } = args;
-  const results: SeedResult[] = [];
-  const mismatches: number[] = [];
-  const seeds = Array.from({ length: args.count }, (_, index) => args.seed + index);
-  await Promise.all(
-    seeds.map(async (seed, index) => {
-      const [result, again] = await Promise.all(
-        [0, 1].map((turn) => runnerAt(runners, index + turn).run(taskOf(args, seed))),
-      );
-      if (result === undefined || again === undefined) throw new TypeError('a seed is run twice');
-      const mismatch = result.hash !== again.hash;
-      if (mismatch) mismatches.push(seed);
-      results.push(result);
-      events.seedDone(result, mismatch);
-    }),
-  );
-  results.sort((a, b) => a.seed - b.seed);
-  mismatches.sort((a, b) => a - b);
-  const seeksBugs = args.count > 1 && args.bug === undefined;
+  const { results, mismatches } = await runSeeds(args, runners, events);
+  const seeksBugs = args.bugSearch && args.count > 1 && args.bug === undefined;
   const { bugs, failed } = seeksBugs
     ? await seekBugs(args, { results, seedsFor }, runners, events)
     : { bugs: [], failed: [] };
   results.push(...failed);
   const reductions = await reduceFailures(args, results, runnerAt(runners, 0));
   return { scenario, without: args.without, bug: args.bug, results, mismatches, reductions, bugs };
+}
+
+/** A second process repeats a sample of the seeds, which includes the first, and every seed that fails. */
+async function runSeeds(
+  args: SimulateArguments,
+  runners: readonly TaskRunner[],
+  events: CampaignEvents,
+): Promise<{ readonly results: SeedResult[]; readonly mismatches: number[] }> {
+  const results: SeedResult[] = [];
+  const mismatches: number[] = [];
+  const left = Array.from({ length: args.count }, (_, index) => args.seed + index).values();
+  const takeSeeds = async (runner: TaskRunner, other: TaskRunner): Promise<void> => {
+    for (const seed of left) {
+      const task = taskOf(args, seed);
+      const isSample = (seed - args.seed) % repeatEvery === 0;
+      const [result, sample] = await Promise.all([runner.run(task), isSample ? other.run(task) : undefined]);
+      results.push(result);
+      events.seedDone(result);
+      const again = sample ?? (result.violations.length > 0 ? await other.run(task) : undefined);
+      if (again !== undefined && again.hash !== result.hash) mismatches.push(seed);
+    }
+  };
+  // Two loops feed each runner, so that it has work while one of them waits for a repeat.
+  await Promise.all([...runners, ...runners].map((runner, index) => takeSeeds(runner, runnerAt(runners, index + 1))));
+  return { results: results.sort((a, b) => a.seed - b.seed), mismatches: mismatches.sort((a, b) => a - b) };
 }
 
 async function reduceFailures(
