@@ -10,6 +10,9 @@ interface QueuedTask {
   readonly reject: (error: Error) => void;
 }
 
+/** A run makes much short-lived garbage, and the other workers need the other cores. */
+const fewCollections = ['--min-semi-space-size=32', '--max-semi-space-size=32', '--single-threaded-gc'];
+
 /** Runs tasks one at a time in its own process. */
 export class Worker {
   readonly #process: ChildProcess;
@@ -18,8 +21,9 @@ export class Worker {
   #exited: Error | undefined;
 
   constructor() {
+    const execArgv = [...process.execArgv, ...fewCollections];
     const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
-    this.#process = fork(fileURLToPath(new URL(`./worker.${extension}`, import.meta.url)));
+    this.#process = fork(fileURLToPath(new URL(`./worker.${extension}`, import.meta.url)), { execArgv });
     this.#process.on('message', (result: SeedResult) => this.#finished(result));
     this.#process.on('exit', (code, signal) => this.#died(new Error(`a worker exited with ${signal ?? code}`)));
   }
