@@ -31,6 +31,8 @@ import { VirtualJobs } from './virtual-jobs.ts';
 export interface Replacements {
   fileSystem?(fileSystem: FileSystem): FileSystem;
   strategies?(defaults: Strategies): Strategies;
+  /** Changes the frame of a client's request before the node reads it. */
+  clientRequest?(frame: Uint8Array, node: ClusterNode): Uint8Array;
   /** Treats every start as the node's first. */
   readonly alwaysCreates?: boolean;
 }
@@ -209,7 +211,7 @@ export class SimulatedNode {
             network.send(endpoint, from, greeting, frame);
             left();
           };
-          node.serve(asked, reply, client);
+          node.serve(this.config.replacements.clientRequest?.(asked, node) ?? asked, reply, client);
         }
       },
       linkLost: (address) => {

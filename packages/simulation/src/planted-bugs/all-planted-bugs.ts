@@ -3,6 +3,7 @@ import * as atomic from './atomic-bugs.ts';
 import * as eventual from './eventual-bugs.ts';
 import * as healing from './healing-bugs.ts';
 import * as membership from './membership-bugs.ts';
+import * as mixed from './mixed-bugs.ts';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 import { type ScenarioName, scenarios } from '../scenario/scenarios.ts';
 import * as siblings from './sibling-bugs.ts';
@@ -20,6 +21,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...showing('strong-watch', strongWatch),
   ...showing('siblings', siblings),
   ...showing('strong', strong),
+  ...showing('mixed', mixed),
   ...showing('membership', membership),
   ...showing('atomic', atomic),
   ...showing('unattended', healing),
@@ -38,7 +40,7 @@ export function bugsWithin(scenario: ScenarioName): readonly PlantedBug[] {
   const { keyspaces } = scenarios[scenario];
   const hasOwnBugs = ['watch', 'strong-watch', 'membership', 'atomic', 'unattended'].includes(scenario);
   if (hasOwnBugs) return plantedBugs.filter(({ within }) => within === scenario);
-  return plantedBugs.filter(({ within }) => within === undefined || keyspaces.some((kind) => kind === within));
+  return plantedBugs.filter(({ within }) => within === undefined || [scenario, ...keyspaces].includes(within));
 }
 
 export function plantedBug(name: string | undefined): PlantedBug | undefined {

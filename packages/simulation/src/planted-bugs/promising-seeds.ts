@@ -12,7 +12,7 @@ import type { UnattendedRun } from '../unattended/unattended-run.ts';
 
 /** The settings and faults of a seed. */
 type Drawn = Pick<Simulation, 'options' | 'plan'> &
-  Partial<Pick<Simulation, 'copiesMove' | 'focus'> & Pick<UnattendedRun, 'incidents'>>;
+  Partial<Pick<Simulation, 'copiesMove' | 'focus' | 'hasRenames'> & Pick<UnattendedRun, 'incidents'>>;
 type Condition = (drawn: Drawn) => boolean;
 
 const has =
@@ -57,6 +57,11 @@ const keysAreBusy: Condition = ({ focus }) => focus === 'kills';
 const hasOneCopy = keyspace('eventual', ({ replicas, keys }) => replicas === 1 && keys > 5);
 const trimsSoon = keyspace('eventual', ({ changesKeptMs = 0 }) => changesKeptMs <= 2000);
 const hasThreeCopies = keyspace('strong', ({ replicas }) => replicas === 3);
+/** A node restarts with a clock that is behind, at the moment at which another goes down. */
+const restartsUncorrected: Condition = ({ plan }) => {
+  const times = plan.flatMap(({ kind, at }) => (kind === 'restart' ? at : []));
+  return new Set(times).size < times.length;
+};
 
 const incident =
   (kind: Incident['kind'], isSo: (incident: Incident, all: readonly Incident[]) => boolean): Condition =>
@@ -110,6 +115,7 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
     ),
   ],
   'keeps-first-deadline': [keyspace('eventual', ({ ttlShare }) => ttlShare > 0.5), ownersMissWrites],
+  'locks-by-unsure-clock': [restartsUncorrected, ({ options }) => options.leaps.length === 0],
   'no-directory-sync': [losesPower],
   'no-repair-before-answer': [keyspace('eventual', usesMajorities), ownersMissWrites, framesOvertake],
   'no-sync-before-ack': [losesPower],
@@ -120,6 +126,13 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
     deathWith(
       'outage',
       ({ at, until }, deathAt) => until - at < 3000 && at > deathAt + 12_000 && until < deathAt + 25_000,
+    ),
+  ],
+  'overlooks-deletions': [
+    (drawn) => !purges(drawn),
+    keyspace(
+      'strong',
+      (each) => each.absentSinceShare !== undefined && each.deleteShare > 0 && (each.conditionShare ?? 0) > 0,
     ),
   ],
   'purges-by-age': [
@@ -142,6 +155,7 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   ],
   'removes-rack': [hasSpareNodes(3, 3), incident('outage', (each) => isLong(each) && hitsRack(each))],
   'repairs-backwards': [repairs, staysWhole, ownersMissWrites],
+  'serves-earlier-names': [({ hasRenames }) => hasRenames === true],
   'skips-purged-deletions': [
     ({ options }) => purgesTombstones(options.cluster.purge) && !needsLeaps(options.cluster.purge),
     keyspace(

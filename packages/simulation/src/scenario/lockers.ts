@@ -41,7 +41,7 @@ export class Lockers {
     // The error of the clocks must be small against the time to live.
     this.#ttlMs = Math.ceil(dependencies.random.logBetween(1000, 5000)) + 10 * options.clockSpreadMs;
     const setsClock = (fault: FaultEpisode): boolean =>
-      (fault.kind === 'restart' || fault.kind === 'clock-jump' || fault.kind === 'clock-skew') &&
+      (fault.kind === 'clock-jump' || fault.kind === 'clock-skew') &&
       !fault.machine.startsWith('client') &&
       !wrong.has(fault.machine);
     this.#steadyMs = Math.min(...[...plan.filter(setsClock), ...options.leaps].map(({ at }) => at));

@@ -10,9 +10,10 @@ export interface PlantedBug extends Replacements {
   /**
    * The kind of keyspace in which the bug shows, at least in the seeds that `promising-seeds.ts` selects. Absent: any
    * kind. Scenarios with that kind search for it. The `membership` scenario searches for the rebalance bugs and no
-   * others, `atomic` for those of atomic changes, and `unattended` for those of healing.
+   * others, `atomic` for those of atomic changes, and `unattended` for those of healing. `mixed` also searches for the bugs
+   * that need its rare uses.
    */
-  readonly within?: KeyspaceKindName | 'watch' | 'strong-watch' | 'membership' | 'atomic' | 'unattended';
+  readonly within?: KeyspaceKindName | 'mixed' | 'watch' | 'strong-watch' | 'membership' | 'atomic' | 'unattended';
 }
 
 /** A run with another planted bug has no bank, which would only make the search for that bug slower. */

@@ -27,7 +27,10 @@ export interface Scenario {
   readonly hasFocus?: boolean;
   /** The share of seeds with transfers and atomic reads, see `bank/`. */
   readonly bank?: number;
-  /** True if some seeds rename keyspaces, use the condition `absent-since`, and set clocks wrong because of a lock. Runs with a planted bug do not. */
+  /**
+   * True if some seeds rename keyspaces, use the condition `absent-since`, and set clocks wrong because of a lock. A run with a planted
+   * bug does so only if the bug needs it.
+   */
   readonly hasRareUses?: boolean;
 }
 

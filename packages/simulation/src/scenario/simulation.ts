@@ -39,7 +39,7 @@ import { Repairs } from './repairs.ts';
 import { type ScenarioName, scenarios } from './scenarios.ts';
 import { Witnesses } from './witnesses.ts';
 import { Workload } from './workload.ts';
-import { drawWrongClocks, withWrongClocks } from './wrong-clocks.ts';
+import { drawUncorrectedRestarts, drawWrongClocks, withWrongClocks } from './wrong-clocks.ts';
 
 export interface SeedSettings {
   readonly scenario: ScenarioName;
@@ -52,9 +52,7 @@ export interface SeedSettings {
   readonly onTrace?: ((line: string) => void) | undefined;
 }
 
-/**
- * The time allowed for pending messages to arrive after the faults, and for repairs to arrive after the final reads.
- */
+/** The time allowed for pending messages to arrive after the faults, and for repairs to arrive after the final reads. */
 const settleMs = 8000;
 
 export class Simulation {
@@ -63,6 +61,7 @@ export class Simulation {
   readonly focus: Focus | undefined;
   /** True if members join and leave. */
   readonly copiesMove: boolean;
+  readonly hasRenames: boolean;
   readonly plan: readonly FaultEpisode[];
   readonly recorder: Recorder;
   readonly bank: Bank | undefined;
@@ -94,7 +93,7 @@ export class Simulation {
     const mayWatch = bug === undefined || bug.within === 'watch' || bug.within === 'strong-watch';
     const isWatched = mayWatch && random.fork('watched').chance(scenarios[scenario].watched ?? 0);
     const witness = isWatched ? new WatchWitness() : undefined;
-    const hasRareUses = bug === undefined && scenarios[scenario].hasRareUses === true;
+    const hasRareUses = (bug === undefined || bug.within === 'mixed') && scenarios[scenario].hasRareUses === true;
     const usual = drawOptions(random.fork('options'), scenario);
     const plain = hasRareUses ? withAbsentSince(usual, random.fork('absent-since')) : usual;
     const drawn = isWatched ? watched(plain, random.fork('changes')) : plain;
@@ -168,11 +167,12 @@ export class Simulation {
     // With an even number of copies, a read may have returned a value that only one replica held.
     const areOdd = options.keyspaces.every(({ replicas }) => replicas % 2 === 1);
     this.#risks = { wrongClocks: wrong, mayLoseOne: areOdd && wrong.size === 0 && toleratesLoss(options) };
+    if (testsLock) plan.push(...drawUncorrectedRestarts(random.fork('outages'), { nodes: first, wrong, durationMs }));
     const planned = setsClocks ? withWrongClocks(clockFaults, plan, { ...names, wrong, durationMs }) : plan;
     this.plan = without?.has('crash') === true ? planned.filter(({ kind }) => kind !== 'restart') : planned;
     this.#lockers = ofLocks[0] && new Lockers({ ...shared, random: random.fork('lockers') }, options, this.plan, wrong);
-    const hasRenames = hasRareUses && random.fork('has-renames').chance(0.3);
-    this.#renames = hasRenames ? new Renames({ ...shared, random: random.fork('renames') }) : undefined;
+    this.hasRenames = hasRareUses && random.fork('has-renames').chance(0.3);
+    this.#renames = this.hasRenames ? new Renames({ ...shared, random: random.fork('renames') }) : undefined;
   }
 
   get histories(): readonly KeyspaceHistory[] {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../world/kernel/seeded-random.ts';
 import { drawFaultPlan, type RestartEpisode } from './fault-plan.ts';
-import { drawWrongClocks, withWrongClocks } from './wrong-clocks.ts';
+import { drawUncorrectedRestarts, drawWrongClocks, withWrongClocks } from './wrong-clocks.ts';
 
 const nodes = ['node-1', 'node-2', 'node-3', 'node-4', 'node-5'];
 const clients = ['client-1'];
@@ -29,6 +29,16 @@ describe('wrong clocks', () => {
         return isClock && 'machine' in episode ? [episode.machine] : [];
       });
       expect(hit.filter((machine) => !wrong.has(machine) && !clients.includes(machine))).toEqual([]);
+    }
+  });
+
+  it('under a lock, restart behind while a node with a right clock is down', () => {
+    const wrong = new Set(['node-2']);
+    for (let seed = 0; seed < 20; seed += 1) {
+      const [down, behind] = drawUncorrectedRestarts(new SeededRandom(seed), { wrong, nodes, durationMs });
+      expect([down!.machine === 'node-2', down!.clockByMs]).toEqual([false, [0, 0, 0]]);
+      expect([behind!.machine, Math.sign(behind!.clockByMs[1])]).toEqual(['node-2', -1]);
+      expect(down!.until - behind!.until).toBeGreaterThan(5000);
     }
   });
 

@@ -36,3 +36,24 @@ export function withWrongClocks(
   );
   return [...moved, ...restarts].sort((a, b) => a.at - b.at);
 }
+
+/**
+ * Restarts each `wrong` node with a clock that is behind, while a node with a right clock is down. The restarted node then hears too few
+ * clocks to correct its own. Independent faults rarely meet in this way.
+ */
+export function drawUncorrectedRestarts(
+  random: SeededRandom,
+  { wrong, nodes, durationMs }: { wrong: ReadonlySet<string>; nodes: readonly string[]; durationMs: number },
+): RestartEpisode[] {
+  const right = nodes.filter((node) => !wrong.has(node));
+  return [...wrong].flatMap((machine) => {
+    const at = random.between(0, 0.6 * durationMs);
+    const restart = (name: string, downMs: number, byMs: number): RestartEpisode => {
+      return { kind: 'restart', at, until: at + downMs, machine: name, downMs, clockByMs: [0, byMs, 0] };
+    };
+    return [
+      restart(random.pick(right), random.between(0.2, 0.4) * durationMs, 0),
+      restart(machine, random.logBetween(10, 2000), -random.logBetween(10_000, maxOffsetMs)),
+    ];
+  });
+}
