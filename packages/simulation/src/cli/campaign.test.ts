@@ -79,7 +79,8 @@ describe('runCampaign', () => {
   });
 
   it('names the seeds whose two runs were not the same', async () => {
-    const uneven = (task: SeedTask, runner: number) => resultOf(task, { hash: task.seed === 20 ? `${runner}` : 'same' });
+    const uneven = (task: SeedTask, runner: number) =>
+      resultOf(task, { hash: task.seed === 20 ? `${runner}` : 'same' });
     const report = makeReport(await campaign({ ...args, count: 21, bugSearch: false }, runners(uneven).list));
     expect(report).toMatchObject({ hashMismatches: 1, mismatches: [20] });
     expect(isClean(report)).toBe(false);
