@@ -1,6 +1,6 @@
 /**
- * Writes the lines of a log synchronously, because the last line before a crash matters most. A line that cannot be
- * written, as on a full disk or a closed pipe, is lost, and never ends the process.
+ * Writes the lines of a log. A line that cannot be written, as on a full disk or a closed pipe, is lost, and never ends
+ * the process.
  */
 
 /** Writes the bytes from this position on, and returns how many of them it wrote. */

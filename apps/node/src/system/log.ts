@@ -3,13 +3,16 @@
  * codes; never a key or a value.
  */
 import type { Log, LogFields } from '@kv/cluster-node';
-import { closeSync, openSync, writeSync } from 'node:fs';
+import { openSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { makeFolder, usualMode } from '@kv/member-host';
 import { pino, stdSerializers } from 'pino';
 import { LineFile } from './line-file.ts';
+import { LogThread } from './log-thread.ts';
 
 const standardOutput = 1;
+/** All logs of a process share it. */
+let sharedThread: LogThread | undefined;
 
 export interface LogOptions {
   readonly level: string;
@@ -28,8 +31,9 @@ export interface ProcessLog extends Log {
 export function createLog({ level, file, fields }: LogOptions): ProcessLog {
   const options = { level, base: fields, serializers: { error: stdSerializers.err }, messageKey: 'event' };
   let descriptor = file === undefined ? standardOutput : openToAppend(file);
+  const thread = (sharedThread ??= new LogThread());
   const lines = new LineFile(
-    (bytes, from) => writeSync(descriptor, bytes, from),
+    (bytes, from) => thread.write(descriptor, bytes.subarray(from)),
     (lost) => logger.warn({ lines: lost }, 'log-lines-lost'),
   );
   const logger = pino(options, lines);
@@ -42,7 +46,7 @@ export function createLog({ level, file, fields }: LogOptions): ProcessLog {
       try {
         const old = descriptor;
         descriptor = openToAppend(file);
-        closeSync(old);
+        thread.close(old);
         logger.info('log-reopened');
       } catch (error) {
         logger.warn({ error }, 'log-not-reopened');
