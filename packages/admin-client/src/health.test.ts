@@ -23,6 +23,18 @@ it('names why a member has stepped back, and counts a member that reports a prob
   ]);
 });
 
+it('fails for damaged data only if no other copy is spare', () => {
+  const withDamage = (down: number, more: Partial<HealthStatus> = {}) => {
+    const [first, ...others] = statusWith(down).members;
+    const members = [{ ...first!, health: { problems: ['damaged'] } }, ...others];
+    return problemsIn(statusWith(down, { members, canLose: { availability: 0 }, ...more }), []);
+  };
+  expect(withDamage(0)).toEqual([]);
+  expect(withDamage(1)).toEqual(['some keys may have too few copies: n3 is down, n1 has damaged data']);
+  expect(withDamage(1, { keyspaces: [{ ...keyspace, replicas: 5 }] })).toEqual([]);
+  expect(withDamage(0, all)).toEqual(['keyspace shop needs all its copies: n1 has damaged data']);
+});
+
 it.each<[string, HealthStatus, HealthStatus[], string[]]>([
   ['all are alive', statusWith(0, all), [], []],
   ['one is down', statusWith(1), [], []],

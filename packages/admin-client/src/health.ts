@@ -48,11 +48,17 @@ export function problemsIn(status: HealthStatus, others: readonly HealthStatus[]
     if (!ready) return [`${name} does not serve`];
     return diskFullForMs === undefined ? [] : [`the disk of ${name} is full`];
   });
-  const causes = [...away, ...refusing];
+  const damaged = members
+    .filter(({ name, health }) => health?.problems.includes('damaged') && !isCounted(name))
+    .map(({ name }) => `${name} has damaged data`);
+  const causes = [...away, ...refusing, ...damaged];
   const because = causes.length === 0 ? '' : `: ${causes.join(', ')}`;
   const fewestCopies = Math.min(...keyspaces.map(({ replicas }) => replicas));
-  const spare = canLose?.availability ?? Math.floor((fewestCopies - 1) / 2) - away.length;
+  const spareAtWorst = Math.floor((fewestCopies - 1) / 2) - away.length;
+  const spare = canLose?.availability ?? spareAtWorst;
   if (refusing.length > spare) return [`too few copies of some keys are available${because}`];
+  // Damage never takes `canLose` below 0, because members do not tell each other which keys they have lost.
+  if (damaged.length > 0 && spare === 0 && spareAtWorst <= 0) return [`some keys may have too few copies${because}`];
   if (causes.length === 0) return [];
   return keyspaces
     .filter(({ readLevel, writeLevel }) => readLevel === 'all' || writeLevel === 'all')

@@ -22,7 +22,7 @@ export interface StatusMember {
   readonly name: string;
   readonly address: string;
   readonly state: 'alive' | 'suspect' | 'down';
-  readonly health?: { readonly reason?: string; readonly slow?: true };
+  readonly health?: { readonly problems?: readonly string[]; readonly reason?: string; readonly slow?: true };
   readonly change?: 'joining' | 'leaving';
   readonly share: number;
   readonly voter: boolean;

@@ -12,6 +12,13 @@ function health(states: string, availability: number, more: object = {}, canLose
 }
 
 describe('the health', () => {
+  it('does not say that every key is available while one member is down and another has damaged data', () => {
+    const members = [{ state: 'up', health: { problems: ['damaged'] } }, { state: 'up' }, { state: 'down' }];
+    const named = members.map((member, at) => ({ ...member, name: `n${at + 1}` }) as unknown as Member);
+    const { outlook } = healthOf({ canLose: { data: 0, availability: 0 } } as Status, named, 0);
+    expect(outlook).toBe('Some keys may have lost the majority of their copies.');
+  });
+
   it.each([
     ['up up up', 1, 'good: All 3 members are up. Every key stays available if one member fails.'],
     ['up', 0, 'good: The only member is up. Every key is available, but one failure could make some unavailable.'],

@@ -22,7 +22,7 @@ export function healthOf(status: Status, members: readonly Member[], nowMs: numb
   const warnings = warningsOf(status, members, nowMs);
   const isFine = away.length === 0 && warnings.length === 0;
   const tone = status.canLose.availability < 0 ? 'bad' : isFine ? 'good' : 'warning';
-  return { tone, headline: headlineOf(members, away), outlook: outlookOf(status, away), warnings };
+  return { tone, headline: headlineOf(members, away), outlook: outlookOf(status, members, away), warnings };
 }
 
 function headlineOf(members: readonly Member[], away: readonly Member[]): string {
@@ -36,7 +36,7 @@ function headlineOf(members: readonly Member[], away: readonly Member[]): string
   return `${names} ${away.length === 1 ? 'does' : 'do'} not answer.`;
 }
 
-function outlookOf({ canLose }: Status, away: readonly Member[]): string {
+function outlookOf({ canLose }: Status, members: readonly Member[], away: readonly Member[]): string {
   if (canLose.data < 0) return 'Some keys have no copy on a member that is up.';
   if (canLose.availability < 0 && (canLose.reads ?? -1) >= 0)
     return 'Too few copies of some keys have room, so writes to them can fail.';
@@ -45,7 +45,9 @@ function outlookOf({ canLose }: Status, away: readonly Member[]): string {
   // `canLose` still counts silent members as alive.
   const silent = away.filter(({ state }) => state === 'silent').length;
   const spare = canLose.availability - silent;
-  if (spare < 0) return 'Some keys may have lost the majority of their copies.';
+  // Damage never takes `canLose` below 0, although the damaged keys may also have a copy on a member that is away.
+  const mayOverlap = away.length > 0 && members.some(({ health }) => health?.problems?.includes('damaged'));
+  if (spare < (mayOverlap ? 1 : 0)) return 'Some keys may have lost the majority of their copies.';
   const more = away.length > 0 ? 'more ' : '';
   if (spare === 0) return `Every key is available, but one ${more}failure could make some unavailable.`;
   const domain = canLose.dataCentre?.availability ? 'data centre' : canLose.rack?.availability ? 'rack' : undefined;

@@ -57,7 +57,8 @@ function hello([version, ...words]: Arguments, client: Client): Reply {
   client.protocol = protocol;
   client.name = name;
   const facts = { server: 'redis', version: redisVersion, proto: protocol, id: client.id };
-  return new Map<string, Reply>(Object.entries({ ...facts, mode: 'standalone', role: 'master', modules: [] }));
+  const role = client.host.whyDown?.() === undefined ? 'master' : 'replica';
+  return new Map<string, Reply>(Object.entries({ ...facts, mode: 'standalone', role, modules: [] }));
 }
 
 function auth(args: Arguments, client: Client): Reply {

@@ -48,6 +48,7 @@ it.concurrent('a node without a majority passes /readyz, so that a cluster can s
     expect(await ask('/readyz?healthy')).toMatch(/^503 .*does not hear a majority/);
     expect(await redis.send('PING')).toMatch(/^-MASTERDOWN .*does not hear a majority/);
     expect(await redis.send('INFO', 'replication')).toContain('role:slave');
+    expect(await redis.send('HELLO')).toContain('$replica');
   } finally {
     await cluster.close();
   }
