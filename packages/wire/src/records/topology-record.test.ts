@@ -65,6 +65,28 @@ describe('the parts of a topology', () => {
     expect(both).toBe(bytes.slice(0, first.length) + '01' + '00000004' + '00000000' + bytes.slice(first.length));
   });
 
+  it('for renames and healing keep the bytes of release 0.4.0', () => {
+    const id = '01234567-89ab-cdef-0123-456789abcdef';
+    const renames = [{ keyspaceId: 2, epoch: 6, atMs: 0x0102 }];
+    const healing = { maintenanceUntil: 0x0304, removed: [{ id, name: 'n', weight: 2, rack: 'a' }] };
+    const parts = [
+      ['05', '00000016', '00000001', '00000002', '0000000000000006', '000000000102'],
+      [
+        '06',
+        '0000002c',
+        '0000000000000304',
+        '00000001',
+        id.replaceAll('-', ''),
+        '00016e',
+        '4000000000000000',
+        '0100016100',
+      ],
+    ];
+    const bytes = `02${first.slice(2)}${parts.flat().join('')}`;
+    expect(Buffer.from(encodeTopologyRecord({ ...bare, renames, healing })).toString('hex')).toBe(bytes);
+    expect(decodeTopologyRecord(Buffer.from(bytes, 'hex'))).toEqual({ ...bare, renames, healing });
+  });
+
   it('are encoded once for all receivers, and not again by a receiver', () => {
     let times = 0;
     const wanted = {

@@ -1,0 +1,28 @@
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { successorOf } from '../security/successor.ts';
+import { prepareRejoin } from './rejoin.ts';
+
+const formerly = '01234567-89ab-cdef-0123-456789abcdef';
+
+it('finishes a move that release 0.4.0 began, and never sets the files of the new member aside', async () => {
+  const data = mkdtempSync(join(tmpdir(), 'kv-rejoin-'));
+  onTestFinished(() => rmSync(data, { recursive: true }));
+  const aside = `removed-${formerly}`;
+  mkdirSync(join(data, aside));
+  for (const name of [`${aside}/0000000001.run`, 'identity.json', 'node.log']) writeFileSync(join(data, name), '');
+  const stored = `{ "formerly": "${formerly}", "address": "c:7400", "members": ["a:7400"], "isSetAside": false }`;
+  writeFileSync(join(data, 'rejoin.json'), stored);
+
+  expect(await prepareRejoin(data)).toMatchObject({ formerly, address: 'c:7400', members: ['a:7400'] });
+  writeFileSync(join(data, '0000000002.run'), '');
+  await prepareRejoin(data);
+  expect(readdirSync(data).sort()).toEqual(['0000000002.run', 'node.log', 'rejoin.json', aside]);
+  expect(readdirSync(join(data, aside)).sort()).toEqual(['0000000001.run', 'identity.json']);
+});
+
+it('derives the same new id as release 0.4.0', () => {
+  expect(successorOf(formerly)).toBe('2d7c897a-4d60-787d-b552-8ed91a68eb5b');
+});
