@@ -89,7 +89,7 @@ export const servers: Section = {
       forms: ['statefulset/NAME…', '--start COMMAND --stop COMMAND'],
       options: {
         start: text('COMMAND', 'the shell command that starts a server'),
-        stop: text('COMMAND', 'the shell command that stops a server, and succeeds if there is none'),
+        stop: text('COMMAND', 'the shell command that stops a server; it must also succeed if the server is gone'),
         timeout: textOr('10m', 'TIME', 'how long a server may take to join, and the stop command to end'),
         ca,
       },

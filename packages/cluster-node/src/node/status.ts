@@ -30,7 +30,7 @@ export interface NodeStatus {
   readonly partitions: number;
   /** True if the member serves requests. */
   readonly ready: boolean;
-  /** The member's judgement of itself. Absent in the status of an earlier release. */
+  /** This member's health. Absent in the status of an earlier release. */
   readonly health?: MemberHealth;
   /** How far the hybrid logical clock is ahead of the wall clock, in milliseconds. */
   readonly clockAheadMs: number;
@@ -63,7 +63,7 @@ export interface NodeStatus {
   readonly lostRanges: number;
   /** How far this member has verified its files. Absent in the status of an earlier release. */
   readonly scrub?: ScrubStatus;
-  /** The names of the members at which moving copies wait for room on the disk. Absent if there are none. */
+  /** The names of the members whose disks lack room for the copies that are moving to them. Absent if there are none. */
   readonly waitingForRoom?: readonly string[];
   /** For each owner: the hints stored here, and those replayed or dropped since this member started. */
   readonly hints: readonly HintStatus[];
@@ -82,7 +82,7 @@ export interface NodeStatus {
 export interface MemberStatus extends TopologyMember {
   /** The answering member's opinion. It reports a member as `down` if it has not heard from it since it started. */
   readonly state: 'alive' | 'suspect' | 'down';
-  /** Its own judgement. Absent if it runs an earlier release, or is down for another reason than that it has stepped back. */
+  /** The health that it last reported. Absent if it runs an earlier release, or if it is down and has not stepped back. */
   readonly health?: MemberHealth;
   /** The member's share of all copies of the first keyspace, 0 to 1. */
   readonly share: number;
@@ -94,7 +94,7 @@ export interface MemberStatus extends TopologyMember {
   readonly change?: 'joining' | 'leaving';
   /** The last generation heard. Absent if the answering member has not heard from this one since it started. */
   readonly generation?: number;
-  /** Present if the answering member has heard of this one only through others. This one may not know yet that it runs. */
+  /** Present if the answering member knows only from others that this one is alive. The two may not be connected yet. */
   readonly indirect?: true;
 }
 

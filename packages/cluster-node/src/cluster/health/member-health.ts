@@ -1,4 +1,4 @@
-/** The result of a member's judgement of itself. */
+/** The health that a member reports about itself. */
 import type { HealthProblem } from '@kv/wire/internal';
 import type { DiskSpace } from '../../base/ports.ts';
 
@@ -9,7 +9,7 @@ export interface MemberHealth {
   readonly problems: readonly HealthProblem[];
   /** The problems in words. Absent if there are none. */
   readonly reason?: string;
-  /** Present if its disk answers, but slowly. That is no problem: other members take over the work that would wait for it. */
+  /** Present if its disk is slow. The member still counts as healthy, but requests prefer other members. */
   readonly slow?: true;
   /** Absent if the member cannot query its disk. */
   readonly disk?: DiskSpace;

@@ -1,6 +1,6 @@
 /**
- * Keeps moves from filling a disk. A plan is checked before it begins, with estimates of the sizes of its ranges. And
- * since estimates err and data grows, a member stops receiving copies while its free space is below `DiskRoom.kept`.
+ * Keeps moves from filling a disk. Before a plan begins, it is checked against the estimated sizes of its ranges.
+ * Estimates can be wrong and data grows, so a member also pauses incoming copies while its free space is below `DiskRoom.kept`.
  */
 import { features, type TopologyState } from '@kv/wire';
 import { type DiskRoom, maxMeasuredRanges, type RoomReport } from '@kv/wire/internal';
@@ -23,20 +23,20 @@ interface RoomParts extends OwnRoomParts, Uses<'diskSpace' | 'log' | 'timers'> {
 }
 
 export interface RoomCheck {
-  /** The names of the members that get more data, and whose room is not known: they are silent, or run an earlier release. */
+  /** The names of the members that would get more data, but did not report their room: they are silent, or run an earlier release. */
   readonly unchecked: readonly string[];
 }
 
 export interface MemberRoom {
   readonly name: string;
-  /** The bytes that moves and restores may add to its disk. Absent if the member did not say. */
+  /** The bytes that moves and restores may add to its disk. Absent if the member did not report it. */
   readonly spareBytes?: number;
 }
 
 /** How long a check waits for the members. They measure ranges for half of this time. */
 const askWithinMs = 2000;
 const announceEveryMs = 1000;
-/** A member that has not repeated its `room-lacking` for this long has room again. */
+/** A `room-lacking` message expires after this time, unless it is repeated. */
 const lackingForMs = 3500;
 /** A refusal names at most this many members, because it must fit into a frame. */
 const maxNamed = 5;
@@ -53,7 +53,7 @@ export class Room implements Service {
     },
   };
   readonly #parts: RoomParts;
-  /** The members at which copies wait for room, this one included, and when they last said so. */
+  /** The members that have paused incoming copies, including this one, and when they last reported it. */
   readonly #lacking = new Map<string, { readonly room: DiskRoom; readonly at: number }>();
   #announceAt = 0;
 
@@ -61,7 +61,7 @@ export class Room implements Service {
     this.#parts = parts;
   }
 
-  /** False if this member cannot query its disk. It then checks no plan, because the others run on the same kind of host. */
+  /** False if this member cannot query its disk. It then checks no plan, and assumes that the others cannot query theirs either. */
   get isKnown(): boolean {
     return this.#parts.diskSpace !== undefined;
   }
@@ -77,7 +77,7 @@ export class Room implements Service {
     return this.#lacking.has(member);
   }
 
-  /** The members at which copies wait for room, and a sentence about them. `undefined` if there are none. */
+  /** The members that have paused incoming copies, and the reason in words. `undefined` if there are none. */
   waiting(): { readonly names: readonly string[]; readonly because: string } | undefined {
     const { members, elastic } = this.#parts.topology().state;
     const waiting = members.flatMap(({ id, name }) => {
@@ -117,8 +117,8 @@ export class Room implements Service {
   }
 
   /**
-   * Checks that the members have room for the moves of a topology. It never refuses a member that gains no more than
-   * it does by the present moves, so that a plan can relieve a full member.
+   * Checks that the members have room for the moves of a topology. It checks only the members that would get more data
+   * than the current moves give them. So a full member never blocks a plan that relieves it.
    * @param timeoutMs the time for the whole change, of which the check takes at most half
    * @throws RequestError NO_ROOM
    */
@@ -163,7 +163,7 @@ export class Room implements Service {
     }
   }
 
-  /** Gives each range to one member that has it. Every member that can answer gets an entry, since all are asked for their room. */
+  /** Chooses one holder to measure each range. Every reachable member gets an entry, even an empty one, because all must report their room. */
   #rangesToMeasure(moving: readonly Range[]): Map<string, Range[]> {
     const asked = new Map<string, Range[]>(this.#reachable().map((id) => [id, []]));
     // In the order of partitions, so that a member that runs out of time has measured a part of every keyspace.
