@@ -68,16 +68,10 @@ export type { HealthProblem, MemberHealth } from './cluster/health/member-health
 export type { CanLose, CanLoseDomain } from './node/can-lose.ts';
 export { Admission } from './node/clients/admission.ts';
 export { BudgetShare, ByteBudget, type ByteBudgetLimits, ClientBudget } from './node/clients/byte-budget.ts';
+export type { KeyspaceRef } from './node/clients/client-call.ts';
+export type { Operation, RequestKind } from './node/clients/client-requests.ts';
 export type { Reply } from './node/clients/client-server.ts';
-export {
-  type DataMember,
-  Entrance,
-  type KeyspaceRef,
-  type KeyWrite,
-  type KeyWriteResult,
-  type Operation,
-  type RequestKind,
-} from './node/clients/entrance.ts';
+export { type DataMember, Entrance, type KeyWrite, type KeyWriteResult } from './node/clients/entrance.ts';
 export { guardedMember } from './node/clients/guarded-member.ts';
 export type { Poller, WatchEntrance } from './node/clients/watch-entrance.ts';
 export { ClusterNode } from './node/cluster-node.ts';

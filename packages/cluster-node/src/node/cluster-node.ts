@@ -41,6 +41,7 @@ import type { Room } from '../services/room/room.ts';
 import type { Scrubber } from '../services/scrub/scrubber.ts';
 import { Admission } from './clients/admission.ts';
 import type { ClientBudget } from './clients/byte-budget.ts';
+import { clientRequest } from './clients/client-requests.ts';
 import { ClientServer, type Reply } from './clients/client-server.ts';
 import { Entrance } from './clients/entrance.ts';
 import { WatchEntrance } from './clients/watch-entrance.ts';
@@ -97,9 +98,11 @@ export class ClusterNode {
     this.#ports = inputs.ports;
     this.#parts = parts;
     this.admission = new Admission(parts.options, parts.counters, parts.self);
-    this.entrance = new Entrance(this, parts.access);
+    this.entrance = new Entrance(this, parts.access, (message, call) =>
+      clientRequest(message.type).serve(message, call, parts, this.watches),
+    );
     this.watches = new WatchEntrance(this.entrance, parts.watches);
-    this.#clientServer = new ClientServer(parts, this.entrance, this.watches);
+    this.#clientServer = new ClientServer(parts, this.entrance);
     inputs.opened.storageClock.certain = parts.clocks.certain;
     parts.store.onChange = (current, changed) => {
       parts.log.info('topology-changed', { epoch: current.epoch });

@@ -5,7 +5,7 @@ import { maxTimeoutMs } from '../../base/options.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
 
-/** The longest that a frame can tell. */
+/** The longest deadline that fits into a frame. */
 const endlessMs = 0xffff_ffff;
 
 let cluster: TestCluster;
@@ -26,15 +26,15 @@ function ask({ node }: TestMember, message: Message, deadlineMs: number): Messag
   return answers;
 }
 
-/** It hears and gossips, but has no word about the topology. */
+/** Makes the member ignore all messages about the topology. It still gossips. */
 function abstain(member: TestMember): void {
   member.intercept = (frame, from) => {
     if (!decodeFrame(frame).message.type.startsWith('topology-')) member.node?.receive(from, frame);
   };
 }
 
-describe('a change of a keyspace that a frame asks for', () => {
-  it('is answered within a minute, however much time the frame gives it', async () => {
+describe('a frame that changes a keyspace', () => {
+  it('is answered within a minute, however long its deadline is', async () => {
     for (const voter of cluster.members.slice(1)) abstain(voter);
     const id = changeIdAt(cluster.time.wallMs(), '0123456789abcdef012');
     const change = { kind: 'create', name: 'orders', settings: {} } as const;

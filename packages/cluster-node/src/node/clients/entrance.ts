@@ -1,14 +1,15 @@
 /**
- * The entrance of a member. Every protocol takes a client's request through the same steps, and their rules exist only here:
+ * The entrance of a member. Every protocol takes a client's request through these steps, which follow the table in
+ * client-requests.ts:
  * - `refresh` asks the voters for the topology if the member does not know the keyspace;
  * - `admit` reserves memory for the request;
  * - `authorize` checks that the member has not stepped back, and the rights of the caller;
- * - `write` makes a put, a delete or a change, as the keyspace requires. Frames skip this step, because they
- *   name their operation.
+ * - `serve` runs the handler of a message. The methods from `get` on do the same for a protocol that needs results
+ *   instead of reply messages.
  *
  * The methods that run a request call `authorize` themselves. A caller of `undefined` may do everything.
  */
-import type { AtomicPart, ChangeTo, KeyspaceMode, Message, TopologyKeyspace, Verb } from '@kv/wire';
+import type { KeyspaceMode, Message, TopologyKeyspace } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import type {
   ChangeRequest,
@@ -34,9 +35,11 @@ import type { AtomicChangeResult } from '../../coordinator/atomic/protocol.ts';
 import type { Refused } from '../../coordinator/request/request-driver.ts';
 import { knownKeyspace } from '../../coordinator/request/request-plan.ts';
 import type { ScanRequest, ScanResult } from '../../coordinator/scan/scan-request.ts';
-import type { AccessControl, Caller, Permission } from '../../services/access/access-control.ts';
+import type { AccessControl, Caller } from '../../services/access/access-control.ts';
 import type { Admission } from './admission.ts';
-import type { BudgetShare, ClientBudget } from './byte-budget.ts';
+import { BudgetShare, type ClientBudget } from './byte-budget.ts';
+import type { ClientCall, KeyspaceRef } from './client-call.ts';
+import { clientRequest, type Operation, type RequestKind } from './client-requests.ts';
 
 /** The part of a member that works on keys and keyspaces. `ClusterNode` documents the methods. */
 export interface DataMember {
@@ -54,26 +57,6 @@ export interface DataMember {
   scan(request: ScanRequest, done: (result: ScanResult) => void): void;
   changeKeyspace(request: KeyspaceChangeRequest, done: (result: TopologyChangeResult) => void): void;
 }
-
-/** The name of a keyspace, or its id. The id 0 stands for a request that has no keyspace. */
-export type KeyspaceRef = string | number;
-
-/** Decides how much memory a request reserves. See {@link Admission}. */
-export type RequestKind = 'read' | 'write' | 'scan' | 'poll' | 'topology';
-
-/** The fields of a request that decide which rights it needs. A client's message can be passed as it is. */
-export type Operation =
-  | Message
-  | { readonly type: 'get' | 'put' | 'delete'; readonly key: Uint8Array }
-  | {
-      readonly type: 'change';
-      readonly key: Uint8Array;
-      readonly to: Pick<ChangeTo, 'type'>;
-      readonly wantCurrent: boolean;
-    }
-  | { readonly type: 'scan'; readonly prefix: Uint8Array; readonly values: boolean }
-  | { readonly type: 'atomic-change'; readonly parts: readonly AtomicPart[] }
-  | { readonly type: 'change-keyspace' };
 
 /** A write of one key, in a keyspace of any mode. */
 export interface KeyWrite {
@@ -99,15 +82,20 @@ export type KeyWriteResult =
   | { readonly mode: 'eventual'; readonly result: PutResult }
   | { readonly mode: 'strong'; readonly result: ChangeResult };
 
+type Handle = (message: Message, call: ClientCall) => void;
+
 export class Entrance {
   readonly admission: Admission;
   readonly #member: DataMember;
   readonly #access: Pick<AccessControl, 'check'>;
+  readonly #handle: Handle | undefined;
 
-  constructor(member: DataMember, access: Pick<AccessControl, 'check'>) {
+  /** @param handle runs the handler of a message. Without it, {@link serve} refuses all messages */
+  constructor(member: DataMember, access: Pick<AccessControl, 'check'>, handle?: Handle) {
     this.admission = member.admission;
     this.#member = member;
     this.#access = access;
+    this.#handle = handle;
   }
 
   get topology(): PlacedTopology {
@@ -130,7 +118,7 @@ export class Entrance {
    * @param bytes the size of a write, as far as it is known
    * @throws RequestError BUSY
    */
-  admit(client: ClientBudget, kind: RequestKind, keyspace: KeyspaceRef, bytes: number): BudgetShare {
+  admit(client: ClientBudget, kind: RequestKind | 'none', keyspace: KeyspaceRef, bytes: number): BudgetShare {
     switch (kind) {
       case 'read':
         return this.admission.read(client);
@@ -142,6 +130,8 @@ export class Entrance {
         return this.admission.poll(client, bytes);
       case 'topology':
         return this.admission.topology(client);
+      case 'none':
+        return new BudgetShare(client, 0);
     }
   }
 
@@ -156,21 +146,16 @@ export class Entrance {
     // The topology tells a client where the other members are.
     if (refusal !== undefined && operation.type !== 'topology-request') throw new RequestError('NOT_READY', refusal);
     if (caller === undefined) return;
-    const name = this.#nameOf(keyspace);
-    if (operation.type !== 'atomic-change' && operation.type !== 'atomic-read') {
-      return this.#access.check(caller, permissionFor(operation, name));
-    }
-    // A request without keys must be authenticated too.
-    this.#access.check(caller, { power: 'any' });
-    const parts: readonly Omit<AtomicPart, 'condition'>[] =
-      operation.type === 'atomic-read' ? operation.keys.map((key) => ({ key })) : operation.parts;
-    for (const { key, to } of parts) {
-      this.#access.check(caller, {
-        verbs: to === undefined ? ['get'] : verbsOfChange(to.type, false),
-        keyspace: name,
-        key,
-      });
-    }
+    const needed = clientRequest(operation.type).rights(operation, this.#nameOf(keyspace));
+    if (!Array.isArray(needed)) return this.#access.check(caller, needed);
+    for (const permission of needed) this.#access.check(caller, permission);
+  }
+
+  /** Runs the handler of an admitted message. @throws RequestError before anything is sent */
+  serve(message: Message, call: ClientCall): void {
+    this.authorize(call.caller, call.keyspace, message);
+    if (this.#handle === undefined) throw new RequestError('NOT_SUPPORTED', 'this member serves no messages');
+    this.#handle(message, call);
   }
 
   get(caller: Caller | undefined, request: GetRequest, done: (result: GetResult) => void, refused?: Refused): void {
@@ -296,36 +281,4 @@ export class Entrance {
   #copiesOf(keyspace: KeyspaceRef): number {
     return this.#find(keyspace)?.replicas ?? (typeof keyspace === 'number' ? maxReplicas : 0);
   }
-}
-
-/** Returns the rights that an operation needs. An operation that is not listed here is for administrators. */
-function permissionFor(operation: Operation, keyspace: string): Permission {
-  switch (operation.type) {
-    // The rights for a watch are checked key by key.
-    case 'watch':
-    case 'topology-request':
-      return { power: 'any' };
-    case 'get':
-    case 'get-siblings':
-      return { verbs: ['get'], keyspace, key: operation.key };
-    case 'put':
-    case 'delete':
-      return { verbs: [operation.type], keyspace, key: operation.key };
-    case 'put-sibling':
-      return { verbs: [operation.content === undefined ? 'delete' : 'put'], keyspace, key: operation.key };
-    case 'change':
-      return { verbs: verbsOfChange(operation.to.type, operation.wantCurrent), keyspace, key: operation.key };
-    case 'changes':
-      return { verbs: ['scan', 'get'], keyspace, key: operation.prefix };
-    case 'scan':
-      return { verbs: operation.values ? ['scan', 'get'] : ['scan'], keyspace, key: operation.prefix };
-    default:
-      return { power: 'admin' };
-  }
-}
-
-/** A change also reads the key if its answer has the sum of an addition, or the current value of a conflict. */
-function verbsOfChange(to: ChangeTo['type'], wantCurrent: boolean): readonly Verb[] {
-  if (to === 'add') return ['put', 'get'];
-  return wantCurrent ? [to, 'get'] : [to];
 }

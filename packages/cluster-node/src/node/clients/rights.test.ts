@@ -1,4 +1,4 @@
-/** The same rights over frames and over the methods: each request needs the same, whichever way it comes. */
+/** Every request in the table of client requests needs the same rights as a frame and as a method call, and reserves memory. */
 import { setImmediate } from 'node:timers/promises';
 import {
   type AccessEntry,
@@ -12,8 +12,10 @@ import {
 } from '@kv/wire';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RequestError } from '../../base/errors.ts';
+import { askAsClient } from '../../testing/test-client.ts';
 import { TestCluster } from '../../testing/test-cluster.ts';
 import type { TestMember } from '../../testing/test-member.ts';
+import { clientRequests } from './client-requests.ts';
 import type { DataMember } from './entrance.ts';
 import { guardedMember } from './guarded-member.ts';
 
@@ -57,7 +59,7 @@ interface Operation {
   readonly needs: readonly Verb[] | 'admin' | 'any';
   readonly keyspace?: 1 | 2 | 3;
   readonly message: Message;
-  /** Absent: only frames can ask for it. */
+  /** Absent if no method makes this request. */
   readonly call?: (guarded: DataMember) => void;
 }
 
@@ -65,6 +67,7 @@ const put = { type: 'put', ...value } as const;
 const change = { type: 'change', key, condition: { type: 'none' }, wantCurrent: false } as const;
 const scan = { type: 'scan', prefix: bytesOf('a/'), limit: 10 } as const;
 const create: ChangeKeyspace['change'] = { kind: 'create', name: 'more', settings: {} };
+const poll = { watcher: 0, received: 0, waitMs: 0 };
 const at = (keyspace: string) => ({ keyspace, key });
 
 const other = bytesOf('a/2');
@@ -116,14 +119,14 @@ const operations: readonly Operation[] = [
     call: (guarded) => guarded.scan({ keyspace: 'default', prefix: scan.prefix, values: false }, ignore),
   },
   {
-    name: 'change to a value',
+    name: 'strong put',
     needs: ['put'],
     keyspace: 2,
     message: { ...change, to: { ...put, ...content } },
     call: (guarded) => guarded.change({ ...at('strong'), to: put }, ignore, ignore),
   },
   {
-    name: 'change to none',
+    name: 'strong delete',
     needs: ['delete'],
     keyspace: 2,
     message: { ...change, to: { type: 'delete' } },
@@ -137,7 +140,7 @@ const operations: readonly Operation[] = [
     call: (guarded) => guarded.change({ ...at('strong'), to: { type: 'add', by: 1 } }, ignore, ignore),
   },
   {
-    name: 'change that is told what stood in its way',
+    name: 'change that returns the current value on a conflict',
     needs: ['delete', 'get'],
     keyspace: 2,
     message: { ...change, to: { type: 'delete' }, wantCurrent: true },
@@ -156,23 +159,37 @@ const operations: readonly Operation[] = [
   { name: 'get of siblings', needs: ['get'], keyspace: 3, message: { type: 'get-siblings', key } },
   { name: 'put of a sibling', needs: ['put'], keyspace: 3, message: { type: 'put-sibling', key, content } },
   { name: 'delete of siblings', needs: ['delete'], keyspace: 3, message: { type: 'put-sibling', key } },
-  { name: 'topology', needs: 'any', message: { type: 'topology-request' } },
+  { name: 'watch of keys', needs: 'any', message: { type: 'watch', ...poll, sequence: 0, add: [key], remove: [] } },
+  {
+    name: 'watch of a prefix',
+    needs: ['scan', 'get'],
+    message: { type: 'changes', ...poll, prefix: scan.prefix, expired: [] },
+  },
+  { name: 'request for the topology', needs: 'any', message: { type: 'topology-request' } },
   {
     name: 'change of a keyspace',
     needs: 'admin',
     message: { type: 'change-keyspace', id: '00000000-0000-7000-8000-000000000000', change: create },
     call: (guarded) => guarded.changeKeyspace({ change: create, timeoutMs: 1 }, ignore),
   },
-  { name: 'message of members', needs: 'admin', message: { type: 'replica-read', partition: 0, key, want: 'version' } },
 ];
+const unlisted: Operation = {
+  name: 'message between members',
+  needs: 'admin',
+  message: { type: 'replica-read', partition: 0, key, want: 'version' },
+};
+
+function frameOf({ message, keyspace = 1 }: Operation): Uint8Array {
+  const keyspaceId = message.type === 'topology-request' || message.type === 'change-keyspace' ? 0 : keyspace;
+  return encodeFrame({ operationId: 1, epoch: 1, keyspaceId, deadlineMs: 0, stamp: version }, message);
+}
 
 /** Returns for the frame and for the call: true if the member allows the operation. */
-function begins({ message, call, keyspace = 1 }: Operation, caller: { readonly token: string }): boolean[] {
-  const keyspaceId = message.type === 'topology-request' || message.type === 'change-keyspace' ? 0 : keyspace;
-  const header = { operationId: 1, epoch: 1, keyspaceId, deadlineMs: 0, stamp: version };
+function begins(operation: Operation, caller: { readonly token: string }): boolean[] {
+  const { call } = operation;
   let answer: Message | undefined;
   const reply = (frame: Uint8Array): void => void (answer = decodeFrame(frame).message);
-  member.node!.serve(encodeFrame(header, message), reply, undefined, caller);
+  member.node!.serve(frameOf(operation), reply, undefined, caller);
   const isServed = !(answer?.type === 'error' && answer.code === 'FORBIDDEN');
   if (call === undefined) return [isServed];
   try {
@@ -184,11 +201,38 @@ function begins({ message, call, keyspace = 1 }: Operation, caller: { readonly t
   }
 }
 
+describe('the table of client requests', () => {
+  it('has no request whose rights are not tested here', () => {
+    expect(new Set(operations.map(({ message }) => message.type))).toEqual(new Set(Object.keys(clientRequests)));
+  });
+
+  it.each(operations.filter(({ needs }) => needs !== 'admin'))(
+    'makes a $name hold memory until its answer has left',
+    async (operation) => {
+      const { admission } = member.node!;
+      const client = admission.client();
+      const held = (): number => client.held + admission.watchesOf(client).held;
+      let leave: (() => void) | undefined;
+      member.node!.serve(frameOf(operation), (_frame, left) => (leave = left), client);
+      await cluster.elapseUntil(() => leave !== undefined);
+      member.node!.watches.release(client);
+      expect(held()).toBeGreaterThan(0);
+      leave!();
+      expect(held()).toBe(0);
+    },
+  );
+
+  it('refuses a message that it does not list, even to an administrator', async () => {
+    const { message } = await askAsClient(cluster, member, unlisted.message);
+    expect(message).toMatchObject({ code: 'NOT_SUPPORTED', message: 'a client may not send replica-read' });
+  });
+});
+
 describe('over frames and over methods', () => {
   const all = ['get', 'put', 'delete', 'scan'] as const;
   const inside = { keyspace: '', prefix: Buffer.from('a/').toString('hex') };
 
-  it.each(operations)('a $name needs $needs', async (operation) => {
+  it.each([...operations, unlisted])('a $name needs $needs', async (operation) => {
     const { needs } = operation;
     const each = (isAllowed: boolean): boolean[] =>
       operation.call === undefined ? [isAllowed] : [isAllowed, isAllowed];
@@ -210,7 +254,7 @@ describe('over frames and over methods', () => {
     expect(begins(atomicRead(keys), caller)).toEqual([false, false]);
   });
 
-  it('whoever changes a keyspace by a frame is written down', async () => {
+  it('a frame that changes a keyspace is written to the audit log', async () => {
     const caller = await tokenFor({ admin: true });
     const id = changeIdAt(cluster.time.wallMs(), '0'.repeat(19));
     const header = { operationId: 1, epoch: 1, keyspaceId: 0, deadlineMs: 1000, stamp: version };
@@ -221,7 +265,7 @@ describe('over frames and over methods', () => {
     expect(member.logged).toContain('audit');
   });
 
-  it('a keyspace that there is not any more is told as such, whatever the token may do', async () => {
+  it('a request for a dropped keyspace gets UNKNOWN_KEYSPACE, not FORBIDDEN', async () => {
     const caller = await tokenFor({ grants: [{ verbs: all, keyspace: 'shop', prefix: '' }] });
     const header = { operationId: 1, epoch: 1, keyspaceId: 77, deadlineMs: 0, stamp: version };
     const answers: Message[] = [];

@@ -12,7 +12,8 @@ import type { Caller } from '../../services/access/access-control.ts';
 import type { WatchClient } from '../../services/watch/change-polls.ts';
 import type { Watches } from '../../services/watch/service.ts';
 import type { ClientBudget } from './byte-budget.ts';
-import type { Entrance, KeyspaceRef } from './entrance.ts';
+import type { KeyspaceRef } from './client-call.ts';
+import type { Entrance } from './entrance.ts';
 
 /** The sender of a poll. A watcher answers only the connection that created it. */
 export interface Poller {

@@ -15,7 +15,7 @@ import { type KeyForm, readKeyForm, readValueForm, valueForm } from '../keys/jso
 import { changeFailed, deadlineText, type NameOf, outcomeHeaders, readFailure } from '../keys/key-answers.ts';
 import { checkAtomicHeaders, parseTtl } from '../keys/key-request.ts';
 import type { KeyRoutesDependencies } from '../keys/key-routes.ts';
-import { learnKeyspace, readAdmittedBody } from '../request/admission.ts';
+import { enter, readAdmittedBody } from '../request/admission.ts';
 import { operationIn } from '../request/idempotency-key.ts';
 import { quote, readParameters } from '../request/parameters.ts';
 import { keyspaceOf } from '../request/request-target.ts';
@@ -73,10 +73,12 @@ async function readBody(env: HttpBindings, dependencies: KeyRoutesDependencies):
   checkAtomicHeaders(incoming);
   const keyspace = keyspaceOf(path);
   const entrance = dependencies.entrance();
-  await learnKeyspace(entrance, keyspace);
-  const body = await readAdmittedBody(env, entrance, keyspace, dependencies.maxValueBytes);
-  const options = { keyspace, timeoutMs, traceparent: traceparentOf(incoming), tenant: body.share.tenant };
-  return { entrance, options, ...body };
+  const { maxValueBytes } = dependencies;
+  // A read has a body too, so it enters like a change. Its keys are admitted once they are known.
+  const share = await enter(env, entrance, 'atomic-change', keyspace, maxValueBytes);
+  const bytes = await readAdmittedBody(incoming, entrance, share, keyspace, maxValueBytes);
+  const options = { keyspace, timeoutMs, traceparent: traceparentOf(incoming), tenant: share.tenant };
+  return { entrance, options, bytes, share };
 }
 
 /** Joins the check and the write of each key. @throws Problem */

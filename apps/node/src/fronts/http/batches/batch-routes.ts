@@ -8,7 +8,7 @@ import { describeRoute } from 'hono-openapi';
 import { Problem } from '../../../base/problem-details.ts';
 import { checkBatchHeaders } from '../keys/key-request.ts';
 import type { KeyRoutesDependencies } from '../keys/key-routes.ts';
-import { learnKeyspace, readAdmittedBody } from '../request/admission.ts';
+import { enter, readAdmittedBody } from '../request/admission.ts';
 import { readParameters } from '../request/parameters.ts';
 import { keyspaceOf } from '../request/request-target.ts';
 import { traceparentOf } from '../request/traces.ts';
@@ -30,11 +30,12 @@ export function addBatchRoutes(app: Hono<{ Bindings: HttpBindings }>, dependenci
     checkBatchHeaders(incoming);
     const keyspace = keyspaceOf(path);
     const entrance = dependencies.entrance();
-    await learnKeyspace(entrance, keyspace);
+    // The body may be all values, so it enters like a put.
+    const share = await enter(context.env, entrance, 'put', keyspace, maxValueBytes);
     if (!entrance.knows(keyspace)) {
       throw new Problem('UNKNOWN_KEYSPACE', `there is no keyspace ${JSON.stringify(keyspace)}`);
     }
-    const { bytes, share } = await readAdmittedBody(context.env, entrance, keyspace, maxValueBytes);
+    const bytes = await readAdmittedBody(incoming, entrance, share, keyspace, maxValueBytes);
     const { operations } = readOperationsBody(bytes, batchSchema);
     if (operations.some(({ type }) => type === 'get')) entrance.admission.scanToo(share);
     const grow = (more: number): void => entrance.admission.grow(share, more);

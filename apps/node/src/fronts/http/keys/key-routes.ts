@@ -5,7 +5,7 @@ import type { ChangeRequest, ChangeResult, Entrance, GetResult, KeyWrite, KeyWri
 import type { Hono } from 'hono';
 import { describeRoute } from 'hono-openapi';
 import { type Answer, toResponse } from '../../../base/http-answer.ts';
-import { admit, type EntranceDependencies, learnKeyspace, readAdmittedBody } from '../request/admission.ts';
+import { enter, type EntranceDependencies, readAdmittedBody } from '../request/admission.ts';
 import { operationIn } from '../request/idempotency-key.ts';
 import { isKnownToClient, readCondition, refuseCondition } from './conditions.ts';
 import { changeHeaders, type NameOf, readAnswer, writtenHeaders } from './key-answers.ts';
@@ -40,8 +40,7 @@ export function keyHandlers(dependencies: KeyRoutesDependencies): KeyHandlers {
     async GET(env) {
       const request = readKeyRequest(env.incoming, 'r');
       const entrance = dependencies.entrance();
-      await learnKeyspace(entrance, request.keyspace);
-      const share = admit(env, entrance, 'read', request.keyspace);
+      const share = await enter(env, entrance, 'get', request.keyspace);
       request.tenant = share.tenant;
       const result = await new Promise<GetResult>((resolve, reject) =>
         entrance.get(callerOf(env.incoming), request, resolve, reject),
@@ -58,9 +57,9 @@ export function keyHandlers(dependencies: KeyRoutesDependencies): KeyHandlers {
       const { incoming } = env;
       const { request, ttlMs } = readPutRequest(incoming);
       const entrance = dependencies.entrance();
-      await learnKeyspace(entrance, request.keyspace);
+      const share = await enter(env, entrance, 'put', request.keyspace, maxValueBytes);
       const { mode, condition } = readWriteMode(incoming, entrance, request);
-      const { bytes: value, share } = await readAdmittedBody(env, entrance, request.keyspace, maxValueBytes);
+      const value = await readAdmittedBody(incoming, entrance, share, request.keyspace, maxValueBytes);
       request.tenant = share.tenant;
       const contentType = storedContentType(incoming.headers['content-type']);
       const to = { type: 'put', value, contentType, ttlMs } as const;
@@ -71,9 +70,9 @@ export function keyHandlers(dependencies: KeyRoutesDependencies): KeyHandlers {
       const { incoming } = env;
       const request = readKeyRequest(incoming, 'w');
       const entrance = dependencies.entrance();
-      await learnKeyspace(entrance, request.keyspace);
+      const share = await enter(env, entrance, 'delete', request.keyspace);
       const { mode, condition } = readWriteMode(incoming, entrance, request);
-      request.tenant = admit(env, entrance, 'write', request.keyspace).tenant;
+      request.tenant = share.tenant;
       return await write(entrance, incoming, { request, mode, condition, to: { type: 'delete' } });
     },
   };
@@ -103,8 +102,7 @@ export function addKeyRoutes(app: Hono<{ Bindings: HttpBindings }>, dependencies
     const { incoming } = context.env;
     const { by, ttlMs, ...request } = readIncrementRequest(incoming);
     const entrance = dependencies.entrance();
-    await learnKeyspace(entrance, request.keyspace);
-    const { tenant } = admit(context.env, entrance, 'write', request.keyspace);
+    const { tenant } = await enter(context.env, entrance, 'change', request.keyspace);
     const [condition, operation] = [readCondition(incoming), operationIn(incoming)];
     const to = { type: 'add', by, ...(ttlMs !== undefined && { ttlMs }) } as const;
     const change: ChangeRequest = { ...request, to, condition, operation, tenant };

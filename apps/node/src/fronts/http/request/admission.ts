@@ -1,24 +1,19 @@
 /**
- * Takes an HTTP request through the first steps of the member's entrance. The request reserves its share of the memory budget before its
- * body is read, and gives it back when its answer has left or its connection broke. All requests of one connection count as one client,
- * unless they carry different tokens.
+ * Takes an HTTP request through the member's entrance. The request first waits for the topology, because the memory for a write
+ * depends on the replicas of its keyspace. It then reserves that memory before its body is read, and gives it back when its answer has
+ * left or its connection broke. All requests of one connection count as one client, unless they carry different tokens.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { HttpBindings } from '@hono/node-server';
-import type {
-  Admission,
-  BudgetShare,
-  Caller,
-  ClientBudget,
-  Entrance,
-  RequestError,
-  RequestKind,
-} from '@kv/cluster-node';
+import type { Admission, BudgetShare, Caller, ClientBudget, Entrance, RequestError } from '@kv/cluster-node';
+import { type ClientCall, clientRequest } from '@kv/cluster-node/internal';
+import type { Message, MessageType } from '@kv/wire';
 import { budgetOwnerOf } from '../../../security/budget-owner.ts';
 import { callerIn } from './authentication.ts';
 import { isDeclaredTooLarge, readBoundedBody, tooLarge } from './body.ts';
 import { onceEnded } from './request-end.ts';
+import { traceparentOf } from './traces.ts';
 
 /** The dependencies of all routes that work on keys and keyspaces. */
 export interface EntranceDependencies {
@@ -28,10 +23,8 @@ export interface EntranceDependencies {
   readonly callerOf: (incoming: IncomingMessage) => Caller | undefined;
 }
 
-export interface AdmittedBody {
-  readonly bytes: Uint8Array;
-  readonly share: BudgetShare;
-}
+/** The sender of a message, and its keyspace. */
+export type Sender = Omit<ClientCall, 'answer' | 'refuse'>;
 
 const clients = new WeakMap<Socket, { readonly owner: string | undefined; readonly client: ClientBudget }>();
 
@@ -42,31 +35,56 @@ export async function learnKeyspace(entrance: Entrance, keyspace: string): Promi
   if (refusal !== undefined) throw refusal;
 }
 
-/** A write is admitted with the declared length of its body. @throws RequestError BUSY */
-export function admit(env: HttpBindings, entrance: Entrance, kind: RequestKind, keyspace: string): BudgetShare {
+/**
+ * The first step of every request for keys. A write is admitted with the declared length of its body.
+ * @param type selects the entry in the table of client requests
+ * @param maxBytes the limit for the body, if the route reads one
+ * @throws RequestError TOO_FEW_VOTERS, BUSY
+ * @throws Problem VALUE_TOO_LARGE
+ */
+export async function enter(
+  env: HttpBindings,
+  entrance: Entrance,
+  type: MessageType,
+  keyspace: string,
+  maxBytes?: number,
+): Promise<BudgetShare> {
   const { incoming } = env;
-  const share = entrance.admit(clientOf(incoming, entrance.admission), kind, keyspace, declaredBytes(incoming));
+  if (!entrance.knows(keyspace)) await learnKeyspace(entrance, keyspace);
+  if (maxBytes !== undefined && isDeclaredTooLarge(incoming, maxBytes)) throw tooLarge(maxBytes);
+  const client = clientOf(incoming, entrance.admission);
+  const share = entrance.admit(client, clientRequest(type).kind, keyspace, declaredBytes(incoming));
   onceEnded(env, () => share.giveBack());
   return share;
 }
 
 /**
- * Admits a write and reads its body. A declared length is admitted before the first byte is read, and a chunked body chunk by chunk.
+ * Reads the body of a write that has entered. A body without a declared length is admitted chunk by chunk.
  * @throws RequestError BUSY
  * @throws Problem VALUE_TOO_LARGE, INVALID_BODY
  */
-export async function readAdmittedBody(
-  env: HttpBindings,
+export function readAdmittedBody(
+  incoming: IncomingMessage,
   entrance: Entrance,
+  share: BudgetShare,
   keyspace: string,
   maxBytes: number,
-): Promise<AdmittedBody> {
-  const { incoming } = env;
-  if (isDeclaredTooLarge(incoming, maxBytes)) throw tooLarge(maxBytes);
-  const share = admit(env, entrance, 'write', keyspace);
+): Promise<Uint8Array> {
   const isDeclared = incoming.headers['content-length'] !== undefined;
   const onChunk = (bytes: number): void => entrance.admitMore(share, keyspace, bytes);
-  return { bytes: await readBoundedBody(incoming, maxBytes, isDeclared ? undefined : onChunk), share };
+  return readBoundedBody(incoming, maxBytes, isDeclared ? undefined : onChunk);
+}
+
+/** Checks the sender's rights, and runs the handler that a frame with this message would get. @throws RequestError */
+export function ask<Reply extends Message>(entrance: Entrance, sender: Sender, message: Message): Promise<Reply> {
+  return new Promise((resolve, refuse) =>
+    entrance.serve(message, { ...sender, answer: (reply) => resolve(reply as Reply), refuse }),
+  );
+}
+
+export function senderOf(incoming: IncomingMessage, dependencies: EntranceDependencies, keyspace: string): Sender {
+  const client = clientOf(incoming, dependencies.entrance().admission);
+  return { caller: dependencies.callerOf(incoming), client, keyspace, traceparent: traceparentOf(incoming) };
 }
 
 function declaredBytes({ headers }: IncomingMessage): number {
@@ -74,7 +92,7 @@ function declaredBytes({ headers }: IncomingMessage): number {
 }
 
 /** Returns the budget of the request's connection. */
-export function clientOf(incoming: IncomingMessage, admission: Admission): ClientBudget {
+function clientOf(incoming: IncomingMessage, admission: Admission): ClientBudget {
   const { socket } = incoming;
   const caller = callerIn(incoming);
   const known = clients.get(socket);

@@ -8,7 +8,7 @@ import { describeRoute } from 'hono-openapi';
 import { Problem } from '../../../base/problem-details.ts';
 import { keyForm, valueForm } from '../keys/json-forms.ts';
 import { contextText, deadlineText, type NameOf, readFailure } from '../keys/key-answers.ts';
-import { admit, type EntranceDependencies, learnKeyspace } from '../request/admission.ts';
+import { enter, type EntranceDependencies } from '../request/admission.ts';
 import { booleanOf, encodingOf, levelOf, readParameters, replicasOf } from '../request/parameters.ts';
 import { keyParameter, keyspaceOf } from '../request/request-target.ts';
 import { traceparentOf } from '../request/traces.ts';
@@ -24,8 +24,7 @@ export function addScanRoutes(app: Hono<{ Bindings: HttpBindings }>, dependencie
     const { incoming } = context.env;
     const { encoding, ...request } = readPageRequest(incoming);
     const entrance = dependencies.entrance();
-    await learnKeyspace(entrance, request.keyspace);
-    const { tenant } = admit(context.env, entrance, 'scan', request.keyspace);
+    const { tenant } = await enter(context.env, entrance, 'scan', request.keyspace);
     const result = await new Promise<ScanResult>((resolve) =>
       entrance.scan(callerOf(incoming), { tenant, ...request }, resolve),
     );

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import type { HttpBindings } from '@hono/node-server';
-import { type Entrance, type Poller, RequestError, type WatchEntrance } from '@kv/cluster-node';
+import { type Entrance, type Operation, RequestError, type WatchEntrance } from '@kv/cluster-node';
 import { formatVersion } from '@kv/quorum';
 import {
   ChangesFollower,
@@ -18,7 +18,7 @@ import { describeRoute } from 'hono-openapi';
 import type { Problem } from '../../../base/problem-details.ts';
 import { keyForm } from '../keys/json-forms.ts';
 import { contextText } from '../keys/key-answers.ts';
-import { clientOf, type EntranceDependencies, learnKeyspace } from '../request/admission.ts';
+import { ask, type EntranceDependencies, learnKeyspace, type Sender, senderOf } from '../request/admission.ts';
 import { encodingOf, readParameters } from '../request/parameters.ts';
 import { onceEnded } from '../request/request-end.ts';
 import { decodeKey, keyParameter, keyspaceOf } from '../request/request-target.ts';
@@ -33,11 +33,9 @@ export interface WatchRoutesDependencies extends EntranceDependencies {
   readonly admitStream?: (socket: Duplex) => boolean;
 }
 
-/** The operation whose rights a stream needs. Each poll checks them again. */
-type Operation = Parameters<Entrance['authorize']>[2];
 type Encoding = 'base64url' | undefined;
 /** Makes the next poll of a stream. */
-type Poll = (watches: WatchEntrance, poller: Poller, keyspaceId: number | undefined) => Promise<EventBatch>;
+type Poll = (entrance: Entrance, sender: Sender, keyspaceId: number | undefined) => Promise<EventBatch>;
 
 /** An idle stream has a comment this often. */
 const waitMs = 5000;
@@ -71,6 +69,7 @@ export function addWatchRoutes(app: Hono<{ Bindings: HttpBindings }>, dependenci
   });
 }
 
+/** @param operation the operation whose rights the stream needs. Each poll checks them again */
 async function openStream(
   env: HttpBindings,
   dependencies: WatchRoutesDependencies,
@@ -81,13 +80,12 @@ async function openStream(
   const [entrance, watches] = [dependencies.entrance(), dependencies.watches()];
   entrance.authorize(dependencies.callerOf(env.incoming), keyspace, operation);
   await learnKeyspace(entrance, keyspace);
-  const client = clientOf(env.incoming, entrance.admission);
-  const share = entrance.admission.stream(client, streamBytes);
-  const poller = { caller: dependencies.callerOf(env.incoming), client, keyspace };
+  const sender = senderOf(env.incoming, dependencies, keyspace);
+  const share = entrance.admission.stream(sender.client, streamBytes);
   let hasEnded = false;
   onceEnded(env, () => {
     hasEnded = true;
-    watches.release(client);
+    watches.release(sender.client);
     share.giveBack();
   });
   if (dependencies.admitStream?.(env.incoming.socket) === false) {
@@ -95,7 +93,7 @@ async function openStream(
   }
   // A poll after the end would create a watcher for nobody.
   const never = (): Promise<never> => new Promise(() => undefined);
-  const next = (): Promise<EventBatch> => poll(watches, poller, entrance.topology.keyspace(keyspace)?.id);
+  const next = (): Promise<EventBatch> => poll(entrance, sender, entrance.topology.keyspace(keyspace)?.id);
   return eventStream(() => (hasEnded ? never() : next()), share, dependencies.problemOf);
 }
 
@@ -104,13 +102,11 @@ function keyPolls(key: Uint8Array, encoding: Encoding, knownId: string | undefin
   let reply: Pick<WatchReply, 'watcher' | 'sent'> = { watcher: 0, sent: 0 };
   let last: StateMark | undefined;
   let lastKeyspaceId: number | undefined;
-  return async (watches, poller, keyspaceId) => {
+  return async (entrance, sender, keyspaceId) => {
     const { watcher, sent: received } = reply;
     const asked = watcher === 0 ? { add: [key], waitMs: 0 } : { add: [], waitMs };
-    const poll = { watcher, sequence: 0, received, remove: [], ...asked };
-    const { states, refused, stalled, ...next } = await new Promise<WatchReply>((done, fail) =>
-      watches.keys(poller, poll, done, fail),
-    );
+    const poll = { type: 'watch', watcher, sequence: 0, received, remove: [], ...asked } as const;
+    const { states, refused, stalled, ...next } = await ask<WatchReply>(entrance, sender, poll);
     reply = next;
     const [refusal] = refused;
     if (refusal !== undefined) throw new RequestError(refusal.code as RequestError['code'], refusal.message);
@@ -128,11 +124,11 @@ function changePolls(prefix: Uint8Array, encoding: Encoding, cursor: string | un
   const encode = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64url');
   const follower = new ChangesFollower({ prefix, cursor, encode, decode: cursorOf, maxBytes: maxDeadlineBytes });
   let isFirst = true;
-  return async (watches, poller) => {
+  return async (entrance, sender) => {
     // The first poll does not wait, so that the client gets the status line at once.
     const poll = follower.nextPoll(Date.now(), isFirst ? 0 : waitMs);
     isFirst = false;
-    const reply = await new Promise<ChangesReply>((done, fail) => watches.changes(poller, poll, done, fail));
+    const reply = await ask<ChangesReply>(entrance, sender, poll);
     const events: ServerEvent[] = [];
     let id = follower.cursorText;
     for (const state of reply.states) {

@@ -1,0 +1,102 @@
+/** What the handler of a client's request gets besides the message, and the options that it derives from both. */
+import { type ConflictRule, type Message, unpackQuorum } from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
+import { RequestError } from '../../base/errors.ts';
+import type { RequestOptions } from '../../base/requests.ts';
+import type { KeyspaceChangeParts } from '../../cluster/consensus/topology-service.ts';
+import type { AddressBook } from '../../cluster/membership/address-book.ts';
+import { levelOf } from '../../cluster/topology/client-view.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import type { AtomicCoordinator } from '../../coordinator/atomic/atomic-coordinator.ts';
+import type { Coordinator } from '../../coordinator/coordinator.ts';
+import type { Refused } from '../../coordinator/request/request-driver.ts';
+import { knownKeyspace } from '../../coordinator/request/request-plan.ts';
+import type { Scanner } from '../../coordinator/scan/page-scan.ts';
+import type { AccessControl, Caller } from '../../services/access/access-control.ts';
+import type { ClientBudget } from './byte-budget.ts';
+
+/** The name of a keyspace, or its id. The id 0 stands for a request that has no keyspace. */
+export type KeyspaceRef = string | number;
+
+/** One request of a client, without its message. The handler calls `answer` or `refuse` once, or throws a RequestError. */
+export interface ClientCall {
+  /** Undefined if the caller may do everything. */
+  readonly caller: Caller | undefined;
+  readonly client: ClientBudget;
+  readonly keyspace: KeyspaceRef;
+  /** The epoch in which the client planned the request. Default: the current one. */
+  readonly epoch?: number | undefined;
+  readonly timeoutMs?: number | undefined;
+  /** The parent span for the requests to other members. */
+  readonly traceparent?: string | undefined;
+  readonly answer: (reply: Message) => void;
+  readonly refuse: Refused;
+}
+
+/** The parts of a member that the handlers use. */
+export interface HandlerParts extends KeyspaceChangeParts, Uses<'codec' | 'framePool' | 'options'> {
+  readonly access: AccessControl;
+  readonly addresses: AddressBook;
+  readonly atomic: AtomicCoordinator;
+  readonly coordinator: Coordinator;
+  readonly scanner: Scanner;
+  readonly topology: () => PlacedTopology;
+}
+
+type CallOptions = Pick<RequestOptions, 'keyspace' | 'timeoutMs' | 'traceparent' | 'tenant'>;
+
+/** A request has a `level` or a `number` of replicas, never both. */
+interface QuorumOptions extends CallOptions, Pick<RequestOptions, 'level'> {
+  readonly number: number | undefined;
+}
+
+/**
+ * Returns the options of a request. Keyspaces with siblings have their own messages, so that only a client that
+ * understands siblings can use them.
+ * @param number the quorum, as `packQuorum` encodes it
+ * @param conflict the rule that the keyspace must have
+ * @throws RequestError UNKNOWN_KEYSPACE, NOT_SUPPORTED
+ */
+export function optionsOf(
+  call: ClientCall,
+  topology: PlacedTopology,
+  number: number | undefined,
+  conflict: ConflictRule = 'last-write-wins',
+): QuorumOptions {
+  const keyspace = knownKeyspace(topology, call.keyspace);
+  const { name, conflict: rule, mode } = keyspace;
+  if (rule !== conflict) {
+    const [has, needed] = conflict === 'siblings' ? ['no siblings', 'without'] : ['siblings', 'with'];
+    const text = `keyspace ${name} has ${has}: send the requests for keyspaces ${needed} siblings`;
+    throw new RequestError('NOT_SUPPORTED', text);
+  }
+  const { epoch = topology.epoch, timeoutMs, traceparent } = call;
+  const quorum = number === undefined || mode === 'strong' ? undefined : unpackQuorum(number);
+  const level = quorum && (quorum.level ?? levelOf(quorum.number, epoch, keyspace, topology.state));
+  const { tenant } = call.client;
+  return { keyspace: name, timeoutMs, level, number: level === undefined ? number : undefined, traceparent, tenant };
+}
+
+/**
+ * Copies the message into a request for the coordinator. The frequent requests avoid this copy, and name each field.
+ * @throws like {@link optionsOf}
+ */
+export function requestOf<Fields extends object>(
+  message: Fields,
+  call: ClientCall,
+  topology: PlacedTopology,
+  conflict?: ConflictRule,
+): Fields & CallOptions {
+  const { keyspace, timeoutMs, level, traceparent, tenant } = optionsOf(call, topology, quorumIn(message), conflict);
+  if (level === undefined) return { keyspace, timeoutMs, traceparent, tenant, ...message };
+  return { level, keyspace, timeoutMs, traceparent, tenant, ...noNumbers, ...message, ...noNumbers };
+}
+
+/** Also spread before the message: a field that is new after a spread gives each object its own hidden class. */
+const noNumbers = { r: undefined, w: undefined };
+
+/** Returns the quorum of a message, as `packQuorum` encodes it. */
+export function quorumIn(message: object): number | undefined {
+  const { r, w } = message as { readonly r?: number; readonly w?: number };
+  return r ?? w;
+}

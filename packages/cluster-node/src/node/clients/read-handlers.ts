@@ -1,0 +1,100 @@
+/** The handlers of the requests that read keys. Each calls the coordinator, and turns its result into a reply. */
+import {
+  type AtomicRead,
+  encodeFoundSiblings,
+  encodeRecordMeta,
+  type FoundSiblings,
+  type Get,
+  type GetSiblings,
+  type Message,
+  type Scan,
+  type ScannedEntry,
+  valueCodecs,
+} from '@kv/wire';
+import { plainRecord } from '../../base/record.ts';
+import type { FoundValue, GetResult } from '../../base/requests.ts';
+import { atomicReadReply } from '../../coordinator/atomic/atomic-request.ts';
+import type { StoredReadResult } from '../../coordinator/request/read-driver.ts';
+import { knownKeyspace } from '../../coordinator/request/request-plan.ts';
+import type { PageResult } from '../../coordinator/scan/page-scan.ts';
+import type { PageEntry } from '../../coordinator/scan/scan-entry.ts';
+import type { ScannedValue } from '../../coordinator/scan/scan-request.ts';
+import { type ClientCall, type HandlerParts, optionsOf, requestOf } from './client-call.ts';
+
+const noBytes = new Uint8Array(0);
+
+export function serveGet(message: Get, call: ClientCall, parts: HandlerParts): void {
+  const done = (result: StoredReadResult, nowMs: number): void => call.answer(getReply(message, result, nowMs, parts));
+  const { key, r, sloppy } = message;
+  const { keyspace, timeoutMs, number, level, traceparent, tenant } = optionsOf(call, parts.topology(), r);
+  const request = { key, r: number, sloppy, level, keyspace, timeoutMs, traceparent, tenant };
+  parts.coordinator.getStored(request, done, call.refuse);
+}
+
+export function serveGetSiblings(message: GetSiblings, call: ClientCall, parts: HandlerParts): void {
+  const done = (result: GetResult): void => call.answer(siblingsReply(result, message.deadlines === true));
+  parts.coordinator.get(requestOf(message, call, parts.topology(), 'siblings'), done, call.refuse);
+}
+
+export function serveAtomicRead(message: AtomicRead, call: ClientCall, { atomic, topology }: HandlerParts): void {
+  atomic.read(requestOf(message, call, topology()), (result) => call.answer(atomicReadReply(result)), call.refuse);
+}
+
+export function serveScan(message: Scan, call: ClientCall, { framePool, scanner, topology }: HandlerParts): void {
+  const { type: _, siblings = false, ...fields } = message;
+  const conflict = siblings ? knownKeyspace(topology(), call.keyspace).conflict : 'last-write-wins';
+  scanner.page(requestOf(fields, call, topology(), conflict), (result) => call.answer(scanReply(result)), framePool);
+}
+
+function getReply({ want }: Get, result: StoredReadResult, nowMs: number, parts: HandlerParts): Message {
+  const { receipt, outcome } = result;
+  if (outcome === 'absent') return { type: 'get-reply', found: 'absent', receipt };
+  if (outcome !== 'found') return { type: 'read-failed', outcome, receipt };
+  const record = plainRecord(result.value, parts.codec, nowMs, parts.framePool);
+  if (record === undefined) return { type: 'get-reply', found: 'absent', meta: result.value.meta, receipt };
+  const { meta, value } = record;
+  if (want !== 'value') return { type: 'get-reply', found: 'found', meta, receipt };
+  return { type: 'get-reply', found: 'found', meta, value, receipt };
+}
+
+function scanReply(result: PageResult): Message {
+  if (result.outcome !== 'page') return { type: 'read-failed', outcome: result.outcome, receipt: result.receipt };
+  const { entries, cursor } = result;
+  return { type: 'scan-reply', entries: entries.map(scannedEntry), ...(cursor !== undefined && { cursor }) };
+}
+
+function scannedEntry(entry: PageEntry): ScannedEntry {
+  if ('meta' in entry) return entry;
+  const { key, version, contentType, length: rawLength, deadline, siblings, context } = entry;
+  const meta = encodeRecordMeta({ kind: 'value', version, codec: valueCodecs.plain, rawLength, contentType, deadline });
+  const value = siblings === undefined ? entry.value : encodeFoundSiblings(foundSiblings(siblings, context, true));
+  return value === undefined ? { key, meta } : { key, meta, value };
+}
+
+function siblingsReply(result: GetResult, deadlines: boolean): Message {
+  const { receipt } = result;
+  if (result.outcome === 'absent') {
+    const { version, context } = result;
+    return { type: 'siblings', siblings: [], ...(version && { version }), ...(context && { context }), receipt };
+  }
+  if (result.outcome !== 'found' && result.outcome !== 'siblings') {
+    return { type: 'read-failed', outcome: result.outcome, receipt };
+  }
+  const siblings = result.outcome === 'found' ? [result] : result.siblings;
+  return { type: 'siblings', ...foundSiblings(siblings, result.context, deadlines), receipt };
+}
+
+function foundSiblings(
+  siblings: readonly (Pick<FoundValue, 'version' | 'contentType' | 'deadline'> & Partial<ScannedValue>)[],
+  context: Uint8Array | undefined,
+  deadlines: boolean,
+): FoundSiblings {
+  const hasDeadlines = deadlines && siblings.some(({ deadline }) => deadline !== undefined);
+  return {
+    siblings: siblings.map(({ version, contentType, value = noBytes, length: rawLength = value.length }) => {
+      return { version, contentType, codec: valueCodecs.plain, rawLength, value };
+    }),
+    ...(context && { context }),
+    ...(hasDeadlines && { deadlines: siblings.map(({ deadline = 0 }) => deadline) }),
+  };
+}

@@ -1,0 +1,45 @@
+/** The handlers of the requests that write keys. Each calls the coordinator, and turns its result into a reply. */
+import type { AtomicChange, Change, Delete, Put, PutSibling } from '@kv/wire';
+import type { PutResult } from '../../base/requests.ts';
+import type { AtomicChangeResult } from '../../coordinator/atomic/protocol.ts';
+import { changeReply, changeRequest, checkPlain } from '../../coordinator/strong/change-messages.ts';
+import { type ClientCall, type HandlerParts, optionsOf, requestOf } from './client-call.ts';
+
+export function servePut(message: Put, call: ClientCall, { coordinator, topology }: HandlerParts): void {
+  checkPlain(message);
+  const { key, version, contentType, value, ttlMs, deadline, sloppy } = message;
+  const { keyspace, timeoutMs, number: w, level, traceparent, tenant } = optionsOf(call, topology(), message.w);
+  coordinator.put(
+    { keyspace, key, version, contentType, value, ttlMs, deadline, w, level, sloppy, timeoutMs, traceparent, tenant },
+    answerWrite(call),
+    call.refuse,
+  );
+}
+
+export function serveDelete(message: Delete, call: ClientCall, { coordinator, topology }: HandlerParts): void {
+  coordinator.delete(requestOf(message, call, topology()), answerWrite(call), call.refuse);
+}
+
+/** A message without content deletes the siblings that its context covers. */
+export function servePutSibling(message: PutSibling, call: ClientCall, { coordinator, topology }: HandlerParts): void {
+  const { content, expiry, ...request } = requestOf(message, call, topology(), 'siblings');
+  if (content === undefined) return coordinator.delete(request, answerWrite(call), call.refuse);
+  checkPlain(content);
+  const { contentType, value } = content;
+  coordinator.put({ contentType, value, ...expiry, ...request }, answerWrite(call), call.refuse);
+}
+
+export function serveChange(message: Change, call: ClientCall, { coordinator, topology }: HandlerParts): void {
+  const { keyspace, timeoutMs, traceparent, tenant } = optionsOf(call, topology(), undefined);
+  const request = changeRequest(message, { keyspace, key: message.key, timeoutMs, traceparent, tenant });
+  coordinator.change(request, (result) => call.answer(changeReply(result, message.wantCurrent)), call.refuse);
+}
+
+export function serveAtomicChange(message: AtomicChange, call: ClientCall, { atomic, topology }: HandlerParts): void {
+  const done = (result: AtomicChangeResult): void => call.answer({ ...result, type: 'atomic-change-reply' });
+  atomic.change(requestOf(message, call, topology()), done, call.refuse);
+}
+
+function answerWrite({ answer }: ClientCall): (result: PutResult) => void {
+  return (result) => answer({ type: 'write-reply', ...result });
+}
