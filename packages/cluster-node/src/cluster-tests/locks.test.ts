@@ -65,7 +65,8 @@ it('is not given out within its time to live after a restore', async () => {
   expect(await take(b)).toBe('applied');
 });
 
-it('is not given out early by a member that has missed the restore, to a client that knows of it', async () => {
+/** Restores the keyspace while `c` is cut off. Returns a function that asks `c` for the lock as a client that knows of the restore. */
+async function restoreWithoutC() {
   expect(await take(a)).toBe('applied');
   for (const other of [a, b]) cluster.cut(c, other);
   await cluster.changeKeyspace(a, { kind: 'rename', name: 'restored', to: 'strong', replaces: true });
@@ -74,7 +75,18 @@ it('is not given out early by a member that has missed the restore, to a client 
   const content = { ...to, codec: 0, rawLength: to.value.length };
   const asked = { key: Buffer.from('lock'), condition: { type: 'absent' }, to: content, wantCurrent: false } as const;
   expect(c.node!.topology.epoch).toBeLessThan(topology.epoch);
+  return async () => (await askAsClient(cluster, c, { type: 'change', ...asked }, header)).message;
+}
+
+it('is not given out early by a member that has missed the restore, to a client that knows of it', async () => {
+  const takeAtC = await restoreWithoutC();
   cluster.heal();
-  const { message } = await askAsClient(cluster, c, { type: 'change', ...asked }, header);
-  expect(message).toMatchObject({ type: 'error', code: 'LOCK_DELAYED' });
+  expect(await takeAtC()).toMatchObject({ type: 'error', code: 'LOCK_DELAYED' });
+});
+
+it('is refused by a member that has missed the restore and has just failed to fetch the topology', async () => {
+  const takeAtC = await restoreWithoutC();
+  await askAsClient(cluster, c, { type: 'get', key: Buffer.from('key'), want: 'value' }, { keyspaceId: 77 });
+  cluster.heal();
+  expect(await takeAtC()).toMatchObject({ type: 'error', code: 'NOT_READY' });
 });

@@ -77,7 +77,12 @@ export class ClientServer {
     const handle = (): void => {
       try {
         const { epoch, keyspaceId: keyspace, deadlineMs } = header;
-        checkName(this.#parts.topology().state, keyspace, epoch);
+        const topology = this.#parts.topology();
+        checkName(topology.state, keyspace, epoch);
+        // The refresh has failed, so this member may have missed a restore, after which the lock must wait.
+        if (epoch > topology.epoch && takesLock(message)) {
+          throw new RequestError('NOT_READY', 'this member has an older topology than the client: ask another one');
+        }
         const timeoutMs = deadlineMs === 0 ? undefined : deadlineMs;
         const parent = span?.traceparent ?? traceparent;
         entrance.serve(message, { caller, client, keyspace, epoch, timeoutMs, traceparent: parent, answer, refuse });
@@ -92,8 +97,7 @@ export class ClientServer {
   /** True if the client has a newer topology that matters: a quorum depends on the replica count, and a lock waits after a rename. */
   #isBehind({ epoch }: FrameHeader, message: Message): boolean {
     if (epoch <= this.#parts.topology().epoch) return false;
-    if (message.type === 'change') return message.to.type === 'put' && message.to.contentType === lockContentType;
-    return unpackQuorum(quorumIn(message) ?? 1).number > 1;
+    return takesLock(message) || unpackQuorum(quorumIn(message) ?? 1).number > 1;
   }
 
   /**
@@ -116,4 +120,8 @@ export class ClientServer {
     else if (message.type === 'get-reply' && message.found === 'found') framePool?.give(message.value ?? noBytes);
     return frame;
   }
+}
+
+function takesLock(message: Message): boolean {
+  return message.type === 'change' && message.to.type === 'put' && message.to.contentType === lockContentType;
 }
