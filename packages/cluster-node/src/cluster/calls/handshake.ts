@@ -113,6 +113,11 @@ export class Handshake {
     return known === undefined ? ifUnknown : (known & feature) === feature;
   }
 
+  /** Returns the members that lack a feature. If there are none, all may use it. The arguments are as in {@link knowsFeature}. */
+  membersWithout(members: readonly TopologyMember[], feature: number, ifUnknown: boolean): TopologyMember[] {
+    return members.filter(({ id }) => !this.knowsFeature(id, feature, ifUnknown));
+  }
+
   /**
    * The handshake refuses members that cannot read the topology. So before the topology gains a part that only later
    * releases read, every remaining member must have announced that it reads this part.
@@ -122,9 +127,8 @@ export class Handshake {
     // A member that is down must not stop a rename or a restore. If it runs an earlier release, it must be upgraded before it returns.
     const gained = featuresToRead({ ...after, renames: before.renames }) & ~featuresToRead(before);
     if (gained === 0) return;
-    const staying = new Set(after.members.map(({ id }) => id));
-    const isOld = ({ id }: TopologyMember): boolean => staying.has(id) && !this.knowsFeature(id, gained, false);
-    const names = before.members.filter(isOld).map(({ name }) => name);
+    const staying = before.members.filter(({ id }) => after.members.some((member) => member.id === id));
+    const names = this.membersWithout(staying, gained, false).map(({ name }) => name);
     if (names.length === 0) return;
     const why = `${names.join(', ')} cannot read the topology that comes of this, or did not say yet that they can`;
     throw new RequestError('MEMBERS_TOO_OLD', `${why}: upgrade and start them first`);

@@ -64,7 +64,7 @@ export function changeKeyspaces(
       const changed = changeKeyspace(current, known, change);
       if (change.kind === 'alter' && changed.elastic !== current.elastic) checkMoves(current, stateOf);
       // A member of an earlier release could not read the record of a rename.
-      const hasOlder = current.members.some((member) => !handshake.knowsFeature(member.id, features.release4, true));
+      const hasOlder = handshake.membersWithout(current.members, features.release4, true).length > 0;
       if (changed === current || (hasOlder && current.renames === undefined)) return changed;
       return withRenames(current, changed, clocks.offsets.latestMs() ?? clocks.corrected.wallMs());
     };

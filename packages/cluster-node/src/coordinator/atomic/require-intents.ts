@@ -35,7 +35,7 @@ export class IntentRequirement {
   checkMembers(): void {
     const { handshake, topology } = this.#parts;
     if (this.isMet) return;
-    const old = topology().state.members.filter(({ id }) => !handshake.knowsFeature(id, features.intents, true));
+    const old = handshake.membersWithout(topology().state.members, features.intents, true);
     if (old.length > 0) throw tooOld(old.map(({ name }) => name));
   }
 
@@ -50,7 +50,7 @@ export class IntentRequirement {
     const { agree, handshake, topology } = this.#parts;
     const next = (state: TopologyState): TopologyState => {
       if (requiresIntents(state)) return state;
-      const old = state.members.filter(({ id }) => !handshake.knowsFeature(id, features.intents, false));
+      const old = handshake.membersWithout(state.members, features.intents, false);
       if (old.length > 0) throw tooOld(old.map(({ name }) => name));
       const required = { features: (state.required?.features ?? 0) | features.intents };
       return { ...state, epoch: state.epoch + 1, required };

@@ -31,7 +31,7 @@ export function lockStartMs(
     return undefined;
   const { state } = topology();
   // Earlier releases do not make the fencing tokens rise.
-  const old = state.members.find(({ id }) => !handshake.knowsFeature(id, features.watches, true));
+  const [old] = handshake.membersWithout(state.members, features.watches, true);
   if (old !== undefined) {
     throw new RequestError('MEMBERS_TOO_OLD', `locks need release 0.3.0 on all members: upgrade ${old.name}`);
   }

@@ -76,12 +76,12 @@ export class Scanner {
   }
 
   #cursorOrigin(): CursorOrigin {
-    const { handshake, self, topology } = this.#parts;
+    const { handshake, topology } = this.#parts;
     const { clusterId, members } = topology().state;
     const { founding = defaultFounding } = handshake;
     return {
       checksum: crc32(new TextEncoder().encode(clusterId + founding)),
-      isWritten: members.every(({ id }) => id === self || handshake.knowsFeature(id, features.release4, false)),
+      isWritten: handshake.membersWithout(members, features.release4, false).length === 0,
     };
   }
 
@@ -92,7 +92,7 @@ export class Scanner {
     reader.planOf(page.partition);
     const { order } = page.request;
     // A member that has been down since this one started must not stop the scans that can do without it.
-    const older = topology().state.members.filter(({ id }) => !handshake.knowsFeature(id, features.orderedScans, true));
+    const older = handshake.membersWithout(topology().state.members, features.orderedScans, true);
     if (order === undefined) {
       return new PartitionWalk(page, reader, older.length > 0 ? undefined : (key) => topology().partitionOf(key));
     }

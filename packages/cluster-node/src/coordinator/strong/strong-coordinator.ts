@@ -62,7 +62,7 @@ export class StrongCoordinator {
    */
   readonly #remembersSum = (): boolean => {
     const { handshake, topology } = this.#dependencies;
-    return topology().state.members.every(({ id }) => handshake.knowsFeature(id, features.sums, true));
+    return handshake.membersWithout(topology().state.members, features.sums, true).length === 0;
   };
 
   constructor(dependencies: StrongDependencies) {

@@ -213,9 +213,10 @@ export class LostMembers implements Service {
 
   /** One round of the leader. It removes at most one machine. */
   async #lead(machines: readonly Lost[]): Promise<void> {
-    const { peers, ready, self, topology } = this.#parts;
+    const { handshake, peers, ready, self, topology } = this.#parts;
     const { healing, members } = topology().state;
-    if (healing === undefined && members.every(({ id }) => this.#canHeal(id))) await this.#agree(withHealingPart);
+    const older = handshake.membersWithout(members, features.release4, false);
+    if (healing === undefined && older.length === 0) await this.#agree(withHealingPart);
     for (const lost of machines) {
       if (!ready()) return;
       if (this.#ruleAgainst(lost, this.#situation(topology())) !== undefined) continue;
@@ -280,13 +281,9 @@ export class LostMembers implements Service {
 
   /** The live members, with this one. */
   #peersToAsk(): string[] {
-    const { stateOf, topology } = this.#parts;
+    const { handshake, stateOf, topology } = this.#parts;
     const ids = topology().state.members.map(({ id }) => id);
-    return ids.filter((id) => stateOf(id) === 'alive' && this.#canHeal(id));
-  }
-
-  #canHeal(member: string): boolean {
-    return this.#parts.handshake.knowsFeature(member, features.release4, false);
+    return ids.filter((id) => stateOf(id) === 'alive' && handshake.knowsFeature(id, features.release4, false));
   }
 
   #agree(next: (current: TopologyState) => TopologyState): Promise<TopologyChangeResult> {

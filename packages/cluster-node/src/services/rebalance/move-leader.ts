@@ -123,7 +123,8 @@ export class MoveLeader {
     const { members, keyspaces, partitions } = state;
     const isUp = (member: string): boolean => stateOf(member) === 'alive';
     this.#scanAt = now + rescanMs;
-    if (!members.every(({ id }) => isUp(id) && handshake.knowsFeature(id, features.elastic, false))) return;
+    const older = handshake.membersWithout(members, features.elastic, false);
+    if (older.length > 0 || !members.every(({ id }) => isUp(id))) return;
     const lacksCopies = keyspaces.some(
       (each) => topology.targetOwners(each, 0).length < countCopies(copiesOf(state, each)),
     );

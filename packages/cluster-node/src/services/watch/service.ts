@@ -57,7 +57,7 @@ export class Watches implements Service {
   checkAvailable(): void {
     const { handshake, ready, topology } = this.#parts;
     if (this.#isStopped || !ready()) throw new RequestError('NOT_READY', 'this member is starting or stopping');
-    const old = topology().state.members.filter(({ id }) => !handshake.knowsFeature(id, features.watches, true));
+    const old = handshake.membersWithout(topology().state.members, features.watches, true);
     if (old.length === 0) return;
     const names = old.map(({ name }) => name).join(', ');
     throw new RequestError(
