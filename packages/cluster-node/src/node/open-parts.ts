@@ -12,7 +12,7 @@ import { forgetOthers } from '../cluster/membership/incarnations.ts';
 import { hasLeft } from '../cluster/membership/stop-errors.ts';
 import { checkTopologyConfig, type TopologyConfig } from '../cluster/topology/topology-config.ts';
 import { loadTopology } from '../cluster/topology/topology-store.ts';
-import { forgetJournalIds } from '../replica/changes/journals.ts';
+import { forgetJournalIds } from '../replica/watch/journals.ts';
 import { readDotActor } from '../replica/dot-actor.ts';
 import { loadTrees } from '../replica/trees/saved-trees.ts';
 import type { SavedTree } from '../replica/trees/trees-file.ts';

@@ -22,7 +22,7 @@ import { applyStep } from '../coordinator/atomic/apply-step.ts';
 import { readPastIntent } from '../coordinator/atomic/protocol.ts';
 import { changeOnce } from '../coordinator/strong/register-change.ts';
 import { AcceptorStore } from '../replica/acceptor-store.ts';
-import { Journals } from '../replica/changes/journals.ts';
+import { Journals } from '../replica/watch/journals.ts';
 import { Losses } from '../replica/ranges/losses.ts';
 import { RangeOwnership } from '../replica/ranges/range-ownership.ts';
 import { Watermarks } from '../replica/ranges/watermarks.ts';

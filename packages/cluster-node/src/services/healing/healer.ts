@@ -30,7 +30,7 @@ import type { Service } from '../../cluster/service.ts';
 import { isVacant } from '../../cluster/topology/places.ts';
 import { kindIn, ownersIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
-import type { Journals } from '../../replica/changes/journals.ts';
+import type { Journals } from '../../replica/watch/journals.ts';
 import type { IncomingRanges } from '../../replica/ranges/incoming-ranges.ts';
 import { type Losses, lostRecordsIn } from '../../replica/ranges/losses.ts';
 import type { RangeOwnership } from '../../replica/ranges/range-ownership.ts';

@@ -15,7 +15,7 @@ import {
 } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import { memberWaitMs, type Watcher } from '../../cluster/calls/long-polls.ts';
-import { hasPrefix } from '../../replica/changes/journal.ts';
+import { hasPrefix } from '../../replica/watch/journal.ts';
 import { askAgainMs, askMember, type AskMemberParts } from './ask-member.ts';
 import type { QuietFeeds, QuietWait } from './quiet-feeds.ts';
 import { readAgain, StateReader, type StateReaderParts, type WatchContext } from './state-reader.ts';

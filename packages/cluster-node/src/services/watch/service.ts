@@ -2,10 +2,10 @@
  * Coordinates watches. Owners report only that a key may have changed, and this member then reads it from a majority:
  *
  * 1. A client polls for its keys (client-keys.ts).
- * 2. This member subscribes to them at their owners (owner-subscriptions.ts), which signal each write (replica/changes/key-signals.ts).
+ * 2. This member subscribes to them at their owners (owner-subscriptions.ts), which signal each write (replica/watch/key-signals.ts).
  * 3. A signal causes a read (state-reader.ts, shared-reads.ts). A state that differs from the last one answers the poll.
  *
- * For a prefix the signals are the entries of the members' journals (change-polls.ts, replica/changes/journal.ts), and the keys are read
+ * For a prefix the signals are the entries of the members' journals (change-polls.ts, replica/watch/journal.ts), and the keys are read
  * in batches (batched-reads.ts).
  */
 import { type Changes, type ChangesReply, features, type KeyPoll, type ReadState, type WatchReply } from '@kv/wire';
