@@ -37,6 +37,7 @@ import type { BackupBarrier } from '../services/backup/backup-barrier.ts';
 import type { LostMembers } from '../services/lost-members/lost-members.ts';
 import type { MemberChange } from '../services/rebalance/member-change.ts';
 import type { MovePlans } from '../services/rebalance/move-plans.ts';
+import { proposeMembers } from '../services/rebalance/propose-members.ts';
 import type { Room } from '../services/room/room.ts';
 import type { Scrubber } from '../services/scrub/scrubber.ts';
 import { Admission } from './clients/admission.ts';
@@ -249,7 +250,7 @@ export class ClusterNode {
    * with `LEFT`.
    */
   changeMembers(change: MemberChange, timeoutMs: number, done: (result: TopologyChangeResult) => void): void {
-    this.plans.changeMembers(change, timeoutMs, done);
+    proposeMembers(this.#parts, change, timeoutMs, done);
   }
 
   /**

@@ -1,22 +1,18 @@
-/**
- * The operator's view of a rebalance: its progress, dry runs, changes of members, and pausing, resuming or calling it
- * off.
- */
+/** The operator's view of a rebalance: its progress, dry runs, and pausing, resuming or calling it off. */
 import { idealCopies } from '@kv/hash-ring';
 import { type Elastic, type TopologyKeyspace, type TopologyState, vacant } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
-import type { StateOf } from '../../base/member-state.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { TopologyChanger } from '../../cluster/consensus/topology-changer.ts';
-import type { AddressBook } from '../../cluster/membership/address-book.ts';
 import { centresOf } from '../../cluster/topology/data-centres.ts';
 import { emptyElastic, growRing, withRing } from '../../cluster/topology/next-ring.ts';
 import { copiesWanted, hasWholeCopy } from '../../cluster/topology/places.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
-import type { Room, RoomCheck } from '../room/room.ts';
-import { changeMembers, changeMembersInSteps, type MemberChange } from './member-change.ts';
+import type { RoomCheck } from '../room/room.ts';
+import type { MemberChange } from './member-change.ts';
+import { needsRoom, proposeMembers, type ProposeMembersParts, topologyAfter } from './propose-members.ts';
 import type { Rebalancer } from './rebalancer.ts';
 import { explainStall, type StallFacts, stalledAfterMs } from './stall.ts';
 
@@ -58,15 +54,9 @@ export interface MemberPlan {
 
 export type PlanChange = 'pause' | 'resume' | 'call-off';
 
-interface MovePlansParts extends Uses<'clock' | 'engine' | 'ready' | 'self' | 'slices'> {
-  readonly addresses: AddressBook;
-  readonly agree: TopologyChanger['agree'];
-  readonly changer: TopologyChanger;
+interface MovePlansParts extends ProposeMembersParts, Uses<'engine' | 'self'> {
   readonly handshake: Handshake;
   readonly rebalancer: Rebalancer;
-  readonly room: Room;
-  readonly stateOf: StateOf;
-  readonly topology: () => PlacedTopology;
 }
 type Done = Parameters<TopologyChanger['agree']>[2];
 
@@ -140,53 +130,16 @@ export class MovePlans {
   async preview(change: MemberChange): Promise<MovePlan> {
     const { handshake, room, slices, topology } = this.#parts;
     const { state } = topology();
-    const next = await this.#changed(state, change);
+    const next = await topologyAfter(this.#parts, state, change);
     handshake.checkReaders(state, next);
     const grown = withRing(next, await slices.run(growRing(next)));
-    const checked = this.#needsRoom(change) && { room: await room.check(change.kind === 'leave' ? grown : next) };
+    const checked = needsRoom(room, change) && { room: await room.check(change.kind === 'leave' ? grown : next) };
     return { ...this.#describe(new RingTopology(grown)), ...checked };
   }
 
-  /** See `ClusterNode.changeMembers`. */
+  /** @deprecated Use `ClusterNode.changeMembers`. */
   changeMembers(change: MemberChange, timeoutMs: number, done: Done): void {
-    const { addresses, agree, changer, clock, room, slices, stateOf, topology } = this.#parts;
-    const deadline = clock.monotonicMs() + timeoutMs;
-    const next = (current: TopologyState): TopologyState => {
-      // A new server may take an address that a member has left, and must learn where the members are now.
-      const present = addresses.applyTo(current);
-      const changed = changeMembers(present, change, stateOf);
-      return changed === present ? current : changed;
-    };
-    const decide = (): void => {
-      const leftMs = deadline - clock.monotonicMs();
-      if (change.kind === 'recover') void changer.recover(change.lost, next, leftMs).then(done);
-      else agree(next, leftMs, done);
-    };
-    const decideIfRoom = async (changed: TopologyState): Promise<void> => {
-      if (!this.#needsRoom(change)) return decide();
-      // A leaving member keeps its share at first: the leader changes the ring in a later epoch.
-      const planned = change.kind === 'leave' ? withRing(changed, await slices.run(growRing(changed))) : changed;
-      const error = await room.refusalOf(planned, deadline - clock.monotonicMs());
-      if (error === undefined) decide();
-      else done({ outcome: 'refused', error });
-    };
-    // `next` runs synchronously when the voters have answered, so the ring is computed ahead, in time slices. An error
-    // here is ignored, because the voters' topology may allow the change.
-    void this.#changed(topology().state, change).then(decideIfRoom, decide);
-  }
-
-  /** A joining server cannot be asked yet, and a recovery must go on with the disks that are left. */
-  #needsRoom(change: MemberChange): boolean {
-    return (
-      change.kind !== 'join' && change.kind !== 'recover' && change.ignoreRoom !== true && this.#parts.room.isKnown
-    );
-  }
-
-  /** @throws RequestError NOT_READY */
-  #changed(state: TopologyState, change: MemberChange): Promise<TopologyState> {
-    const { addresses, ready, slices, stateOf } = this.#parts;
-    if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
-    return slices.run(changeMembersInSteps(addresses.applyTo(state), change, stateOf));
+    proposeMembers(this.#parts, change, timeoutMs, done);
   }
 
   change(change: PlanChange, timeoutMs: number, done: Done): void {

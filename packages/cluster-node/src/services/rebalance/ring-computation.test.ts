@@ -6,6 +6,9 @@ import { firstTopology } from '../../cluster/topology/first-topology.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
 import { VirtualTime } from '../../testing/virtual-time.ts';
 import { MovePlans } from './move-plans.ts';
+import { proposeMembers } from './propose-members.ts';
+
+type PlanParts = ConstructorParameters<typeof MovePlans>[0];
 
 const idOf = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
 const topology = new RingTopology(
@@ -17,13 +20,13 @@ const topology = new RingTopology(
   }),
 );
 
-/** Turns of the event loop until it is done, where the first steps take long. */
-async function turnsFor(ask: (plans: MovePlans) => Promise<unknown>, stateOfSecond = 'alive'): Promise<number> {
+/** Counts the turns of the event loop until `ask` resolves. The clock makes the first steps seem slow. */
+async function turnsFor(ask: (parts: PlanParts) => Promise<unknown>, stateOfSecond = 'alive'): Promise<number> {
   const timers = new VirtualTime();
   let now = 0;
   const clock = { monotonicMs: () => (now = Math.min(100, now + 10)), wallMs: () => now };
   const ready = (): boolean => true;
-  const plans = new MovePlans({
+  const parts = {
     room: { isKnown: false },
     ...{ self: idOf(1), clock, ready, slices: new TimeSlices({ clock, ready, timers }) },
     topology: () => topology,
@@ -32,9 +35,9 @@ async function turnsFor(ask: (plans: MovePlans) => Promise<unknown>, stateOfSeco
     handshake: { checkReaders: () => undefined },
     engine: { stats: () => ({ memtableBytes: 0, runBytes: 0, valueBytes: 0, garbageBytes: 0 }) },
     agree: (next: (state: object) => object, _: number, done: (state: object) => void) => done(next(topology.state)),
-  } as unknown as ConstructorParameters<typeof MovePlans>[0]);
+  } as unknown as PlanParts;
   let [turns, isDone] = [0, false];
-  const asked = ask(plans).then(() => (isDone = true));
+  const asked = ask(parts).then(() => (isDone = true));
   for (; !isDone && turns < 100; turns += 1) {
     await setImmediate();
     timers.advance(0);
@@ -46,12 +49,12 @@ async function turnsFor(ask: (plans: MovePlans) => Promise<unknown>, stateOfSeco
 it.each([
   ['another weight', { kind: 'weigh', name: 'm1', weight: 2 }, 'alive'],
   ['a removal', { kind: 'remove', name: 'm2' }, 'unheard'],
-] as const)('%s is proposed when its ring is computed, which takes more than one turn', async (_, change, second) => {
-  const turns = await turnsFor((plans) => new Promise((done) => plans.changeMembers(change, 5000, done)), second);
+] as const)('the ring for %s is computed over several turns of the event loop', async (_, change, second) => {
+  const turns = await turnsFor((parts) => new Promise((done) => proposeMembers(parts, change, 5000, done)), second);
   expect(turns).toBeGreaterThan(1);
 });
 
-it('a dry run takes more than one turn', async () => {
-  const turns = await turnsFor((plans) => plans.preview({ kind: 'weigh', name: 'm3', weight: 2 }));
+it('the ring for a dry run is computed over several turns of the event loop', async () => {
+  const turns = await turnsFor((parts) => new MovePlans(parts).preview({ kind: 'weigh', name: 'm3', weight: 2 }));
   expect(turns).toBeGreaterThan(1);
 });

@@ -4,9 +4,9 @@
  * member. The topology lists the moving ranges (`elastic.moving`), so every transition is an epoch that the voters
  * agree on.
  *
- * A join starts with two epochs. The first adds the member, which owns nothing yet (member-change.ts). Once it is
- * alive, the leader computes the new ring, and the second epoch lists the ranges that must move (move-leader.ts). Each
- * of them is then handed over:
+ * A join starts with two epochs. The first adds the member, which owns nothing yet (propose-members.ts,
+ * member-change.ts). Once it is alive, the leader computes the new ring, and the second epoch lists the ranges that
+ * must move (move-leader.ts). Each of them is then handed over:
  *
  * 1. The leader starts a step in the phase `copying`, with a sender and a receiver (advance.ts, next-places.ts).
  * 2. The receiver copies the range page by page, and then catches up by comparing hash trees (range-receiver.ts,

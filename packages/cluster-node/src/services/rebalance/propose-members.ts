@@ -1,0 +1,68 @@
+/** Proposes a change of the members to the voters, once its ring is computed and the disks have room for it. */
+import type { TopologyState } from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
+import { RequestError } from '../../base/errors.ts';
+import type { StateOf } from '../../base/member-state.ts';
+import type { TopologyChanger, TopologyChangeResult } from '../../cluster/consensus/topology-changer.ts';
+import type { AddressBook } from '../../cluster/membership/address-book.ts';
+import { growRing, withRing } from '../../cluster/topology/next-ring.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import type { Room } from '../room/room.ts';
+import { changeMembers, changeMembersInSteps, type MemberChange } from './member-change.ts';
+
+export interface ProposeMembersParts extends Uses<'clock' | 'ready' | 'slices'> {
+  readonly addresses: AddressBook;
+  readonly agree: TopologyChanger['agree'];
+  readonly changer: TopologyChanger;
+  readonly room: Room;
+  readonly stateOf: StateOf;
+  readonly topology: () => PlacedTopology;
+}
+
+/** @throws RequestError NOT_READY */
+export function proposeMembers(
+  parts: ProposeMembersParts,
+  change: MemberChange,
+  timeoutMs: number,
+  done: (result: TopologyChangeResult) => void,
+): void {
+  const { addresses, agree, changer, clock, room, slices, stateOf, topology } = parts;
+  const deadline = clock.monotonicMs() + timeoutMs;
+  const next = (current: TopologyState): TopologyState => {
+    // A new server may take an address that a member has left, and must learn where the members are now.
+    const present = addresses.applyTo(current);
+    const changed = changeMembers(present, change, stateOf);
+    return changed === present ? current : changed;
+  };
+  const decide = (): void => {
+    const leftMs = deadline - clock.monotonicMs();
+    if (change.kind === 'recover') void changer.recover(change.lost, next, leftMs).then(done);
+    else agree(next, leftMs, done);
+  };
+  const decideIfRoom = async (changed: TopologyState): Promise<void> => {
+    if (!needsRoom(room, change)) return decide();
+    // A leaving member keeps its share at first: the leader changes the ring in a later epoch.
+    const planned = change.kind === 'leave' ? withRing(changed, await slices.run(growRing(changed))) : changed;
+    const error = await room.refusalOf(planned, deadline - clock.monotonicMs());
+    if (error === undefined) decide();
+    else done({ outcome: 'refused', error });
+  };
+  // `next` runs synchronously when the voters have answered, so the ring is computed ahead, in time slices. An error
+  // here is ignored, because the voters' topology may allow the change.
+  void topologyAfter(parts, topology().state, change).then(decideIfRoom, decide);
+}
+
+/** True if the change must be checked against room. A joining server cannot be asked yet, and a recovery must use the disks that are left. */
+export function needsRoom(room: Room, change: MemberChange): boolean {
+  return change.kind !== 'join' && change.kind !== 'recover' && change.ignoreRoom !== true && room.isKnown;
+}
+
+/** Computes the topology after the change, in time slices. @throws RequestError NOT_READY */
+export function topologyAfter(
+  { addresses, ready, slices, stateOf }: ProposeMembersParts,
+  state: TopologyState,
+  change: MemberChange,
+): Promise<TopologyState> {
+  if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
+  return slices.run(changeMembersInSteps(addresses.applyTo(state), change, stateOf));
+}
