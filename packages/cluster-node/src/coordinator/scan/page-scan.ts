@@ -30,15 +30,19 @@ const yieldAfterMs = 5;
 export type PageResult = ScanResult<PageEntry>;
 
 export class Scanner {
-  /**
-   * Scans share the hedge budget with all other reads. They track their own latencies, because many keys take longer
-   * than one.
-   */
-  readonly #parts: ScannerParts & StretchReaderParts;
+  readonly #parts: ScannerParts;
+  readonly #readerParts: StretchReaderParts;
 
   constructor(parts: ScannerParts) {
-    const latencies = new LatencyTracker();
-    this.#parts = { ...parts, latencies, plans: new PartitionPlans(parts), treeShortcut: new TreeShortcut(parts) };
+    const { alarm, clock, counters, follower, handshake, hedges, membership, options, peers, self, topology } = parts;
+    this.#parts = parts;
+    this.#readerParts = {
+      ...{ alarm, clock, counters, follower, handshake, hedges, membership, options, peers, self, topology },
+      // Scans share the hedge budget with other reads, but not the latencies: many keys take longer than one.
+      latencies: new LatencyTracker(),
+      plans: new PartitionPlans(parts),
+      treeShortcut: new TreeShortcut(parts),
+    };
   }
 
   /** @throws RequestError before anything is sent */
@@ -88,7 +92,7 @@ export class Scanner {
   /** @throws RequestError INVALID_QUORUM, MEMBERS_TOO_OLD */
   #walkFor(page: Page): Walk {
     const { handshake, topology } = this.#parts;
-    const reader = new StretchReader(this.#parts, page.request);
+    const reader = new StretchReader(this.#readerParts, page.request);
     reader.planOf(page.partition);
     const { order } = page.request;
     // A member that has been down since this one started must not stop the scans that can do without it.

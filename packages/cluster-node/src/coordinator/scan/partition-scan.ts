@@ -23,7 +23,7 @@ import type { TreeQuestion, TreeShortcut } from './tree-shortcut.ts';
 
 export type PartitionScanResult = ({ readonly outcome: 'scanned' } & MergedAnswers) | ScanFailure;
 
-interface PartitionScanDependencies extends ReadDriverDependencies {
+export interface PartitionScanDependencies extends ReadDriverDependencies {
   readonly handshake: Handshake;
   readonly treeShortcut: TreeShortcut;
 }

@@ -2,18 +2,17 @@
 import type { ReplicaPlan } from '@kv/quorum';
 import { type GroupScan, maxScanEntries, narrowBounds, type ReplicaScan, type TopologyKeyspace } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import { maxScannedValueBytes } from '../../replica/scan/replica-scanner.ts';
-import type { CoordinatorDependencies } from '../request/dependencies.ts';
 import { knownKeyspace, type PartitionPlans } from '../request/request-plan.ts';
 import type { PageRequest } from './page.ts';
 import { type Group, groupsBetween, groupsOf } from './partition-groups.ts';
-import { PartitionScan, type PartitionScanResult } from './partition-scan.ts';
+import { PartitionScan, type PartitionScanDependencies, type PartitionScanResult } from './partition-scan.ts';
 import type { StretchStart } from './stretch-start.ts';
-import type { TreeShortcut } from './tree-shortcut.ts';
 
-export interface StretchReaderParts extends CoordinatorDependencies {
+export interface StretchReaderParts extends PartitionScanDependencies {
   readonly plans: PartitionPlans;
-  readonly treeShortcut: TreeShortcut;
+  readonly topology: () => PlacedTopology;
 }
 
 /** A page holds at most this many stretches of the full size. More stretches share that memory. */

@@ -44,6 +44,7 @@ interface HintStoreParts
 /** Call it before the first write. */
 export function openHints(parts: HintStoreParts): HintStore {
   const { clocks, corrected, dirtyRanges, dotActor, options, self, strategies, topology } = parts;
+  const { counters, engine, failures, hlc, watermarks } = parts;
   // This member took no part in purges before it joined, so it has no seals for them. It refuses hints that are old
   // enough for those.
   const sealAtJoin = (): Stamp => {
@@ -53,7 +54,7 @@ export function openHints(parts: HintStoreParts): HintStore {
   };
   return strategies.hintStore(
     {
-      ...parts,
+      ...{ counters, engine, failures, hlc, watermarks },
       clock: corrected,
       decide: strategies.decide,
       partitions: topology().state.partitions,

@@ -115,7 +115,9 @@ export class Purger {
     const compare: Repairer['compare'] = (target, peer, done) =>
       repairer.compare(target, peer, (confirmed) => done(confirmed && hasSameOwners()));
     const canCompare: Repairer['isCounted'] = (target) => repairer.isCounted(target);
-    const dependencies = { ...this.#parts, requestTimeoutMs: options.requestTimeoutMs, server, compare, canCompare };
+    const { clock, membership, peers, self } = this.#parts;
+    const { requestTimeoutMs } = options;
+    const dependencies = { clock, membership, peers, self, requestTimeoutMs, server, compare, canCompare };
     const members = topology().state.members.map(({ id }) => id);
     const plan = { range, upTo, members, owners };
     this.#round = strategies.purgeRound(dependencies, plan, (heldBack) => {

@@ -40,11 +40,16 @@ export class Watches implements Service {
   #isStopped = false;
 
   constructor(parts: WatchesParts) {
+    const { clock, deadlineClock, follower, handshake, options, peers, random, ready } = parts;
+    const { scanner, stateOf, timers, topology } = parts;
     this.#parts = parts;
     this.#reads = new SharedReads(parts);
-    this.#watcherParts = { ...parts, reads: this.#reads };
-    const quiet = new QuietFeeds(parts, () => this.#changes.feeds.size);
-    this.#changes = new ChangePolls({ ...parts, quiet, reads: new BatchedReads(parts, this.#reads) });
+    this.#watcherParts = { clock, deadlineClock, topology, reads: this.#reads };
+    this.#changes = new ChangePolls({
+      ...{ clock, follower, handshake, options, peers, random, ready, scanner, stateOf, timers, topology },
+      quiet: new QuietFeeds(parts, () => this.#changes.feeds.size),
+      reads: new BatchedReads(parts, this.#reads),
+    });
     this.#keys = new KeyPolls(parts);
   }
 
