@@ -89,7 +89,7 @@ describe('in a cluster of five, one of a key’s three owners killed', () => {
     expect(hintsFor(c, [a]), 'of a strict write the coordinator keeps the hint').toBe(1);
   });
 
-  it('it holds every hinted write and deletion within 30 s of its return, newer ones too, and no hint is left', async () => {
+  it('the owner gets all hinted writes and deletions within 30 s of its return, and no hint is left', async () => {
     await start(5);
     const keys = Array.from({ length: 40 }, (_, i) => `key ${i}`).filter((key) =>
       cluster.placesOf(key).owners.includes(cluster.members[2]!),
@@ -234,7 +234,26 @@ describe('in a cluster of three with one killed', () => {
     expect(hintsFor(c)).toBe(0);
   });
 
-  it('hints outlive the member that keeps them', async () => {
+  it('a hint stays if a backup begins to hold writes while the hint is on its way to its owner', async () => {
+    await start(3);
+    const [a, , c] = cluster.members as [TestMember, TestMember, TestMember];
+    await killFor(c, untilDown);
+    await cluster.put(a, 'key', 'value');
+    const delayed: (() => void)[] = [];
+    await cluster.restart(c);
+    interceptWrites(c, (receive) => delayed.push(receive));
+    await cluster.elapseUntil(() => delayed.length > 0);
+    const held = vi.spyOn(BackupBarrier.prototype, 'areHeld', 'get').mockReturnValue(true);
+    interceptWrites(c, (receive) => receive());
+    for (const receive of delayed) receive();
+    await cluster.elapse(1000);
+    const whileHeld = [a.node!.counters.hintsReplayed, hintsFor(c)];
+    held.mockRestore();
+    expect(whileHeld).toEqual([1, 1]);
+    await cluster.elapseUntil(() => hintsFor(c) === 0);
+  });
+
+  it('hints survive a restart of the member that keeps them', async () => {
     await start(3);
     const [a, b, c] = cluster.members as [TestMember, TestMember, TestMember];
     await killFor(c, untilDown);
@@ -309,7 +328,7 @@ describe('hints are bounded', () => {
     expect(keptAndDropped()).toEqual([0, 1]);
   });
 
-  it('in age, but not where they are all that is left of a write: with its owners away they stay until one is back', async () => {
+  it('in age, but the only copies of a write stay until one of its owners is back', async () => {
     await start(5, { options: { hintMaxAgeMs: 60_000 } });
     const { owners, others } = cluster.placesOf('key');
     const [a, b, c] = owners as [TestMember, TestMember, TestMember];
@@ -328,7 +347,7 @@ describe('hints are bounded', () => {
     expect(gone.reduce((sum, count) => sum + count, 0)).toBe(kept);
   });
 
-  it('in age, but not while an owner that is alive does not take what it lacks', async () => {
+  it('in age, but a hint stays while a live owner lacks its write and fails to store it', async () => {
     await start(5, { options: { hintMaxAgeMs: 60_000 } });
     const { owners, others } = cluster.placesOf('key');
     const [a, b, c] = owners as [TestMember, TestMember, TestMember];
@@ -350,7 +369,7 @@ describe('hints are bounded', () => {
     expect(await ownVersion(a, 'key')).toEqual(put.version);
   });
 
-  it('in age, but what an owner does not take is not offered to it without a pause', async () => {
+  it('in age, and an old hint that an owner fails to store is sent again only after a pause', async () => {
     await start(5, { options: { hintMaxAgeMs: 60_000 } });
     const { owners, others } = cluster.placesOf('{t}');
     const [a, b, c] = owners as [TestMember, TestMember, TestMember];
@@ -391,7 +410,7 @@ describe('hints are bounded', () => {
 });
 
 describe('a server that joined', () => {
-  it('refuses hints from before that, but none of today because its clock was ahead then', () => {
+  it('refuses hints from before its join, but accepts current ones even if its clock was ahead then', () => {
     const [nowMs, hour] = [1_700_000_000_000, 3_600_000];
     const sealedUpTo = (aheadMs: number): unknown => {
       const made: HintStoreDependencies[] = [];

@@ -56,6 +56,7 @@ export function openHints(parts: HintStoreParts): HintStore {
     {
       ...{ counters, engine, failures, hlc, watermarks },
       clock: corrected,
+      copies: parts.backupBarrier,
       decide: strategies.decide,
       partitions: topology().state.partitions,
       sealedUpTo: () => (topology().state.elastic === undefined ? zeroStamp : sealAtJoin()),
