@@ -145,6 +145,7 @@ export function mapped<T, Laid>(layout: Layout<Laid>, lay: (value: T) => Laid, l
 }
 
 /** Enforces a rule over the whole value, when writing and when reading. `check` throws a WireError. */
+/* @__NO_SIDE_EFFECTS__ */
 export function checked<T>(layout: Layout<T>, check: (value: T) => void): Layout<T> {
   const pass = (value: T): T => {
     check(value);

@@ -61,6 +61,7 @@ export const dotActor: Layout<string> = hexDigits(22, 'an actor of dots');
 /** 32 bytes, in programs 64 hexadecimal digits. */
 export const sha256: Layout<string> = hexDigits(32, 'a SHA-256');
 
+/* @__NO_SIDE_EFFECTS__ */
 function hexDigits(bytes: number, what: string): Layout<string> {
   const digits = 2 * bytes;
   return {

@@ -19,6 +19,7 @@ export interface VersionedRecord<Fields> {
  * @param versionOf returns the lowest version that can hold the record, so that older nodes can read it; default: the
  *   latest
  */
+/* @__NO_SIDE_EFFECTS__ */
 export function versionedRecord<Fields>(
   name: string,
   latest: number,
