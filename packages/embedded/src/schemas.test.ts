@@ -1,5 +1,5 @@
 /** Keyspaces with schemas of a real library, on a real node. */
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
 import { type EmbeddedKv, type Keyspace, openKv } from './index.ts';
 
@@ -58,6 +58,20 @@ describe('update', () => {
     ]);
     const sorted = z.array(z.number()).transform((numbers) => numbers.toSorted((x, y) => x - y));
     expect(await updated(sorted, [2, 1, 3], (numbers) => numbers.filter((n) => n !== 2))).toEqual([1, 3]);
+  });
+
+  it('follows a changed item by its id, while other items come, go or move', async () => {
+    const list = z.array(z.object({ kind: z.string(), id: z.number() }).extend(item.shape));
+    const [a, b] = [1, 2].map((id) => ({ kind: 'tea', id, views: id, price: id, newer: id }));
+    const added = { kind: 'tea', id: 3, views: 1, price: 0 };
+    const seen = { ...b, views: 9 };
+    const changes: [(items: z.output<typeof list>) => unknown, unknown][] = [
+      [([, second]) => [{ ...second, views: 9 }], [seen]],
+      [([first, second]) => [added, first, { ...second, views: 9 }], [added, a, seen]],
+      [([first, second]) => [{ ...second, views: 9 }, first], [seen, a]],
+      [([, second]) => [{ ...second, views: 9 }, added], [seen, added]],
+    ];
+    for (const [change, stored] of changes) expect(await updated(list, [a, b], change)).toEqual(stored);
   });
 
   it('never converts a field of a changed item twice, if the list has changed too', async () => {
@@ -150,4 +164,15 @@ it.each([
   for (const write of writes) await expect(write()).rejects.toThrow('the stored form of the value does not fit');
   await expect(events.setMany([['event', event]])).rejects.toMatchObject({ code: 'SOME_FAILED' });
   expect(await events.has('event')).toBe(false);
+});
+
+it('increment warns of a sum that its schema cannot read', async () => {
+  const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  onTestFinished(() => warnings.mockRestore());
+  const stock = kv.keyspace('strong', { schema: z.number().min(0) });
+  await stock.increment('stock', 1);
+  await stock.increment('stock', -1);
+  expect(warnings).not.toHaveBeenCalled();
+  expect(await stock.increment('stock', -1)).toBe(-1);
+  expect(warnings.mock.calls).toEqual([[expect.stringContaining('schema of strong'), { code: 'KV_SUM_UNREADABLE' }]]);
 });

@@ -13,8 +13,8 @@ import {
 import { type Change, type ChangesOptions, changesOf } from '../operations/prefix-watch.ts';
 import { type Entry, EntryReader, type WatchedEntry } from '../operations/entry-reader.ts';
 import { fetchedPage } from '../operations/fetched-page.ts';
-import { increment, type IncrementOptions } from '../operations/increment.ts';
-import type { Run } from '../operations/keyspace-call.ts';
+import { increment, type IncrementOptions, unreadableSum } from '../operations/increment.ts';
+import type { KeyspaceCall, Run } from '../operations/keyspace-call.ts';
 import { type FetchedPage, ScanWalk } from '../operations/scan-walk.ts';
 import { type PageOptions, type ScanEntry, scanMessage, type ScanOptions, type ScanPage } from '../operations/scan.ts';
 import { stoppable } from '../operations/stoppable.ts';
@@ -155,15 +155,16 @@ export class Keyspace<Value = unknown, Input = Value> {
 
   /**
    * In a strong keyspace: adds to the key's number, exactly once and without reading it first. A key without a value
-   * counts as 0. Returns the sum that this call made, even after a retry.
+   * counts as 0. Returns the sum that this call made, even after a retry. A sum that does not fit the schema causes a warning.
    * @throws KvError `NOT_SUPPORTED` in any other keyspace, `CONFLICT` if the value is not a number, `WRITE_UNKNOWN` if
    *   it may have been added, `SUM_UNKNOWN` if it was added but the sum is unknown
    */
   async increment(key: Key, by = 1, options: IncrementOptions = {}): Promise<number> {
-    const take = (bytes: Uint8Array): Run<number> => {
-      return (call) => increment(call, bytes, by, options);
-    };
-    return await this.#calls.write('increment', { key, options }, take)();
+    const take = (bytes: Uint8Array) => (call: KeyspaceCall) => increment(call, bytes, by, options);
+    const sum = await this.#calls.write('increment', { key, options }, take)();
+    // A check before the write would need a read, and a busy counter would then time out.
+    this.#values.check(sum).catch(() => this.#cluster.warn('KV_SUM_UNREADABLE', unreadableSum(this.name)));
+    return sum;
   }
 
   /** In a strong keyspace: begins a change of several keys, all or none. Nothing is sent before its `commit`. */

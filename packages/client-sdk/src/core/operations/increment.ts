@@ -49,6 +49,10 @@ export function checkAddend(by: number): void {
   throw new KvError('INVALID_VALUE', `a finite number can be added, got ${typeof by === 'number' ? by : typeof by}`);
 }
 
+export function unreadableSum(keyspace: string): string {
+  return `increment stored a sum that does not fit the schema of ${keyspace}`;
+}
+
 function sumIn(answer: ChangeAnswer): number {
   if (answer.outcome === 'conflict') throw noNumber();
   if (answer.count !== undefined) return answer.count;

@@ -46,6 +46,12 @@ export class KeyspaceValues<Value> {
     return checked instanceof Promise ? encodedOnce(checked, encode) : encode();
   }
 
+  /** @throws KvError SCHEMA */
+  async check(value: unknown): Promise<void> {
+    const { schema } = this.#options;
+    if (schema !== undefined) await validate(schema, value);
+  }
+
   /**
    * Encodes the result of the function of `update`. Parts that it left alone keep their stored form.
    * @param current the values that the function's argument came from

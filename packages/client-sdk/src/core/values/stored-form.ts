@@ -25,7 +25,10 @@ export function storedFormOf(next: unknown, readings: readonly Reading[]): unkno
   return Object.fromEntries(fields);
 }
 
-/** Finds untouched items wherever they have moved. A changed item continues the old one at its index, if the length is the same. */
+/**
+ * Finds the old item for each new one: first an equal item, then one with the same id, and then the one at its index if the list has kept
+ * its length. The id is the first field that has a different value in each old item.
+ */
 function storedItemsOf(next: readonly unknown[], readings: readonly Reading[]): unknown[] {
   const items = readings.flatMap(([stored, read]) =>
     Array.isArray(stored) && Array.isArray(read) && stored.length === read.length
@@ -33,10 +36,14 @@ function storedItemsOf(next: readonly unknown[], readings: readonly Reading[]): 
       : [],
   );
   const unused = new Set(items);
-  const found = next.map((item) => {
-    for (const old of unused) if (isEqual(old[1], item) && unused.delete(old)) return old;
+  const take = (item: unknown, partOf = (whole: unknown): unknown => whole): Reading | undefined => {
+    for (const old of unused) if (isEqual(partOf(old[1]), partOf(item)) && unused.delete(old)) return old;
     return undefined;
-  });
+  };
+  const idOf = Object.keys(items[0]?.[1] ?? {})
+    .map((name) => (item: unknown) => (item as Fields | undefined)?.[name])
+    .find((fieldOf) => new Set(items.map(([, read]) => fieldOf(read))).size === items.length);
+  const found = next.map((item) => take(item)).map((equal, index) => equal ?? take(next[index], idOf));
   return next.map((item, index) => {
     const inPlace = items.length === next.length ? items[index] : undefined;
     const old = found[index] ?? (unused.has(inPlace as Reading) ? inPlace : undefined);
