@@ -38,7 +38,12 @@ export async function run({ options, args, json, kv }: Invocation<Options>): Pro
 function follow(source: ActivitySource, view: TopView, intervalMs: number, stopped: AbortSignal): Promise<void> {
   const quit = new AbortController();
   const signal = AbortSignal.any([stopped, quit.signal]);
-  const onKey = (key: string): void => (key === 'q' || key === 'ctrl-c' ? quit.abort() : view.press(key));
+  const onKey = (key: string): void => {
+    // In raw mode the terminal sends no signal. A shell ends its loop only if the whole process group gets one.
+    if (key === 'ctrl-c' && process.platform !== 'win32') process.kill(0, 'SIGINT');
+    else if (key === 'q' || key === 'ctrl-c') quit.abort();
+    else view.press(key);
+  };
   return withFullScreen({ lines: (size) => view.lines(size), onKey }, async (draw) => {
     for (;;) {
       draw();

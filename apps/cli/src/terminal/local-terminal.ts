@@ -5,6 +5,7 @@ import { withoutEcho } from '@kv/node/system';
 import { CommandError } from './command-error.ts';
 import { isTerminal } from './paint.ts';
 import { say, sayError, warn } from './say.ts';
+import { endByInterrupt } from './until-stopped.ts';
 
 export function launcherOf(kv: string): Launcher {
   return { start: `${kv} start`, node: `${kv} node`, separator: '', data: resolve('.data') };
@@ -46,6 +47,7 @@ export function createTerminal(json: boolean): Terminal {
     onInterrupt(listener) {
       const once = withoutEcho(listener);
       for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, once);
+      process.on('SIGINT', () => endByInterrupt());
     },
   };
 }

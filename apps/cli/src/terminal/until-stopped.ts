@@ -1,11 +1,19 @@
 /** Lets a command clean up when it is ended by Ctrl-C or by a supervisor. */
+import { isatty } from 'node:tty';
 import { withoutEcho } from '@kv/node/system';
 import { CommandError } from './command-error.ts';
+
+interface StopOptions {
+  /** Default: SIGINT and SIGTERM. */
+  readonly signals?: readonly NodeJS.Signals[];
+  /** True if exit code 0 after Ctrl-C is a result that scripts depend on. */
+  readonly reportsSuccess?: boolean;
+}
 
 /** A second request to stop ends the process at once. */
 export async function untilStopped<Result>(
   work: (stopped: AbortSignal) => Promise<Result>,
-  signals: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM'],
+  { signals = ['SIGINT', 'SIGTERM'], reportsSuccess = false }: StopOptions = {},
 ): Promise<Result> {
   const stop = new AbortController();
   const request = withoutEcho(() => {
@@ -13,7 +21,7 @@ export async function untilStopped<Result>(
     stop.abort(new CommandError('stopped', 'STOPPED'));
   });
   const abort = (signal: NodeJS.Signals): void => {
-    if (signal === 'SIGINT') endByInterrupt();
+    if (signal === 'SIGINT') endByInterrupt(reportsSuccess);
     request();
   };
   for (const signal of signals) process.on(signal, abort);
@@ -24,15 +32,18 @@ export async function untilStopped<Result>(
   }
 }
 
-/**
- * Makes a failed command end by SIGINT, once it has cleaned up. A shell ends its loop or script only then: it takes an exit code to mean
- * that the program has dealt with Ctrl-C, as `kv watch` does.
- */
-export function endByInterrupt(): void {
-  // It must be the last listener, because none runs after it.
-  process.off('exit', raiseInterrupt).on('exit', raiseInterrupt);
-}
+let raiseInterrupt: ((exitCode: number) => void) | undefined;
 
-function raiseInterrupt(exitCode: number): void {
-  if (exitCode !== 0) process.removeAllListeners('SIGINT').kill(process.pid, 'SIGINT');
+/**
+ * Makes the process end by SIGINT, once it has cleaned up. Only then does a shell end its loop or script. Without a terminal the signal
+ * came from a program, which may expect exit code 0, so a command that has succeeded keeps that code.
+ */
+export function endByInterrupt(reportsSuccess = false): void {
+  const keepsZero = reportsSuccess || ![0, 1, 2].some(isatty);
+  // It must be the last listener, because none runs after it.
+  if (raiseInterrupt !== undefined) process.off('exit', raiseInterrupt);
+  raiseInterrupt = (exitCode) => {
+    if (exitCode !== 0 || !keepsZero) process.removeAllListeners('SIGINT').kill(process.pid, 'SIGINT');
+  };
+  process.on('exit', raiseInterrupt);
 }

@@ -39,20 +39,23 @@ export async function run({ options, usage }: Invocation<Options>): Promise<Outc
   const target = await openTarget(to, options);
   const keep = Number(options.keep ?? Infinity);
   try {
-    return await untilStopped<Outcome>(async (stopped) => {
-      if (verify) return verifyBackups(target, options.name, stopped);
-      if (follows) return followUntilStopped(() => findEndpoint(ca), target, { keep, stopped, encryption });
-      await checkNameIsFree(target, name);
-      const copied = await copyCluster(findEndpoint(ca), target, { name, stopped, encryption, waiting: warnWaiting });
-      const made = describeBackup(target, copied);
-      const removal = await removeOld(target, copied, keep, stopped).catch(({ message }: Error) => {
-        throw new CommandError(`${made}\nold backups are not removed: ${message}`);
-      });
-      const { present, absent, newFiles, newBytes, warnings } = copied;
-      const members = present.map((member) => member.name);
-      const json = { name, created: copied.document.created, members, absent, newFiles, newBytes, warnings, removal };
-      return { text: [made, ...removal].join('\n'), json };
-    });
+    return await untilStopped<Outcome>(
+      async (stopped) => {
+        if (verify) return verifyBackups(target, options.name, stopped);
+        if (follows) return followUntilStopped(() => findEndpoint(ca), target, { keep, stopped, encryption });
+        await checkNameIsFree(target, name);
+        const copied = await copyCluster(findEndpoint(ca), target, { name, stopped, encryption, waiting: warnWaiting });
+        const made = describeBackup(target, copied);
+        const removal = await removeOld(target, copied, keep, stopped).catch(({ message }: Error) => {
+          throw new CommandError(`${made}\nold backups are not removed: ${message}`);
+        });
+        const { present, absent, newFiles, newBytes, warnings } = copied;
+        const members = present.map((member) => member.name);
+        const json = { name, created: copied.document.created, members, absent, newFiles, newBytes, warnings, removal };
+        return { text: [made, ...removal].join('\n'), json };
+      },
+      { reportsSuccess: follows },
+    );
   } finally {
     await target.close();
   }

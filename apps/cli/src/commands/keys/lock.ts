@@ -48,21 +48,24 @@ export async function run({ options, args: [typed = '', ...command], kv, json }:
   const waitMs = options.wait === undefined ? undefined : readDuration('wait', options.wait);
   return withKeyspace(options, async ({ keyspace, info }) => {
     requireStrong(info, 'lock', kv);
-    return untilStopped(async (stopped) => {
-      const wanted = { ttlMs, signal: stopped, holder: `process ${process.pid} on ${hostname()}` };
-      const waiting = waitMs === 0 ? undefined : keyspace.lock(name, { ...wanted, timeoutMs: waitMs });
-      // After the wait, one more try tells a lock that is held from a cluster that does not answer.
-      await using lock = (await waiting?.catch(unlessTimedOut)) ?? (await keyspace.tryLock(name, wanted));
-      if (lock === undefined) {
-        throw new CommandError(`somebody else holds the lock ${showKey(name)}`, 'LOCK_HELD', {
-          exitCode: exitCodes.conflict,
-        });
-      }
-      const over = AbortSignal.any([lock.signal, stopped]);
-      const code = await (command.length === 0 ? hold(lock, over, json) : runHolding(lock, over, command, ttlMs));
-      if (!lock.signal.aborted) return code;
-      throw new CommandError((lock.signal.reason as KvError).message, 'LOCK_LOST', { exitCode: exitCodes.conflict });
-    }, endingSignals);
+    return untilStopped(
+      async (stopped) => {
+        const wanted = { ttlMs, signal: stopped, holder: `process ${process.pid} on ${hostname()}` };
+        const waiting = waitMs === 0 ? undefined : keyspace.lock(name, { ...wanted, timeoutMs: waitMs });
+        // After the wait, one more try tells a lock that is held from a cluster that does not answer.
+        await using lock = (await waiting?.catch(unlessTimedOut)) ?? (await keyspace.tryLock(name, wanted));
+        if (lock === undefined) {
+          throw new CommandError(`somebody else holds the lock ${showKey(name)}`, 'LOCK_HELD', {
+            exitCode: exitCodes.conflict,
+          });
+        }
+        const over = AbortSignal.any([lock.signal, stopped]);
+        const code = await (command.length === 0 ? hold(lock, over, json) : runHolding(lock, over, command, ttlMs));
+        if (!lock.signal.aborted) return code;
+        throw new CommandError((lock.signal.reason as KvError).message, 'LOCK_LOST', { exitCode: exitCodes.conflict });
+      },
+      { signals: endingSignals },
+    );
   });
 }
 

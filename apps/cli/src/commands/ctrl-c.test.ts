@@ -1,0 +1,29 @@
+/** Presses Ctrl-C in a real terminal, which the program `script` of util-linux provides. */
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { fileURLToPath } from 'node:url';
+import { expect, it, onTestFinished } from 'vitest';
+import { useCluster } from '../testing/shell.ts';
+
+useCluster({ nodes: 1 });
+
+const hasScript = /util-linux/.test(String(spawnSync('script', ['--version']).stdout));
+const program = fileURLToPath(new URL('../../dist/kv.js', import.meta.url));
+
+it.runIf(hasScript).each([
+  ['watch key', 'delete'],
+  ['top', 'node-1'],
+])('Ctrl-C during kv %s ends the script around it (needs script)', { timeout: 60_000 }, async (command, shown) => {
+  const env = { ...process.env, SHELL: '/bin/bash', TERM: 'xterm', NODE: process.execPath, PROGRAM: program };
+  const terminal = spawn('script', ['-qec', `"$NODE" "$PROGRAM" ${command}; echo went on`, '/dev/null'], { env });
+  onTestFinished(() => void terminal.kill('SIGKILL'));
+  let screen = '';
+  terminal.stdout.on('data', (chunk) => {
+    const wasShown = screen.includes(shown);
+    screen += String(chunk);
+    if (!wasShown && screen.includes(shown)) terminal.stdin.write('\u0003');
+  });
+  const [code] = (await once(terminal, 'close')) as [number];
+  expect(screen).not.toContain('went on');
+  expect(code).toBe(130);
+});
