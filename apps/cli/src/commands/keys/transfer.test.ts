@@ -1,6 +1,9 @@
 /** `kv import` and `kv export`, against a node that speaks TLS. */
+import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { connect, fromEnv, Keyspace, KvError } from '@kv/client-sdk';
 import { TestCertificates } from '@kv/node/testing';
@@ -172,4 +175,19 @@ it('a token reads and writes only what it may', async () => {
     const { code, err } = await shell(`${line} --json`, { input: 'id\n1' });
     expect([code, JSON.parse(err)], line).toMatchObject([1, { error: { code: 'FORBIDDEN' } }]);
   }
+});
+
+it('refuses oversized records within 256 MB of memory', { timeout: 60_000 }, async () => {
+  const files = [
+    file('text.jsonl', `{"id":1,"text":"${'a\\n'.repeat(7e6)}"}\n`),
+    file('fields.csv', `id,v\n1,${'7,'.repeat(15e6)}\n`),
+  ];
+  const peak = file('peak.cjs', "process.on('exit', () => console.log(process.resourceUsage().maxRSS));");
+  const program = fileURLToPath(new URL('../../../dist/kv.js', import.meta.url));
+  const args = ['--require', peak, program, 'import', ...files, '--key', 'id', '--dry-run'];
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, args).catch(
+    (failed: { stdout: string; stderr: string }) => failed,
+  );
+  expect(stderr).toContain('without 2 bad records');
+  expect(Number.parseInt(stdout, 10) / 1024).toBeLessThan(256);
 });

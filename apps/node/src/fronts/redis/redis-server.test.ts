@@ -1,5 +1,5 @@
 import { connect } from '@kv/client-sdk';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { checkSafety } from '../../security/safe-start.ts';
 import { send } from '../../testing/raw-http.ts';
 import { RespClient } from '../../testing/resp-client.ts';
@@ -23,6 +23,22 @@ describe('three nodes', () => {
     expect(new Set(sums.flat())).toEqual(new Set(Array.from({ length: 900 }, (_, index) => `:${index + 1}`)));
     expect(cluster.node(0).member.topology.keyspace('redis')?.mode).toBe('strong');
     for (const client of clients) client.socket.destroy();
+  });
+
+  it('let EXPIRE claim a turn when it keeps losing against INCR', async () => {
+    using limiter = open(0);
+    using rival = open(1);
+    await rival.run('INCR rate');
+    const commit = Reflect.get(KeyspaceStore.prototype, 'commit');
+    const changes = [0, 1, 2].map((node) => vi.spyOn(cluster.node(node).member.entrance, 'change'));
+    const hasClaimed = () => changes.some(({ mock }) => mock.calls.some(([, request]) => request.wantsTurn));
+    const commits = vi.spyOn(KeyspaceStore.prototype, 'commit');
+    onTestFinished(() => void vi.restoreAllMocks());
+    commits.mockImplementation(async function (this: KeyspaceStore, ...given) {
+      if (!hasClaimed()) await rival.run('INCR rate');
+      return commit.apply(this, given);
+    });
+    expect(await limiter.run('EXPIRE rate 600')).toEqual([':1']);
   });
 
   it('share keys, counters and deadlines with the SDK', async () => {

@@ -1,6 +1,7 @@
 import type { Version } from '@kv/quorum';
-import { type Change, encodeRecordMeta, type Message } from '@kv/wire';
+import { type Change, encodeRecordMeta, features, type Message } from '@kv/wire';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { found } from '../../testing/fake-answers.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
 import type { KvClient } from '../api/client.ts';
 
@@ -117,11 +118,11 @@ describe('an update', () => {
     cluster.everywhere((message: Message) => {
       const receipt = cluster.receipt(2, 2);
       if (message.type === 'get-siblings') {
-        const found = siblings.map((text, index) => {
+        const stored = siblings.map((text, index) => {
           const value = encoder.encode(text);
           return { version: version(index + 1), contentType: 'text/plain', codec: 0, rawLength: value.length, value };
         });
-        return { type: 'siblings', siblings: found, context: Uint8Array.of(siblings.length), receipt };
+        return { type: 'siblings', siblings: stored, context: Uint8Array.of(siblings.length), receipt };
       }
       writes += 1;
       if (writes > 1) return { type: 'write-reply', outcome: 'applied', version: version(9), certain: true, receipt };
@@ -133,5 +134,31 @@ describe('an update', () => {
     const result = await cluster.settle(carts.update('k', (all) => (seen.push(all), `${all}!`)));
     expect(result.outcome).toBe('applied');
     expect(seen).toEqual(['ab', 'abc']);
+  });
+});
+
+describe('a writer of a busy key', () => {
+  it.each(['update', 'touch'] as const)('claims a turn when its %s keeps losing', async (method) => {
+    for (const node of cluster.nodes) node.features |= features.release4;
+    const locks = (await cluster.connect()).keyspace('locks');
+    const read = found(cluster, 'text/plain', encoder.encode('1'));
+    let hasTurn = false;
+    cluster.everywhere((message, node) => {
+      if (message.type !== 'change') return read(message, node);
+      const outcome = hasTurn ? 'applied' : 'conflict';
+      hasTurn = message.wantsTurn === true;
+      return { type: 'change-reply', outcome, version: version(1), receipt: cluster.receipt(2, 2) };
+    });
+    await cluster.settle<unknown>(method === 'touch' ? locks.touch('n') : locks.update('n', add));
+    expect(cluster.nodes.flatMap((node) => node.got('change'))).toHaveLength(3);
+  });
+
+  it.each([
+    [3, 'waited for its turn'],
+    [1, "needed 2 of the key's owners to agree, got 1"],
+  ])('blames the owners only if too few have answered (%i)', async (got, message) => {
+    const receipt = cluster.receipt(2, got);
+    cluster.everywhere(() => ({ type: 'change-reply', outcome: 'unavailable', reason: 'deadline', receipt }));
+    expect((await cluster.failure(kv.keyspace('locks').set('n', 1))).message).toContain(message);
   });
 });

@@ -20,6 +20,14 @@ it.each([
   expect(change).toThrow(expect.objectContaining({ code }));
 });
 
+it.each([
+  [1, 'the change waited for its turn behind other changes of the key: the deadline passed'],
+  [0, "needed 1 of the key's owners to agree, got 0"],
+])('a failed change blames the owners only if too few have answered (%i)', (got, message) => {
+  const failure = { outcome: 'unavailable', reason: 'deadline', receipt: { ...receipt, got } } as const;
+  expect(() => changeHeaders(failure, 'put', (id) => id)).toThrow(message);
+});
+
 describe('the ETag of a write', () => {
   it('is its version, where the key has that and nothing beside it', () => {
     const { etag, 'kv-version': written } = headersOf({});
