@@ -12,7 +12,7 @@ export { hostVersion };
 
 interface SharedHost {
   readonly host: Host;
-  /** Tells this folder from a new one at the same path. The file is open, so no other can get its number. */
+  /** Shows whether the folder was removed and made again. The lock file stays open, so no new file can get its inode. */
   readonly lockInode: bigint | undefined;
   openers: number;
 }

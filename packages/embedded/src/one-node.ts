@@ -1,6 +1,6 @@
 /**
- * Lets a program that was written for a cluster run on a store with one node. Numbers of replicas and answers that some cluster could meet
- * become 1, and receipts and lists of keyspaces say so. Invalid ones stay as they are, and are refused.
+ * Lets a program that was written for a cluster run on a store with one node. Every valid number of replicas or answers becomes 1, and
+ * receipts and lists of keyspaces show that. Invalid numbers stay as they are, so they are refused as usual.
  */
 import type { ChangedKeyspace, KvClient } from '@kv/client-sdk';
 import { maxReplicas } from '@kv/cluster-node/internal';

@@ -29,9 +29,9 @@ export function isTableFormat(format: Format | undefined): format is TableFormat
 
 /**
  * Yields the entries of one chunk after another. Use up each group before you ask for the next one. A bad record is yielded as a
- * `BadLine` if the reader can go on after it. Each line of the input is part of a header, an entry or a bad record, or is in the notes,
- * or has only the brackets and white space of JSON.
- * @throws CommandError; BadLine if it cannot
+ * `BadLine` if the reader can go on after it. Every other line is the header or an entry, or is counted in the notes. The only
+ * exceptions are lines with nothing but the brackets and white space of JSON.
+ * @throws CommandError; BadLine if the reader cannot go on
  */
 export async function* readEntries(
   source: AsyncIterable<Uint8Array>,

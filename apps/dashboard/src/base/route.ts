@@ -1,4 +1,4 @@
-/** The view and what it shows are in the URL's fragment, so links and the back button work. */
+/** The fragment of the URL names the view and its keyspace, prefix and key. So links and the back button work. */
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
 import { type Bytes, fromBase64, bytesOf, textOf, toBase64url } from './bytes.ts';
 
@@ -37,21 +37,21 @@ export function go(route: Route): void {
   location.hash = linkTo(route);
 }
 
-/** Like {@link go}, without an entry in the history: for typing. */
+/** Like {@link go}, but adds no entry to the history. Use it while the user types. */
 export function replaceRoute(route: Route): void {
   history.replaceState(null, '', linkTo(route));
   dispatchEvent(new HashChangeEvent('hashchange'));
 }
 
 interface Guard {
-  /** True if the route keeps the unsaved work. */
+  /** True if the page can go to this route without losing the unsaved work. */
   readonly allows: (next: Route) => boolean;
   readonly ask: (proceed: () => void) => void;
 }
 
 let guard: Guard | undefined;
 
-/** Runs a step that would discard unsaved work, if there is none or the user agrees. */
+/** Runs a step that closes the editor. If there is unsaved work, it asks the user first. */
 export function leave(step: () => void): void {
   if (guard === undefined) return step();
   guard.ask(() => {
@@ -61,7 +61,7 @@ export function leave(step: () => void): void {
 }
 
 /**
- * Asks before the page leaves the key of this route, whether by a link, the history or a reload.
+ * Asks the user before a link, the back button or a reload leaves the key of this route.
  * @param route undefined while there is no unsaved work
  */
 export function useLeaveGuard(route: Route | undefined, ask: Guard['ask']): void {
@@ -87,7 +87,7 @@ export function useRoute(): Route {
       if (guard === undefined || guard.allows(parseRoute(location.hash))) {
         return setRoute(parseRoute((shown = location.hash)));
       }
-      // A page cannot cancel a change of the fragment. So it returns to the old one, one step after the new one.
+      // A page cannot cancel a change of the fragment, so this pushes the old fragment again. Going back then leads to the new one.
       history.pushState(null, '', shown);
       leave(() => history.back());
     };

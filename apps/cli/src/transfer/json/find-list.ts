@@ -13,7 +13,7 @@ interface Outline {
   readonly isFollowed: boolean;
 }
 
-/** No record is longer, so a field that makes the object a record cannot come later. */
+/** How far to look for the key's field. A longer object cannot be a record. */
 const maxObjectLength = 8 * 2 ** 20;
 const maxLists = 20;
 

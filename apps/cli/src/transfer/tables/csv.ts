@@ -55,7 +55,7 @@ export function splitCsv(row: string, { delimiter, isSpaced }: CsvLayout): strin
     const end = next < 0 ? row.length : next;
     const outside = tidy(row.slice(close + 1, end));
     const isQuoted = close > at;
-    // A field that begins like a quoted one may have been cut at a delimiter. `="007"` is a formula, and not the text that it means.
+    // A quote after spaces or `=` is refused: the field may have been cut at a delimiter, or be a formula such as `="007"`.
     if (isQuoted ? outside !== '' : /^[\s=]*"/.test(outside)) return 'stray';
     cells.push(isQuoted ? row.slice(at + 1, close).replaceAll('""', '"') : outside);
     at = end + 1;

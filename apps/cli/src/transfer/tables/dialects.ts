@@ -28,7 +28,7 @@ export type TableFormat = keyof typeof tableFormats;
 export function formatOfEscapes(row: string, { delimiter }: Dialect): TableFormat | undefined {
   if (!row.includes('\\')) return undefined;
   if (delimiter === '\t') return /\\[tn]|(^|\t)\\N(\t|$)/.test(row) ? 'psql' : undefined;
-  // CSV doubles the quote after a backslash, as in JSON inside a field. Or it ends a field there, as after a path of Windows.
+  // Plain CSV can have \" too, but then another quote follows (JSON inside a field) or a delimiter (the end of a Windows path).
   return /\\"[^",;|]/.test(row) ? 'cqlsh' : undefined;
 }
 

@@ -47,7 +47,7 @@ export function findHeader(head: string, dialectsOf: DialectsOf, keys: readonly 
   return header;
 }
 
-/** A title may have the name of the key too. It is narrower than the header, and than the row below it. */
+/** A title can contain the key's name too. It has fewer fields than the real header, and fewer than the next row. */
 function isTitle(row: Header, candidates: readonly Header[], rows: readonly Header[]): boolean {
   const isWider = (other: Header | undefined): boolean => other !== undefined && widthOf(other) > widthOf(row);
   if (!candidates.some((other) => other.line > row.line && isWider(other))) return false;

@@ -82,7 +82,7 @@ export function KeyDetail(props: Props): VNode {
     }
   };
   const edit = (seen: Entry, value?: Value): void => {
-    // The receipt of an earlier write would pass for that of this one, if the editor refuses to send it.
+    // If the editor refuses to send this write, the user could mistake an earlier receipt for its result.
     setWritten(undefined);
     setIntent({ type: 'edit', seen, value });
   };

@@ -1,18 +1,18 @@
-/** The values that an edit would replace, or that have replaced what the user saw. They stand below the editor. */
+/** Shows stored values below the editor: the siblings that Save will replace, or what another client has written meanwhile. */
 import type { VNode } from 'preact';
 import type { Entry } from '../../api/keys.ts';
 import { Notice } from '../../parts/layout.tsx';
 import { ValueView } from './value-view.tsx';
 
 interface Props {
-  /** The state that Save refers to. */
+  /** The entry that Save will replace. */
   readonly seen: Entry;
   /** The latest read. */
   readonly current: Entry | undefined;
   /** The version with which the editor began. */
   readonly edited: string | undefined;
   readonly name: string;
-  /** The user has looked at this state, and Save may replace it. */
+  /** Called when the user lets Save replace a newer entry. */
   readonly onSeen: (entry: Entry) => void;
 }
 

@@ -102,7 +102,7 @@ export class HeldLock implements Lock {
     const { signal } = this.#over;
     await this.#key.pause(watchAfterMs, signal);
     if (signal.aborted) return;
-    // The renewal finds out whether a failure of the watch concerns the lock.
+    // If the watch fails, the renewal shows whether the lock is still held.
     await this.#key.whenTaken(signal).catch(() => undefined);
     this.#pause.abort();
   }

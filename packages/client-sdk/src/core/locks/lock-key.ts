@@ -48,7 +48,7 @@ const renewShare = 1 / 3;
 /** The rest allows for late timers, for the error of the clocks, and for the holder to stop. */
 const trustedShare = 0.8;
 
-/** How much the holder's other requests may slow a renewal. The send limit overshoots this several times before it falls. */
+/** The share of the time to live by which the holder's other requests may delay a renewal. It is small, because the send limit reacts late. */
 const delayShare = 1 / 50;
 
 const maxPauseMs = 250;

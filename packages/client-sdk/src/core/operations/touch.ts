@@ -40,7 +40,7 @@ export async function touch(call: KeyspaceCall, key: Uint8Array, options: TouchO
   for (let tries = 0; ; tries += 1) {
     const found = await call.read(key, isExplicit && tries === 0 ? options : careful);
     if (!found.found) return false;
-    // Another touch has set a deadline that this call could have set. Many touches of one key would else compete for ever.
+    // A concurrent touch has set a deadline as good as ours. Without this check, many touches of one key would compete for ever.
     const { deadline = Infinity } = found;
     if (tries > 0 && deadline >= earliest && deadline <= call.deadlineAfter(wantedMs)) return true;
     // If another write won, its time to live started before this call's. So the loop touches that value too.

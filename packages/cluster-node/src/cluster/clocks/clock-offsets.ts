@@ -80,7 +80,7 @@ export class ClockOffsets {
   #latest = Number.POSITIVE_INFINITY;
   /** The high bounds of the other members, the lowest first. */
   #highs: readonly number[] = [];
-  /** The lowest number of clocks among which one must be right, if most of all clocks are right. */
+  /** If most clocks are right, any set of this many clocks includes a right one. */
   #enough = 1;
   /** The monotonic time at which these bounds must be recomputed. */
   #recomputeAt = Number.NEGATIVE_INFINITY;
