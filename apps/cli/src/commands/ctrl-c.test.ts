@@ -2,10 +2,11 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
+import { freePorts } from '@kv/node/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { useCluster } from '../testing/shell.ts';
 
-useCluster({ nodes: 1 });
+const cluster = useCluster({ nodes: 1 });
 
 const hasScript = /util-linux/.test(String(spawnSync('script', ['--version']).stdout));
 const program = fileURLToPath(new URL('../../dist/kv.js', import.meta.url));
@@ -13,9 +14,11 @@ const program = fileURLToPath(new URL('../../dist/kv.js', import.meta.url));
 it.runIf(hasScript).each([
   ['watch key', 'delete'],
   ['top', 'node-1'],
+  ['start --nodes 1 --port $PORT', 'starting the nodes'],
 ])('Ctrl-C during kv %s ends the script around it (needs script)', { timeout: 60_000 }, async (command, shown) => {
-  const env = { ...process.env, SHELL: '/bin/bash', TERM: 'xterm', NODE: process.execPath, PROGRAM: program };
-  const terminal = spawn('script', ['-qec', `"$NODE" "$PROGRAM" ${command}; echo went on`, '/dev/null'], { env });
+  const variables = { NODE: process.execPath, PROGRAM: program, PORT: String(await freePorts(1)) };
+  const options = { cwd: cluster().folder, env: { ...process.env, ...variables, SHELL: '/bin/bash', TERM: 'xterm' } };
+  const terminal = spawn('script', ['-qec', `"$NODE" "$PROGRAM" ${command}; echo went on`, '/dev/null'], options);
   onTestFinished(() => void terminal.kill('SIGKILL'));
   let screen = '';
   terminal.stdout.on('data', (chunk) => {
