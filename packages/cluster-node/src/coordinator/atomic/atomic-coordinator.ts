@@ -20,6 +20,7 @@ import type { Refused } from '../request/request-driver.ts';
 import { checkSendQueues, knownKeyspace, PartitionPlans, type RequestPlan } from '../request/request-plan.ts';
 import type { Intents, Priority, RegisterReading, Retry, StrongRequest } from '../strong/dependencies.ts';
 import { holdsFor } from '../strong/register-change.ts';
+import { reasonOf } from '../strong/proposer.ts';
 import { readResult } from '../strong/strong-coordinator.ts';
 import {
   type AtomicChangeRequest,
@@ -187,9 +188,7 @@ export class AtomicCoordinator implements Intents, Settler {
     );
     // A pass that fails gives its failure for every key.
     const { failure, receipt } = readings[0] as RegisterReading;
-    if (failure !== undefined) {
-      return { outcome: 'unavailable', reason: failure === 'too-few-voters' ? 'too-few-replicas' : failure, receipt };
-    }
+    if (failure !== undefined) return { outcome: 'unavailable', reason: reasonOf(failure), receipt };
     const failed = parts.flatMap(({ condition }, index) =>
       holdsFor(condition, readings[index]?.value?.meta) ? [] : [index],
     );

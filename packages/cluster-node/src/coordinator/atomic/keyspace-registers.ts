@@ -1,5 +1,5 @@
 /** Gives the protocol the registers of one keyspace: it plans each read and each step, and has the owners agree on it. */
-import { compareStamps, nextStamp, type Receipt, type Stamp, type Version } from '@kv/quorum';
+import { compareStamps, nextStamp, type Stamp, type Version } from '@kv/quorum';
 import { type AtomicStep, features, type RegisterValue, versionOfMeta } from '@kv/wire';
 import type { Tenant } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
@@ -10,8 +10,8 @@ import type { Refused } from '../request/request-driver.ts';
 import type { PartitionPlans, RequestPlan } from '../request/request-plan.ts';
 import type { RegisterReading, StrongRequest, Withdraw } from '../strong/dependencies.ts';
 import { planChange } from '../strong/plan-change.ts';
-import { emptyReceipt, type Proposal } from '../strong/proposal-queue.ts';
-import type { Blockable, StrongCoordinator } from '../strong/strong-coordinator.ts';
+import { emptyReceipt } from '../strong/proposal-queue.ts';
+import type { StrongCoordinator } from '../strong/strong-coordinator.ts';
 import type { applyStep, StepContext, StepResult } from './apply-step.ts';
 import type { IntentWaiters } from './intent-waiters.ts';
 import type { readPastIntent, Registers, StepAnswer } from './protocol.ts';
@@ -112,34 +112,33 @@ export class KeyspaceRegisters implements Registers {
     const { counters, strategies, strong } = this.#parts;
     const { attempt, action } = step;
     const { context, bytes } = this.#prepare(request, step);
-    let result!: StepResult;
-    let isProposed = mayBeMade;
-    const change: Blockable['change'] = (current, block) => {
-      if (current !== undefined) this.#observe(current);
-      const applied = strategies.applyStep(step, context, current);
-      ({ result } = applied);
-      if (result.outcome === 'blocked') block(result.intent);
-      isProposed ||= result.outcome === 'committed' || result.outcome === 'held';
-      return applied.next ?? current;
-    };
-    const failed = (reason: Extract<StepAnswer, { reason: unknown }>['reason'], receipt: Receipt): void =>
-      done({ outcome: isProposed ? 'unknown' : 'unavailable', reason, receipt });
     const wakeWaiters = (): void => {
       if (action.kind === 'release') this.#shared.waiters.wake(request.plan.recordKey, attempt);
     };
-    const ended: Proposal['done'] = (failure, receipt) => {
-      if (failure !== undefined) return failed(failure === 'too-few-voters' ? 'too-few-replicas' : failure, receipt);
-      if (result.outcome === 'forgotten') return failed(isProposed ? 'outbid' : 'forgotten', receipt);
-      if (result.outcome === 'blocked') throw new TypeError('a blocked step is repeated, and does not end');
-      if (result.outcome === 'aborted' && action.kind === 'decide') counters.attemptsAborted += 1;
-      wakeWaiters();
-      done({ receipt, ...result });
-    };
     const endsAttempt = !('operation' in action);
-    const withdraw = strong.propose(
-      { request, change, bytes, deletes: endsAttempt, turn: endsAttempt ? 'passes' : undefined, done: ended },
-      { operation: 'operation' in action ? action.operation : attempt, attempt },
-    );
+    const withdraw = strong.proposer.propose<Exclude<StepResult, { outcome: 'blocked' }>>({
+      request,
+      bytes,
+      deletes: endsAttempt,
+      priority: { operation: 'operation' in action ? action.operation : attempt, attempt },
+      turn: endsAttempt ? 'passes' : undefined,
+      apply: (current) => {
+        if (current !== undefined) this.#observe(current);
+        return strategies.applyStep(step, context, current);
+      },
+      effects: ['held', 'committed'],
+      mayBeMade,
+      done: (result, receipt, isProposed) => {
+        if (result.outcome === 'forgotten') {
+          if (isProposed) return done({ outcome: 'unknown', reason: 'outbid', receipt });
+          return done({ outcome: 'unavailable', reason: 'forgotten', receipt });
+        }
+        if (result.outcome === 'aborted' && action.kind === 'decide') counters.attemptsAborted += 1;
+        wakeWaiters();
+        done({ receipt, ...result });
+      },
+      failed: done,
+    });
     // The waiters line up right behind the release, so that no newcomer takes the key before them.
     wakeWaiters();
     return withdraw;

@@ -12,9 +12,10 @@
 import type { ReplicaPlan } from '@kv/quorum';
 import type { AnswerTo, Question, Sleeper } from '@kv/wire';
 import type { Tenant } from '@kv/wire/internal';
-import { RequestError } from '../../base/errors.ts';
+import type { RequestError } from '../../base/errors.ts';
 import type { PeerFailure, PeerRequest } from '../../cluster/calls/peer-requests.ts';
 import type { CoordinatorDependencies, RequestDriverDependencies } from './dependencies.ts';
+import { isStalePlan, planAgain } from './plan-again.ts';
 import type { RequestPlan } from './request-plan.ts';
 
 /** Called instead of `done` if nothing was sent, or if the keyspace was dropped meanwhile. */
@@ -109,8 +110,17 @@ export abstract class RequestDriver<
     const fail = (): void => {
       if (this.#waitsFor(call)) this.run(this.onFailure(call, failure, reason, this.now()));
     };
-    if (isStalePlan(reason) && this.#waitsFor(call) && !this.machine.answered) this.#planAgain(fail);
-    else fail();
+    const isWanted = (): boolean => this.#waitsFor(call) && !this.machine.answered;
+    if (!isStalePlan(reason) || !isWanted()) return fail();
+    const { requestContext } = this;
+    planAgain(this.dependencies.follower, {
+      epoch: this.plan.epoch,
+      plan: () => requestContext.planAgain(requestContext.keyspaceId),
+      isWanted,
+      planned: (plan) => this.#restart(plan),
+      refused: requestContext.refused && ((error) => this.#refuse(error)),
+      giveUp: fail,
+    });
   }
 
   /** Creates the state machine for the current plan, and returns its first effects. */
@@ -170,28 +180,16 @@ export abstract class RequestDriver<
     return attempt === this.attempt && !this.#isOver;
   }
 
-  /**
-   * Replans once this member has the newer topology. Calls `giveUp` if that topology does not arrive, if the request is
-   * not valid in it, or if the client has its answer by then.
-   */
-  #planAgain(giveUp: () => void): void {
-    const { keyspaceId, planAgain, refused } = this.requestContext;
-    const { attempt } = this;
-    const again = (): void => {
-      if (attempt !== this.attempt || this.machine.answered) return giveUp();
-      try {
-        this.plan = planAgain(keyspaceId);
-      } catch (error) {
-        if (!(error instanceof RequestError)) throw error;
-        if (error.code !== 'UNKNOWN_KEYSPACE' || refused === undefined || this.#isEnded) return giveUp();
-        this.#isEnded = true;
-        this.#cancelAlarm();
-        return refused(error);
-      }
-      this.attempt += 1;
-      this.start();
-    };
-    this.dependencies.follower.hold(this.plan.epoch + 1, again, giveUp);
+  #restart(plan: Plan): void {
+    this.plan = plan;
+    this.attempt += 1;
+    this.start();
+  }
+
+  #refuse(error: RequestError): void {
+    this.#isEnded = true;
+    this.#cancelAlarm();
+    this.requestContext.refused?.(error);
   }
 
   #cancelAlarm(): void {
@@ -239,9 +237,4 @@ export class ReplicaCall implements PeerRequest {
   failed(failure: PeerFailure, reason: string): void {
     this.#driver.failed(this, failure, reason);
   }
-}
-
-/** True if this refusal means that the request was planned before the last change of its keyspace. */
-export function isStalePlan(code: string): boolean {
-  return code === 'EPOCH_TOO_OLD' || code === 'UNKNOWN_KEYSPACE';
 }

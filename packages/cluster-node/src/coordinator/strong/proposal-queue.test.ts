@@ -13,7 +13,7 @@ const promised = { type: 'prepare-reply', outcome: 'promised' } as const;
 const higher = { counter: 2, proposer: 'b' };
 const outbid = { type: 'prepare-reply', outcome: 'outbid', promised: higher } as const;
 
-/** The queues of a member, its requests to the three owners of a key, and its pauses between attempts. */
+/** Returns the queue of a member, its requests to the three owners of a key, and its pauses between attempts. */
 function start() {
   const time = new VirtualTime();
   const asked: PeerRequest[] = [];
@@ -36,12 +36,12 @@ function start() {
   const recordKey = { partition: 0, keyspaceId: 1, key: Uint8Array.of(1) };
   const plan = { replicas: ['a', 'b', 'c'], needed: 2, epoch: 1, recordKey };
   const request = { keyspaceId: 1, plan, deadline: 60_000 } as unknown as StrongRequest;
-  return { time, asked, pauses, request, lines: new ProposalQueue(dependencies) };
+  return { time, asked, pauses, request, queue: new ProposalQueue(dependencies) };
 }
 
-it('late answers to an attempt that is over do not lengthen the pause of a round that is outbid', () => {
-  const { time, asked, pauses, request, lines } = start();
-  const change = () => lines.run({ request, change: () => value, bytes: 0, deletes: false, done: () => undefined });
+it('late answers to a finished attempt do not lengthen the pause after a lost ballot', () => {
+  const { time, asked, pauses, request, queue } = start();
+  const change = () => queue.run({ request, change: () => value, bytes: 0, deletes: false, done: () => undefined });
 
   change();
   const [quick, ...slow] = asked.splice(0);
@@ -53,18 +53,18 @@ it('late answers to an attempt that is over do not lengthen the pause of a round
   for (const voter of slow) voter.answered(promised);
 
   // The next round asks for promises first, so it pauses as soon as it is outbid.
-  lines.linkLost();
+  queue.linkLost();
   change();
   asked[0]!.answered(outbid);
   expect(pauses).toHaveLength(2);
   expect(Math.max(...pauses)).toBeLessThan(10);
 });
 
-it('a change that keeps the value proposes none, so it succeeds even if its second attempt finds no value', () => {
-  const { time, asked, request, lines } = start();
+it('a change that writes nothing succeeds even if its second attempt finds the key empty', () => {
+  const { time, asked, request, queue } = start();
   const ended: unknown[] = [];
   const done = (failure: unknown) => ended.push(failure);
-  lines.run({ request, change: (current) => current, bytes: 0, deletes: false, done });
+  queue.run({ request, change: (current) => current, bytes: 0, deletes: false, done });
   const [first, second] = asked.splice(0);
   first!.answered({ ...promised, accepted: { ballot: { counter: 0, proposer: 'b' }, value } });
   second!.answered(promised);
@@ -74,14 +74,14 @@ it('a change that keeps the value proposes none, so it succeeds even if its seco
   expect(ended).toEqual([undefined]);
 });
 
-it('a withdrawn change asks no voter again, and the change behind it goes on', () => {
-  const { time, asked, request, lines } = start();
+it('a withdrawn change is not retried, and the next change in the queue is made', () => {
+  const { time, asked, request, queue } = start();
   const ended: unknown[] = [];
   const [withdrawn, next] = [() => value, () => value];
-  lines.run({ request, change: withdrawn, bytes: 0, deletes: false, done: (failure) => ended.push(failure) });
-  lines.run({ request, change: next, bytes: 0, deletes: false, done: (failure) => ended.push(failure ?? 'made') });
+  queue.run({ request, change: withdrawn, bytes: 0, deletes: false, done: (failure) => ended.push(failure) });
+  queue.run({ request, change: next, bytes: 0, deletes: false, done: (failure) => ended.push(failure ?? 'made') });
   asked.splice(0)[0]!.answered(outbid);
-  lines.withdraw(request, withdrawn);
+  queue.withdraw(request, withdrawn);
   for (const voter of asked.splice(0)) voter.answered(promised);
   for (const voter of asked.splice(0)) voter.answered({ type: 'accept-reply', outcome: 'accepted' });
   time.advance(1000);

@@ -22,11 +22,10 @@ import {
   type Sleeper,
   versionOfMeta,
 } from '@kv/wire';
-import { RequestError } from '../../base/errors.ts';
 import { nameOfKey } from '../../base/range.ts';
 import { RoundTimer } from '../../cluster/clocks/round-timer.ts';
 import { type AskVoter, driveRegister } from '../../cluster/consensus/register-driver.ts';
-import { isStalePlan } from '../request/request-driver.ts';
+import { isStalePlan, planAgain } from '../request/plan-again.ts';
 import type { RequestPlan } from '../request/request-plan.ts';
 import type { ProposalFailure, StrongDependencies, StrongRequest } from './dependencies.ts';
 import { type LastRound, LastRounds } from './last-rounds.ts';
@@ -253,30 +252,20 @@ export class ProposalQueue {
     for (const waiting of batch) {
       this.#dependencies.alarm.delete(waiting);
       const { job, held } = waiting;
-      // The proposal may still be accepted. Replanning is safe, because the register recognises a repeated change.
-      if (failure === undefined || !isFenced) job.done(failure, receipt, held);
-      else this.#planAgain(job, () => job.done(failure, receipt, held));
-    }
-  }
-
-  /**
-   * Replans once this member has the newer topology. Calls `giveUp` if it does not arrive, or if the change is not
-   * valid in it.
-   */
-  #planAgain(job: Proposal, giveUp: () => void): void {
-    const { request } = job;
-    const again = (): void => {
-      let plan: RequestPlan;
-      try {
-        plan = request.planAgain(request.keyspaceId);
-      } catch (error) {
-        if (!(error instanceof RequestError)) throw error;
-        if (error.code !== 'UNKNOWN_KEYSPACE' || request.refused === undefined) return giveUp();
-        return request.refused(error);
+      if (failure === undefined || !isFenced) {
+        job.done(failure, receipt, held);
+        continue;
       }
-      this.run({ ...job, request: { ...request, plan } });
-    };
-    this.#dependencies.follower.hold(request.plan.epoch + 1, again, giveUp);
+      // The proposal may still be accepted. Replanning is safe, because the register recognises a repeated change.
+      const { request } = job;
+      planAgain(this.#dependencies.follower, {
+        epoch: request.plan.epoch,
+        plan: () => request.planAgain(request.keyspaceId),
+        planned: (plan) => this.run({ ...job, request: { ...request, plan } }),
+        refused: request.refused,
+        giveUp: () => job.done(failure, receipt, held),
+      });
+    }
   }
 
   /** Ends one change at its deadline. Other changes in the round may have more time. */

@@ -2,14 +2,14 @@
  * Coordinates requests for strong keyspaces. Each key is a register that its owners agree on (CASPaxos, Rystsov 2018).
  *
  * A change is a function of the current value, and is applied once however often it is tried. It is forwarded to the
- * key's first owner (forward-change.ts), which runs the rounds (proposal-queue.ts). A read takes one round trip if a
+ * key's first owner (forward-change.ts), which proposes it (proposer.ts). A read takes one round trip if a
  * majority holds the same value (strong-read.ts). Otherwise a full round confirms a value first.
  *
  * An atomic change of several keys (../atomic) may hold a key with an intent. Changes wait for it, and reads look past it.
  * A writer that has lost a compare-and-set may claim the key's next turn (key-turns.ts).
  */
 import { type Receipt, type Version, zeroStamp } from '@kv/quorum';
-import { type AtomicStep, features, type Intent, type RegisterValue, versionOfMeta } from '@kv/wire';
+import { type AtomicStep, features, versionOfMeta } from '@kv/wire';
 import { changeCounters, countAnswer, countStoredRead } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
 import { pendingIntentIn } from '../../base/intents.ts';
@@ -27,27 +27,23 @@ import type {
   Withdraw,
 } from './dependencies.ts';
 import { forward, type Forwardable, forwardToOwner, type LinkTimes } from './forward-change.ts';
-import { KeyTurns } from './key-turns.ts';
 import type { PlannedChange } from './plan-change.ts';
 import { emptyReceipt, type Proposal, ProposalQueue } from './proposal-queue.ts';
+import { type Operation, Proposer } from './proposer.ts';
 import { type ChangeOutcome, type ConflictOutcome, conflictWith, withoutExpired } from './register-change.ts';
 import { StrongRead } from './strong-read.ts';
 
-/** A proposal whose `change` calls `block`, and changes nothing, if it must wait for an intent. */
-export interface Blockable extends Omit<Proposal, 'change'> {
-  readonly change: (current: RegisterValue | undefined, block: (intent: Intent) => void) => RegisterValue | undefined;
-  /** A step that ends an atomic change passes all turns, and a claim begins one. Default: it waits for the present turn. */
-  readonly turn?: 'passes' | 'claims' | undefined;
-}
+type Made = Exclude<ChangeOutcome, { outcome: 'blocked' }>;
 
+const effectsOfChange = ['applied'] as const;
 const oldest: Version = { ...zeroStamp, actor: '0'.repeat(32) };
 /** Expiry aborts any attempt. If it waited, an atomic read that holds the key would wait for itself. */
 const expiryPriority: Priority = { operation: oldest, attempt: oldest };
 
 export class StrongCoordinator {
+  readonly proposer: Proposer;
   readonly #dependencies: StrongDependencies;
   readonly #queue: ProposalQueue;
-  readonly #turns: KeyTurns;
   readonly #links: LinkTimes = {
     lostAt: new Map(),
     answeredAt: new Map(),
@@ -68,7 +64,7 @@ export class StrongCoordinator {
   constructor(dependencies: StrongDependencies) {
     this.#dependencies = dependencies;
     this.#queue = new ProposalQueue(dependencies);
-    this.#turns = new KeyTurns(dependencies, this.#queue);
+    this.proposer = new Proposer(dependencies, this.#queue);
   }
 
   /** See {@link ProposalQueue.roundMs}. */
@@ -192,24 +188,15 @@ export class StrongCoordinator {
       sumIn,
       remembersSum: this.#remembersSum,
     });
-    let made!: ChangeOutcome;
-    // True if an acceptor may have been asked to accept the result of this change, by this try or an earlier one.
-    let isProposed = mayBeMade;
-    const make: Blockable['change'] = (current, block) => {
+    const apply: Operation<Made>['apply'] = (current) => {
       const step = applyChange(current);
-      made = step.result;
-      if (made.outcome === 'blocked') block(made.intent);
       // The clock of this member must not be behind a version that the member sends.
-      if (made.outcome === 'applied') hlc.merge(made.version);
-      isProposed ||= made.outcome === 'applied';
-      return step.next ?? current;
+      if (step.result.outcome === 'applied') hlc.merge(step.result.version);
+      return step;
     };
     const answer = (result: ChangeResult): void => this.#answer({ request, change, done }, result);
-    const ended: Proposal['done'] = (failure, receipt) => {
-      if (failure !== undefined) {
-        const reason = failure === 'too-few-voters' ? 'too-few-replicas' : failure;
-        answer({ outcome: isProposed ? 'unknown' : 'unavailable', reason, receipt });
-      } else if (made.outcome === 'applied') {
+    const ended: Operation<Made>['done'] = (made, receipt, isProposed) => {
+      if (made.outcome === 'applied') {
         answer(appliedResult(made.version, receipt, made.sum, deadline));
       } else if (made.outcome === 'forgotten') {
         // No later stamp of this member may be behind this one.
@@ -217,19 +204,26 @@ export class StrongCoordinator {
         // This member stamped the change, and no member has proposed it. So the change can get another stamp.
         if (change.operation === undefined && !isProposed) this.change(request, change, done, true);
         else answer({ outcome: 'unknown', reason: isProposed ? 'outbid' : 'forgotten', receipt });
-      } else if (made.outcome === 'conflict') {
-        if (change.wantsTurn !== true) return report(made, receipt);
-        const lost = made;
-        withdraw = this.#claimTurn({ request, change, operation }, nowMs, (fresh) => report(fresh ?? lost, receipt));
-      }
+      } else if (change.wantsTurn === true) {
+        withdraw = this.#claimTurn({ request, change, operation }, nowMs, (fresh) => report(fresh ?? made, receipt));
+      } else report(made, receipt);
     };
     const report = ({ current, ...conflict }: ConflictOutcome, receipt: Receipt): void => {
       const opened = current && openRecord(current, codec, nowMs);
       answer({ receipt: conflictReceipt(receipt), ...conflict, ...(opened !== undefined && { current: opened }) });
     };
-    const proposal = { request, change: make, bytes, deletes: record === tombstoneRecord, done: ended };
     let withdraw: Withdraw | undefined;
-    const withdrawFirst = this.propose(proposal, { operation, attempt: operation });
+    const withdrawFirst = this.proposer.propose<Made>({
+      request,
+      bytes,
+      deletes: record === tombstoneRecord,
+      priority: { operation, attempt: operation },
+      apply,
+      effects: effectsOfChange,
+      mayBeMade,
+      done: ended,
+      failed: answer,
+    });
     return () => (withdraw ?? withdrawFirst)();
   }
 
@@ -242,66 +236,23 @@ export class StrongCoordinator {
     nowMs: number,
     done: (conflict?: ConflictOutcome) => void,
   ): Withdraw {
-    let live: RegisterValue | undefined;
-    const change: Blockable['change'] = (current, block) => {
-      live = withoutExpired(current, nowMs);
-      const intent = pendingIntentIn(live);
-      if (intent !== undefined) block(intent);
-      return live;
-    };
-    const ended: Proposal['done'] = (failure) =>
-      done(failure === undefined ? conflictWith(condition, live) : undefined);
-    const claim = { request, change, bytes: 0, deletes: false, turn: 'claims', done: ended } as const;
-    return this.propose(claim, { operation, attempt: operation });
-  }
-
-  /** Runs a proposal, and repeats it for as long as an intent blocks it. */
-  propose(proposal: Blockable, priority: Priority): Withdraw {
-    const { atomic, clock } = this.#dependencies;
-    const { request, bytes, deletes, turn } = proposal;
-    let blocker: Intent | undefined;
-    const block = (intent: Intent): void => void (blocker = intent);
-    const change: Proposal['change'] = (current) => {
-      blocker = undefined;
-      return proposal.change(current, block);
-    };
-    let isEnded = false;
-    const end: Proposal['done'] = (failure, receipt) => {
-      if (isEnded) return;
-      isEnded = true;
-      proposal.done(failure, receipt);
-    };
-    let tried: Parameters<Retry>[1] | undefined;
-    const done: Proposal['done'] = (failure, receipt) => {
-      const [intent, report] = [blocker, tried];
-      blocker = tried = undefined;
-      // Full disks refuse to confirm the intent, yet let it be aborted. A commit counts only once it is confirmed.
-      const mayWait = failure === undefined || (failure === 'too-few-voters' && intent?.state === 'pending');
-      const isBlocked = !isEnded && intent !== undefined && mayWait;
-      if (!isBlocked) end(failure, receipt);
-      else {
-        atomic.wait(request, intent, priority, (refusal, onTried) => {
-          tried = onTried;
-          if (refusal !== undefined || isEnded || clock.monotonicMs() >= request.deadline)
-            done(refusal ?? 'deadline', receipt);
-          else run();
-        });
-      }
-      report?.(isBlocked);
-    };
-    const timeOut = (): void => done('deadline', emptyReceipt(request.plan));
-    const begin = (): void => (isEnded ? timeOut() : this.#queue.run({ request, change, bytes, deletes, done }));
-    const run = (): void => {
-      if (turn === 'passes') begin();
-      else this.#turns.enter({ request, operation: priority.operation, isClaim: turn === 'claims', begin, timeOut });
-    };
-    run();
-    return () => {
-      if (isEnded) return false;
-      isEnded = true;
-      this.#queue.withdraw(request, change);
-      return true;
-    };
+    return this.proposer.propose<ConflictOutcome | { outcome: 'holds' }>({
+      request,
+      bytes: 0,
+      deletes: false,
+      priority: { operation, attempt: operation },
+      turn: 'claims',
+      apply: (current) => {
+        const live = withoutExpired(current, nowMs);
+        const intent = pendingIntentIn(live);
+        if (intent !== undefined) return { result: { outcome: 'blocked', intent } };
+        return { next: live, result: conflictWith(condition, live) ?? { outcome: 'holds' } };
+      },
+      effects: [],
+      mayBeMade: false,
+      done: (result) => done(result.outcome === 'conflict' ? result : undefined),
+      failed: () => done(),
+    });
   }
 
   /** Ends a forwarded change whose owner has not answered in time. */

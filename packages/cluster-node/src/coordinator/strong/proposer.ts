@@ -1,0 +1,118 @@
+/**
+ * Makes one operation on the register of a key: a change, a step of an atomic change, or the claim of a turn. The
+ * operation waits for the key's turn (key-turns.ts), joins a round (proposal-queue.ts), and is repeated for as long as
+ * an intent blocks it.
+ *
+ * If no majority confirms it, the outcome is `unavailable` only if it certainly had no effect, and `unknown` otherwise.
+ */
+import type { Change, Receipt } from '@kv/quorum';
+import type { Intent, RegisterValue } from '@kv/wire';
+import type { Priority, ProposalFailure, Retry, StrongDependencies, Withdraw } from './dependencies.ts';
+import { KeyTurns } from './key-turns.ts';
+import { emptyReceipt, type Proposal, type ProposalQueue } from './proposal-queue.ts';
+
+interface Outcome {
+  readonly outcome: string;
+}
+
+/** An atomic change holds the key, so the operation did nothing. */
+interface Blocked {
+  readonly outcome: 'blocked';
+  readonly intent: Intent;
+}
+
+interface Unconfirmed {
+  readonly outcome: 'unavailable' | 'unknown';
+  readonly reason: ReturnType<typeof reasonOf>;
+  readonly receipt: Receipt;
+}
+
+/** Exactly one of `done`, `failed` and the request's `refused` is called, unless the operation is withdrawn. */
+export interface Operation<Result extends Outcome> extends Pick<Proposal, 'request' | 'bytes' | 'deletes'> {
+  readonly priority: Priority;
+  /** A step that ends an atomic change passes all turns, and a claim begins one. Default: it waits for the present turn. */
+  readonly turn?: 'passes' | 'claims' | undefined;
+  /** Called in each attempt of each round, with the value of the key. */
+  readonly apply: (current: RegisterValue | undefined) => Change<RegisterValue, Result | Blocked>;
+  /** The outcomes of `apply` with which the operation takes effect. */
+  readonly effects: readonly Result['outcome'][];
+  /** True if another member may have made the operation already. */
+  readonly mayBeMade: boolean;
+  /**
+   * A majority has accepted the last result of `apply`.
+   * @param mayBeMade true if any attempt, here or at another member, may have taken effect
+   */
+  readonly done: (result: Result, receipt: Receipt, mayBeMade: boolean) => void;
+  readonly failed: (answer: Unconfirmed) => void;
+}
+
+export class Proposer {
+  readonly #dependencies: StrongDependencies;
+  readonly #queue: ProposalQueue;
+  readonly #turns: KeyTurns;
+
+  constructor(dependencies: StrongDependencies, queue: ProposalQueue) {
+    this.#dependencies = dependencies;
+    this.#queue = queue;
+    this.#turns = new KeyTurns(dependencies, queue);
+  }
+
+  propose<Result extends Outcome>(operation: Operation<Result>): Withdraw {
+    const { atomic, clock } = this.#dependencies;
+    const { request, bytes, deletes, priority, turn } = operation;
+    let { mayBeMade } = operation;
+    /** The latest result in the present round. */
+    let latest: Result | Blocked | undefined;
+    let tried: Parameters<Retry>[1] | undefined;
+    let isEnded = false;
+    const change: Proposal['change'] = (current) => {
+      const { next, result } = operation.apply(current);
+      latest = result;
+      mayBeMade ||= operation.effects.includes(result.outcome);
+      return next ?? current;
+    };
+    const done: Proposal['done'] = (failure, receipt) => {
+      const [result, report] = [latest, tried];
+      latest = tried = undefined;
+      const intent = isEnded ? undefined : intentToAwait(result, failure);
+      if (intent !== undefined) {
+        atomic.wait(request, intent, priority, (refusal, onTried) => {
+          tried = onTried;
+          if (refusal !== undefined || isEnded || clock.monotonicMs() >= request.deadline)
+            done(refusal ?? 'deadline', receipt);
+          else run();
+        });
+      } else if (!isEnded) {
+        isEnded = true;
+        if (failure === undefined) operation.done(result as Result, receipt, mayBeMade);
+        else operation.failed({ outcome: mayBeMade ? 'unknown' : 'unavailable', reason: reasonOf(failure), receipt });
+      }
+      report?.(intent !== undefined);
+    };
+    const timeOut = (): void => done('deadline', emptyReceipt(request.plan));
+    const begin = (): void => (isEnded ? timeOut() : this.#queue.run({ request, change, bytes, deletes, done }));
+    const run = (): void => {
+      if (turn === 'passes') begin();
+      else this.#turns.enter({ request, operation: priority.operation, isClaim: turn === 'claims', begin, timeOut });
+    };
+    run();
+    return () => {
+      if (isEnded) return false;
+      isEnded = true;
+      this.#queue.withdraw(request, change);
+      return true;
+    };
+  }
+}
+
+/** The name that clients know for the failure of a round. */
+export function reasonOf(failure: ProposalFailure): Exclude<ProposalFailure, 'too-few-voters'> | 'too-few-replicas' {
+  return failure === 'too-few-voters' ? 'too-few-replicas' : failure;
+}
+
+function intentToAwait(result: Outcome | undefined, failure: ProposalFailure | undefined): Intent | undefined {
+  if (result?.outcome !== 'blocked') return undefined;
+  const { intent } = result as Blocked;
+  // Full disks refuse to confirm the intent, yet let it be aborted. A commit counts only once it is confirmed.
+  return failure === undefined || (failure === 'too-few-voters' && intent.state === 'pending') ? intent : undefined;
+}
