@@ -8,4 +8,13 @@ export { ReplyError } from './protocol/reply.ts';
 export { Session } from './session/session.ts';
 export type { Budget, Demand, Guard, Host, Reservation, Right } from './store/host.ts';
 export { MemoryStore } from './store/memory-store.ts';
-export type { Change, Entry, KeyState, ScanPage, ScanPosition, Store } from './store/store.ts';
+export type {
+  Change,
+  CommitOptions,
+  Entry,
+  KeyState,
+  RequestOptions,
+  ScanPage,
+  ScanPosition,
+  Store,
+} from './store/store.ts';

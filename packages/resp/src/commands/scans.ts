@@ -2,6 +2,7 @@
 import { parallelKeys, partlyDone, runKeyByKey } from '../execution/key-by-key.ts';
 import type { Plan } from '../execution/plan.ts';
 import { cursorFor, positionOf } from '../execution/scan-cursors.ts';
+import { requestOptions } from '../execution/transact.ts';
 import { argumentOverhead } from '../protocol/parser.ts';
 import { asReply, bytesOf, ok, ReplyError, textOf } from '../protocol/reply.ts';
 import type { Reservation, Right } from '../store/host.ts';
@@ -22,10 +23,10 @@ function scanJob(store: Store, { prefix }: Glob, run: Job['run'], rights: readon
   return { store, demand, isBarrier: true, needs: [{ keys: [prefix], rights }], run };
 }
 
-async function* pagesOf(store: Store, glob: Glob, { tenant }: Reservation, start?: ScanPosition, limit = maxPage) {
+async function* pagesOf(store: Store, glob: Glob, reservation: Reservation, start?: ScanPosition, limit = maxPage) {
   let from = start;
   do {
-    const { keys, next } = await store.scan(bytesOf(glob.prefix), from, limit, tenant);
+    const { keys, next } = await store.scan(bytesOf(glob.prefix), from, limit, requestOptions(reservation));
     yield { keys: keys.map(textOf).filter((key) => glob.matches(key)), next };
     from = next;
   } while (from !== undefined);

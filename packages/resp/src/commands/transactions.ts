@@ -2,9 +2,10 @@
 import type { Draft } from '../execution/draft.ts';
 import { needsLinearizable } from '../execution/executor.ts';
 import { type Plan, replyOf } from '../execution/plan.ts';
+import { requestOptions } from '../execution/transact.ts';
 import { parserLimits } from '../protocol/parser.ts';
 import { bytesOf, nullArray, ok, type Reply, ReplyError, status, valueBytesOf } from '../protocol/reply.ts';
-import type { Tenant } from '../store/store.ts';
+import type { RequestOptions } from '../store/store.ts';
 import type { Arguments, Client, Commands, Job, Transaction } from './command.ts';
 import { checkSizes, jobOf, maxAtomicKeys } from './jobs.ts';
 
@@ -81,14 +82,14 @@ function watch(args: Arguments, client: Client): Job {
   if (watched.size + keys.length > maxAtomicKeys) {
     throw new ReplyError(`a connection watches at most ${maxAtomicKeys} keys`);
   }
-  const remember = async (key: string, tenant: Tenant | undefined): Promise<void> => {
+  const remember = async (key: string, options: RequestOptions): Promise<void> => {
     const readAt = store.now();
-    const [{ entry, version } = { entry: undefined, version: undefined }] = await store.read([bytesOf(key)], tenant);
+    const [{ entry, version } = { entry: undefined, version: undefined }] = await store.read([bytesOf(key)], options);
     watched.set(key, { store, state: { hasValue: entry !== undefined, version, readAt } });
   };
-  const run: Job['run'] = async ({ tenant }) => {
+  const run: Job['run'] = async (reservation) => {
     if (!store.isLinearizable) throw needsLinearizable();
-    const reads = keys.map((key) => remember(key, tenant));
+    const reads = keys.map((key) => remember(key, requestOptions(reservation)));
     // All reads must end first, or a late one would add its key after the next command.
     const failed = (await Promise.allSettled(reads)).find((read) => read.status === 'rejected');
     if (failed !== undefined) throw failed.reason;

@@ -7,7 +7,7 @@ import { bytesOf, type Reply, ReplyError } from '../protocol/reply.ts';
 import type { Reservation } from '../store/host.ts';
 import type { Store } from '../store/store.ts';
 import type { Plan } from './plan.ts';
-import { giveUpAfterMs, transact } from './transact.ts';
+import { giveUpAfterMs, requestOptions, transact } from './transact.ts';
 import { Turns } from './turns.ts';
 
 interface Waiting {
@@ -113,9 +113,10 @@ export class Executor {
   }
 
   /** Returns undefined, and changes nothing, if the store's shortcut does not apply. */
-  async #add(key: string, plans: readonly Plan[], { tenant }: Reservation): Promise<Reply[] | undefined> {
+  async #add(key: string, plans: readonly Plan[], reservation: Reservation): Promise<Reply[] | undefined> {
     const total = plans.reduce((sum, { adds = 0n }) => sum + adds, 0n);
-    const last = isSafe(total) ? await this.#store.add?.(bytesOf(key), Number(total), tenant) : undefined;
+    if (!isSafe(total)) return undefined;
+    const last = await this.#store.add?.(bytesOf(key), Number(total), requestOptions(reservation));
     if (last === undefined) return undefined;
     let sum = BigInt(last) - total;
     return plans.map(({ adds = 0n }) => (sum += adds));

@@ -2,24 +2,29 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { bytesOf, type Reply, ReplyError } from '../protocol/reply.ts';
 import type { Reservation } from '../store/host.ts';
-import type { Store } from '../store/store.ts';
+import type { RequestOptions, Store } from '../store/store.ts';
 import { Draft } from './draft.ts';
 import { keysToRead, type Plan, replyOf } from './plan.ts';
 
-/** No further attempt starts after this time. */
+/** No further attempt starts after this time, whether the last one had a conflict or the store failed. */
 export const giveUpAfterMs = 5000;
 const maxPauseMs = 32;
 /** Every reservation has room for values of this size. */
 export const smallBytes: number = 16 * 1024;
 
+/** Returns the options for the requests of a command that begins now. */
+export function requestOptions({ tenant }: Reservation): RequestOptions & { readonly retryUntil: number } {
+  return { tenant, retryUntil: performance.now() + giveUpAfterMs };
+}
+
 /** Runs the plans in their order as one atomic step, and returns their replies. */
 export async function transact(store: Store, plans: readonly Plan[], reservation: Reservation): Promise<Reply[]> {
-  const { tenant } = reservation;
+  const options = requestOptions(reservation);
+  const { tenant, retryUntil } = options;
   let keys = keysToRead(plans);
-  const startedAt = performance.now();
   let reserved = smallBytes;
   for (let attempt = 0; ; attempt++) {
-    const draft = new Draft(store, keys, keys.length === 0 ? [] : await store.read(keys.map(bytesOf), tenant));
+    const draft = new Draft(store, keys, keys.length === 0 ? [] : await store.read(keys.map(bytesOf), options));
     const replies = plans.map((plan) => replyOf(plan, draft));
     if (draft.isIncomplete) {
       keys = [...new Set(plans.flatMap((plan) => plan.keys))];
@@ -31,8 +36,8 @@ export async function transact(store: Store, plans: readonly Plan[], reservation
     const changes = draft.changes();
     // A turn delays the other writers, so it is claimed only after a conflict. The attempt after a claim uses the turn.
     const wantsTurn = attempt % 2 === 1;
-    if (changes.length === 0 || (await store.commit(changes, tenant, wantsTurn))) return replies;
-    if (performance.now() - startedAt > giveUpAfterMs) {
+    if (changes.length === 0 || (await store.commit(changes, { tenant, retryUntil, wantsTurn }))) return replies;
+    if (performance.now() > retryUntil) {
       throw new ReplyError(
         `other clients kept changing the keys for ${giveUpAfterMs} ms; nothing was changed`,
         'TRYAGAIN',

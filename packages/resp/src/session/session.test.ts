@@ -3,9 +3,10 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { ReplyError } from '../protocol/reply.ts';
 import { MemoryStore } from '../store/memory-store.ts';
+import type { Store } from '../store/store.ts';
 import { Session } from './session.ts';
 
-function open(store = new MemoryStore(), { reads = true } = {}) {
+function open(store: Store = new MemoryStore(), { reads = true } = {}) {
   let output = '';
   const socket = new Duplex({
     read: () => undefined,
@@ -27,7 +28,7 @@ function open(store = new MemoryStore(), { reads = true } = {}) {
   return { socket, session, send, run };
 }
 
-it('runs different keys in parallel, one key in order, and nothing around a command for several keys', async () => {
+it('runs commands for different keys in parallel, those for one key in order, and a command for several keys alone', async () => {
   const store = new MemoryStore();
   const commit = store.commit.bind(store);
   const held: (() => void)[] = [];
@@ -40,6 +41,16 @@ it('runs different keys in parallel, one key in order, and nothing around a comm
   commits.mockImplementation(commit);
   for (const release of held.reverse()) release();
   expect(await replies).toEqual(['+OK', '+OK', ':2', '*3', '1x', '2', '$-1', '+OK']);
+});
+
+it('gives all reads and commits of a command the same deadline for retries', async () => {
+  const store: Store = new MemoryStore();
+  const reads = vi.spyOn(store, 'read');
+  const commits = vi.spyOn(store, 'commit').mockResolvedValueOnce(false);
+  expect(await open(store).run('APPEND a x')).toEqual([':1']);
+  const deadlines = [...reads.mock.calls, ...commits.mock.calls].map(([, options]) => options?.retryUntil);
+  expect(deadlines[0]).toBeGreaterThan(0);
+  expect(deadlines).toEqual(Array(4).fill(deadlines[0]));
 });
 
 it('lets the commands for a hot key share their writes', async () => {

@@ -45,10 +45,25 @@ export interface Tenant {
   readonly connection: number;
 }
 
-/**
- * One numbered database. Give all connections the same object, so that their commands for one key share a write.
- * A request that serves several commands gets the `tenant` of the first.
- */
+export interface RequestOptions {
+  /** If the request serves several commands, the tenant of the first. */
+  readonly tenant?: Tenant | undefined;
+  /**
+   * A store that repeats failed requests should begin no further try after this time, which is on the clock of
+   * `performance.now()`. All reads and commits of one transaction share it.
+   */
+  readonly retryUntil?: number | undefined;
+}
+
+export interface CommitOptions extends RequestOptions {
+  /**
+   * True if the caller will try again at once. If a condition fails, the store may then make other writers of the keys
+   * wait for that try.
+   */
+  readonly wantsTurn?: boolean | undefined;
+}
+
+/** One numbered database. Give all connections the same object, so that their commands for one key share a write. */
 export interface Store<Version = unknown> {
   /** Keys have at least one byte. */
   readonly maxKeyBytes: number;
@@ -62,19 +77,15 @@ export interface Store<Version = unknown> {
   /** The clock for deadlines, in whole milliseconds since 1970. */
   now(): number;
   /** Returns the states that these keys had at one moment. */
-  read(keys: readonly Uint8Array[], tenant?: Tenant): Promise<readonly KeyState<Version>[]>;
-  /**
-   * Makes all changes or none. Returns false if a condition failed. Each key appears once.
-   * @param wantsTurn true if the caller will try again at once. If a condition fails, the store may then make other
-   *   writers of the keys wait for that try.
-   */
-  commit(changes: readonly Change<Version>[], tenant?: Tenant, wantsTurn?: boolean): Promise<boolean>;
+  read(keys: readonly Uint8Array[], options?: RequestOptions): Promise<readonly KeyState<Version>[]>;
+  /** Makes all changes or none. Returns false if a condition failed. Each key appears once. */
+  commit(changes: readonly Change<Version>[], options?: CommitOptions): Promise<boolean>;
   /**
    * A shortcut for counters, which never conflicts with other writers. It adds to a decimal integer, or to 0 if the key
    * has no value, keeps the deadline, and returns the sum. If the value or the sum is not a safe integer in its shortest
    * form, it changes nothing and returns undefined.
    */
-  add?(key: Uint8Array, by: number, tenant?: Tenant): Promise<number | undefined>;
+  add?(key: Uint8Array, by: number, options?: RequestOptions): Promise<number | undefined>;
   /** Lists up to `limit` keys, at most 1,024. `from` is undefined at the start. */
-  scan(prefix: Uint8Array, from: ScanPosition | undefined, limit: number, tenant?: Tenant): Promise<ScanPage>;
+  scan(prefix: Uint8Array, from: ScanPosition | undefined, limit: number, options?: RequestOptions): Promise<ScanPage>;
 }

@@ -18,12 +18,21 @@ import {
   type TopologyChangeResult,
 } from '@kv/cluster-node';
 import type { Version } from '@kv/quorum';
-import { type Change, type KeyState, ReplyError, type ScanPage, type ScanPosition, type Store } from '@kv/resp';
+import {
+  type Change,
+  type CommitOptions,
+  type KeyState,
+  ReplyError,
+  type RequestOptions,
+  type ScanPage,
+  type ScanPosition,
+  type Store,
+} from '@kv/resp';
 import { type AtomicPart, type ChangeCondition, decodeScanCursor, encodeScanCursor, scanFilter } from '@kv/wire';
 import type { Tenant } from '@kv/wire/internal';
 import { redisKeyspace } from '../../config/redis-options.ts';
-import { asReplyError, unavailable, unknownOutcome } from './refusals.ts';
-import { ask, changeOnce, mayTryAgain, tryTimeoutMs as timeoutMs } from './retries.ts';
+import { refuse, unavailable, unknownOutcome } from './refusals.ts';
+import { ask, changeOnce, retry, tryTimeoutMs as timeoutMs } from './retries.ts';
 
 export type RedisMember = Pick<ClusterNode, 'entrance' | 'health' | 'refusal' | 'issueVersion' | 'wallMs' | 'status'>;
 
@@ -58,39 +67,42 @@ export class KeyspaceStore implements Store<Version> {
     return this.#opening;
   }
 
-  async read(keys: readonly Uint8Array[], tenant?: Tenant): Promise<KeyState<Version>[]> {
+  read(keys: readonly Uint8Array[], { tenant, retryUntil }: RequestOptions = {}): Promise<KeyState<Version>[]> {
     const { entrance } = this.#member;
     const { keyspace } = this;
     const [key] = keys;
-    const startedAt = performance.now();
-    for (let tries = 1; ; tries++) {
+    return retry(async () => {
       const result = await ask<GetResult | AtomicReadResult>((done, refused) => {
         if (key !== undefined && keys.length === 1)
           entrance.get(undefined, { keyspace, key, timeoutMs, tenant }, done, refused);
         else entrance.atomicRead(undefined, { keyspace, keys, timeoutMs, tenant }, done, refused);
-      }).catch(refuse);
+      });
       if (result.outcome === 'found' || result.outcome === 'absent') return [stateOf(result)];
-      if (result.outcome === 'read') return result.results.map(stateOf);
-      if (!(await mayTryAgain(tries, startedAt))) throw unavailable(result.outcome);
-    }
+      return result.outcome === 'read' ? result.results.map(stateOf) : unavailable(result.outcome);
+    }, retryUntil);
   }
 
-  async commit(changes: readonly Change<Version>[], tenant?: Tenant, wantsTurn = false): Promise<boolean> {
+  async commit(changes: readonly Change<Version>[], options: CommitOptions = {}): Promise<boolean> {
     const parts = changes.map(partOf);
     const [{ key, condition, to } = {}] = parts;
-    if (parts.length > 1 || key === undefined || to === undefined) return this.#commitAtomically(parts, tenant);
-    if (condition?.type === 'none' && !this.isLinearizable) return this.#write(key, to, tenant);
-    return (await this.#change(key, to, tenant, condition, wantsTurn)).outcome === 'applied';
+    if (parts.length > 1 || key === undefined || to === undefined) return this.#commitAtomically(parts, options);
+    if (condition?.type === 'none' && !this.isLinearizable) return this.#write(key, to, options.tenant);
+    return (await this.#change(key, to, options, condition)).outcome === 'applied';
   }
 
-  async add(key: Uint8Array, by: number, tenant?: Tenant): Promise<number | undefined> {
-    const result = await this.#change(key, { type: 'add', by, integer: true }, tenant);
+  async add(key: Uint8Array, by: number, options: RequestOptions = {}): Promise<number | undefined> {
+    const result = await this.#change(key, { type: 'add', by, integer: true }, options);
     if (result.outcome === 'conflict') return undefined;
     if (result.count !== undefined) return result.count;
     throw new ReplyError('the number was added, but the key does not remember the sum; do not repeat it', 'UNKNOWN');
   }
 
-  async scan(prefix: Uint8Array, from: ScanPosition | undefined, limit: number, tenant?: Tenant): Promise<ScanPage> {
+  async scan(
+    prefix: Uint8Array,
+    from: ScanPosition | undefined,
+    limit: number,
+    { tenant, retryUntil }: RequestOptions = {},
+  ): Promise<ScanPage> {
     const { entrance } = this.#member;
     const { keyspace } = this;
     const keyspaceId = entrance.topology.keyspace(keyspace)?.id ?? 0;
@@ -98,23 +110,19 @@ export class KeyspaceStore implements Store<Version> {
     const cursor =
       from && encodeScanCursor({ keyspaceId, filter: scanFilter({ prefix }), partition: from.shard, ...after });
     const request = { keyspace, prefix, cursor, limit, values: false, tenant };
-    const startedAt = performance.now();
-    for (let tries = 1; ; tries++) {
-      const page = await ask<ScanResult>((done) => entrance.scan(undefined, request, done)).catch(refuse);
-      if (page.outcome === 'page') {
-        const next = page.cursor && decodeScanCursor(page.cursor);
-        return { keys: page.entries.map(({ key }) => key), next: next && { shard: next.partition, after: next.after } };
-      }
-      if (!(await mayTryAgain(tries, startedAt))) throw unavailable(page.outcome);
-    }
+    return retry(async () => {
+      const page = await ask<ScanResult>((done) => entrance.scan(undefined, request, done));
+      if (page.outcome !== 'page') return unavailable(page.outcome);
+      const next = page.cursor && decodeScanCursor(page.cursor);
+      return { keys: page.entries.map(({ key }) => key), next: next && { shard: next.partition, after: next.after } };
+    }, retryUntil);
   }
 
   #change(
     key: Uint8Array,
     to: ChangeRequest['to'],
-    tenant: Tenant | undefined,
+    { tenant, retryUntil, wantsTurn = false }: CommitOptions,
     condition?: ChangeCondition,
-    wantsTurn = false,
   ): ReturnType<typeof changeOnce> {
     const { keyspace } = this;
     const member = this.#member;
@@ -129,24 +137,24 @@ export class KeyspaceStore implements Store<Version> {
             refused,
           ),
         ),
+      retryUntil,
     );
   }
 
-  /** The member stamps the change, and repeats its steps until the deadline. */
-  async #commitAtomically(parts: readonly AtomicPart[], tenant: Tenant | undefined): Promise<boolean> {
+  /** The member stamps the change and repeats its steps. A new try would have a new stamp, so an unknown outcome is final. */
+  #commitAtomically(parts: readonly AtomicPart[], { tenant, retryUntil }: RequestOptions): Promise<boolean> {
     const request = { keyspace: this.keyspace, parts, tenant };
-    const startedAt = performance.now();
-    for (let tries = 1; ; tries++) {
+    return retry(async () => {
       const result = await ask<AtomicChangeResult>((done, refused) =>
         this.#member.entrance.atomicChange(undefined, request, done, refused),
-      ).catch(refuse);
+      );
       if (result.outcome === 'applied' || result.outcome === 'conflict') return result.outcome === 'applied';
       if (result.outcome === 'unknown') throw unknownOutcome(result.reason);
-      if (!(await mayTryAgain(tries, startedAt))) throw unavailable(result.reason);
-    }
+      return unavailable(result.reason);
+    }, retryUntil);
   }
 
-  /** Writes to an eventual keyspace. Its hints do the repeating. */
+  /** Writes to an eventual keyspace. It is not retried: hints bring the write to owners that missed it. */
   async #write(key: Uint8Array, to: Write, tenant: Tenant | undefined): Promise<boolean> {
     const { entrance } = this.#member;
     const { keyspace } = this;
@@ -183,10 +191,6 @@ export class KeyspaceStore implements Store<Version> {
 }
 
 type Write = Extract<NonNullable<AtomicPart['to']>, { type: 'put' | 'delete' }>;
-
-function refuse(error: unknown): never {
-  throw asReplyError(error);
-}
 
 function stateOf(result: Extract<GetResult, { outcome: 'found' | 'absent' }>): KeyState<Version> {
   if (result.outcome === 'found') return { entry: result, version: result.version };

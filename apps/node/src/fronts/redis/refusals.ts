@@ -19,6 +19,10 @@ export function asReplyError(error: unknown): unknown {
   return new ReplyError(`${error.message} (${error.code})`, codes[error.code], { cause: error });
 }
 
+export function refuse(error: unknown): never {
+  throw asReplyError(error);
+}
+
 export function unavailable(reason: string): ReplyError {
   return new ReplyError(`the owners of the key could not serve it (${reason}); nothing was changed`, 'TRYAGAIN');
 }

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { changeOnce } from './retries.ts';
 
 /** Returns how the change ended, and the stamp of each try. The last outcome repeats. */
-async function play(...outcomes: string[]) {
+async function playUntil(retryUntil: number, ...outcomes: string[]) {
   const stamps: number[] = [];
   let ms = 0;
   const ended = await changeOnce(
@@ -13,12 +13,15 @@ async function play(...outcomes: string[]) {
       if (outcome === 'refused') throw new RequestError('BUSY', 'no room');
       return { outcome, reason } as ChangeResult;
     },
+    retryUntil,
   ).then(
     ({ outcome }) => outcome,
     ({ code }: { code: string }) => code,
   );
   return [ended, ...stamps];
 }
+
+const play = (...outcomes: string[]) => playUntil(Infinity, ...outcomes);
 
 it('keeps the stamp once a try may have been applied', async () => {
   expect(await play('unavailable busy', 'unknown deadline', 'applied')).toEqual(['applied', 1, 2, 2]);
@@ -31,4 +34,13 @@ it('never says that nothing was changed after a try that may have been applied',
     expect([code, new Set(stamps)]).toEqual(['UNKNOWN', new Set([1])]);
   }
   expect(await play('refused')).toEqual(['TRYAGAIN', 1]);
+});
+
+it('does not retry after the deadline of the command', async () => {
+  expect(await playUntil(0, 'unavailable busy', 'applied')).toEqual(['TRYAGAIN', 1]);
+});
+
+it('retries a write with an unknown outcome once after the deadline', async () => {
+  expect(await playUntil(0, 'unknown deadline', 'applied')).toEqual(['applied', 1, 1]);
+  expect(await playUntil(0, 'unknown deadline')).toEqual(['UNKNOWN', 1, 1]);
 });

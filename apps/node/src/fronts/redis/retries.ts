@@ -2,11 +2,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ChangeResult, RequestError } from '@kv/cluster-node';
 import type { Version } from '@kv/quorum';
-import { asReplyError, unavailable, unknownOutcome } from './refusals.ts';
+import { ReplyError } from '@kv/resp';
+import { refuse, unavailable, unknownOutcome } from './refusals.ts';
 
 export const tryTimeoutMs = 3000;
-/** No further try starts after this time. */
-const giveUpAfterMs = 5000;
 const pausesMs = [10, 50, 200, 500];
 
 /** Turns a call of the entrance into a promise. */
@@ -16,12 +15,28 @@ export function ask<Result>(
   return new Promise(call);
 }
 
-/** Waits before the next try. Returns false if there shall be none. */
-export async function mayTryAgain(tries: number, startedAt: number): Promise<boolean> {
-  const pauseMs = pausesMs[tries - 1];
-  if (pauseMs === undefined || performance.now() + pauseMs > startedAt + giveUpAfterMs) return false;
-  await sleep(pauseMs);
-  return true;
+/**
+ * Repeats a request until it is served, the pauses are used up, or the next try would begin after `retryUntil`.
+ * @param tryOnce returns a ReplyError if another try may succeed, and throws if none can
+ * @param retryUntil on the clock of `performance.now()`
+ * @throws ReplyError of the last try
+ */
+export async function retry<Result>(
+  tryOnce: () => Promise<Result | ReplyError>,
+  retryUntil: number = Number.POSITIVE_INFINITY,
+): Promise<Result> {
+  let wasUnknown = false;
+  for (let tries = 0; ; tries++) {
+    const result = await tryOnce().catch(refuse);
+    if (!(result instanceof ReplyError)) return result;
+    const pauseMs = pausesMs[tries];
+    if (pauseMs === undefined) throw result;
+    // Only another try can learn whether a write was made. So such a write gets one, however late it is.
+    const isOwedTry: boolean = result.code === 'UNKNOWN' && !wasUnknown;
+    if (!isOwedTry && performance.now() + pauseMs > retryUntil) throw result;
+    wasUnknown ||= isOwedTry;
+    await sleep(pauseMs);
+  }
 }
 
 /**
@@ -29,13 +44,13 @@ export async function mayTryAgain(tries: number, startedAt: number): Promise<boo
  * the change is made once at most, and a later try learns what became of it.
  * @throws ReplyError
  */
-export async function changeOnce(
+export function changeOnce(
   stamp: () => Promise<Version>,
   change: (operation: Version) => Promise<ChangeResult>,
+  retryUntil?: number,
 ): Promise<Extract<ChangeResult, { outcome: 'applied' | 'conflict' }>> {
-  const startedAt = performance.now();
   let uncertain: Version | undefined;
-  for (let tries = 1; ; tries++) {
+  return retry(async () => {
     let reason: string;
     try {
       const operation = uncertain ?? (await stamp());
@@ -45,9 +60,9 @@ export async function changeOnce(
       // `forgotten` says that this try did nothing, because its stamp was too old for the key.
       if (result.outcome === 'unknown' && reason !== 'forgotten') uncertain = operation;
     } catch (error) {
-      if (uncertain === undefined || !(error instanceof RequestError)) throw asReplyError(error);
+      if (uncertain === undefined || !(error instanceof RequestError)) throw error;
       reason = error.code;
     }
-    if (!(await mayTryAgain(tries, startedAt))) throw (uncertain === undefined ? unavailable : unknownOutcome)(reason);
-  }
+    return (uncertain === undefined ? unavailable : unknownOutcome)(reason);
+  }, retryUntil);
 }
