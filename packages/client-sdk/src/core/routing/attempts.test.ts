@@ -5,8 +5,8 @@ import { Attempts } from './attempts.ts';
 const attemptsAt = (candidates: readonly string[], random = 1): Attempts =>
   new Attempts({ candidates: () => candidates }, { next: () => random, bytes: () => new Uint8Array(0) });
 
-describe('attempts', () => {
-  it('fail over at once within the first round, and wait longer each round after it, without end', () => {
+describe('Attempts', () => {
+  it('fails over at once in the first round, and then doubles the pause with each round up to 500 ms', () => {
     const attempts = attemptsAt(['a', 'b']);
     const order: string[] = [];
     const pauses: number[] = [];
@@ -19,26 +19,26 @@ describe('attempts', () => {
     expect(pauses).toEqual([0, 50, 50, 100, 100, 200, 200, 400, 400, 500, 500, 500, 500, 500]);
   });
 
-  it('wait before another node is asked where one is busy, longer each time', () => {
+  it('doubles the pause after each busy node, also in the first round', () => {
     const attempts = attemptsAt(['a', 'b', 'c']);
     const pauses = [1, 2, 3, 4, 5].map(() => attempts.ended(attempts.next() ?? '', true));
     expect(pauses).toEqual([50, 100, 200, 400, 500]);
   });
 
-  it('draw at least half of each pause', () => {
+  it('shortens a pause by at most half for jitter', () => {
     const attempts = attemptsAt(['a'], 0);
     attempts.next();
     expect(attempts.ended('a')).toBe(25);
   });
 
-  it('ask the others while one is silent, and none twice at the same time', () => {
+  it('chooses no node that has an attempt in flight', () => {
     const attempts = attemptsAt(['a', 'b']);
     expect([attempts.next(), attempts.next(), attempts.next()]).toEqual(['a', 'b', undefined]);
     attempts.ended('a');
     expect(attempts.next()).toBe('a');
   });
 
-  it('leave out what is excluded, and report when nothing is left', () => {
+  it('skips excluded nodes, and reports when all are excluded', () => {
     const attempts = attemptsAt(['a', 'b']);
     const first = attempts.next() ?? '';
     expect([first, attempts.exclude(first)]).toEqual(['a', true]);
@@ -51,7 +51,7 @@ describe('attempts', () => {
     expect(attempts.next()).toBeUndefined();
   });
 
-  it('turn to nodes that were found meanwhile', () => {
+  it('chooses a node that became known after the first attempt', () => {
     const candidates = ['a'];
     const attempts = attemptsAt(candidates);
     attempts.next();
@@ -60,7 +60,7 @@ describe('attempts', () => {
     expect(attempts.next()).toBe('b');
   });
 
-  it('try each node as often as the others, whatever ends when', () => {
+  it('chooses the idle node with the fewest attempts, in whatever order attempts end', () => {
     fc.assert(
       fc.property(fc.array(fc.nat(9), { maxLength: 60 }), fc.integer({ min: 1, max: 5 }), (turns, candidates) => {
         const names = Array.from({ length: candidates }, (_, index) => `n${index}`);

@@ -19,6 +19,11 @@ const minBackoffMs = 50;
 /** Higher: loads a cluster in trouble less. Lower: notices sooner that it is back. */
 const maxBackoffMs = 500;
 
+/** The pause of a round of attempts, counted from 1. It doubles with each round, and jitter takes up to half of it. */
+export function backoffMs(round: number, random: Random): number {
+  return Math.min(maxBackoffMs, minBackoffMs * 2 ** (round - 1)) * (0.5 + random.next() / 2);
+}
+
 /** Higher: a silent node costs more of a call's time. Lower: short pauses, as for garbage collection, cause hedges. */
 const minHedgeDelayMs = 75;
 export const maxHedgeDelayMs = 1000;
@@ -127,15 +132,10 @@ export class Attempts {
     return this.#tried?.find(({ at }) => at === candidate);
   }
 
-  /**
-   * The first round has no backoff. Then it doubles with each round, or with each attempt at a busy node. Jitter takes
-   * up to half of it.
-   */
+  /** The first pass over the nodes has no backoff. Each attempt at a busy node counts as a round. */
   #waitMs(isBusy: boolean): number {
     const round = isBusy ? this.#busy : (this.#triedAt(this.#best())?.times ?? 0);
-    if (round === 0) return 0;
-    const backoffMs = Math.min(maxBackoffMs, minBackoffMs * 2 ** (round - 1));
-    return backoffMs * (0.5 + this.#random.next() / 2);
+    return round === 0 ? 0 : backoffMs(round, this.#random);
   }
 }
 

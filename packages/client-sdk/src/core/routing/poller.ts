@@ -1,6 +1,9 @@
 /**
  * Sends the long polls of one watcher. It stays with one node, which holds the watcher, until that node fails or cannot reach the owners.
  * Polls bypass the send queue and never hedge, because they are slow by design. They are retried for as long as the watch lasts.
+ *
+ * It takes the nodes in rounds, and not by their counts of attempts as a request does. After a long outage a new node would have the
+ * lowest count for a long time, and would get every poll even if it is dead.
  */
 import type { Stamp } from '@kv/quorum';
 import type { Message } from '@kv/wire';
@@ -8,9 +11,10 @@ import type { ClientPorts } from '../transport/ports.ts';
 import type { Session } from '../transport/session.ts';
 import type { Sessions } from '../transport/sessions.ts';
 import { closedError, KvError, messageOf } from '../values/errors.ts';
+import { backoffMs } from './attempts.ts';
 import { abortError, CallContext } from './call-context.ts';
 import type { KeyspaceSeeker } from './keyspace-seeker.ts';
-import type { Verdict } from './request.ts';
+import { lostLinkError, type Verdict } from './request.ts';
 import { onAbort, pause } from './signals.ts';
 import type { Route, TopologyView } from './topology-view.ts';
 
@@ -33,11 +37,10 @@ export interface Poll<Reply> {
 
 /** How long a poll waits for news. A node that dies silently is noticed soon after this. */
 export const pollWaitMs = 5000;
-/** The time for an answer, beside the wait. */
+/** The time for an answer, in addition to the wait. */
 const answerWithinMs = 5000;
-/** A node gets a ping if its answer is this late. It is left if it stays silent for twice as long, beside the round trip. */
+/** A node gets a ping if its answer is this late. The poller leaves it if it ignores the ping for twice this time plus two round trips. */
 const pingAfterMs = 500;
-const maxBackoffMs = 500;
 /** A key may lack a majority at every node. So a stalled watcher moves only this often. */
 const moveEveryMs = 10_000;
 
@@ -46,7 +49,7 @@ export class Poller {
   readonly #keyspace: string;
   readonly #near: Uint8Array;
   #address: string | undefined;
-  /** The nodes that were left in this round. */
+  /** The nodes that the poller has left in this round. */
   readonly #tried = new Set<string>();
   #movedAt = Number.NEGATIVE_INFINITY;
 
@@ -59,12 +62,12 @@ export class Poller {
 
   /** @throws KvError for a failure that no retry can mend */
   async ask<Reply extends { readonly stalled: boolean }>(poll: Poll<Reply>): Promise<[Reply, Route]> {
-    const { sessions, replaced } = this.#dependencies;
+    const { ports, sessions, replaced } = this.#dependencies;
     /** The last route for which a node has said that its keyspace no longer exists. */
     let gone: Route | undefined;
     let rejections = 0;
     for (let failures = 0; ; failures += 1) {
-      if (failures > 1) await this.#backOff(failures, poll.signal);
+      if (failures > 1) await pause(ports.timers, backoffMs(failures, ports.random), poll.signal);
       throwIfAborted(poll);
       const route = await this.#route(gone?.keyspaceId, poll.signal);
       throwIfAborted(poll);
@@ -121,11 +124,6 @@ export class Poller {
     return reply;
   }
 
-  #backOff(failures: number, signal: AbortSignal | undefined): Promise<void> {
-    const { random, timers } = this.#dependencies.ports;
-    return pause(timers, Math.min(maxBackoffMs, 25 * 2 ** failures) * (0.5 + random.next() / 2), signal);
-  }
-
   #send<Reply>(session: Session, { epoch, keyspaceId }: Route, poll: Poll<Reply>): Promise<Verdict<Reply>> {
     const { ports, sessions, stamp } = this.#dependencies;
     const { message, signal } = poll;
@@ -144,7 +142,7 @@ export class Poller {
       const forgetSignal = onAbort(signal, () => giveUp({ type: 'refused', error: abortError({ signal }) }));
       const foundSilent = (): void => {
         sessions.foundSilent(session.address);
-        giveUp(tryAgain('TIMEOUT', `${session.address} did not answer in time`));
+        giveUp(tryAgain(new KvError('TIMEOUT', `${session.address} did not answer in time`)));
       };
       const timer = ports.timers.set(deadlineMs, foundSilent);
       let suspicion = ports.timers.set(message.waitMs + pingAfterMs, () => {
@@ -158,10 +156,7 @@ export class Poller {
         message: () => message,
         header: (operationId) => ({ operationId, epoch, keyspaceId, deadlineMs, stamp: stamp() }),
         answered: (frame) => end(poll.judge(frame.message)),
-        lost: (reason, cause) => {
-          const code = cause === 'unauthenticated' ? 'UNAUTHENTICATED' : 'UNREACHABLE';
-          end(tryAgain(code, `the link to ${session.address} was lost: ${reason}`));
-        },
+        lost: (reason, cause) => end(tryAgain(lostLinkError(session.address, reason, cause))),
         unsendable: (cause) => {
           const error = new KvError('MEMBERS_TOO_OLD', `${session.address}: ${messageOf(cause)}`, { cause });
           end({ type: 'refused', error });
@@ -175,6 +170,6 @@ function throwIfAborted({ signal }: Pick<Poll<never>, 'signal'>): void {
   if (signal?.aborted === true) throw abortError({ signal });
 }
 
-function tryAgain(code: KvError['code'], message: string): Verdict<never> {
-  return { type: 'try-again', error: new KvError(code, message), harmless: true };
+function tryAgain(error: KvError): Verdict<never> {
+  return { type: 'try-again', error, harmless: true };
 }

@@ -12,7 +12,7 @@ import { closedError, KvError, messageOf } from '../values/errors.ts';
 import { Attempts, type Candidates, hedgeDelayMs, maxHedgeDelayMs } from './attempts.ts';
 import { abortError, type CallContext } from './call-context.ts';
 import { goneOr } from './keyspace-gone.ts';
-import { type Request, type RequestHistory, timeoutError, type Verdict, writeError } from './request.ts';
+import { lostLinkError, type Request, type RequestHistory, timeoutError, type Verdict, writeError } from './request.ts';
 import { neverSent, type Queued, runTimeShare, type SendQueue } from './send-queue.ts';
 import { onAbort } from './signals.ts';
 import type { TopologyView } from './topology-view.ts';
@@ -283,10 +283,7 @@ class RequestDriver<Result> implements Queued, Sleeper, Waiter, Candidates {
   lost(reason: string, cause: LossCause | undefined, pending: PendingRequest): void {
     const { address } = pending.session;
     const isUnauthenticated = cause === 'unauthenticated';
-    const error = new KvError(
-      isUnauthenticated ? 'UNAUTHENTICATED' : 'UNREACHABLE',
-      `the link to ${address} was lost: ${reason}`,
-    );
+    const error = lostLinkError(address, reason, cause);
     if (cause === 'replaced') this.#attempts.forgive(address);
     // A node that refuses a hello does not read the requests behind it.
     this.#ended(error, pending, isUnauthenticated || cause === 'other-cluster' || !hasLeft(pending), isUnauthenticated);

@@ -4,6 +4,7 @@
  */
 import type { Version } from '@kv/quorum';
 import type { Message } from '@kv/wire';
+import type { LossCause } from '../transport/session.ts';
 import { KvError } from '../values/errors.ts';
 import type { NameOf } from '../values/receipt.ts';
 import type { Destination } from './topology-view.ts';
@@ -44,6 +45,11 @@ export interface RequestHistory {
   readonly last: KvError | undefined;
   /** True if the node was reached, but its window was full, so that nothing was sent. */
   readonly isWaitingToSend: boolean;
+}
+
+export function lostLinkError(address: string, reason: string, cause: LossCause | undefined): KvError {
+  const code = cause === 'unauthenticated' ? 'UNAUTHENTICATED' : 'UNREACHABLE';
+  return new KvError(code, `the link to ${address} was lost: ${reason}`);
 }
 
 export function writeError(error: KvError, { isInDoubt, last }: RequestHistory): KvError {
