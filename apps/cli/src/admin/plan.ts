@@ -1,8 +1,7 @@
 /** Shows the move of copies, and waits for its end. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { describePlan } from '@kv/admin-client';
-import type { planSchema, StatusView } from '@kv/node/formats';
-import type { z } from 'zod';
+import type { PlanView, StatusView } from '@kv/node/formats';
 import type { Report } from '../command-line/command.ts';
 import { formatTable } from '../terminal/format-table.ts';
 import { isTerminal } from '../terminal/paint.ts';
@@ -13,7 +12,7 @@ import { describeBytes, formatShare } from '../terminal/units.ts';
 import { askAny } from './ask.ts';
 import type { Endpoint } from './endpoint.ts';
 
-export type Plan = z.output<typeof planSchema>;
+export type Plan = PlanView;
 
 const pollMs = 250;
 /** A member that has joined gets its share in a later epoch, so for a moment the plan says that nothing moves. */

@@ -1,8 +1,7 @@
 /** Finds the members that a backup can copy, and sends them its requests. */
-import type { ringSchema, StatusView } from '@kv/node/formats';
+import type { PlanView, RingView, StatusView } from '@kv/node/formats';
 import { majority } from '@kv/quorum';
 import { defaultFounding } from '@kv/wire';
-import type { z } from 'zod';
 import { askAny, askMember } from '../admin/ask.ts';
 import type { Endpoint } from '../admin/endpoint.ts';
 import { CommandError } from '../terminal/command-error.ts';
@@ -42,7 +41,7 @@ async function explainShortage(endpoint: Endpoint, status: Status): Promise<Comm
   const tooFew = 'too few copies of some keys can be reached';
   if (suspect.length > 0) return new CommandError(`${tooFew}: ${suspect.join(', ')} did not answer lately`, unsettled);
   if (down.length > 0) return new CommandError(`${tooFew}: start ${down.join(', ')} first`, 'MEMBER_DOWN');
-  const { state } = (await askAny(endpoint, 'GET', '/v1/cluster/plan')) as { readonly state: string };
+  const { state } = (await askAny(endpoint, 'GET', '/v1/cluster/plan')) as PlanView;
   if (state === 'paused')
     return new CommandError(`${tooFew}: resume the move, which replaces lost copies`, 'TOO_FEW_REPLICAS');
   return new CommandError(`${tooFew}: some ranges are still being handed over to their new owners`, unsettled);
@@ -59,7 +58,7 @@ function namesIn({ members }: Status, wanted: Status['members'][number]['state']
 export async function checkHandovers(endpoint: Endpoint, { keyspaces, absent }: Members): Promise<void> {
   if (absent.length === 0) return;
   for (const { name } of keyspaces) {
-    const ring = (await askAny(endpoint, 'GET', `/v1/cluster/ring?keyspace=${name}`)) as z.output<typeof ringSchema>;
+    const ring = (await askAny(endpoint, 'GET', `/v1/cluster/ring?keyspace=${name}`)) as RingView;
     for (const { owners, step } of ring.partitions) {
       if (step?.phase !== 'handing-over' || step.from === undefined || !absent.includes(step.from)) continue;
       const others = owners.filter((owner) => owner !== step.to);

@@ -1,6 +1,5 @@
 /** `kv ring`: shows the owners of each partition. */
-import type { ringSchema } from '@kv/node/formats';
-import type { z } from 'zod';
+import type { RingView } from '@kv/node/formats';
 import { askAny } from '../admin/ask.ts';
 import { findEndpoint } from '../admin/endpoint.ts';
 import type { Invocation, Report } from '../command-line/command.ts';
@@ -13,7 +12,7 @@ interface Options {
 
 export async function run({ options: { ca, keyspace } }: Invocation<Options>): Promise<Report> {
   const query = keyspace === undefined ? '' : `?keyspace=${encodeURIComponent(keyspace)}`;
-  const ring = (await askAny(findEndpoint(ca), 'GET', `/v1/cluster/ring${query}`)) as z.output<typeof ringSchema>;
+  const ring = (await askAny(findEndpoint(ca), 'GET', `/v1/cluster/ring${query}`)) as RingView;
   const list = (names: readonly (string | null)[] = []): string => names.map((name) => name ?? '(lost)').join(' ');
   const rows = ring.partitions.map(({ owners, goal, step }, partition) => {
     const parts = [step?.phase.replace('-', ' '), step?.from && `from ${step.from}`, step?.to && `to ${step.to}`];

@@ -1,7 +1,8 @@
-/** The files, credentials and answers of a node that the command `kv` reads or writes. */
+/** The files, credentials and answers of a node that the command `kv` and the dashboard read or write. */
 export { encodeFounding, foundingFile, readFounding } from '../bootstrap/founding-file.ts';
+export type { CallerView } from '../fronts/http/access/access-openapi.ts';
 export type { roomSchema, scrubSchema } from '../fronts/http/cluster/disk-routes.ts';
-export type { planSchema, ringSchema } from '../fronts/http/cluster/plan-schema.ts';
+export type { PlanView, RingView } from '../fronts/http/cluster/plan-schema.ts';
 export type { repairSchema } from '../fronts/http/cluster/repair-routes.ts';
 export type { AutoscalerView } from '../fronts/http/cluster/scaling-route.ts';
 export { keyspaceSchema, type StatusView } from '../fronts/http/cluster/status-schema.ts';

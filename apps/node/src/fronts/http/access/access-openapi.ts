@@ -48,6 +48,8 @@ const callerSchema = tokenSchema.partial({ id: true, name: true, created: true }
   kind: z.enum(['token', 'certificate', 'anyone']).meta({ description: '`anyone`: the node has no certificate.' }),
 });
 
+export type CallerView = z.output<typeof callerSchema>;
+
 const idParameter = { name: 'id', in: 'path', required: true, schema: { type: 'string' } } as const;
 
 export const describeList: DescribeRouteOptions = {

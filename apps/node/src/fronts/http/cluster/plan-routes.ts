@@ -6,11 +6,10 @@ import type { HttpBindings } from '@hono/node-server';
 import type { ClusterNode, PlanChange, TopologyChangeResult } from '@kv/cluster-node';
 import type { Hono } from 'hono';
 import { describeRoute } from 'hono-openapi';
-import type { z } from 'zod';
 import { Problem } from '../../../base/problem-details.ts';
 import { jsonAnswer, problemResponses, timeoutParameter } from '../openapi/openapi-parts.ts';
 import { readParameters } from '../request/parameters.ts';
-import { planSchema, ringSchema, viewPlan } from './plan-schema.ts';
+import { planSchema, ringSchema, type RingView, viewPlan } from './plan-schema.ts';
 import { requireDecided } from './topology-answers.ts';
 
 export interface PlanRoutesDependencies {
@@ -91,7 +90,7 @@ function isPlanChange(text: string): text is PlanChange {
   return changes.includes(text);
 }
 
-function viewRing(topology: ClusterNode['topology'], name: string | undefined): z.input<typeof ringSchema> {
+function viewRing(topology: ClusterNode['topology'], name: string | undefined): RingView {
   const { keyspaces, owners } = topology.state;
   const keyspace = name === undefined ? keyspaces[0] : topology.keyspace(name);
   if (keyspace === undefined) throw new Problem('UNKNOWN_KEYSPACE', `there is no keyspace ${JSON.stringify(name)}`);

@@ -52,7 +52,9 @@ export const planSchema = z
   })
   .meta({ description: 'Which copies move, or would move.' });
 
-export function viewPlan({ members, waitingFor, ...plan }: MovePlan): z.input<typeof planSchema> {
+export type PlanView = z.input<typeof planSchema>;
+
+export function viewPlan({ members, waitingFor, ...plan }: MovePlan): PlanView {
   return { ...plan, members: members.map((member) => ({ ...member })), waitingFor: [...waitingFor] };
 }
 
@@ -79,3 +81,5 @@ export const ringSchema = z.object({
     )
     .meta({ description: 'In the order of their numbers.' }),
 });
+
+export type RingView = z.input<typeof ringSchema>;
