@@ -123,7 +123,7 @@ describe('a node process', () => {
     const ask = async (path: string) => (await send({ port: cluster.ports[0] ?? 0, path })).body.toString();
     expect(JSON.parse(await ask('/v1/cluster/status'))).toMatchObject({ insecure: true });
     expect(await ask('/')).toMatch(/^INSECURE: /);
-    expect(readFileSync(logFile, 'utf8')).toContain('"event":"listening-without-authentication"');
+    await expect.poll(() => readFileSync(logFile, 'utf8')).toContain('"event":"listening-without-authentication"');
   });
 
   it('warns of a memory budget that the machine does not have', async () => {
@@ -134,7 +134,9 @@ describe('a node process', () => {
       'log-file': logFile,
       'log-level': 'warn',
     }).ready();
-    expect(readFileSync(logFile, 'utf8')).toMatch(/"memoryBudget":1000,.*"event":"memory-budget-too-large"/);
+    await expect
+      .poll(() => readFileSync(logFile, 'utf8'))
+      .toMatch(/"memoryBudget":1000,.*"event":"memory-budget-too-large"/);
   });
 
   it('reopens its log on SIGHUP, and keeps the old file if it cannot', async () => {
@@ -144,12 +146,12 @@ describe('a node process', () => {
     renameSync(logFile, `${logFile}.1`);
     mkdirSync(logFile);
     process.emit('SIGHUP');
-    expect(readFileSync(`${logFile}.1`, 'utf8')).toContain('"event":"log-not-reopened"');
+    await expect.poll(() => readFileSync(`${logFile}.1`, 'utf8')).toContain('"event":"log-not-reopened"');
     rmdirSync(logFile);
     process.emit('SIGHUP');
     process.emit('SIGTERM');
     expect(await process.ended()).toBe(0);
-    expect(readFileSync(logFile, 'utf8')).toMatch(/"log-reopened"[^]*"reason":"SIGTERM"/);
+    await expect.poll(() => readFileSync(logFile, 'utf8')).toMatch(/"log-reopened"[^]*"reason":"SIGTERM"/);
   });
 
   it('ends cleanly on SIGHUP if it logs to a terminal', async () => {
@@ -383,6 +385,7 @@ it('logs one JSON object a line, without keys and values', async () => {
   await send({ port: cluster.ports[0] ?? 0, path: `${path}?r=9` });
   process.emit('SIGTERM');
   await process.ended();
+  await expect.poll(() => readFileSync(logFile, 'utf8')).toContain('"event":"stopped"');
   const text = readFileSync(logFile, 'utf8');
   const events = text
     .trim()
