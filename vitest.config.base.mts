@@ -7,6 +7,10 @@ import { readmeTests } from './tools/workspace/src/readme-tests.ts';
 
 const source = '@kv/source';
 
+/** Tests with the tag `thorough` run only in CI and in the soak. The mark `isLeftOut` keeps them out of the count of skipped tests. */
+const isThorough = (process.env['KV_THOROUGH'] ?? process.env['KV_SOAK']) !== undefined;
+const leftOut = !isThorough && { skip: true, meta: { isLeftOut: true } };
+
 /**
  * Tests import sibling packages from source, except in the mode `built`. A package's README is a test file too. Arrays replace Vite's
  * default conditions, so the defaults are spread. Files run on all processors: Vitest by itself leaves one of two idle. They share
@@ -21,6 +25,7 @@ export const base: ViteUserConfig = {
     setupFiles: ['seeded-properties', 'equal-bytes'].map((name) =>
       fileURLToPath(new URL(`./tools/workspace/src/${name}.ts`, import.meta.url)),
     ),
+    tags: [{ name: 'thorough', description: 'a long test, which needs KV_THOROUGH=1', ...leftOut }],
     restoreMocks: true,
     watch: false,
     // Only what hangs takes so long, however busy the machine is.

@@ -31,7 +31,14 @@ export function readCheck(name, code, output) {
 
 /**
  * @typedef {object} VitestReport what Vitest's json reporter writes, as far as it is read here
- * @property {{ name: string, status: string, assertionResults: { fullName: string, status: string }[] }[]} testResults
+ * @property {{ name: string, status: string, assertionResults: VitestTest[] }[]} testResults
+ */
+
+/**
+ * @typedef {object} VitestTest
+ * @property {string} fullName
+ * @property {string} status
+ * @property {{ isLeftOut?: boolean }} [meta] `isLeftOut` is true for a long test that is left to CI
  */
 
 /**
@@ -43,7 +50,7 @@ export function readCheck(name, code, output) {
  */
 export function readVitestResults(project, report, code, output) {
   const files = report?.testResults ?? [];
-  const tests = files.flatMap((file) => file.assertionResults);
+  const tests = files.flatMap((file) => file.assertionResults).filter(({ meta }) => meta?.isLeftOut !== true);
   const passed = tests.filter(({ status }) => status === 'passed').length;
   const failures = tests
     .filter(({ status }) => status === 'failed')

@@ -18,7 +18,7 @@ const { Keyv: Keyv6 } = createRequire(import.meta.url)('keyv-6') as { Keyv: type
 let cluster: TestCluster;
 let kv: KvClient;
 beforeAll(async () => {
-  cluster = await TestCluster.start();
+  cluster = await TestCluster.start({ partitions: 8 });
   kv = await connect({ nodes: cluster.ports.map((port) => `127.0.0.1:${port}`) });
 });
 afterAll(async () => {

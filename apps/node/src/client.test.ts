@@ -140,7 +140,9 @@ describe('the SDK', () => {
     }, 60_000);
   });
 
-  it('goes straight to a replica of its key, in a cluster where not every node is one', async () => {
+  it('goes straight to a replica of its key, in a cluster where not every node is one', {
+    tags: 'thorough',
+  }, async () => {
     const wide = await TestCluster.start({ nodes: 4, replicas: 2 });
     await using client = await connect(`kv://127.0.0.1:${wide.ports[0]}`);
     const coordinated = (): number[] => [0, 1, 2, 3].map((index) => wide.node(index).member.counters.writesApplied);
@@ -201,7 +203,7 @@ describe('the SDK', () => {
     await new Promise((resolve) => server.close(resolve));
   });
 
-  it('goes on through the nodes that are left, and comes back to one that returns', async () => {
+  it('goes on through the nodes that are left, and comes back to one that returns', { tags: 'thorough' }, async () => {
     const values = kv.keyspace<number>();
     await values.set('steady', 0);
     await cluster.stopNode(1);

@@ -404,7 +404,10 @@ async function listening(): Promise<{ server: Server; port: number }> {
 }
 
 describe('a node that healing has removed', () => {
-  it('sets its files aside, joins as a new member with its old certificate, and starts again by the same command', async () => {
+  it('sets its files aside, joins as a new member with its old certificate, and starts again by the same command', {
+    tags: 'thorough',
+    timeout: 120_000,
+  }, async () => {
     const healing = await TestCluster.start({ nodes: 4, healAfter: 1, certificates: await TestCertificates.create() });
     onTestFinished(() => healing.close());
     const { topology = '', node = '', data, tlsCertificate = '', tlsKey = '', tlsCa = '' } = healing.config(3);
@@ -428,5 +431,5 @@ describe('a node that healing has removed', () => {
     await start(options).ready();
     await eventually(() => fourth()?.generation === 2);
     expect(fourth()?.id).toBe(newId);
-  }, 120_000);
+  });
 });

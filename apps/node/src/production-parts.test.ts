@@ -1,4 +1,5 @@
 /** A node runs the parts of production, whatever its configuration: nothing of the simulator can get into it. */
+// @module-tag thorough
 import { fileURLToPath } from 'node:url';
 import { ClusterNode } from '@kv/cluster-node';
 import { build } from 'vite';

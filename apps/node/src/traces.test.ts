@@ -1,4 +1,5 @@
 /** One trace from a client to all replicas, as a program with OpenTelemetry sees it. */
+// @module-tag thorough
 import { createRequire } from 'node:module';
 import { connect, type KvClient, type Tracer } from '@kv/client-sdk';
 import type { SpanContext } from '@kv/wire';

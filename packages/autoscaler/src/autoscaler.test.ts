@@ -56,23 +56,26 @@ class Cluster {
 const bounds = { minMembers: 3, maxMembers: 6, operations: 300 };
 
 describe('over time', () => {
-  it.each([1, 2, 3])('follows 20 hours of noisy load only where it really changes (%i)', (seed) => {
-    const draw = drawing(seed);
-    const levels = [600, 1300, 600, 1000, 2600];
-    const cluster = new Cluster(3, bounds);
-    let burstUntil = 0;
-    let pauseUntil = 0;
-    cluster.run(20 * hour, (second) => {
-      // About every ten minutes a burst of half a minute, and every hour clients that stop for a minute.
-      if (draw() < 1 / 600 && second > burstUntil + 60) burstUntil = second + 30 * draw();
-      if (draw() < 1 / 3600) pauseUntil = second + 60;
-      const noise = 0.5 + draw() + (second < burstUntil ? 1.5 : 0);
-      return { operations: second < pauseUntil ? 0 : levels[Math.floor(second / (4 * hour))]! * noise };
-    });
-    expect(cluster.sizes).toEqual([5, 4, 3, 4, 6]);
-    const afterwards = cluster.changes.map(([second]) => second % (4 * hour));
-    expect(Math.max(...afterwards)).toBeLessThan(hour / 2);
-  });
+  it.each(process.env['KV_THOROUGH'] === undefined ? [1] : [1, 2, 3])(
+    'follows 20 hours of noisy load only where it really changes (%i)',
+    (seed) => {
+      const draw = drawing(seed);
+      const levels = [600, 1300, 600, 1000, 2600];
+      const cluster = new Cluster(3, bounds);
+      let burstUntil = 0;
+      let pauseUntil = 0;
+      cluster.run(20 * hour, (second) => {
+        // About every ten minutes a burst of half a minute, and every hour clients that stop for a minute.
+        if (draw() < 1 / 600 && second > burstUntil + 60) burstUntil = second + 30 * draw();
+        if (draw() < 1 / 3600) pauseUntil = second + 60;
+        const noise = 0.5 + draw() + (second < burstUntil ? 1.5 : 0);
+        return { operations: second < pauseUntil ? 0 : levels[Math.floor(second / (4 * hour))]! * noise };
+      });
+      expect(cluster.sizes).toEqual([5, 4, 3, 4, 6]);
+      const afterwards = cluster.changes.map(([second]) => second % (4 * hour));
+      expect(Math.max(...afterwards)).toBeLessThan(hour / 2);
+    },
+  );
 
   it('answers a lasting rise within two minutes with all members that it needs, and a fall later, one by one', () => {
     const cluster = new Cluster(3, bounds);

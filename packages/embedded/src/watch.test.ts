@@ -71,7 +71,9 @@ describe('watch', () => {
     }
   });
 
-  it('serves more keys than a connection has requests, through the restart of every node', async () => {
+  it('serves more keys than a connection has requests, through the restart of every node', {
+    tags: 'thorough',
+  }, async () => {
     const users = kv.keyspace<number>('default');
     const stop = new AbortController();
     const keys = Array.from({ length: 1100 }, (_, index) => `user:${index}`);

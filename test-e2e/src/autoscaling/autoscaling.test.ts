@@ -3,7 +3,8 @@ import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { quick } from './command.ts';
 import { runAutoscaling } from './run-autoscaling.ts';
 
-it('a node comes when the load rises, and goes when it falls: no call fails, no write is lost', {
+it('adds a node when the load rises and removes it when the load falls, without a failed call or a lost write', {
+  tags: 'thorough',
   timeout: 180_000,
 }, async ({ signal }) => {
   await using folder = await makeTemporaryFolder();

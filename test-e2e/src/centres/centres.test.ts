@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { quick, runCentres } from './run-centres.ts';
 
-it('a data centre that is cut off serves on, and has what the others have soon after', {
+it('a data centre that is cut off keeps serving, and catches up soon after the cut', {
+  tags: 'thorough',
   timeout: 90_000,
 }, async () => {
   const { medianMs, messagesAcross, calls, failed, equalAfterSeconds } = await runCentres(quick);

@@ -45,7 +45,7 @@ const addresses = ['10.0.0.1', '10.0.0.2', '10.0.0.3', '10.0.0.4'];
 /** Asks only the node in this container. */
 const status = ['kv', 'status', '127.0.0.1:7400'];
 
-describe.skipIf(whyNot !== undefined)(`containers${whyNot ? ` (${whyNot})` : ''}`, () => {
+describe.skipIf(whyNot !== undefined)(`containers${whyNot ? ` (${whyNot})` : ''}`, { tags: 'thorough' }, () => {
   let folder: TemporaryFolder;
   let hosts: NetworkHosts;
   let image: Image;

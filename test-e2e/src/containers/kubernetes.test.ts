@@ -29,7 +29,7 @@ interface Pod {
 
 const isChanged = ({ spec }: Pod): boolean => JSON.stringify(spec).includes('"11s"');
 
-describe.skipIf(whyNot !== undefined)(`deploy/kubernetes${whyNot ? ` (${whyNot})` : ''}`, () => {
+describe.skipIf(whyNot !== undefined)(`deploy/kubernetes${whyNot ? ` (${whyNot})` : ''}`, { tags: 'thorough' }, () => {
   let folder: TemporaryFolder;
   let host: NetworkHosts;
   const servers: ChildProcess[] = [];

@@ -9,6 +9,7 @@ import { makeTemporaryFolder } from '../temporary-folder.ts';
 const load = { values: 200, valueBytes: 1000, perSecond: isSoak ? 300 : 80 } as const;
 
 it('one node after the other restarts under load: no call fails, and no write is lost', {
+  tags: 'thorough',
   timeout: 120_000,
 }, async () => {
   await using folder = await makeTemporaryFolder();

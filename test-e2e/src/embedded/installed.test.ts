@@ -1,4 +1,5 @@
 /** Applications that have installed `kv` and open a store: bundled, reloaded, and with the command beside them. */
+// @module-tag thorough
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFile, mkdir, writeFile } from 'node:fs/promises';

@@ -1,4 +1,5 @@
 /** The short form of `npm run e2e -- faults`: every kind of fault that this machine can have, once. */
+// @module-tag thorough
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { whyNoNetworkHosts } from '../network-hosts/network-hosts.ts';
 import { makeTemporaryFolder, type TemporaryFolder } from '../temporary-folder.ts';
@@ -37,13 +38,13 @@ describe.each([
   });
 
   for (const { kind, lacks = whyNot } of faults) {
-    it.skipIf(lacks !== undefined)(`goes through: ${kind}${lacks === undefined ? '' : ` (${lacks})`}`, () => {
+    it.skipIf(lacks !== undefined)(`survives: ${kind}${lacks === undefined ? '' : ` (${lacks})`}`, () => {
       const ofKind = report?.kinds.find((candidate) => candidate.kind === kind);
       expect(ofKind?.fired, folder.path).toBeGreaterThan(0);
     });
   }
 
-  it.skipIf(whyNot !== undefined)(`breaks no promise, and goes on working${whyNot ? ` (${whyNot})` : ''}`, () => {
+  it.skipIf(whyNot !== undefined)(`keeps its guarantees, and keeps serving${whyNot ? ` (${whyNot})` : ''}`, () => {
     const told = report === undefined ? [] : printReport(report);
     expect(short(), [`histories: ${folder.path}/histories`, ...told].join('\n')).toEqual([]);
   });

@@ -1,4 +1,5 @@
 /** The short form of `npm run e2e -- fuzz`. */
+// @module-tag thorough
 import { expect, it } from 'vitest';
 import { runFuzz } from './fuzz-run.ts';
 import { startFuzzedCluster } from './fuzzed-cluster.ts';

@@ -1,4 +1,5 @@
 /** A server that behaves is found to, and each defect that is planted in it is found. */
+// @module-tag thorough
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { afterEach, expect, it } from 'vitest';
 import { runFuzz } from './fuzz-run.ts';

@@ -54,7 +54,9 @@ class FencedCounter {
   }
 }
 
-it('lets no two holders pass the fence, while holders are paused and killed and nodes are killed', async () => {
+it('lets no two holders pass the fence, while holders are paused and killed and nodes are killed', {
+  tags: 'thorough',
+}, async () => {
   const counter = new FencedCounter();
   for (let number = 0; number < 3; number += 1) {
     const holder = spawn(process.execPath, ['--input-type=module', '--eval', holderProgram, running.connection], {

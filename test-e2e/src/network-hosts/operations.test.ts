@@ -2,6 +2,7 @@
  * Types the commands of docs/operations as a new user would, with nothing but the package: on three servers, and on
  * the user's own machine.
  */
+// @module-tag thorough
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFile, copyFile, mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';

@@ -28,7 +28,7 @@ await kv.close();
 
 it.skipIf(!installation)(
   `kv starts, writes, backs up and restores on the newest Node${how}`,
-  { timeout: 900_000 },
+  { tags: 'thorough', timeout: 900_000 },
   async () => {
     await using folder = await makeTemporaryFolder();
     const packed = await PackedPackages.pack(folder.path);

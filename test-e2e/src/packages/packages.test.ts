@@ -12,7 +12,7 @@ import { build } from 'vite';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { workspace } from '../bundled-command.ts';
 import { type RunningCluster, startCluster } from '../running-cluster.ts';
-import { isSoak } from '../soak.ts';
+import { isSoak, isThorough } from '../soak.ts';
 import { makeTemporaryFolder, type TemporaryFolder } from '../temporary-folder.ts';
 import { embeddedJestTest, embeddedNodeTest } from './embedded-tests.ts';
 import { PackedPackages } from './packed-packages.ts';
@@ -20,7 +20,7 @@ import { PackedPackages } from './packed-packages.ts';
 const run = promisify(execFile);
 
 /** From git, npm first installs all development tools in a clone, and then packs the same tarball. CI and `npm run soak` do that. */
-const source = process.env['KV_THOROUGH'] === undefined ? 'its tarball' : 'git';
+const source = isThorough ? 'git' : 'its tarball';
 
 const application = (client: string): string => `
 import { connect } from '${client}';
@@ -166,7 +166,7 @@ it('the client is one package without compiled parts', { timeout: 120_000 }, asy
   expect(stdout.trim()).toBe('applied 36');
 });
 
-describe('the libraries', () => {
+describe('the libraries', { tags: 'thorough' }, () => {
   let home: string;
 
   beforeAll(async () => {

@@ -48,7 +48,10 @@ function checkLock(calls: ReadonlyMap<string, Call<string | null>>, holder: stri
   }
 }
 
-it('INCR and SET NX lose nothing to kill -9, and are linearizable', { timeout: 90_000 * kills }, async () => {
+it('INCR and SET NX lose nothing to kill -9, and are linearizable', {
+  tags: 'thorough',
+  timeout: 90_000 * kills,
+}, async () => {
   await using folder = await makeTemporaryFolder();
   await using cluster = await LocalCluster.start({
     port: 'free',

@@ -1,4 +1,5 @@
 /** Nodes that run out of what the system gives them stay up, and come out of it by what their clients can do. */
+// @module-tag thorough
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { connect as connectSocket, type Socket } from 'node:net';

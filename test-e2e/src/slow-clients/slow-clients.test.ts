@@ -1,4 +1,5 @@
 /** The short form of `npm run e2e -- slow`. */
+// @module-tag thorough
 import { expect, it } from 'vitest';
 import { runSlowClients, shortcomings } from './slow-clients.ts';
 

@@ -14,26 +14,31 @@ const samples = join(workspace, 'test-e2e/testdata/backups');
 
 beforeAll(bundleCommand, 120_000);
 
-it.each(await readdir(samples))('restores the backups that %s made', { timeout: 120_000 }, async (release) => {
-  await using folder = await makeTemporaryFolder();
-  await using running = await startCluster();
-  await cp(join(samples, release, backupsFolder), folder.path, { recursive: true });
-  const kept = JSON.parse(await readFile(join(samples, release, sampleFile), 'utf8')) as BackupAnswers;
-  const kv = async (...args: string[]): Promise<string> => {
-    const env = { ...process.env, KV_URL: running.connection };
-    return (await promisify(execFile)(process.execPath, [join(workspace, 'dist/cli/kv.js'), ...args], { env })).stdout;
-  };
-  expect((await kv('backup', '--to', folder.path, '--verify')).match(/ is good: /g)).toHaveLength(2);
-  const all = ['default', 'strong', 'siblings', 'mortal'].flatMap((name) => ['--keyspace', name]);
-  for (const [name, answers] of Object.entries(kept)) {
-    const said = await kv('restore', '--from', folder.path, '--name', name, ...all);
-    expect(said).not.toContain('damaged');
-    expect(said.includes('did not list its segments')).toBe(release === '7e47b67' && name !== 'plain');
-    const restored = await readAnswers(`${running.url(1)}/v1/keyspaces`);
-    expect(restored.map(contentOf)).toEqual(answers.map(contentOf));
-    expect(restored.map(deadlineOf)).toEqual(answers.map(deadlineOf));
-  }
-});
+it.each(await readdir(samples))(
+  'restores the backups that %s made',
+  { tags: 'thorough', timeout: 120_000 },
+  async (release) => {
+    await using folder = await makeTemporaryFolder();
+    await using running = await startCluster();
+    await cp(join(samples, release, backupsFolder), folder.path, { recursive: true });
+    const kept = JSON.parse(await readFile(join(samples, release, sampleFile), 'utf8')) as BackupAnswers;
+    const kv = async (...args: string[]): Promise<string> => {
+      const env = { ...process.env, KV_URL: running.connection };
+      return (await promisify(execFile)(process.execPath, [join(workspace, 'dist/cli/kv.js'), ...args], { env }))
+        .stdout;
+    };
+    expect((await kv('backup', '--to', folder.path, '--verify')).match(/ is good: /g)).toHaveLength(2);
+    const all = ['default', 'strong', 'siblings', 'mortal'].flatMap((name) => ['--keyspace', name]);
+    for (const [name, answers] of Object.entries(kept)) {
+      const said = await kv('restore', '--from', folder.path, '--name', name, ...all);
+      expect(said).not.toContain('damaged');
+      expect(said.includes('did not list its segments')).toBe(release === '7e47b67' && name !== 'plain');
+      const restored = await readAnswers(`${running.url(1)}/v1/keyspaces`);
+      expect(restored.map(contentOf)).toEqual(answers.map(contentOf));
+      expect(restored.map(deadlineOf)).toEqual(answers.map(deadlineOf));
+    }
+  },
+);
 
 function deadlineOf(answer: KeptAnswer | undefined): number {
   return new Date(answer?.headers['kv-deadline'] ?? 0).getTime();

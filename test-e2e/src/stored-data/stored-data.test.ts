@@ -4,13 +4,17 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { LocalCluster } from '@kv/local-cluster';
 import { expect, it } from 'vitest';
+import { isThorough } from '../soak.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { type KeptAnswer, readAnswer, sampleFile } from './kept-answers.ts';
 
 const samples = fileURLToPath(new URL('../../testdata/stored-data', import.meta.url));
 const releases = (await readdir(samples, { withFileTypes: true })).filter((entry) => entry.isDirectory());
 
-it.each(releases.map(({ name }) => name))(
+/** The sample of release 0.1.0. */
+const oldestRelease = '527d3e9';
+
+it.each(isThorough ? releases.map(({ name }) => name) : [oldestRelease])(
   'opens what a cluster of %s stored',
   { timeout: 120_000 },
   async (release) => {

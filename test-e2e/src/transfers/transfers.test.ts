@@ -15,7 +15,10 @@ import { readTotals, Tellers } from './tellers.ts';
 
 const rounds = isSoak ? 12 : 1;
 
-it('keeps the sum through kills, a partition and a join, and in backups', { timeout: rounds * 300_000 }, async () => {
+it('keeps the sum through kills, a partition and a join, and in backups', {
+  tags: 'thorough',
+  timeout: rounds * 300_000,
+}, async () => {
   await using folder = await makeTemporaryFolder();
   await using network = new FaultyNetwork();
   await using cluster = await LocalCluster.start({

@@ -8,6 +8,7 @@ import { connect, type KvClient } from '@kv/client-sdk';
 import { LocalCluster } from '@kv/local-cluster';
 import { expect, it } from 'vitest';
 import { kvScript, workspace } from '../bundled-command.ts';
+import { isThorough } from '../soak.ts';
 import { nameWhenCopied } from '../stored-data/write-backup-sample.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { kinds, Load } from './load.ts';
@@ -31,7 +32,15 @@ const upgrades = [
   { earlier: '0.2.0', backup: 'present' },
 ] as const;
 
-it.for(process.env['KV_THOROUGH'] === undefined ? upgrades.slice(0, 2) : upgrades)(
+/** The latest release, without the restores. */
+const shortUpgrades = [{ earlier: '0.3.0', backup: 'none' }] as const;
+
+interface Upgrade {
+  readonly earlier: keyof typeof refusals;
+  readonly backup: 'earlier' | 'present' | 'none';
+}
+
+it.for<Upgrade>(isThorough ? upgrades : shortUpgrades)(
   'upgrades $earlier under load (backup command: $backup), and no call fails',
   { timeout: 300_000 },
   async ({ earlier, backup }) => {

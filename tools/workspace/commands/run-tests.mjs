@@ -1,5 +1,5 @@
 /**
- * `npm test`: everything that must hold, in one command and one count. The compiler builds and checks types first. Then references
+ * `npm test`: all checks in one command and one count. The compiler builds and checks types first. Then references
  * between projects, format, lint and the tests of every project run, several at a time.
  */
 import { existsSync, rmSync } from 'node:fs';
@@ -39,12 +39,13 @@ const slow = [
   'cli',
   'node',
   'workspace',
+  'dashboard',
   'embedded',
   'local-cluster',
   'bench',
 ];
 
-/** The end-to-end tests take by far the longest, so they run in parts side by side. The part `clusters` has all other folders. */
+/** In CI the end-to-end tests take by far the longest, so they run in parts side by side. The part `clusters` has all other folders. */
 const endToEndParts = {
   packages: ['containers', 'network-hosts', 'packages', 'stored-data'],
   faults: ['faults', 'fuzz', 'kill', 'mirror', 'transfers'],
@@ -175,6 +176,9 @@ async function runTests(name, folder, filter, isBuilt) {
 
 /** @param {Results} total */
 function report(total) {
+  if (process.env['KV_THOROUGH'] === undefined) {
+    progress.line('CI also runs the long tests and more cases of the others: KV_THOROUGH=1 npm test');
+  }
   for (const line of describeResults(total)) progress.line(line);
   return total.failures.length === 0 ? 0 : 1;
 }

@@ -22,8 +22,12 @@ const howToInstall: Readonly<Record<string, string>> = {
 for (const check of checks) {
   const [program = '', ...args] = check.split(' ');
   const isThere = spawnSync(program, ['--version']).error === undefined;
-  it.skipIf(!isThere)(isThere ? check : `${check} (needs ${program}: ${howToInstall[program]})`, () => {
-    const { status, stdout, stderr } = spawnSync(program, args, { cwd: root, encoding: 'utf8' });
-    if (status !== 0) throw new Error(stdout + stderr);
-  });
+  it.skipIf(!isThere)(
+    isThere ? check : `${check} (needs ${program}: ${howToInstall[program]})`,
+    { tags: 'thorough' },
+    () => {
+      const { status, stdout, stderr } = spawnSync(program, args, { cwd: root, encoding: 'utf8' });
+      if (status !== 0) throw new Error(stdout + stderr);
+    },
+  );
 }

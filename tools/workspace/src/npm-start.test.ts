@@ -125,7 +125,9 @@ describe.skipIf(!isInstalled(root))('npm start', { timeout: 600_000 }, () => {
     expect(start.output()).toContain(`stopped; the data stays in ${data}`);
   });
 
-  it('has every acknowledged write after all nodes were killed at once, on other ports too', async () => {
+  it('has every acknowledged write after all nodes were killed at once, on other ports too', {
+    tags: 'thorough',
+  }, async () => {
     const port = await freePort();
     const start = npm('start', '--', '--port', String(port), '--data', data);
     await start.shows('cluster ready');
@@ -198,7 +200,10 @@ describe.skipIf(!isInstalled(root))('npm start', { timeout: 600_000 }, () => {
 describe.skipIf(!isInstalled(root) || process.getuid?.() !== 0)(
   'npm start in a workspace of somebody else (needs root)',
   () => {
-    it('uses what is built, and needs a data folder that it can write in', { timeout: 300_000 }, async () => {
+    it('uses what is built, and needs a data folder that it can write in', {
+      tags: 'thorough',
+      timeout: 300_000,
+    }, async () => {
       const nobody = 65_534;
       chownSync(data, nobody, nobody);
       const port = String(await freePort());

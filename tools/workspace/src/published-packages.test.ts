@@ -141,7 +141,7 @@ describe('kv', () => {
     expect(typeErrors(new Map([['program.ts', program]]), { types: [], skipDefaultLibCheck: true })).toEqual([]);
   });
 
-  it('has types for ES modules and for CommonJS', { timeout: 120_000 }, async () => {
+  it('has types for ES modules and for CommonJS', { tags: 'thorough', timeout: 120_000 }, async () => {
     expect(await complaintsAboutTypes(packed.get('kv')!, 'strict')).toEqual([]);
   });
 
@@ -175,13 +175,13 @@ describe.each(packages)('@kv/%s', (name) => {
     expect(paths.filter((path) => /\.test\.|\.tsbuildinfo$|testdata/.test(path))).toEqual([]);
   });
 
-  it('has nothing for publint to say', async () => {
+  it('passes publint', async () => {
     const tarball = readFileSync(join(tarballs, packedAs(name).filename));
     const { messages, pkg } = await publint({ pack: { tarball: new Uint8Array(tarball).buffer } });
     expect(messages.map((message) => formatMessage(message, pkg, { color: false }))).toEqual([]);
   });
 
-  it('has types that arrive as they are meant', { timeout: 120_000 }, async () => {
+  it('has types that TypeScript resolves correctly', { tags: 'thorough', timeout: 120_000 }, async () => {
     const profile = withCommonJs.includes(name) ? 'strict' : 'esm-only';
     expect(await complaintsAboutTypes(packedAs(name), profile)).toEqual([]);
   });

@@ -39,6 +39,12 @@ describe('the report of Vitest', () => {
     });
   });
 
+  it('does not count a test that is left to CI', () => {
+    const leftOut = { fullName: 'long', status: 'skipped', meta: { isLeftOut: true } };
+    const report = { testResults: [vitestFile(['passed']), { ...vitestFile([]), assertionResults: [leftOut] }] };
+    expect(readVitestResults('quorum', report, 0, '')).toEqual({ passed: 1, failures: [], skipped: [] });
+  });
+
   it('shows what Vitest said about the failures, once', () => {
     const { failures } = readVitestResults('q', { testResults: [vitestFile(['failed', 'failed'])] }, 1, vitestOutput);
     expect(failures.map(({ name }) => name)).toEqual(['q: test 0', 'q: test 1']);
@@ -60,7 +66,7 @@ describe('the report of Vitest', () => {
   it.each([
     ['no report', undefined, 1],
     ['no test file', { testResults: [] }, 1],
-    ['no test in any file, though Vitest is content', { testResults: [vitestFile([])] }, 0],
+    ['no test in any file, though Vitest exits with 0', { testResults: [vitestFile([])] }, 0],
   ])('is a failure when there is %s', (_what, report, code) => {
     const { passed, failures } = readVitestResults('quorum', report, code, 'No test files found');
     expect(passed).toBe(0);

@@ -2,6 +2,7 @@
  * Random writes, backups, kills, removals and damage in one target. The model is the contents of the keyspace at each moment that a backup
  * has claimed. KV_MODEL_RUNS=200 runs more sequences, from a new seed; `npm run soak` runs 30.
  */
+// @module-tag thorough
 import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,5 @@
 /** A backup that reports success is good, and `--keep` removes only what good backups make needless. */
+// @module-tag thorough
 import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
 /** Backups and restores of a cluster that has data centres, many keyspaces, or copies that move. */
+// @module-tag thorough
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { startNode } from '@kv/node';

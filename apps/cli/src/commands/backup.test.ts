@@ -84,7 +84,9 @@ it('brings everything back into another cluster of another size', async () => {
   ]);
 });
 
-it('replaces one keyspace of the running cluster, also where values were deleted since', async () => {
+it('replaces one keyspace of the running cluster, also where values were deleted since', {
+  tags: 'thorough',
+}, async () => {
   const [values, others] = [kv.keyspace('default'), kv.keyspace('other')];
   await kv.keyspaces.create('other');
   await values.set('deleted', 'value');
@@ -99,7 +101,7 @@ it('replaces one keyspace of the running cluster, also where values were deleted
   expect(await others.get('a')).toBe(2);
 });
 
-it('does without a copy that is damaged where the others have everything', async () => {
+it('restores from the other copies if one is damaged', { tags: 'thorough' }, async () => {
   await kv.keyspace('default').setMany(Array.from({ length: 500 }, (_, index) => [`${index}`, 'x'.repeat(100)]));
   await backUp();
   const ofMember = join(to(), 'files', memberId(1));
@@ -113,7 +115,7 @@ it('does without a copy that is damaged where the others have everything', async
   expect(said).toContain('keyspace default is restored: 500 values');
 });
 
-it('does without different parts of all copies', async () => {
+it('restores everything if each copy is damaged in a different part', { tags: 'thorough' }, async () => {
   const values = Array.from({ length: 600 }, (_, index) => [`${index}`, randomBytes(500).toString('hex')] as const);
   await kv.keyspace('default').setMany(values);
   await backUp();
@@ -151,12 +153,12 @@ describe('one keyspace', () => {
   const nothing = { stores: [], partitions: 1 };
   const names = async (): Promise<string[]> => (await kv.keyspaces.list()).map(({ name }) => name);
 
-  it('can be restored by two commands at once', async () => {
+  it('can be restored by two commands at once', { tags: 'thorough' }, async () => {
     await Promise.all([restoreKeyspace(kv, nothing, keyspace, copies), restoreKeyspace(kv, nothing, keyspace, copies)]);
     expect(await names()).toEqual(['default']);
   });
 
-  it('is restored although a key has more siblings than one owner accepts', async () => {
+  it('is restored although a key has more siblings than one owner accepts', { tags: 'thorough' }, async () => {
     const [client, actor] = ['aa'.repeat(16), 'bb'.repeat(22)];
     let set: SiblingSet<SiblingValue> = noSiblings;
     for (let ms = 1; ms <= 40; ms += 1) {
@@ -178,14 +180,16 @@ describe('one keyspace', () => {
     expect((await kv.keyspace('default').getSiblings('ada')).siblings).toHaveLength(written);
   });
 
-  it('is as it was if the command is stopped', async () => {
+  it('is unchanged if the command is stopped', { tags: 'thorough' }, async () => {
     const stopped = AbortSignal.abort(new Error('stopped'));
     const restored = restoreKeyspace(kv, { ...nothing, stopped }, keyspace, copies);
     await expect(restored).rejects.toThrow('keyspace default is not restored: stopped');
     expect(await names()).toEqual(['default']);
   });
 
-  it('is restored although the answer to the last step is lost, and is not if that step was not made', async () => {
+  it('is restored although the answer to the last step is lost, and is not if that step was not made', {
+    tags: 'thorough',
+  }, async () => {
     const keyspaces = Object.getPrototypeOf(kv.keyspaces) as typeof kv.keyspaces;
     const rename = Object.getOwnPropertyDescriptor(keyspaces, 'rename')?.value as typeof keyspaces.rename;
     const spy = vi.spyOn(keyspaces, 'rename').mockImplementationOnce(async function (this: unknown, ...asked) {
@@ -201,7 +205,7 @@ describe('one keyspace', () => {
   });
 });
 
-it('copies all members as of one moment, even if one is copied late', async () => {
+it('copies all members as of one moment, even if one is copied late', { tags: 'thorough' }, async () => {
   // With one copy of each key, what one member lacks no other has.
   await kv.keyspaces.create('single', { replicas: 1 });
   const values = kv.keyspace<number>('single');
@@ -231,7 +235,7 @@ it('copies all members as of one moment, even if one is copied late', async () =
   }
 });
 
-it('an interrupted backup cannot be restored, and the next one continues it', async () => {
+it('an interrupted backup cannot be restored, and the next one continues it', { tags: 'thorough' }, async () => {
   await kv.keyspace('default').setMany(Array.from({ length: 100 }, (_, index) => [`${index}`, 'x'.repeat(1000)]));
   const keep = Object.getOwnPropertyDescriptor(FolderTarget.prototype, 'keep')?.value as FolderTarget['keep'];
   let interrupted = 0;

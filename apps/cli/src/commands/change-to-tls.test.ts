@@ -1,4 +1,5 @@
 /** A node that has run without TLS starts with certificates, made as docs/operations/tls.md says. */
+// @module-tag thorough
 import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
 /** Presses Ctrl-C in a real terminal, which the program `script` of util-linux provides. */
+// @module-tag thorough
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';

@@ -1,4 +1,5 @@
 /** Nodes with real sockets start at other addresses. */
+// @module-tag thorough
 import { randomUUID, X509Certificate } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -364,7 +364,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await shows('All hints are handed over');
     });
 
-    it('hangs a disk, and shows its node step back and return', async () => {
+    it('hangs a disk, and shows its node step back and return', { tags: 'thorough' }, async () => {
       await button('Hang disk node-3').click();
       await shows('node-3: its disk does not answer a sync');
       await shows('node-3 has stepped back.');
@@ -383,7 +383,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await button('Kill node-4').waitFor();
     }
 
-    it('adds a node, shows its move on the ring, and cancels the move', async () => {
+    it('adds a node, shows its move on the ring, and cancels the move', { tags: 'thorough' }, async () => {
       await addNode();
       await open('ring');
       await region('Copies')
@@ -395,7 +395,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await region('Copies').getByText('node-4').waitFor({ state: 'detached' });
     });
 
-    it('resumes and pauses a move, and removes the node', async () => {
+    it('resumes and pauses a move, and removes the node', { tags: 'thorough' }, async () => {
       await open('try-it');
       await button('Kill node-3').waitFor();
       await page.getByRole('listitem', { name: 'node-4' }).waitFor({ state: 'detached' });

@@ -1,4 +1,5 @@
 /** Every front tells the replicas whose request they serve, so that clients take turns at every disk. */
+// @module-tag thorough
 import { connect } from '@kv/client-sdk';
 import { StorageEngine } from '@kv/lsm-storage/core';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';

@@ -69,7 +69,7 @@ describe('a request over HTTP', () => {
     expect((await ask('GET', '/v1/whoami', undefined)).status).toBe(401);
   });
 
-  it('is let through by what its token may do, whatever the operation', async () => {
+  it('may call exactly the operations that its token allows', { tags: 'thorough' }, async () => {
     const { paths } = jsonOf(await ask('GET', '/openapi.json', undefined, { tls: administrator })) as {
       readonly paths: Readonly<Record<string, object>>;
     };

@@ -1,4 +1,5 @@
 /** Clients that ask for much and read nothing leave room to others, and to those with the same token. */
+// @module-tag thorough
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { RawConnection, type RawResponse, send } from '../testing/raw-http.ts';
 import { TestCertificates } from '../testing/test-certificates.ts';

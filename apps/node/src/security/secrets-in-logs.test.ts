@@ -1,4 +1,5 @@
 /** No request, however malformed, makes the node log a token, a key or a value. */
+// @module-tag thorough
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '@kv/client-sdk';

@@ -12,6 +12,8 @@ import { clusterId, type TestCertificates } from './test-certificates.ts';
 export interface TestClusterOptions {
   readonly nodes?: number;
   readonly replicas?: number;
+  /** Default: 64. A scan asks for each partition, so fewer partitions make it cheaper. */
+  readonly partitions?: number;
   /** MiB. Default 64. */
   readonly requestBudget?: number;
   readonly connectionsPerAddress?: number;
@@ -61,7 +63,7 @@ export class TestCluster {
     const addresses = ports.map((port) => `127.0.0.1:${port}`);
     this.topology = {
       clusterId,
-      partitions: 64,
+      partitions: options.partitions ?? 64,
       members: addresses.map((address, index) => ({
         ...{ id: memberId(index), name: `node-${index + 1}`, address },
         ...(options.dataCentres && { dataCentre: options.dataCentres[index] }),

@@ -1,4 +1,5 @@
 /** A member whose disk is full refuses writes, says so once, and goes on with everything else. */
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { StorageError, type StorageOptions } from '@kv/lsm-storage/core';
 import type { KeyspaceChange } from '@kv/wire';

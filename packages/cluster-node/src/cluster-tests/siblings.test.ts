@@ -331,7 +331,9 @@ describe('with members out of reach', () => {
     expect(valuesOf(await get(c, 1)).sort()).toEqual(['through a stranger', 'through an owner']);
   });
 
-  it('another owner assigns the dot if the nearest cannot; with too few left nothing is written', async () => {
+  it('another owner assigns the dot if the nearest cannot; with too few left nothing is written', {
+    tags: 'thorough',
+  }, async () => {
     await a.node!.close();
     a.node = undefined;
     await cluster.elapse(120_000);

@@ -73,7 +73,9 @@ describe('a keyspace with copies in two data centres', () => {
     });
   });
 
-  it('is read and written on both sides of a cut, and is the same everywhere after it', async () => {
+  it('is read and written on both sides of a cut, and is the same everywhere after it', {
+    tags: 'thorough',
+  }, async () => {
     cutOff();
     for (const [index, key] of keys.entries()) {
       for (const [side, name] of [
@@ -99,7 +101,7 @@ describe('a keyspace with copies in two data centres', () => {
     }
   });
 
-  it('keeps a sibling that was written on the other side', async () => {
+  it('keeps a sibling that was written on the other side', { tags: 'thorough' }, async () => {
     const inCarts = { ...local, keyspace: 'carts' };
     cutOff();
     for (const key of keys) {
@@ -203,7 +205,7 @@ describe('a keyspace with copies in two data centres', () => {
     expect(got).toMatchObject({ found: 'found', value: value.value, receipt });
   });
 
-  it('gets other numbers of copies while it is used, and any number again', async () => {
+  it('gets other numbers of copies while it is used, and any number again', { tags: 'thorough' }, async () => {
     const change = async (asked: Partial<KeyspaceChange & { kind: 'alter' }>): Promise<void> => {
       let result: TopologyChangeResult | undefined;
       const alter: KeyspaceChange = { kind: 'alter', name: 'wide', settings: {}, ...asked };

@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, expect, it } from 'vitest';
 import { RequestError } from '../base/errors.ts';

@@ -9,6 +9,10 @@ import {
 
 const minute = 60_000;
 
+/** Clusters of 50 members take seconds. */
+const mostMembers = process.env['KV_THOROUGH'] === undefined ? 10 : Infinity;
+const isRun = ({ members }: { members: number }): boolean => members <= mostMembers;
+
 function allAlive(cluster: SimulatedCluster): boolean {
   return cluster.running.every((gossiper) => {
     const members = gossiper.members();
@@ -73,12 +77,14 @@ describe('a cluster that starts', () => {
 });
 
 describe('healthy members', () => {
-  it.each([
-    { members: 3, loss: 0.05, minutes: 30 },
-    { members: 10, loss: 0.05, minutes: 10 },
-    { members: 50, loss: 0.05, minutes: 0.5 },
-    { members: 5, loss: 0.2, minutes: 10 },
-  ])('are never held down: $members members, loss $loss, $minutes min', ({ members, loss, minutes }) => {
+  it.each(
+    [
+      { members: 3, loss: 0.05, minutes: 30 },
+      { members: 10, loss: 0.05, minutes: 10 },
+      { members: 50, loss: 0.05, minutes: 0.5 },
+      { members: 5, loss: 0.2, minutes: 10 },
+    ].filter(isRun),
+  )('are never declared down: $members members, loss $loss, $minutes min', ({ members, loss, minutes }) => {
     const cluster = settled({ seed: 21, members, loss, delayMs: [1, 200] });
     cluster.runFor(minutes * minute);
     expect(happened(cluster, 'member-down')).toEqual([]);
@@ -94,11 +100,13 @@ describe('healthy members', () => {
 });
 
 describe('a crash', () => {
-  it.each([
-    { members: 3, within: 12_000, seeds: [31, 32, 33, 34, 35] },
-    { members: 10, within: 12_000, seeds: [31, 32, 33] },
-    { members: 50, within: 20_000, seeds: [31] },
-  ])('among $members members is seen by all within $within ms, by none at once', ({ members, within, seeds }) => {
+  it.each(
+    [
+      { members: 3, within: 12_000, seeds: [31, 32, 33, 34, 35] },
+      { members: 10, within: 12_000, seeds: [31, 32, 33] },
+      { members: 50, within: 20_000, seeds: [31] },
+    ].filter(isRun),
+  )('among $members members is seen by all within $within ms, and by none at once', ({ members, within, seeds }) => {
     for (const seed of seeds) {
       const cluster = settled({ seed, members, loss: 0.05 });
       cluster.crash('m002');

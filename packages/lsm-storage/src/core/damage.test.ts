@@ -159,7 +159,7 @@ describe('damage', { timeout: soak.timeout }, () => {
     }
   });
 
-  it('of the log of a crashed store is refused, or is a torn tail', async () => {
+  it('of the log of a crashed store is refused, or is a torn tail', { tags: 'thorough' }, async () => {
     const store = await makeStore(false);
     const paths = (await store.disk.list('')).filter((name) => name.endsWith('.log'));
     for (const path of paths) {
@@ -168,7 +168,7 @@ describe('damage', { timeout: soak.timeout }, () => {
     }
   });
 
-  it('of any single bit of a sealed last segment loses nothing unnoticed', async () => {
+  it('of any single bit of a sealed last segment loses nothing unnoticed', { tags: 'thorough' }, async () => {
     const store = await makeStore(true);
     const path = (await store.disk.list('')).filter((name) => name.endsWith('.log')).at(-1)!;
     const whole = store.disk.contents(path);

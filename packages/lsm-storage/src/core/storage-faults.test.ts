@@ -349,7 +349,9 @@ describe('a poisoned engine', () => {
 describe('a failing disk', { timeout: soak.timeout }, () => {
   const changes = (call: FaultyCall): boolean => call !== 'read';
 
-  it('at whatever call: the write fails or it holds, and an opening finds all that was acknowledged', async () => {
+  it('at whatever call: the write fails or it holds, and an opening finds all that was acknowledged', {
+    tags: 'thorough',
+  }, async () => {
     let from = 1;
     let poisoned = 0;
     for (; ; from += STEP) {

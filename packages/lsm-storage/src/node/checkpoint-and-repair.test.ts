@@ -1,4 +1,5 @@
 /** Verification, checkpoints, repair and reading on a real disk, with SQLite's own files. */
+// @module-tag thorough
 
 import { spawn } from 'node:child_process';
 import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';

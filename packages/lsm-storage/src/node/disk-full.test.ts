@@ -1,4 +1,5 @@
 /** A disk that is really full: the kernel says ENOSPC, wherever that happens to be. */
+// @module-tag thorough
 
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -6,6 +6,7 @@
  * it, but not a write that is cut in half, a kill at the n-th call, a fault for the files of one directory only, or a count
  * of what was struck, without which a fault that never comes is a test that cannot fail.
  */
+// @module-tag thorough
 
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -4,6 +4,7 @@
  * one leaves is what the next one recovers from, and may die over. After each process the test checks a copy of the store,
  * because opening and closing the store itself would repair it.
  */
+// @module-tag thorough
 
 import { cp, mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';

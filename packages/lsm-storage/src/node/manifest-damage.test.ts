@@ -2,6 +2,7 @@
  * Damage to the manifest as SQLite keeps it, its write-ahead log included: without that the manifest is an earlier one,
  * and looks sound. Whichever it is, the store is refused or whole, and no file that the manifest forgot is destroyed.
  */
+// @module-tag thorough
 
 import { copyFile, mkdir, readFile, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { constants } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';

@@ -1,4 +1,5 @@
 /** What SQLite does when a commit finds no space: nothing, so that it can be tried again. */
+// @module-tag thorough
 
 import Database from 'better-sqlite3';
 import { join } from 'node:path';

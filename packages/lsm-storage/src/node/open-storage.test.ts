@@ -287,7 +287,9 @@ describe('open storage', { timeout: 120_000 }, () => {
     expect(outcome).toEqual({ code: 0, signal: null, lines: ['the disk is full'] });
   });
 
-  it('has everything that a killed process had acknowledged, and nothing else but the write under way', async () => {
+  it('has everything that a killed process had acknowledged, and nothing else but the write under way', {
+    tags: 'thorough',
+  }, async () => {
     await using directory = await temporaryDirectory();
     for (let round = 0; round < 2; round++) {
       const writer = startWriter(directory.path);

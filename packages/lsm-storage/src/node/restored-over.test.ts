@@ -2,6 +2,7 @@
  * A backup that is copied over the directory of a newer store leaves the newer files that it does not replace. The store
  * opens as it was in the backup or not at all, and whoever does what the message says has the backup.
  */
+// @module-tag thorough
 
 import { cpSync } from 'node:fs';
 import { cp, mkdir, readdir, rm, writeFile } from 'node:fs/promises';

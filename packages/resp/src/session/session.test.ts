@@ -171,6 +171,7 @@ it('closes a connection that begins like HTTP, and runs nothing of its body', as
 
 it.each(['GET large', `ECHO ${'x'.repeat(5000)}`])(
   'stops reading an endless pipeline whose replies are not read (%#)',
+  { tags: 'thorough' },
   async (command) => {
     const store = new MemoryStore();
     await open(store).run('SETRANGE large 999999 x');

@@ -1,3 +1,4 @@
+// @module-tag thorough
 import type { Caller } from '@kv/cluster-node';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Problem } from '../../base/problem-details.ts';

@@ -1,4 +1,5 @@
 /** A node that has too much under way says so before it takes in more, and goes on with what it has. */
+// @module-tag thorough
 import type { AddressInfo } from 'node:net';
 import { defaultOptions } from '@kv/cluster-node';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';

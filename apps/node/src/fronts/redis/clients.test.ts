@@ -1,4 +1,5 @@
 /** Real clients, unchanged, against a cluster. */
+// @module-tag thorough
 import { execFile, spawnSync } from 'node:child_process';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';

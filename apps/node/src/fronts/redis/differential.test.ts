@@ -1,4 +1,5 @@
 /** Sends the same random commands to a real Redis and to a cluster, and compares the replies. */
+// @module-tag thorough
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import fc from 'fast-check';

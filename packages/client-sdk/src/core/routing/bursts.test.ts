@@ -27,7 +27,7 @@ async function outcomes(calls: readonly Promise<unknown>[]): Promise<Record<stri
 }
 
 describe('many calls at once', () => {
-  it('are all done though that takes longer than the default time of one', async () => {
+  it('are all done though that takes longer than the default time of one', { tags: 'thorough' }, async () => {
     for (const node of cluster.nodes) node.worksForMs = 2000;
     const startedAt = cluster.time.now;
     expect(await outcomes(Array.from({ length: 60 }, (_, n) => values.set(`${n}`, large)))).toEqual({ done: 60 });
@@ -118,7 +118,7 @@ describe('many calls at once', () => {
     expect(Math.max(...stamped) - Math.min(...stamped)).toBeGreaterThan(4000);
   });
 
-  it('are refused where more than 256 MiB would wait, and the others are done', async () => {
+  it('are refused where more than 256 MiB would wait, and the others are done', { tags: 'thorough' }, async () => {
     const many = Array.from({ length: 150 }, (_, n) => values.set(`${n}`, large));
     const { done = 0, QUEUE_FULL: refused = 0 } = await outcomes(many);
     expect(done + refused).toBe(150);

@@ -1,4 +1,5 @@
 /** The clocks of members that gossip: the uses of the corrected clock, and the stamps that survive a restart. */
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { compareVersions, HybridLogicalClock, type Version } from '@kv/quorum';
 import { decodeFrame, encodeFrame } from '@kv/wire';

@@ -1,4 +1,5 @@
 /** After all members were down, one whose folder is older than what it acknowledged does not serve; any other does. */
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { CrashableFileSystem, MemoryManifest, seededRandom } from '@kv/lsm-storage/contract';
 import { decodeFrame, encodeFrame, type IncarnationReport } from '@kv/wire';

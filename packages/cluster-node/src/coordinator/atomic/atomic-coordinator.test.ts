@@ -118,6 +118,7 @@ describe('an atomic change', () => {
 
   it.each([2, 50])(
     'completes beside many others on its keys at %i ms a frame, and atomic reads see the sum',
+    { tags: 'thorough' },
     async (ms) => {
       await start({ members: 4 });
       hooks.hopMs = ms;

@@ -100,7 +100,7 @@ describe('a scan', () => {
     }
   });
 
-  describe('behind many deleted keys', () => {
+  describe('behind many deleted keys', { tags: 'thorough' }, () => {
     const number = (i: number): string => `{queue}${String(i).padStart(4, '0')}`;
     const prefix = bytesOf('{queue}');
     let told: number[] = [];

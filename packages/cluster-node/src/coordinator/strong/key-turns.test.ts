@@ -1,4 +1,5 @@
 /** Many writers of one key, in virtual time. A frame takes 5 ms. */
+// @module-tag thorough
 import type { Version } from '@kv/quorum';
 import { features } from '@kv/wire';
 import { afterEach, beforeEach, expect, it } from 'vitest';

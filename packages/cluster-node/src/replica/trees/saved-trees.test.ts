@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
 import { storageKinds } from '@kv/wire';

@@ -1,4 +1,5 @@
 /** The hints of a member whose disk is corrupt. */
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, expect, it } from 'vitest';
 import { TestCluster } from '../../testing/test-cluster.ts';

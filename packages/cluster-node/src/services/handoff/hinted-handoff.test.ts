@@ -295,7 +295,9 @@ describe('hints are bounded', () => {
     expect(a.node!.counters.exchangesConfirmed).toBeGreaterThan(0);
   });
 
-  it('in age: an owner that was away too long is left to repair, by a fallback that owns nothing there', async () => {
+  it('in age: an owner that was away too long is left to repair, by a fallback that owns nothing there', {
+    tags: 'thorough',
+  }, async () => {
     await start(5, { options: { hintMaxAgeMs: 60_000 } });
     const { owners, others } = cluster.placesOf('key');
     const [a, b, c] = owners as [TestMember, TestMember, TestMember];
@@ -314,7 +316,7 @@ describe('hints are bounded', () => {
     expect(a.node!.counters.exchangeRepairsSent).toBe(1);
   });
 
-  it('in age, once no backup is being made', async () => {
+  it('in age, once no backup is being made', { tags: 'thorough' }, async () => {
     await start(5, { options: { hintMaxAgeMs: 60_000 } });
     const { owners, others } = cluster.placesOf('key');
     await killFor(owners[2]!, untilDown);
@@ -328,7 +330,7 @@ describe('hints are bounded', () => {
     expect(keptAndDropped()).toEqual([0, 1]);
   });
 
-  it('in age, but the only copies of a write stay until one of its owners is back', async () => {
+  it('in age, but the only copies of a write stay until one of its owners is back', { tags: 'thorough' }, async () => {
     await start(5, { options: { hintMaxAgeMs: 60_000 } });
     const { owners, others } = cluster.placesOf('key');
     const [a, b, c] = owners as [TestMember, TestMember, TestMember];
@@ -347,7 +349,9 @@ describe('hints are bounded', () => {
     expect(gone.reduce((sum, count) => sum + count, 0)).toBe(kept);
   });
 
-  it('in age, but a hint stays while a live owner lacks its write and fails to store it', async () => {
+  it('in age, but a hint stays while a live owner lacks its write and fails to store it', {
+    tags: 'thorough',
+  }, async () => {
     await start(5, { options: { hintMaxAgeMs: 60_000 } });
     const { owners, others } = cluster.placesOf('key');
     const [a, b, c] = owners as [TestMember, TestMember, TestMember];
@@ -369,7 +373,9 @@ describe('hints are bounded', () => {
     expect(await ownVersion(a, 'key')).toEqual(put.version);
   });
 
-  it('in age, and an old hint that an owner fails to store is sent again only after a pause', async () => {
+  it('in age, and an old hint that an owner fails to store is sent again only after a pause', {
+    tags: 'thorough',
+  }, async () => {
     await start(5, { options: { hintMaxAgeMs: 60_000 } });
     const { owners, others } = cluster.placesOf('{t}');
     const [a, b, c] = owners as [TestMember, TestMember, TestMember];

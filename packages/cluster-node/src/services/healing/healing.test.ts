@@ -53,22 +53,26 @@ async function answersOf(member: TestMember, keys: readonly string[] = names): P
 const lossesOf = ({ node }: TestMember): number | undefined => node?.status().lostRanges;
 
 describe('a member with a corrupt disk', () => {
-  it.each([0, 0.2, 0.5, 0.8, 0.99])('gets back a block of entries (%s of a run)', async (share) => {
-    const [a, , c] = (await start()) as [TestMember, TestMember, TestMember];
-    for (const name of names) await cluster.put(a, name, name.repeat(60), { w: 3 });
-    const whole = await answersOf(c);
-    await corrupt(c, { ending: '.run', share });
-    for (const name of names) await cluster.get(c, name, { r: 1, timeoutMs: 300 });
-    await cluster.elapse(80_000);
-    expect(await answersOf(c)).toEqual(whole);
-    expect(lossesOf(c)).toBe(0);
-    expect(c.fatal).toBeUndefined();
-    await cluster.elapse(60_000);
-    expect((await verified(c)).damage).toEqual([]);
-    expect(c.logged.filter((event) => event === 'storage-damaged').length).toBeLessThanOrEqual(1);
-  });
+  it.each([0, 0.2, 0.5, 0.8, 0.99])(
+    'gets back a block of entries (%s of a run)',
+    { tags: 'thorough' },
+    async (share) => {
+      const [a, , c] = (await start()) as [TestMember, TestMember, TestMember];
+      for (const name of names) await cluster.put(a, name, name.repeat(60), { w: 3 });
+      const whole = await answersOf(c);
+      await corrupt(c, { ending: '.run', share });
+      for (const name of names) await cluster.get(c, name, { r: 1, timeoutMs: 300 });
+      await cluster.elapse(80_000);
+      expect(await answersOf(c)).toEqual(whole);
+      expect(lossesOf(c)).toBe(0);
+      expect(c.fatal).toBeUndefined();
+      await cluster.elapse(60_000);
+      expect((await verified(c)).damage).toEqual([]);
+      expect(c.logged.filter((event) => event === 'storage-damaged').length).toBeLessThanOrEqual(1);
+    },
+  );
 
-  it('blames no other member while it builds its own hash trees', async () => {
+  it('blames no other member while it builds its own hash trees', { tags: 'thorough' }, async () => {
     const [a, , c] = (await start()) as [TestMember, TestMember, TestMember];
     for (const name of names) await cluster.put(a, name, name.repeat(60), { w: 3 });
     const whole = await answersOf(c);
@@ -84,7 +88,7 @@ describe('a member with a corrupt disk', () => {
     expect(await answersOf(c)).toEqual(whole);
   });
 
-  it('gets everything back also where the cut failed once something was cut', async () => {
+  it('gets everything back also where the cut failed once something was cut', { tags: 'thorough' }, async () => {
     const [a, , c] = (await start()) as [TestMember, TestMember, TestMember];
     for (const name of names) await cluster.put(a, name, name.repeat(60), { w: 3 });
     const whole = await answersOf(c);
@@ -119,7 +123,9 @@ describe('a member with a corrupt disk', () => {
     expect((await verified(c)).damage).toEqual([]);
   });
 
-  it('shows nothing that was replaced or deleted, and takes no write that it cannot compare, until it has all of it', async () => {
+  it('shows nothing that was replaced or deleted, and takes no write that it cannot compare, until it has all of it', {
+    tags: 'thorough',
+  }, async () => {
     const [a, b, c] = (await start()) as [TestMember, TestMember, TestMember];
     for (const name of names) await cluster.put(a, name, `old ${name}`.repeat(40), { w: 3 });
     await startAgain(c);
@@ -162,7 +168,7 @@ describe('a member with a corrupt disk', () => {
     expect(a.logged.filter((event) => event === 'storage-not-healed').length).toBe(1);
   });
 
-  it('copies no damage to anybody', async () => {
+  it('copies no damage to anybody', { tags: 'thorough' }, async () => {
     const [a, b, c] = (await start()) as [TestMember, TestMember, TestMember];
     for (const name of names) await cluster.put(a, name, name.repeat(60), { w: 3 });
     const others = [await answersOf(a), await answersOf(b)];
@@ -175,7 +181,7 @@ describe('a member with a corrupt disk', () => {
 });
 
 describe('a member with a corrupt disk, with siblings', () => {
-  it('gets back every value, and lets nobody write to a set that it does not know', async () => {
+  it('gets back every value, and lets nobody write to a set that it does not know', { tags: 'thorough' }, async () => {
     const keyspaces = [{ name: 'carts', replicas: 3, conflict: 'siblings' as const }];
     const [a, b, c] = (await start({ keyspaces })) as [TestMember, TestMember, TestMember];
     for (const name of names) {
@@ -206,7 +212,7 @@ describe('a member with a corrupt disk, with siblings', () => {
 });
 
 describe('a scan while an owner has a corrupt disk', () => {
-  it('finds what only the third owner has', async () => {
+  it('finds what only the third owner has', { tags: 'thorough' }, async () => {
     const keyspace = 'carts';
     const [a, b, c] = (await start({
       keyspaces: [{ name: keyspace, replicas: 3, conflict: 'siblings' }],
@@ -232,7 +238,9 @@ describe('a scan while an owner has a corrupt disk', () => {
 });
 
 describe('corrupt hints', () => {
-  it('are replaced by repair, the others are replayed, and purging is not held back for good', async () => {
+  it('are replaced by repair, the others are replayed, and purging is not held back for good', {
+    tags: 'thorough',
+  }, async () => {
     const members = await start({ members: 4 });
     const away = members[3]!;
     await cluster.kill(away);

@@ -1,4 +1,5 @@
 /** A hint may be older than a tombstone that its owners have purged. It must not bring the deleted value back. */
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import type { Version } from '@kv/quorum';
 import { decodeFrame, encodeFrame, encodeRecordMeta, type Message } from '@kv/wire';

@@ -1,4 +1,5 @@
 /** Failures that could bring deleted data back, or keep a tombstone for ever. */
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { decodeFrame, encodeFrame, type Message } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';

@@ -1,4 +1,5 @@
 /** A member dies at each step of a move while clients write. `joining.test.ts` has the same for a single join. */
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { decodeFrame } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';

@@ -87,7 +87,7 @@ describe('a member that joins', () => {
     expect(names).toEqual([1, 2, 3, 4, 5, 6].map((number) => `node-${number}`));
   });
 
-  it('copies whole pages, however many keys there are', async () => {
+  it('copies whole pages, however many keys there are', { tags: 'thorough' }, async () => {
     const first = await started(64);
     let written = 0;
     for (let key = 0; key < 3000; key += 1) {
@@ -136,7 +136,7 @@ describe('a member that joins', () => {
     expect(fourth.node?.counters.exchangesConfirmed).toBeGreaterThan(0);
   });
 
-  it('may join while another one is still receiving, and each gets its share', async () => {
+  it('may join while another one is still receiving, and each gets its share', { tags: 'thorough' }, async () => {
     const first = await started(64);
     for (const key of keys) await cluster.put(first, key, 'value');
     await cluster.addMember();
@@ -206,32 +206,36 @@ describe('a member that joins', () => {
     ['hand-over', 'a sender'],
     ['handed-over', 'the newcomer'],
     ['handed-over', 'a sender'],
-  ])('loses nothing if with the first %s %s dies, and goes on when it is back', async (type, who) => {
-    const first = await started();
-    for (const key of keys) {
-      await cluster.put(first, key, 'value');
-      await cluster.change(first, key, 'value');
-    }
-    const fourth = await cluster.addMember();
-    // The first member leads, so it is the sender only if no other member can be.
-    const victim = who === 'a sender' ? (cluster.members[1] as TestMember) : fourth;
-    let isDue = false;
-    cluster.tap((message) => (isDue ||= message.type === type));
-    for (let turns = 0; !isDue && turns < 200; turns += 1) await cluster.elapse(50);
-    expect(isDue).toBe(true);
-    await cluster.kill(victim);
-    await cluster.elapse(3000);
-    for (const key of keys) {
-      expect(await cluster.get(first, key)).toMatchObject({ outcome: 'found', value: bytesOf('value') });
-      expect(await cluster.get(first, key, { keyspace: 'strong' })).toMatchObject({ outcome: 'found' });
-      expect((await cluster.put(first, key, 'later')).outcome).toBe('applied');
-    }
-    await cluster.restart(victim);
-    await settled();
-    for (const key of keys) {
-      expect(await cluster.get(fourth, key)).toMatchObject({ outcome: 'found', value: bytesOf('later') });
-      expect(await cluster.get(fourth, key, { keyspace: 'strong' })).toMatchObject({ outcome: 'found' });
-    }
-    await expectDisksInOrder();
-  });
+  ])(
+    'loses nothing if with the first %s %s dies, and goes on when it is back',
+    { tags: 'thorough' },
+    async (type, who) => {
+      const first = await started();
+      for (const key of keys) {
+        await cluster.put(first, key, 'value');
+        await cluster.change(first, key, 'value');
+      }
+      const fourth = await cluster.addMember();
+      // The first member leads, so it is the sender only if no other member can be.
+      const victim = who === 'a sender' ? (cluster.members[1] as TestMember) : fourth;
+      let isDue = false;
+      cluster.tap((message) => (isDue ||= message.type === type));
+      for (let turns = 0; !isDue && turns < 200; turns += 1) await cluster.elapse(50);
+      expect(isDue).toBe(true);
+      await cluster.kill(victim);
+      await cluster.elapse(3000);
+      for (const key of keys) {
+        expect(await cluster.get(first, key)).toMatchObject({ outcome: 'found', value: bytesOf('value') });
+        expect(await cluster.get(first, key, { keyspace: 'strong' })).toMatchObject({ outcome: 'found' });
+        expect((await cluster.put(first, key, 'later')).outcome).toBe('applied');
+      }
+      await cluster.restart(victim);
+      await settled();
+      for (const key of keys) {
+        expect(await cluster.get(fourth, key)).toMatchObject({ outcome: 'found', value: bytesOf('later') });
+        expect(await cluster.get(fourth, key, { keyspace: 'strong' })).toMatchObject({ outcome: 'found' });
+      }
+      await expectDisksInOrder();
+    },
+  );
 });

@@ -1,4 +1,5 @@
 /** Hints and a member that leaves: those that are for it, and those that it keeps. All writes here exist only as hints. */
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { decodeFrame } from '@kv/wire';
 import { afterEach, beforeEach, expect, it } from 'vitest';

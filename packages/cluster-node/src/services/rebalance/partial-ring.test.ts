@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { setImmediate as turn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import type { ScalingSituation } from '../../base/scaling-ports.ts';

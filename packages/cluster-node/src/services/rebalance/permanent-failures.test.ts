@@ -1,4 +1,5 @@
 /** A member dies for good during each kind of change. The plan must finish, and every acknowledged write must be read afterwards. */
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { decodeFrame, type MessageType } from '@kv/wire';
 import { afterEach, expect, it } from 'vitest';

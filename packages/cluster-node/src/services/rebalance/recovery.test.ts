@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { decodeFrame } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';

@@ -59,7 +59,7 @@ function copiesOf(at: TestMember, name: string): number[] {
 }
 
 describe('another number of copies', () => {
-  it('comes while the keyspace is read and written: 1, 3, 5, 2', async () => {
+  it('comes while the keyspace is read and written: 1, 3, 5, 2', { tags: 'thorough' }, async () => {
     const first = await started(5, 1);
     const latest = new Map<string, string>();
     let writes = 0;

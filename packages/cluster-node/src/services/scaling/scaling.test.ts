@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { setImmediate as turn } from 'node:timers/promises';
 import { decodeFrame } from '@kv/wire';
 import { describe, expect, it } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import type { BatchOperation, ScrubPosition } from '@kv/lsm-storage/core';
 import { afterEach, describe, expect, it } from 'vitest';

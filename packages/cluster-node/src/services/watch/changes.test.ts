@@ -97,7 +97,7 @@ describe('the changes of a prefix', () => {
     expect(counters.watchReads).toBeGreaterThan(0);
   });
 
-  it('include writes during the listing, and more keys than a reply holds', async () => {
+  it('include writes during the listing, and more keys than a reply holds', { tags: 'thorough' }, async () => {
     await start({ options: { scanPageBytes: 100 } });
     await Promise.all(names(30).map((key) => cluster.put(a, key, 'old')));
     const mirror = new TestMirror(cluster);

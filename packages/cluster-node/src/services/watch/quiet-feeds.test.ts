@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { setImmediate as turn } from 'node:timers/promises';
 import { type ChangesReply, decodeChangesCursor } from '@kv/wire';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';

@@ -158,7 +158,7 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
     await engine.close();
   });
 
-  it('that fails at any call leaves nothing behind, and can be made again', async () => {
+  it('that fails at any call leaves nothing behind, and can be made again', { tags: 'thorough' }, async () => {
     for (let failing = 1; ; failing += EVERY) {
       let calls = 0;
       const fail = (path: string): void => {
@@ -187,7 +187,7 @@ describe('checkpoint', { timeout: soak.timeout }, () => {
     }
   });
 
-  it('cut short by a power loss at any call harms nothing, and can be made again', async () => {
+  it('cut short by a power loss at any call harms nothing, and can be made again', { tags: 'thorough' }, async () => {
     for (let crashAt = 1; ; crashAt += EVERY) {
       const { disk, engine, contents } = await filledStore();
       let calls = 0;

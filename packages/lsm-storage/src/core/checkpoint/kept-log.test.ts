@@ -300,7 +300,9 @@ describe('kept log', () => {
     await engine.close();
   });
 
-  it('gives batches that an engine takes, also of a group that is longer than a batch may be', async () => {
+  it('gives batches that an engine takes, also of a group that is longer than a batch may be', {
+    tags: 'thorough',
+  }, async () => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk);
     await engine.keptLog.begin('a');

@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { describe, expect, it } from 'vitest';
 import { type Random, seededRandom } from '../../contract/random.ts';
 import { CompactedStore, type ModelEntry, runOf } from '../../testing/compacted-store.ts';

@@ -258,7 +258,7 @@ describe('merge runs', () => {
     expect(await bench.disk.list('')).toEqual(before);
   });
 
-  it('tells what it has done while it works, so that it can be slowed down', async () => {
+  it('tells what it has done while it works, so that it can be slowed down', { tags: 'thorough' }, async () => {
     const bench = new Bench();
     const noise = Array.from(
       { length: 20_000 },

@@ -353,7 +353,7 @@ describe('point-in-time recovery', () => {
     expect(disk.contents('0000000001.run.1.lost')).toEqual(run);
   });
 
-  it('cut short by a crash at any call can be done again', async () => {
+  it('cut short by a crash at any call can be done again', { tags: 'thorough' }, async () => {
     const damaged = await crashedDisk(40);
     damaged.place('0000000001.run', Uint8Array.of(1, 2, 3));
     const segments = await segmentsOf(damaged);

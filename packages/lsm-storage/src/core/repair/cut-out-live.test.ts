@@ -1,4 +1,5 @@
 /** Cutting damage out of a store that is read, written, merged and crashed meanwhile. */
+// @module-tag thorough
 
 import { describe, expect, it } from 'vitest';
 import { type CrashableFileSystem, seededRandom } from '../../contract/index.ts';

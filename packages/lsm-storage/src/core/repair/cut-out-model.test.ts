@@ -2,6 +2,7 @@
  * Random stores, in which a random bit of a run or a value file flips: what is outside of the loss is as it should be; of
  * what is inside there is nothing or the newest there was, and never something older.
  */
+// @module-tag thorough
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';

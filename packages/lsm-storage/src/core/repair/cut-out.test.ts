@@ -68,7 +68,7 @@ describe('the loss of a run', () => {
   it.each([
     ['in what it stores', LAST_BYTE],
     ['in the length that its header says', HEADER],
-  ])('of any one block, damaged %s, is the keys of that block, and no more', async (_, byte) => {
+  ])('of any one block, damaged %s, is the keys of that block, and no more', { tags: 'thorough' }, async (_, byte) => {
     const layers = await layeredStore();
     const blocks = await blocksOf(layers.disk, layers.run);
     expect(blocks.length).toBeGreaterThan(6);
@@ -207,7 +207,7 @@ describe('the loss of a value file', () => {
   it.each([
     ['in what it stores', LAST_BYTE],
     ['in the length that its header says', HEADER],
-  ])('of any one value, damaged %s, is its key', async (_, byte) => {
+  ])('of any one value, damaged %s, is its key', { tags: 'thorough' }, async (_, byte) => {
     const layers = await layeredStore();
     const apart = [...layers.middle].filter(([, value]) => value !== undefined && value.length >= 200);
     expect(await blocksOf(layers.disk, layers.values)).toHaveLength(apart.length);

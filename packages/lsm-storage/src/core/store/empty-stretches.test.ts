@@ -115,7 +115,7 @@ describe('scans behind deletions', () => {
     await engine.close();
   });
 
-  it('take the first keys of many queues in turn, likewise', async () => {
+  it('take the first keys of many queues in turn, likewise', { tags: 'thorough' }, async () => {
     const engine = await openOn(new CrashableFileSystem());
     const queues = Array.from({ length: 40 }, (_, i) => `queue${10 + i}/`);
     const jobs = Array.from({ length: 200 }, (_, i) => 100 + i);

@@ -93,7 +93,7 @@ describe('a run, with real processes', () => {
     expect(readdirSync(data)).toEqual([]);
   });
 
-  it.runIf(canRun('wrk'))('measures HTTP (needs wrk)', async () => {
+  it.runIf(canRun('wrk'))('measures HTTP (needs wrk)', { tags: 'thorough' }, async () => {
     const asked = request(['http-get', 'http-put'], { engines: ['hono'] });
     const { samples, failures } = await runCampaign(asked, silent, new AbortController().signal);
     expect(failures).toEqual([]);
@@ -110,7 +110,9 @@ describe('a run, with real processes', () => {
     expect(samples).toMatchObject([{ engine: 'ceiling' }]);
   });
 
-  it('leaves its finished tables, but no process and no data, when it is interrupted', async () => {
+  it('leaves its finished tables, but no process and no data, when it is interrupted', {
+    tags: 'thorough',
+  }, async () => {
     const interrupted = new AbortController();
     const tables: number[] = [];
     const listener: CampaignListener = {

@@ -37,7 +37,9 @@ describe('a run, with real processes', () => {
     expect(readdirSync(parent)).toEqual([]);
   });
 
-  it('has only one engine work at a time, and leaves later rounds out when it is late', async () => {
+  it('has only one engine work at a time, and leaves later rounds out when it is late', {
+    tags: 'thorough',
+  }, async () => {
     const begun: number[] = [];
     const started = performance.now();
     const { samples, leftOut } = await runCampaign(

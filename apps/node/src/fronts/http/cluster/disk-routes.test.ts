@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { problemOf, send } from '../../../testing/raw-http.ts';
 import { TestCluster } from '../../../testing/test-cluster.ts';

@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { TestCluster } from '../../../testing/test-cluster.ts';
 

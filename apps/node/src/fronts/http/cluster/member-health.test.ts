@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { rmSync, writeFileSync } from 'node:fs';
 import type { HealthProblem, NodeStatus } from '@kv/cluster-node';
 import { expect, it } from 'vitest';

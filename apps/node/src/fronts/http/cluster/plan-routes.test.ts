@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { problemOf, type RawResponse, send } from '../../../testing/raw-http.ts';
 import { eventually, TestCluster } from '../../../testing/test-cluster.ts';

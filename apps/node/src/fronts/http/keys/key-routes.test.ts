@@ -221,7 +221,9 @@ describe('while a member is away', () => {
 
   const put = (path: string) => send({ port: small.ports[0] ?? 0, path: `${keys}/${path}`, method: 'PUT', body: 'x' });
 
-  it('a sloppy write counts another server, and names it, in the header, the status and the metrics', async () => {
+  it('a sloppy write counts another server, and names it, in the header, the status and the metrics', {
+    tags: 'thorough',
+  }, async () => {
     let kept = 0;
     for (let i = 0; i < 20; i += 1) {
       const response = await put(`sloppy-${i}?w=3`);
@@ -242,7 +244,7 @@ describe('while a member is away', () => {
     expect(metrics.body.toString()).toContain(`kv_hints_queued{owner="node-4"} ${kept}`);
   });
 
-  it('a strict one counts owners only', async () => {
+  it('a strict one counts owners only', { tags: 'thorough' }, async () => {
     const codes = new Set<unknown>();
     for (let i = 0; i < 20; i += 1) {
       const response = await put(`strict-${i}?w=3&sloppy=false&timeout=1000`);
