@@ -75,11 +75,20 @@ export function readAdmittedBody(
   return readBoundedBody(incoming, maxBytes, isDeclared ? undefined : onChunk);
 }
 
-/** Checks the sender's rights, and runs the handler that a frame with this message would get. @throws RequestError */
-export function ask<Reply extends Message>(entrance: Entrance, sender: Sender, message: Message): Promise<Reply> {
-  return new Promise((resolve, refuse) =>
-    entrance.serve(message, { ...sender, answer: (reply) => resolve(reply as Reply), refuse }),
-  );
+/**
+ * Checks the sender's rights, and runs the handler that a frame with this message would get.
+ * @param expected the types of reply that the route handles. Any other is a bug, and fails the request
+ * @throws RequestError
+ */
+export async function ask<Type extends MessageType>(
+  entrance: Entrance,
+  sender: Sender,
+  message: Message,
+  expected: readonly Type[],
+): Promise<Extract<Message, { readonly type: Type }>> {
+  const reply = await new Promise<Message>((answer, refuse) => entrance.serve(message, { answer, refuse, ...sender }));
+  if (!expected.some((type) => type === reply.type)) throw new Error(`${message.type} got the reply ${reply.type}`);
+  return reply as Extract<Message, { readonly type: Type }>;
 }
 
 export function senderOf(incoming: IncomingMessage, dependencies: EntranceDependencies, keyspace: string): Sender {

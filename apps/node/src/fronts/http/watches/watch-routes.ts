@@ -4,15 +4,7 @@ import type { Duplex } from 'node:stream';
 import type { HttpBindings } from '@hono/node-server';
 import { type Entrance, type Operation, RequestError, type WatchEntrance } from '@kv/cluster-node';
 import { formatVersion } from '@kv/quorum';
-import {
-  ChangesFollower,
-  type ChangesReply,
-  isNews,
-  type KeyState,
-  markOf,
-  type StateMark,
-  type WatchReply,
-} from '@kv/wire';
+import { ChangesFollower, isNews, type KeyState, markOf, type StateMark, type WatchReply } from '@kv/wire';
 import type { Hono } from 'hono';
 import { describeRoute } from 'hono-openapi';
 import type { Problem } from '../../../base/problem-details.ts';
@@ -106,7 +98,7 @@ function keyPolls(key: Uint8Array, encoding: Encoding, knownId: string | undefin
     const { watcher, sent: received } = reply;
     const asked = watcher === 0 ? { add: [key], waitMs: 0 } : { add: [], waitMs };
     const poll = { type: 'watch', watcher, sequence: 0, received, remove: [], ...asked } as const;
-    const { states, refused, stalled, ...next } = await ask<WatchReply>(entrance, sender, poll);
+    const { states, refused, stalled, ...next } = await ask(entrance, sender, poll, ['watch-reply']);
     reply = next;
     const [refusal] = refused;
     if (refusal !== undefined) throw new RequestError(refusal.code as RequestError['code'], refusal.message);
@@ -128,7 +120,7 @@ function changePolls(prefix: Uint8Array, encoding: Encoding, cursor: string | un
     // The first poll does not wait, so that the client gets the status line at once.
     const poll = follower.nextPoll(Date.now(), isFirst ? 0 : waitMs);
     isFirst = false;
-    const reply = await ask<ChangesReply>(entrance, sender, poll);
+    const reply = await ask(entrance, sender, poll, ['changes-reply']);
     const events: ServerEvent[] = [];
     let id = follower.cursorText;
     for (const state of reply.states) {
