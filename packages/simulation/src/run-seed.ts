@@ -35,11 +35,13 @@ export interface SeedResult {
 export async function runSeed(settings: SeedSettings): Promise<SeedResult> {
   const simulation = settings.scenario === 'unattended' ? new UnattendedRun(settings) : new Simulation(settings);
   const violations: Violation[] = [];
+  if (settings.stopsEarly === true) stopAtViolation(simulation);
   try {
     const copies = await simulation.run();
     violations.push(...simulation.violations, ...checkKeyspaces(simulation.histories, copies));
   } catch (error) {
-    violations.push(...simulation.violations, uncaught(error), ...checkKeyspaces(simulation.histories, []));
+    if (error instanceof EarlyStop) violations.push(...error.violations);
+    else violations.push(...simulation.violations, uncaught(error), ...checkKeyspaces(simulation.histories, []));
   }
   const { world, recorder, options, plan } = simulation;
   return {
@@ -58,6 +60,22 @@ export async function runSeed(settings: SeedSettings): Promise<SeedResult> {
     options,
     plan,
   };
+}
+
+class EarlyStop extends Error {
+  readonly violations: readonly Violation[];
+
+  constructor(violations: readonly Violation[]) {
+    super('the run has found a violation');
+    this.violations = violations;
+  }
+}
+
+/** Looks for violations every virtual second. That leaves the trace as it is. */
+function stopAtViolation(simulation: Simulation | UnattendedRun): void {
+  const violations = simulation instanceof Simulation ? simulation.witnessed : simulation.violations;
+  if (violations.length > 0) throw new EarlyStop(violations);
+  simulation.world.scheduler.after(1000, () => stopAtViolation(simulation));
 }
 
 function uncaught(error: unknown): Violation {

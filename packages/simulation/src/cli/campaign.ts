@@ -117,7 +117,7 @@ async function seekBugs(
         if (done === true) break;
         search.tried += 1;
         const seeds = search.tried;
-        const [first] = (await runner.run({ ...taskOf(args, seed), bug: name })).violations;
+        const [first] = (await runner.run({ ...taskOf(args, seed), bug: name, stopsEarly: true })).violations;
         const isFound = first !== undefined && (await isClean(seed, runner));
         // Another runner may have found it in an earlier seed meanwhile.
         if (isFound && seeds < (search.found.seeds ?? Number.POSITIVE_INFINITY))

@@ -8,4 +8,6 @@ export interface SeedTask {
   readonly without: readonly PlannedKind[];
   /** Name of a bug to plant. */
   readonly bug?: string;
+  /** See `SeedSettings`. */
+  readonly stopsEarly?: boolean;
 }

@@ -21,9 +21,9 @@ process.on('message', (task: SeedTask) => {
   });
 });
 
-async function run({ scenario, seed, without, bug }: SeedTask): Promise<void> {
+async function run({ scenario, seed, without, bug, stopsEarly }: SeedTask): Promise<void> {
   unhandled.length = 0;
-  const result = await runSeed({ scenario, seed, without: new Set(without), bug: plantedBug(bug) });
+  const result = await runSeed({ scenario, seed, without: new Set(without), bug: plantedBug(bug), stopsEarly });
   // Node reports the last unhandled rejections of the run only when its promise jobs are over.
   await setImmediate();
   const all: SeedResult = { ...result, violations: [...result.violations, ...unhandled] };

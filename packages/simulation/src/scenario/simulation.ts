@@ -48,6 +48,8 @@ export interface SeedSettings {
   readonly without?: ReadonlySet<PlannedKind> | undefined;
   /** A bug to plant into every node. */
   readonly bug?: PlantedBug | undefined;
+  /** Ends the run soon after the first violation that is certain before the end. The other checks are then left out. */
+  readonly stopsEarly?: boolean | undefined;
   /** Receives every line of the trace. */
   readonly onTrace?: ((line: string) => void) | undefined;
 }
@@ -182,13 +184,16 @@ export class Simulation {
     });
   }
 
+  /** The violations that are certain before the run has ended. */
+  get witnessed(): readonly Violation[] {
+    const observers = [this.#witnesses, this.#lockers, this.#renames];
+    return [...this.#violations, ...observers.flatMap((observer) => observer?.violations ?? [])];
+  }
+
   /** The violations found during the run. The checks of the history come on top. */
   get violations(): readonly Violation[] {
     return [
-      ...this.#violations,
-      ...this.#witnesses.violations,
-      ...(this.#lockers?.violations ?? []),
-      ...(this.#renames?.violations ?? []),
+      ...this.witnessed,
       ...(this.bank?.violations ?? []),
       ...(this.#watchers?.check(this.histories) ?? []),
       ...checkAvailability(this.#probes?.waits ?? []),
@@ -258,7 +263,9 @@ export class Simulation {
     for (const scanner of this.#scanners) scanner.stop();
     this.#lockers?.stop();
     this.#renames?.stop();
-    if (!scenarios[this.#settings.scenario].faults) this.#checkCalm();
+    const failed = recorder.counts.operations - recorder.counts.succeeded;
+    const isCalm = !scenarios[this.#settings.scenario].faults;
+    if (isCalm && failed > 0) this.#violated('calm', `${failed} operations failed without a fault`);
     return nemesis;
   }
 
@@ -301,10 +308,7 @@ export class Simulation {
       this.#violated('repaired-unread', `reads still found ${repaired} replicas that were behind`);
   }
 
-  /**
-   * Waits until no copies move. The moves of the last joiner begin only when the others know of it, so this checks
-   * again after a while.
-   */
+  /** Waits until no copies move, and checks again later: a joiner's moves begin only when the others know of it. */
   async #awaitRebalance(): Promise<void> {
     const membership = this.#membership;
     const isStill = (): boolean => membership === undefined || (membership.ended && this.#cluster.isStill);
@@ -372,11 +376,6 @@ export class Simulation {
     const purgedUpTo = nodes.every(({ isOut, isDamaged }) => !isOut && !isDamaged) ? this.#purgedUpTo : 0;
     this.#violations.push(...checkDisks(disks, purgedUpTo));
     return disks.flatMap(({ copies }) => copies);
-  }
-
-  #checkCalm(): void {
-    const { operations, succeeded } = this.recorder.counts;
-    if (succeeded < operations) this.#violated('calm', `${operations - succeeded} operations failed without a fault`);
   }
 
   /** Lets time pass until `done` returns true. If the limit comes first, the run ends with a violation. */
