@@ -13,56 +13,94 @@ const { plantedBugs, runSeed } = (await bundleSimulator()).library;
 /** Runs within which each planted bug must be found; most take a few. */
 const maxRuns = 150;
 
-/** With small clusters; those of the seeds before it take three times as long. */
-const firstSeed = 6;
+const isSoak = process.env['KV_SOAK'] !== undefined;
 
 /** `npm test` runs seeds that draw small clusters and little data. `npm run soak` adds these, which take several times as long. */
-const inSoak = <T>(...seeds: T[]): T[] => (process.env['KV_SOAK'] === undefined ? [] : seeds);
+const inSoak = <T>(...seeds: T[]): T[] => (isSoak ? seeds : []);
 
-/** The seed that last showed a bug, where earlier seeds did not. It only saves time: if it stops showing the bug, the search goes on. */
-const knownSeeds: Record<string, number> = {
-  'answers-from-stale-read': 56,
-  'commits-retries': 26,
-  'context-not-kept': 1207,
-  'deadline-says-rejected': 38,
-  'decides-on-stale-read': 9,
-  'erases-early': 9,
-  'expires-held-values': 38,
-  'forgets-departures': 4991,
-  'forgets-given-watermark': 9,
-  'forgets-promises': 52,
-  'forgets-seals': 29,
-  'forgets-removed': 13,
-  'heals-without-room': 6378,
-  'keeps-first-deadline': 634,
-  'merge-drops-siblings': 9,
-  'no-last-look': 16,
-  'no-repair-before-answer': 597,
-  'old-voters-decide': 15,
-  'purges-by-age': 678,
-  'reads-beside-intents': 9,
-  'refusal-is-absent': 77,
-  'removes-needed-owner': 160,
-  'removes-rack': 108,
-  'repairs-backwards': 26,
-  'skips-purged-deletions': 707,
-  'skips-trimmed-entries': 121,
-  'swallows-disk-full': 69,
-  'trusts-own-clock': 16,
-  'watch-reads-one-owner': 17,
-  'watch-reuses-read': 16,
-  'writes-over-intents': 17,
+/**
+ * For each bug, a short seed that is clean without it, and a check that fails with it. A change of the product may shift the run, so that
+ * the seed no longer shows the bug. The test then searches from that seed on, and prints the entry to put here.
+ */
+const knownSeeds: Record<string, readonly [seed: number, check: string]> = {
+  'accepts-anything': [135, 'acceptor-memory'],
+  'answers-before-taken': [2678, 'acceptor-memory'],
+  'answers-from-stale-read': [56, 'replica-memory'],
+  'answers-what-it-lost': [1138, 'replica-memory'],
+  'believes-one-acceptor': [135, 'linearizability'],
+  'commits-retries': [135, 'counting'],
+  'context-not-kept': [1207, 'replaced-for-good'],
+  'counts-ack-twice': [6, 'replica-memory'],
+  'counts-hint-twice': [6, 'replica-memory'],
+  'counts-refusals': [6, 'replica-memory'],
+  'deadline-says-rejected': [38, 'honest-outcomes'],
+  'decides-on-stale-read': [9, 'replica-memory'],
+  'drops-last-segment': [15, 'node-failed'],
+  'entry-after-record': [135, 'watch-complete'],
+  'erases-early': [9, 'replica-memory'],
+  'expires-held-values': [38, 'linearizability'],
+  'forgets-aborts': [17, 'counting'],
+  'forgets-commits': [135, 'counting'],
+  'forgets-departures': [4991, 'watch-complete'],
+  'forgets-given-promises': [6, 'acceptor-memory'],
+  'forgets-given-watermark': [9, 'watermark-memory'],
+  'forgets-hints-early': [6, 'kept-hints'],
+  'forgets-operations': [135, 'counting'],
+  'forgets-others': [6, 'node-failed'],
+  'forgets-promises': [52, 'acceptor-memory'],
+  'forgets-removed': [13, 'joins-again'],
+  'forgets-seals': [29, 'acceptor-memory'],
+  'giver-goes-on': [387, 'given-up'],
+  'heals-without-room': [6378, 'room-stays'],
+  'ignores-stamps': [6, 'clock-hears'],
+  'keeps-first-deadline': [634, 'replica-memory'],
+  'keeps-given-ranges': [135, 'copies-in-place'],
+  'last-arrival-wins': [6, 'replica-memory'],
+  'locks-by-unsure-clock': [21, 'one-holder'],
+  'merge-drops-siblings': [135, 'no-lost-sibling'],
+  'no-directory-sync': [15, 'node-failed'],
+  'no-last-look': [16, 'replica-memory'],
+  'no-repair-before-answer': [597, 'monotone-reads'],
+  'no-sync-before-ack': [15, 'node-failed'],
+  'no-sync-of-runs': [15, 'node-failed'],
+  'old-voters-decide': [15, 'one-topology'],
+  'one-voter-removes': [1230, 'healthy-stays'],
+  'overlooks-deletions': [177, 'absent-since'],
+  'positions-after-listing': [135, 'watch-complete'],
+  'purges-by-age': [678, 'convergence'],
+  'reads-beside-intents': [135, 'whole-changes'],
+  'reads-one-replica': [6, 'monotone-reads'],
+  'refusal-is-absent': [77, 'read-after-write'],
+  'removes-at-once': [7, 'healthy-stays'],
+  'removes-many': [1945, 'one-at-a-time'],
+  'removes-needed-owner': [160, 'majority-stays'],
+  'removes-rack': [108, 'rack-stays'],
+  'repairs-backwards': [26, 'repaired-unread'],
+  'serves-earlier-names': [24, 'present-names'],
+  'skips-purged-deletions': [707, 'watch-complete'],
+  'skips-trimmed-entries': [121, 'watch-complete'],
+  'starts-on-emptied-folder': [31, 'node-failed'],
+  'swallows-disk-full': [69, 'node-failed'],
+  'tree-forgets-replaced': [24, 'saved-trees'],
+  'trusts-own-clock': [16, 'time-to-live'],
+  'watch-reads-one-owner': [17, 'watch-order'],
+  'watch-reuses-read': [16, 'watch-complete'],
+  'watch-tells-accepted': [6, 'watch-committed'],
+  'watchers-read-apart': [135, 'watch-shared'],
+  'write-replaces-all': [135, 'no-lost-sibling'],
+  'writes-over-intents': [135, 'counting'],
 };
 
 /** One bug of each scenario shows that its checkers work. CI and the soak search for all of them. */
 const oneOfEachScenario = [
   'context-not-kept',
-  'counts-hint-twice',
+  'counts-ack-twice',
   'forgets-given-watermark',
   'forgets-operations',
-  'forgets-removed',
+  'heals-without-room',
   'no-sync-before-ack',
-  'watch-reuses-read',
+  'serves-earlier-names',
+  'watch-reads-one-owner',
   'watchers-read-apart',
   'writes-over-intents',
 ];
@@ -87,7 +125,7 @@ function runClean(scenario: ScenarioName, seed: number, asFor?: PlantedBug): Pro
 
 describe('runSeed', () => {
   it('finds no violation in the product', async () => {
-    for (const seed of [16, 81, ...inSoak(6, 7)]) {
+    for (const seed of [387, ...inSoak(6, 7, 16, 81)]) {
       const { violations, counts, virtualMs } = await runClean('mixed', seed);
       expect(violations, `seed ${seed}`).toEqual([]);
       expect(counts.operations).toBe(300);
@@ -99,10 +137,10 @@ describe('runSeed', () => {
     let ambushes = 0;
     for (const [seed, focus] of [
       [676, undefined],
-      [17, 'death'],
+      [387, 'death'],
       [445, 'damage'],
       [491, 'kills'],
-      ...inSoak<[number, Focus | undefined]>([7, undefined], [43, 'damage'], [16, 'kills']),
+      ...inSoak<[number, Focus | undefined]>([7, undefined], [17, 'death'], [43, 'damage'], [16, 'kills']),
     ] as const) {
       expect(new Simulation({ scenario: 'membership', seed }).focus).toBe(focus);
       const { violations, faults, availability } = await runClean('membership', seed);
@@ -132,10 +170,11 @@ describe('runSeed', () => {
   });
 
   it('repeats a run for the same seed, and differs for another', async () => {
+    // This seed has watchers, a bank and renames.
     const lines: string[][] = [[], []];
     const [first, again] = [
-      await runSeed({ scenario: 'mixed', seed: 17, onTrace: (line) => lines[0]!.push(line) }),
-      await runSeed({ scenario: 'mixed', seed: 17, onTrace: (line) => lines[1]!.push(line) }),
+      await runSeed({ scenario: 'mixed', seed: 135, onTrace: (line) => lines[0]!.push(line) }),
+      await runSeed({ scenario: 'mixed', seed: 135, onTrace: (line) => lines[1]!.push(line) }),
     ];
     expect(lines[1]!.find((line, index) => line !== lines[0]![index])).toBeUndefined();
     expect(again).toEqual(first);
@@ -146,7 +185,7 @@ describe('runSeed', () => {
         kind,
       ).toBe(true);
     }
-    expect((await runClean('mixed', 16)).hash).not.toBe(first.hash);
+    expect((await runClean('mixed', 387)).hash).not.toBe(first.hash);
   });
 
   it('lets every operation succeed without faults', async () => {
@@ -163,14 +202,30 @@ describe('runSeed', () => {
     expect(scenariosOf(searchedBugs)).toEqual(scenariosOf(plantedBugs));
   });
 
+  it('knows a seed for each planted bug', () => {
+    expect(Object.keys(knownSeeds).sort()).toEqual(plantedBugs.map(({ name }) => name));
+  });
+
   it.each(searchedBugs)('finds a node that $wrong', async (bug) => {
     const scenario = bug.within ?? 'eventual';
+    const [known, check] = knownSeeds[bug.name]!;
+    const failedChecks = async (seed: number) =>
+      (await runSeed({ scenario, seed, bug, stopsEarly: true })).violations.map((violation) => violation.check);
+    const expectClean = async (seed: number) =>
+      expect((await runClean(scenario, seed, bug)).violations, `seed ${seed} without the bug`).toEqual([]);
+    if ((await failedChecks(known)).includes(check)) return isSoak ? expectClean(known) : undefined;
+
+    // Only large clusters have locks. Those with three nodes are the quickest.
     const isSmall = ({ options: { cluster } }: Pick<Simulation, 'options'>): boolean =>
-      scenario === 'unattended' || (cluster.nodes <= 4 && cluster.partitions <= 16);
+      scenario === 'unattended' ||
+      (scenario === 'mixed' && cluster.nodes === 3) ||
+      (cluster.nodes <= 4 && cluster.partitions <= 16);
     let runs = 0;
-    for (const seed of promisingSeeds(bug.name, scenario, knownSeeds[bug.name] ?? firstSeed, isSmall)) {
-      if ((await runSeed({ scenario, seed, bug })).violations.length > 0) {
-        expect((await runClean(scenario, seed, bug)).violations, `seed ${seed} without the bug`).toEqual([]);
+    for (const seed of promisingSeeds(bug.name, scenario, known, isSmall)) {
+      const [found] = await failedChecks(seed);
+      if (found !== undefined) {
+        await expectClean(seed);
+        process.stderr.write(`knownSeeds is out of date: '${bug.name}': [${seed}, '${found}'],\n`);
         return;
       }
       runs += 1;
@@ -179,8 +234,15 @@ describe('runSeed', () => {
     expect.fail(`${bug.name} was not found in ${runs} runs`);
   });
 
+  it('stops a run at its first violation if it is told to', async () => {
+    const bug = plantedBugs.find(({ name }) => name === 'last-arrival-wins');
+    const { violations, virtualMs } = await runSeed({ scenario: 'eventual', seed: 6, bug, stopsEarly: true });
+    expect(violations[0]?.check).toBe('replica-memory');
+    expect(virtualMs).toBeLessThan(20_000);
+  });
+
   it('leaves out the faults that it is told to', async () => {
-    const seed = 16;
+    const seed = 387;
     expect((await runClean('mixed', seed)).faults.crash.fired).toBeGreaterThan(0);
     // An ambush may crash a node, too.
     const { faults } = await runSeed({ scenario: 'mixed', seed, without: new Set(['crash', 'ambush']) });

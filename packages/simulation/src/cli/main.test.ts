@@ -22,7 +22,7 @@ function simulate(...args: string[]): Promise<Ended> {
 }
 
 /** A small cluster with one keyspace: each run of it takes a second. */
-const quick = ['--scenario', 'eventual', '--seed', '17', '--count', '1'];
+const quick = ['--scenario', 'eventual', '--seed', '387', '--count', '1'];
 
 describe('npm run simulate', () => {
   it('prints a report as one line of JSON and exits with 0 when every promise held', async () => {
@@ -39,7 +39,7 @@ describe('npm run simulate', () => {
     const faultless = ['--without', plannedKinds.join(',')];
     const { code, output } = await simulate(...quick, ...faultless, '--bug', 'last-arrival-wins');
     expect(code).toBe(1);
-    expect(output).toContain('replay with: npm run simulate -- --scenario eventual --seed 17 --count 1');
+    expect(output).toContain('replay with: npm run simulate -- --scenario eventual --seed 387 --count 1');
   });
 
   it('exits with 2 and says how it is used when it was asked wrongly', async () => {

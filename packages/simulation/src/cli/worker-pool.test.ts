@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { bundleSimulator } from './testing/bundle.ts';
 
 const { Worker } = (await bundleSimulator()).workerPool;
-const task = { scenario: 'eventual', seed: 17, without: [] } as const;
+const task = { scenario: 'eventual', seed: 387, without: [] } as const;
 
 describe('Worker', () => {
   const execArgv = process.execArgv;
