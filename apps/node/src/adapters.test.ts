@@ -18,7 +18,7 @@ const { Keyv: Keyv6 } = createRequire(import.meta.url)('keyv-6') as { Keyv: type
 let cluster: TestCluster;
 let kv: KvClient;
 beforeAll(async () => {
-  cluster = await TestCluster.start({ partitions: 8 });
+  cluster = await TestCluster.start();
   kv = await connect({ nodes: cluster.ports.map((port) => `127.0.0.1:${port}`) });
 });
 afterAll(async () => {
@@ -28,7 +28,7 @@ afterAll(async () => {
 
 const store = (): KeyvStoreAdapter => new KeyvKv(kv.keyspace());
 
-describe('Keyv 5', () => {
+describe('Keyv 5', { tags: 'thorough' }, () => {
   keyvTestSuite(vitest, Keyv, store);
   keyvIteratorTests(vitest, Keyv, store);
 });

@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { type Conditions, connect, type Keyspace, type KvClient, type KvError } from '@kv/client-sdk';

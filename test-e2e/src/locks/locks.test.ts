@@ -1,4 +1,5 @@
 /** Processes count through a fence while they hold a lock. Holders are paused and killed between their read and their write, and so are nodes. */
+// @module-tag thorough
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { connect } from '@kv/client-sdk';
@@ -54,9 +55,7 @@ class FencedCounter {
   }
 }
 
-it('lets no two holders pass the fence, while holders are paused and killed and nodes are killed', {
-  tags: 'thorough',
-}, async () => {
+it('lets no two holders pass the fence, while holders are paused and killed and nodes are killed', async () => {
   const counter = new FencedCounter();
   for (let number = 0; number < 3; number += 1) {
     const holder = spawn(process.execPath, ['--input-type=module', '--eval', holderProgram, running.connection], {

@@ -2,6 +2,7 @@
  * What users install, as they install it: the package `kv`, the client alone, and the libraries, which are
  * type-checked under both kinds of module resolution, imported, and used against a running cluster.
  */
+// @module-tag thorough
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -12,15 +13,12 @@ import { build } from 'vite';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { workspace } from '../bundled-command.ts';
 import { type RunningCluster, startCluster } from '../running-cluster.ts';
-import { isSoak, isThorough } from '../soak.ts';
+import { isSoak } from '../soak.ts';
 import { makeTemporaryFolder, type TemporaryFolder } from '../temporary-folder.ts';
 import { embeddedJestTest, embeddedNodeTest } from './embedded-tests.ts';
 import { PackedPackages } from './packed-packages.ts';
 
 const run = promisify(execFile);
-
-/** From git, npm first installs all development tools in a clone, and then packs the same tarball. CI and `npm run soak` do that. */
-const source = isThorough ? 'git' : 'its tarball';
 
 const application = (client: string): string => `
 import { connect } from '${client}';
@@ -139,9 +137,8 @@ beforeAll(async () => {
     small.includes(name) ? 'dist/small' : bundled.includes(name) ? 'dist' : 'packages';
   const folders = libraries.map((name) => `./${parentOf(name)}/${name}`);
   packed = await PackedPackages.pack(folder.path, folders);
-  installedKv = packed.install('kv', [
-    source === 'git' ? `git+${pathToFileURL(workspace).href}` : packed.tarballOf('kv'),
-  ]);
+  // npm installs all development tools in a clone, and then packs the tarball that a release has.
+  installedKv = packed.install('kv', [`git+${pathToFileURL(workspace).href}`]);
   installedKv.catch(() => undefined);
 }, 900_000);
 
@@ -166,7 +163,7 @@ it('the client is one package without compiled parts', { timeout: 120_000 }, asy
   expect(stdout.trim()).toBe('applied 36');
 });
 
-describe('the libraries', { tags: 'thorough' }, () => {
+describe('the libraries', () => {
   let home: string;
 
   beforeAll(async () => {
@@ -238,7 +235,7 @@ describe('the libraries', { tags: 'thorough' }, () => {
   });
 });
 
-it(`kv from ${source} runs the first program of the README as it is printed`, { timeout: 900_000 }, async () => {
+it('kv from git runs the first program of the README as it is printed', { timeout: 900_000 }, async () => {
   const home = await installedKv;
   const [, program = ''] = /^```js\n([\s\S]*?)^```$/m.exec(await readFile(join(workspace, 'README.md'), 'utf8')) ?? [];
   await writeFile(join(home, 'app.mjs'), program);
@@ -246,14 +243,14 @@ it(`kv from ${source} runs the first program of the README as it is printed`, { 
   expect(stdout).toBe("{ name: 'Ada', age: 36 }\n");
 });
 
-it(`kv from ${source} has no file that fails when a command loads it`, { timeout: 900_000 }, async () => {
+it('kv from git has no file that fails when a command loads it', { timeout: 900_000 }, async () => {
   const home = await installedKv;
   await writeFile(join(home, 'parse.mjs'), parsingProgram);
   const { stdout } = await run(process.execPath, ['--experimental-vm-modules', 'parse.mjs'], { cwd: home });
   expect(stdout).toBe('');
 });
 
-it(`kv from ${source} starts a cluster and has the client`, { timeout: 900_000 }, async () => {
+it('kv from git starts a cluster and has the client', { timeout: 900_000 }, async () => {
   const home = await installedKv;
   await writeFile(join(home, 'application.js'), application('kv'));
   const [port = 0] = await findFreePorts(3);

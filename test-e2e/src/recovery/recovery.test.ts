@@ -1,4 +1,5 @@
 /** Real processes that are killed, come back, or must not come back. */
+// @module-tag thorough
 import { cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { connect } from '@kv/client-sdk';

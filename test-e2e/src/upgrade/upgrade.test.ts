@@ -1,4 +1,5 @@
 /** Nodes of an earlier release become nodes of this one, one after the other, while clients of both releases work. */
+// @module-tag thorough
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { rename, symlink } from 'node:fs/promises';
@@ -8,7 +9,6 @@ import { connect, type KvClient } from '@kv/client-sdk';
 import { LocalCluster } from '@kv/local-cluster';
 import { expect, it } from 'vitest';
 import { kvScript, workspace } from '../bundled-command.ts';
-import { isThorough } from '../soak.ts';
 import { nameWhenCopied } from '../stored-data/write-backup-sample.ts';
 import { makeTemporaryFolder } from '../temporary-folder.ts';
 import { kinds, Load } from './load.ts';
@@ -32,15 +32,7 @@ const upgrades = [
   { earlier: '0.2.0', backup: 'present' },
 ] as const;
 
-/** The latest release, without the restores. */
-const shortUpgrades = [{ earlier: '0.3.0', backup: 'none' }] as const;
-
-interface Upgrade {
-  readonly earlier: keyof typeof refusals;
-  readonly backup: 'earlier' | 'present' | 'none';
-}
-
-it.for<Upgrade>(isThorough ? upgrades : shortUpgrades)(
+it.for(upgrades)(
   'upgrades $earlier under load (backup command: $backup), and no call fails',
   { timeout: 300_000 },
   async ({ earlier, backup }) => {

@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { existsSync } from 'node:fs';
 import { builtinModules } from 'node:module';
 import { join } from 'node:path';

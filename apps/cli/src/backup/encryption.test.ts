@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -77,7 +78,7 @@ it('a missing or wrong key is refused before anything is restored, and no messag
   expect(statSync(right.file).mode & 0o777).toBe(0o600);
 });
 
-it('each of several keys restores, also a post-quantum one', { tags: 'thorough' }, async () => {
+it('each of several keys restores, also a post-quantum one', async () => {
   const [first, hybrid] = [await makeKey('first'), await generateHybridIdentity()];
   writeFileSync(join(keys, 'second'), hybrid);
   await backUp('--encrypt-to', first.publicKey, '--encrypt-to', await identityToRecipient(hybrid));
@@ -85,7 +86,7 @@ it('each of several keys restores, also a post-quantum one', { tags: 'thorough' 
     expect(await restoreFrom('--key-file', join(keys, name))).toContain('is restored');
 });
 
-it('backups share files and replace each other only if they have the same keys', { tags: 'thorough' }, async () => {
+it('backups share files and replace each other only if they have the same keys', async () => {
   const [old, current] = [await makeKey('old'), await makeKey('current')];
   await backUp('--name', 'plain');
   expect(await backUp('--name', 'a', '--encrypt-to', old.publicKey)).toMatch(/ (\d+) files, \1 of them new/);
@@ -101,9 +102,7 @@ it('backups share files and replace each other only if they have the same keys',
   expect(storedFiles().filter((path) => path.includes('/files/') && !path.includes('-age'))).toEqual([]);
 });
 
-it('the writer finds a flipped bit without the private key, and a restore uses the other copies', {
-  tags: 'thorough',
-}, async () => {
+it('the writer finds a flipped bit without the private key, and a restore uses the other copies', async () => {
   const { file, publicKey } = await makeKey('key');
   await source.kv.keyspace('default').set('key', 'value', { w: 3 });
   await backUp('--name', 'first', '--encrypt-to', publicKey);

@@ -1,4 +1,5 @@
 /** Founding with the folders that `kv join` writes, over real sockets. */
+// @module-tag thorough
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

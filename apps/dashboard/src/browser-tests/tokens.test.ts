@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { send, TestCertificates, TestCluster } from '@kv/node/testing';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';

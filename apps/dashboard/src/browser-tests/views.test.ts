@@ -74,7 +74,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
     });
   });
 
-  describe('Keys', () => {
+  describe('Keys', { tags: 'thorough' }, () => {
     it('lists a prefix in order, page by page, and opens a key by keyboard', async () => {
       const keys = Array.from({ length: 120 }, (_, at) => `item:${100 + at}`);
       const operations = keys.map((key) => ({ type: 'put', key, value: { text: `I am ${key}` } }));
@@ -241,7 +241,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
     });
   });
 
-  describe('another web page', () => {
+  describe('another web page', { tags: 'thorough' }, () => {
     const starterOf = async () =>
       /name="kv-starter" content="(.+?)"/.exec(await (await fetch(cluster.dashboard)).text())![1]!;
     const stateOf = async (starter: string) =>
@@ -298,7 +298,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
     });
   });
 
-  describe('50 members and a million keys', () => {
+  describe('50 members and a million keys', { tags: 'thorough' }, () => {
     it('need few elements and few requests', async () => {
       const { page: large } = await openPage(browser);
       const asked = await mockLargeCluster(large);
@@ -318,7 +318,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
     });
   });
 
-  describe('Try it', () => {
+  describe('Try it', { tags: 'thorough' }, () => {
     it('works through a forwarded port, and does not offer to kill the node behind it', async () => {
       const tunnel = createTcpServer((socket) => {
         pipeline(socket, connect(Number(new URL(cluster.origin).port), '127.0.0.1'), socket, () => undefined);
@@ -364,7 +364,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await shows('All hints are handed over');
     });
 
-    it('hangs a disk, and shows its node step back and return', { tags: 'thorough' }, async () => {
+    it('hangs a disk, and shows its node step back and return', async () => {
       await button('Hang disk node-3').click();
       await shows('node-3: its disk does not answer a sync');
       await shows('node-3 has stepped back.');
@@ -383,7 +383,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await button('Kill node-4').waitFor();
     }
 
-    it('adds a node, shows its move on the ring, and cancels the move', { tags: 'thorough' }, async () => {
+    it('adds a node, shows its move on the ring, and cancels the move', async () => {
       await addNode();
       await open('ring');
       await region('Copies')
@@ -395,7 +395,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       await region('Copies').getByText('node-4').waitFor({ state: 'detached' });
     });
 
-    it('resumes and pauses a move, and removes the node', { tags: 'thorough' }, async () => {
+    it('resumes and pauses a move, and removes the node', async () => {
       await open('try-it');
       await button('Kill node-3').waitFor();
       await page.getByRole('listitem', { name: 'node-4' }).waitFor({ state: 'detached' });

@@ -12,8 +12,6 @@ import { clusterId, type TestCertificates } from './test-certificates.ts';
 export interface TestClusterOptions {
   readonly nodes?: number;
   readonly replicas?: number;
-  /** Default: 64. A scan asks for each partition, so fewer partitions make it cheaper. */
-  readonly partitions?: number;
   /** MiB. Default 64. */
   readonly requestBudget?: number;
   readonly connectionsPerAddress?: number;
@@ -63,7 +61,7 @@ export class TestCluster {
     const addresses = ports.map((port) => `127.0.0.1:${port}`);
     this.topology = {
       clusterId,
-      partitions: options.partitions ?? 64,
+      partitions: 64,
       members: addresses.map((address, index) => ({
         ...{ id: memberId(index), name: `node-${index + 1}`, address },
         ...(options.dataCentres && { dataCentre: options.dataCentres[index] }),

@@ -1,4 +1,5 @@
 /** Members that start at another address are found again. In these clusters a frame reaches a member only at its present address. */
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { decodeFrame, encodeFrame, type GossipState } from '@kv/wire';
 import { afterEach, describe, expect, it } from 'vitest';

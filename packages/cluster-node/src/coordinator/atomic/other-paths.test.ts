@@ -2,6 +2,7 @@
  * The paths to a register that bypass the protocol. Each test forces the interleaving that needs a rule, and runs it again
  * with a planted bug that leaves the rule out. So it cannot pass without reaching that interleaving.
  */
+// @module-tag thorough
 import { CrashableFileSystem, MemoryManifest } from '@kv/lsm-storage/contract';
 import { type Decide, inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
 import { zeroStamp } from '@kv/quorum';

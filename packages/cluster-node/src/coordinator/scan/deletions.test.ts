@@ -1,3 +1,4 @@
+// @module-tag thorough
 import { setImmediate } from 'node:timers/promises';
 import { hashKey } from '@kv/anti-entropy';
 import { decodeFrame, encodeDataKey, features, type Message } from '@kv/wire';

@@ -132,7 +132,9 @@ describe('anti-entropy', () => {
     expect(a.node!.status().repairDebt!.ageMs).toBeLessThan(5000);
   });
 
-  it('has no debt to the place of a removed member, however long it takes to fill it', async () => {
+  it('has no debt to the place of a removed member, however long it takes to fill it', {
+    tags: 'thorough',
+  }, async () => {
     const [a, b, c, d] = (await start({ members: 4 })) as [TestMember, TestMember, TestMember, TestMember];
     await cluster.kill(d);
     await cluster.elapse(20_000);
@@ -149,7 +151,7 @@ describe('anti-entropy', () => {
     expect(debt.ageMs).toBeLessThan(10_000);
   });
 
-  it('keeps its debt over a restart, and adds the time that it was away', async () => {
+  it('keeps its debt over a restart, and adds the time that it was away', { tags: 'thorough' }, async () => {
     const [a, b, c] = (await start()) as [TestMember, TestMember, TestMember];
     await cluster.elapse(12_000);
     for (const other of [a, b]) cluster.cut(other, c);
@@ -185,19 +187,23 @@ describe('anti-entropy', () => {
   it.each([
     ['was compared with them', true, 8000],
     ['was alone for a minute, for they may be down for good', false, 60_000],
-  ])('has not caught up after a restart without the other owners before it %s', async (_, isHealed, ms) => {
-    const [a, b, c] = (await start()) as [TestMember, TestMember, TestMember];
-    await cluster.elapse(12_000);
-    await a.node!.close();
-    await cluster.elapse(12_000);
-    for (const other of [b, c]) cluster.cut(a, other);
-    (await cluster.open(a, { options: { ...options, confirmationMs: 0 } })).start();
-    await cluster.elapse(500);
-    expect(a.node!.status()).toMatchObject({ ready: true, caughtUp: false });
-    if (isHealed) cluster.heal();
-    await cluster.elapse(ms);
-    expect(a.node!.status().caughtUp).toBe(true);
-  });
+  ])(
+    'has not caught up after a restart without the other owners before it %s',
+    { tags: 'thorough' },
+    async (_, isHealed, ms) => {
+      const [a, b, c] = (await start()) as [TestMember, TestMember, TestMember];
+      await cluster.elapse(12_000);
+      await a.node!.close();
+      await cluster.elapse(12_000);
+      for (const other of [b, c]) cluster.cut(a, other);
+      (await cluster.open(a, { options: { ...options, confirmationMs: 0 } })).start();
+      await cluster.elapse(500);
+      expect(a.node!.status()).toMatchObject({ ready: true, caughtUp: false });
+      if (isHealed) cluster.heal();
+      await cluster.elapse(ms);
+      expect(a.node!.status().caughtUp).toBe(true);
+    },
+  );
 
   it('compares nothing where there is nobody to compare with', async () => {
     const [a] = (await start({ members: 1 })) as [TestMember];

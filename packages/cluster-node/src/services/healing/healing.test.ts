@@ -299,7 +299,7 @@ describe('an acceptor with a corrupt disk', () => {
 describe('a strong key that two of three owners lost', () => {
   const keyspaces = [{ name: 'strong', replicas: 3, mode: 'strong' as const }];
 
-  it('is refused and logged, because the chosen value is unknown', async () => {
+  it('is refused and logged, because the chosen value is unknown', { tags: 'thorough' }, async () => {
     const [a, b, c] = (await start({ keyspaces })) as [TestMember, TestMember, TestMember];
     for (const name of names) await cluster.change(a, name, name.repeat(100));
     for (const member of [b, c]) {

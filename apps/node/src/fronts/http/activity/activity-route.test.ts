@@ -1,3 +1,4 @@
+// @module-tag thorough
 import type { ClusterActivity } from '@kv/admin-client';
 import { connect } from '@kv/client-sdk';
 import { afterAll, beforeAll, expect, it } from 'vitest';

@@ -212,7 +212,7 @@ interface BatchOutcome {
   readonly problem?: { readonly code: string };
 }
 
-describe('while a member is away', () => {
+describe('while a member is away', { tags: 'thorough' }, () => {
   let small: TestCluster;
   beforeAll(async () => {
     small = await TestCluster.start({ nodes: 3, replicas: 3, absent: 1 });
@@ -221,9 +221,7 @@ describe('while a member is away', () => {
 
   const put = (path: string) => send({ port: small.ports[0] ?? 0, path: `${keys}/${path}`, method: 'PUT', body: 'x' });
 
-  it('a sloppy write counts another server, and names it, in the header, the status and the metrics', {
-    tags: 'thorough',
-  }, async () => {
+  it('a sloppy write counts another server, and names it, in the header, the status and the metrics', async () => {
     let kept = 0;
     for (let i = 0; i < 20; i += 1) {
       const response = await put(`sloppy-${i}?w=3`);
@@ -244,7 +242,7 @@ describe('while a member is away', () => {
     expect(metrics.body.toString()).toContain(`kv_hints_queued{owner="node-4"} ${kept}`);
   });
 
-  it('a strict one counts owners only', { tags: 'thorough' }, async () => {
+  it('a strict write counts owners only', async () => {
     const codes = new Set<unknown>();
     for (let i = 0; i < 20; i += 1) {
       const response = await put(`strict-${i}?w=3&sloppy=false&timeout=1000`);
@@ -254,7 +252,7 @@ describe('while a member is away', () => {
     expect(codes).toEqual(new Set([204, 'TOO_FEW_REPLICAS']));
   });
 
-  it('nor does one in a batch that says so', async () => {
+  it('each write of a batch is sloppy or strict, as it says', async () => {
     const keysOf = Array.from({ length: 20 }, (_, i) => `batch-${i}`);
     const codesOf = async (sloppy: boolean): Promise<Set<unknown>> => {
       const operations = keysOf.map((key) => ({ type: 'put', key, value: { json: 1 }, w: 3, sloppy }));
