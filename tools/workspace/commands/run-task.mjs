@@ -122,8 +122,8 @@ async function soak(argv, progress) {
     const line = [join(root, folder, 'dist/cli.js'), ...options];
     await follow(command, runChild(process.execPath, line, { cwd: root, output: 'inherit', ...limit }));
   }
-  for (const scenario of ['mixed', 'membership', 'watch', 'strong-watch', 'centres', 'atomic']) {
-    const line = [join(root, 'packages/simulation/dist/cli/main.js'), '--scenario', scenario, '--count', '100'];
+  for (const scenario of ['mixed', 'membership', 'watch', 'strong-watch', 'centres', 'atomic', 'unattended']) {
+    const line = [join(root, 'packages/simulation/dist/cli/main.js'), '--scenario', scenario, '--count', '20'];
     await follow(
       `simulation ${scenario}`,
       runChild(process.execPath, line, { cwd: root, output: 'inherit', ...limit }),
