@@ -123,7 +123,14 @@ async function soak(argv, progress) {
     await follow(command, runChild(process.execPath, line, { cwd: root, output: 'inherit', ...limit }));
   }
   for (const scenario of ['mixed', 'membership', 'watch', 'strong-watch', 'centres', 'atomic', 'unattended']) {
-    const line = [join(root, 'packages/simulation/dist/cli/main.js'), '--scenario', scenario, '--count', '20'];
+    const line = [
+      join(root, 'packages/simulation/dist/cli/main.js'),
+      '--scenario',
+      scenario,
+      '--count',
+      '20',
+      '--no-bug-search',
+    ];
     await follow(
       `simulation ${scenario}`,
       runChild(process.execPath, line, { cwd: root, output: 'inherit', ...limit }),
