@@ -76,12 +76,15 @@ describe('GET …/changes', () => {
     await stream.close();
     await send('PUT', 'users/keys/u2', '2');
     const resumed = await open(2, 'users/changes?prefix=u', stream.lastId);
-    for (let event = await resumed.next(); event?.['key'] !== 'u2'; event = await resumed.next()) {
-      expect(event).toMatchObject({ type: 'delete', key: 'u1' });
-    }
+    // The resumed stream may repeat the deletion, before or after the change of another key.
+    const nextNew = async () => {
+      const event = await resumed.next();
+      return event?.['type'] === 'delete' && event['key'] === 'u1' ? nextNew() : event;
+    };
+    expect(await nextNew()).toMatchObject({ type: 'set', key: 'u2' });
     expect(await codeOf(`users/changes?prefix=x&cursor=${resumed.lastId}`)).toEqual([400, 'INVALID_CURSOR']);
     await send('PATCH', 'users', '{"changesKeptMs":null}');
-    expect(await resumed.next()).toMatchObject({ type: 'error', code: 'CHANGES_NOT_KEPT' });
+    expect(await nextNew()).toMatchObject({ type: 'error', code: 'CHANGES_NOT_KEPT' });
   });
 
   it('reports expiry as a deletion, and after a cursor as a reset', async () => {
