@@ -77,7 +77,7 @@ describe('GET …/changes', () => {
     await send('PUT', 'users/keys/u2', '2');
     const resumed = await open(2, 'users/changes?prefix=u', stream.lastId);
     // The resumed stream may repeat the deletion, before or after the change of another key.
-    const nextNew = async () => {
+    const nextNew = async (): Promise<unknown> => {
       const event = await resumed.next();
       return event?.['type'] === 'delete' && event['key'] === 'u1' ? nextNew() : event;
     };
