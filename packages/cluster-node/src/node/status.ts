@@ -63,7 +63,7 @@ export interface NodeStatus {
   readonly lostRanges: number;
   /** How far this member has verified its files. Absent in the status of an earlier release. */
   readonly scrub?: ScrubStatus;
-  /** The names of the members whose disks lack room for the copies that are moving to them. Absent if there are none. */
+  /** The names of the members that lack room for their incoming copies. Absent if every member has room. */
   readonly waitingForRoom?: readonly string[];
   /** For each owner: the hints stored here, and those replayed or dropped since this member started. */
   readonly hints: readonly HintStatus[];

@@ -140,7 +140,7 @@ class Side implements AsyncDisposable {
     for (const node of this.#cluster.nodes) node.kill(signal);
   }
 
-  /** What each node has scrubbed since its start. */
+  /** Returns the bytes that each node has scrubbed since its start. */
   scrubbedBytes(): Promise<number[]> {
     return Promise.all(
       this.#cluster.nodes.map(async ({ address }) => {

@@ -113,7 +113,7 @@ export class Handshake {
     return known === undefined ? ifUnknown : (known & feature) === feature;
   }
 
-  /** Returns the members that lack a feature. If there are none, all may use it. The arguments are as in {@link knowsFeature}. */
+  /** Returns the members that lack a feature. An empty list allows the feature. See {@link knowsFeature} for the arguments. */
   membersWithout(members: readonly TopologyMember[], feature: number, ifUnknown: boolean): TopologyMember[] {
     return members.filter(({ id }) => !this.knowsFeature(id, feature, ifUnknown));
   }

@@ -1,4 +1,4 @@
-/** What the handler of a client's request gets besides the message, and the options that it derives from both. */
+/** The context of a client's request, and the options that a handler derives from that context and the message. */
 import { type ConflictRule, type Message, unpackQuorum } from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';

@@ -77,7 +77,7 @@ export class Room implements Service {
     return this.#lacking.has(member);
   }
 
-  /** The members that have paused incoming copies, and the reason in words. `undefined` if there are none. */
+  /** The members that have paused incoming copies, and the reason in words. `undefined` if no member has paused. */
   waiting(): { readonly names: readonly string[]; readonly because: string } | undefined {
     const { members, elastic } = this.#parts.topology().state;
     const waiting = members.flatMap(({ id, name }) => {
