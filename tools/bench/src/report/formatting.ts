@@ -43,3 +43,14 @@ export function alignColumns(lines: readonly (readonly string[])[], leftColumns:
       .trimEnd(),
   );
 }
+
+/** The first column is aligned to the left, and the others to the right. */
+export function markdownTable(head: readonly string[], rows: readonly (readonly string[])[]): string[] {
+  const widths = head.map((name, column) =>
+    Math.max(3, ...[head, ...rows].map((row) => row[column]?.length ?? 0), name.length),
+  );
+  const line = (cells: readonly string[]): string =>
+    `| ${cells.map((cell, column) => (column === 0 ? cell.padEnd(widths[column] ?? 0) : cell.padStart(widths[column] ?? 0))).join(' | ')} |`;
+  const rule = widths.map((width, column) => (column === 0 ? '-'.repeat(width) : `${'-'.repeat(width - 1)}:`));
+  return [line(head), line(rule), ...rows.map(line)];
+}

@@ -4,6 +4,7 @@ import type { EngineName } from '../engines.ts';
 import type { Sample } from '../run/campaign.ts';
 import { makeReport } from './cluster-report.ts';
 import { targets } from './cluster-targets.ts';
+import { makeClusterTable } from './figures-table.ts';
 import { describeTable } from './print-report.ts';
 
 function sample(workload: string, engine: EngineName, opsPerSecond: number, round = 1): Sample {
@@ -28,7 +29,7 @@ const run = { quick: false, startedAt: '2026-01-02T03:04', seconds: 1, platform,
 const facts = { ...run, memoryBudgetMib: 256, missing: [], skipped: [] };
 
 describe('a report', () => {
-  it('has medians, ratios and what they mean for the figures to reach', () => {
+  it('has medians and ratios, and judges the targets by them', () => {
     const samples = [
       ...[500, 100, 600].map((speed, round) => sample('put', 'ours', speed, round)),
       ...[1000, 1000, 1000].map((speed, round) => sample('put', 'ceiling', speed, round)),
@@ -42,7 +43,18 @@ describe('a report', () => {
     expect(report.targets).toMatchObject([{ workload: 'put', against: 'ceiling', measured: 0.5, reached: 'must' }]);
   });
 
-  it('draws nothing from a row in which the ceiling was slower than ours', () => {
+  it('becomes a table with each peer beside our row of the same workload', () => {
+    const samples = [sample('put', 'ours', 500), sample('get-one', 'ours', 2000), sample('get-one', 'etcd', 1000)];
+    const lines = makeClusterTable(makeReport(facts, { samples, failures: [] })).split('\n');
+    expect(lines.slice(2, 6).map((line) => line.replace(/ +/g, ' ').replace(/-+/g, '-'))).toEqual([
+      '| workload | values | ours | etcd | our p99 | our processor time |',
+      '| - | -: | -: | -: | -: | -: |',
+      '| `put` | 100 B | 500 | | 2 ms | |',
+      '| `get-one` | 100 B | 2,000 | 1,000 | 500 µs | |',
+    ]);
+  });
+
+  it('judges no target by a row in which the ceiling was slower than ours', () => {
     const samples = [sample('put', 'ours', 200), sample('put', 'ceiling', 100)];
     const report = makeReport(facts, { samples, failures: [] });
     expect(report.ratios).toMatchObject([{ ratio: 2, void: true }]);

@@ -4,7 +4,7 @@ import type { Sample } from '../run/campaign.ts';
 import { alignColumns, formatDuration, formatNumber, formatSize } from '../../report/formatting.ts';
 import { plotRatios } from './plot-ratios.ts';
 import { computeRatios } from '../../report/ratios.ts';
-import { makeReadmeTable } from './readme-table.ts';
+import { makeStorageTable } from './figures-table.ts';
 import { makeRows } from './rows.ts';
 import { makeReport } from './storage-report.ts';
 import { judgeStorage, targets } from './storage-targets.ts';
@@ -163,7 +163,7 @@ describe('the table of the README', () => {
     const facts = { quick: false, startedAt: '2026-01-02T03:04', seconds: 1, refused: [] };
     const versions = { ours: '0.1.0', lmdb: '3.4.5' };
     const about = { ...facts, versions, platform: { ...platform, fileSystem, ceiling } };
-    const table = makeReadmeTable(makeReport(about, { samples, leftOut: 0, failures: [] })).split('\n');
+    const table = makeStorageTable(makeReport(about, { samples, leftOut: 0, failures: [] })).split('\n');
     expect(table).toContain('| get-hot  |   1 kB | 1,230 | 1,230 |');
     expect(table).toContain('| seek     |   1 kB | 1,230 |       |');
     expect(table.slice(-2)).toEqual([

@@ -1,11 +1,11 @@
-/** The report as a Markdown table for a README. */
+/** The report as a Markdown table for the manual. */
 import { type EngineName, engineNames } from '../engines/bench-engine.ts';
-import { formatNumber, formatSize } from '../../report/formatting.ts';
+import { formatNumber, formatSize, markdownTable } from '../../report/formatting.ts';
 import { describeMachine } from '../../report/describe.ts';
 import type { StorageReport } from './storage-report.ts';
 
 /** Operations per second by workload and size of values, engines side by side, and the options of each. */
-export function makeReadmeTable(report: StorageReport): string {
+export function makeStorageTable(report: StorageReport): string {
   const engines = engineNames.filter((name) => report.rows.some((row) => row.engine === name));
   const speed = report.rows.filter((row) => row.figure === undefined);
   const keys = [...new Set(speed.map((row) => `${row.workload} ${row.valueBytes}`))];
@@ -39,15 +39,4 @@ function describeEngine({ rows, versions }: StorageReport, engine: EngineName): 
   });
   const options = chosen.map((row) => `\`${row.workload}\` ${row.options}`);
   return `${engine} ${versions[engine] ?? ''} at ${formatSize(largest)}: ${options.join(' · ')}`;
-}
-
-/** Padded as the formatter pads it: text to the left, the rest to the right. */
-function markdownTable(head: readonly string[], rows: readonly (readonly string[])[]): string[] {
-  const widths = head.map((name, column) =>
-    Math.max(3, ...[head, ...rows].map((row) => row[column]?.length ?? 0), name.length),
-  );
-  const line = (cells: readonly string[]): string =>
-    `| ${cells.map((cell, column) => (column === 0 ? cell.padEnd(widths[column] ?? 0) : cell.padStart(widths[column] ?? 0))).join(' | ')} |`;
-  const rule = widths.map((width, column) => (column === 0 ? '-'.repeat(width) : `${'-'.repeat(width - 1)}:`));
-  return [line(head), line(rule), ...rows.map(line)];
 }
