@@ -172,7 +172,7 @@ describe('the SDK', () => {
     expect(await users.get('ada')).toEqual({ name: 'Ada', age: 36 });
   });
 
-  it('is told what cannot be', async () => {
+  it('reports a value that is too large, a wrong quorum and an unknown keyspace', async () => {
     const values = kv.keyspace();
     await expect(values.set('large', new Uint8Array(1024 * 1024 + 1))).rejects.toMatchObject({
       code: 'VALUE_TOO_LARGE',

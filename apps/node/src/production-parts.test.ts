@@ -38,7 +38,7 @@ describe('a node', () => {
     expect(ports?.fileSystem.constructor.name).toBe('NodeFileSystem');
   });
 
-  it('has no option that could ask for any', () => {
+  it('has no option for bugs, faults or simulation', () => {
     const options = Object.keys(configSchema.shape).join(' ');
     expect(options).not.toMatch(/bug|strateg|simul|fault|inject|unsafe|debug|test/i);
   });

@@ -170,7 +170,7 @@ describe('conditions', () => {
     expect(await endOf(values.set('gone', 1, { ifMatch: version }))).toBe('done');
   });
 
-  it('are none with an ifMatch that is undefined, of which the process is warned once', async () => {
+  it('are not set by an undefined ifMatch, which causes one warning', async () => {
     const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
     for (const client of clients.slice(0, 2)) await client.keyspace('strong').set('gone', 2, { ifMatch: undefined });
     expect(warn.mock.calls).toEqual([[expect.stringContaining('ifAbsent'), { code: 'KV_IF_MATCH_UNDEFINED' }]]);

@@ -66,7 +66,7 @@ it('says once that a move waits for room', async () => {
   expect(later.slice(1)).toEqual([`no progress for 45 s: ${because}`]);
 });
 
-it('says nothing where the node says nothing of it', async () => {
+it('gives no outlook if the status has none and there is no plan', async () => {
   expect(await said({}, undefined)).toEqual([]);
 });
 

@@ -162,11 +162,15 @@ describe('an exchange', () => {
     }
   });
 
-  it('asks nothing twice, and wants sizes that a responder takes', () => {
+  it('ignores a response before its start, and sends its first request only once', () => {
     const { tree, list } = new TestReplica();
     const exchange = new Exchange(tree, list);
     expect(exchange.receive({ type: 'compared', levels: 3, differing: [] })).toEqual([]);
     expect([exchange.start().length, exchange.start().length]).toEqual([1, 0]);
+  });
+
+  it('refuses sizes of requests and pages that are out of range', () => {
+    const { tree, list } = new TestReplica();
     for (const wrong of [
       { nodesPerRequest: 15 },
       { nodesPerRequest: 4097 },

@@ -259,7 +259,7 @@ describe('a member of which a peer knows a later state', () => {
     expect(a.nextTickAt).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it('goes on at its own old states, and at generations beyond all restarts', () => {
+  it('keeps gossiping if that state is an older one of its own, or has an impossible generation', () => {
     const a = newGossiper('a', { generation: 2 });
     a.tick(0);
     a.receive('b', syn(1, 500), 10);
@@ -305,7 +305,7 @@ describe('the view', () => {
     expect(() => a.setSeeds([''])).toThrow('option seeds needs well-formed text');
   });
 
-  it('counts what went by', () => {
+  it('counts rounds, messages, pauses and refusals', () => {
     const a = newGossiper('a', { seeds: ['b:1'] });
     a.tick(0);
     a.receive('b', { ...tell(), clusterId: 'other' }, 10);

@@ -198,7 +198,7 @@ it('names the latest moment that it has if its last segments are missing or cut'
   expect(await values.get('key')).toBe('early');
 });
 
-it('cannot do without the log of one member while another one was down', { tags: 'thorough' }, async () => {
+it('refuses a restore if one log is lost and another member was down', { tags: 'thorough' }, async () => {
   const backup = await follow('followed');
   await source.cluster.stopNode(2);
   await eventually(() => source.cluster.node(0).member.status().members[2]?.state === 'down', 30_000);

@@ -342,7 +342,7 @@ describe('kv invite --new', () => {
     await expect(kv('invite', '--new', 'Web=10.0.0.9', '--ca', out())).rejects.toThrow('with the name in lowercase');
   });
 
-  it('tells a server of those that joined before it, and of itself: the first members may leave', async () => {
+  it('lists all earlier servers in an invitation, because the first members may leave', async () => {
     await kv('init', '127.0.0.1:7411', '--out', out());
     await kv('invite', '--new', '127.0.0.1:7412', '--ca', out());
     const [line = ''] = linesIn(await kv('invite', '--new', '127.0.0.1:7413', '--ca', out()));

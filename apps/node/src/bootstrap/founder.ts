@@ -142,7 +142,8 @@ function isOfOtherFounding(hello: Hello, { founding, topology }: FoundedMember):
   if (hello.role !== 'node' || hello.clusterId !== clusterId) return false;
   const theirs = foundingIn(hello);
   if (theirs !== undefined) return theirs !== founding;
-  // A node that names none may have left, or have just joined through another member. Only a member that was always alone rules that out.
+  // A caller without a founding id may have left this cluster, or may just have joined it through another member.
+  // Neither is possible if this member has always been the only one.
   return members.length === 1 && !hasFormerMembers(topology.state) && topology.member(hello.nodeId) === undefined;
 }
 

@@ -148,7 +148,7 @@ it('warns of a client certificate whose own authority expires', async () => {
   expect(gate.expiries.expiring).toMatchObject([{ name: 'web' }]);
 });
 
-it('keeps what it has while the files are of no use, and says so', async () => {
+it('keeps its certificate while the file is unreadable, and logs the fault', async () => {
   const before = await serialShown(certificates.authority.certificate);
   writeFileSync(files.certificate, 'half a certi');
   await eventually(() => faults.includes('certificate-unusable'));

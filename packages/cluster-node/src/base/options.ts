@@ -8,7 +8,7 @@ import type { StorageOptions } from '@kv/lsm-storage/core';
 export const maxTimeoutMs = 60_000;
 
 export class ClusterNodeOptions {
-  /** The timeout of a request that names none. Longer: fewer `unknown` outcomes, slower failures. */
+  /** The default timeout of a request. Longer: fewer `unknown` outcomes, slower failures. */
   readonly requestTimeoutMs: number = 5000;
   /**
    * A read that is still open after the 99th percentile of latency asks one more owner (a hedge). This option caps that

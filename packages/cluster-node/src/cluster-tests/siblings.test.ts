@@ -353,7 +353,7 @@ describe('with members out of reach', () => {
     }
   });
 
-  it('says unknown, and who holds it, when too few could answer; the write is there nevertheless', async () => {
+  it('reports unknown if too few owners answer, and names the owner that has the write', async () => {
     cluster.cut(a, b);
     cluster.cut(a, c);
     const result = await put(a, 'value');

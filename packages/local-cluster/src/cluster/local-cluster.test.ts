@@ -140,7 +140,7 @@ describe('a local cluster', () => {
     expect(readJson('topology.json')['keyspaces']).toEqual([{ id: 1, name: 'default', replicas: 1 }]);
   });
 
-  it('takes a folder in which a first start was cut off, or a disk that is empty but to its file system', async () => {
+  it('starts in a folder that has only the files of an interrupted first start, and lost+found', async () => {
     for (const name of ['starter.lock', 'cluster.json.12.tmp', '.probe-12']) writeFileSync(join(data, name), '');
     mkdirSync(join(data, 'lost+found'));
     await (await start()).waitReady();

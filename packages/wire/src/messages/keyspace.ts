@@ -25,7 +25,7 @@ export interface TopologyKeyspace {
   /** The levels of reads and writes that name none. */
   readonly readLevel: ConsistencyLevel;
   readonly writeLevel: ConsistencyLevel;
-  /** Time to live of values whose writer names none, in milliseconds; for ever if absent. */
+  /** Time to live of values that are written without one, in milliseconds; for ever if absent. */
   readonly ttlMs?: number | undefined;
   /** True if coordinators compress values. */
   readonly compressed: boolean;

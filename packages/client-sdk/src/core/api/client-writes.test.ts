@@ -14,7 +14,7 @@ beforeEach(async () => {
 });
 
 describe('a write', () => {
-  it('says its time to live with every try, that of its keyspace if it names none', async () => {
+  it('sends its own time to live, or else the keyspace’s default', async () => {
     await cluster.settle(values.set('a', 'x'));
     await cluster.settle(values.set('a', 'x', { ttlMs: 5000 }));
     cluster.keyspace = { ttlMs: 9000 };

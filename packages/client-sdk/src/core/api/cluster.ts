@@ -323,7 +323,7 @@ export class Cluster implements ClusterView {
       this.#topology?.info.members.some((each) => each.address === address && each.id !== theirs.nodeId) === true;
   }
 
-  /** @param founding empty if the node names none */
+  /** @param founding empty if the hello of the node has no founding id */
   #checkFounding(founding: string): void {
     if (founding === '') return;
     if (this.#topology === undefined || this.#founding === undefined) this.#founding = founding;

@@ -143,7 +143,7 @@ export class Handshake {
   }
 }
 
-/** Returns the founding id in the hello of a node, or undefined if it names none. */
+/** Returns the founding id in the hello of a node, or undefined if the hello has none. */
 export function foundingIn({ features: known, authentication }: Hello): string | undefined {
   return (known & features.founding) !== 0 && authentication.length === 16 ? uuidFromBytes(authentication) : undefined;
 }

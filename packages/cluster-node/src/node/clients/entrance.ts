@@ -151,7 +151,10 @@ export class Entrance {
     for (const permission of needed) this.#access.check(caller, permission);
   }
 
-  /** Runs the handler of an admitted message. @throws RequestError before anything is sent */
+  /**
+   * Runs the handler of an admitted message. Only for the packages of this workspace: `ClientCall` may change in any release.
+   * @throws RequestError before anything is sent
+   */
   serve(message: Message, call: ClientCall): void {
     this.authorize(call.caller, call.keyspace, message);
     if (this.#handle === undefined) throw new RequestError('NOT_SUPPORTED', 'this member serves no messages');

@@ -132,7 +132,7 @@ describe('anti-entropy', () => {
     expect(a.node!.status().repairDebt!.ageMs).toBeLessThan(5000);
   });
 
-  it('has no debt to the place of a removed member, however long it takes to fill it', {
+  it('counts no repair debt for a removed member while its copies are being restored', {
     tags: 'thorough',
   }, async () => {
     const [a, b, c, d] = (await start({ members: 4 })) as [TestMember, TestMember, TestMember, TestMember];

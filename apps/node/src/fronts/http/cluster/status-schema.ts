@@ -106,7 +106,7 @@ export const keyspaceSchema = z.object({
   sloppy: z.boolean().meta({ description: 'If true, fallbacks may count in place of owners that are down.' }),
   readLevel: z.enum(consistencyLevels),
   writeLevel: z.enum(consistencyLevels),
-  ttlMs: count.optional().meta({ description: 'Time to live of values whose writer names none, in milliseconds.' }),
+  ttlMs: count.optional().meta({ description: 'Default time to live of values, in milliseconds.' }),
   compressed: z.boolean(),
   changesKeptMs: count
     .optional()

@@ -25,7 +25,7 @@ const ttlMs = z
   .int()
   .min(1)
   .max(2 ** 48 - 1)
-  .meta({ description: 'Time to live of values whose writer names none, in milliseconds.' });
+  .meta({ description: 'Default time to live of values, in milliseconds.' });
 const changesKeptMs = z
   .number()
   .int()
