@@ -7,7 +7,10 @@ interface InspectedDisk {
   readonly wrongTrees: readonly string[];
 }
 
-/** @param purgedUpTo deletions stamped before this must be gone, in milliseconds since 1970 */
+/**
+ * @param purgedUpTo in milliseconds since 1970. A record must be gone if both its stamp and its deadline are before this time. The check
+ *   `time-to-live` judges whether a deadline is right
+ */
 export function checkDisks(disks: readonly InspectedDisk[], purgedUpTo: number): Violation[] {
   const found: Omit<Violation, 'operations'>[] = [];
   const [stray] = disks.flatMap(({ strays }) => strays);
@@ -18,8 +21,8 @@ export function checkDisks(disks: readonly InspectedDisk[], purgedUpTo: number):
   if (wrong !== undefined) {
     found.push({ check: 'saved-trees', message: `a node has saved a wrong hash tree of the range ${wrong}` });
   }
-  for (const { replica, key, deletion } of disks.flatMap(({ copies }) => copies)) {
-    if (deletion === undefined || deletion.ms >= purgedUpTo) continue;
+  for (const { replica, key, deletion, deadline = 0 } of disks.flatMap(({ copies }) => copies)) {
+    if (deletion === undefined || Math.max(deletion.ms, deadline) >= purgedUpTo) continue;
     const message = `${replica} still holds the deletion ${shortVersion(deletion)} of ${key}`;
     found.push({ check: 'deletion-kept', message });
   }

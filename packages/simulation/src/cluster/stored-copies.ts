@@ -7,6 +7,7 @@ import { type StorageClock, StorageEngine, StorageError } from '@kv/lsm-storage/
 import {
   copyBytes,
   type DataKey,
+  deadlineOfMeta,
   decodeAcceptorKey,
   decodeDataKey,
   encodeDataKey,
@@ -116,8 +117,10 @@ function copyOf(
   const damaged = node.machine.disk.rot.happened;
   const copy = { replica: node.machine.name, keyspaceId, key, ...(damaged && { damaged }) };
   if (entry === undefined) return [{ ...copy, version: undefined, bytes: 'none' }];
-  if (purgesTombstones && mayBecomePurgeable(entry.meta))
-    return [{ ...copy, version: undefined, bytes: 'none', deletion: versionOfMeta(entry.meta) }];
+  if (purgesTombstones && mayBecomePurgeable(entry.meta)) {
+    const [deletion, deadline] = [versionOfMeta(entry.meta), deadlineOfMeta(entry.meta)];
+    return [{ ...copy, version: undefined, bytes: 'none', deletion, deadline }];
+  }
   // One replica may have dropped the bytes of an expired value before another, so only the meta is compared.
   const stored = entry.deadline === 0 && entry.value !== undefined ? [entry.value] : [];
   return [{ ...copy, version: versionOfMeta(entry.meta), bytes: hashBytes(entry.meta, ...stored) }];

@@ -179,8 +179,10 @@ export interface StoredCopy {
   readonly version: Version | undefined;
   /** Fingerprint of all stored bytes, meta and value. */
   readonly bytes: string;
-  /** The version of a tombstone. It counts as nothing, because one replica may purge it before another. */
+  /** The version of a tombstone, or of a value that expires. It counts as nothing, because one replica may purge it before another. */
   readonly deletion?: Version;
+  /** When that value expires, in milliseconds since 1970. */
+  readonly deadline?: number | undefined;
   /** True if its disk was damaged. The copy may be out of date, but equal versions must still have equal bytes. */
   readonly damaged?: boolean;
 }

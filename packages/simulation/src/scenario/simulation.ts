@@ -83,7 +83,7 @@ export class Simulation {
   readonly #risks: Risks;
   readonly #probes: Probes | undefined;
   readonly #violations: Violation[] = [];
-  /** Deletions stamped before this must be gone in the end, in milliseconds since 1970. */
+  /** See `checkDisks`. */
   #purgedUpTo = 0;
 
   constructor(settings: SeedSettings) {
@@ -248,7 +248,7 @@ export class Simulation {
     for (const scanner of this.#scanners) scanner.begin();
     this.#lockers?.begin();
     this.#renames?.begin(this.options.workload.durationMs);
-    for (const { at, byMs } of this.options.leaps) world.scheduler.after(at, () => this.#leap(byMs));
+    for (const { at, byMs } of this.options.leaps) world.scheduler.after(at, () => world.leap(byMs));
     this.#watchers?.begin();
     workload.begin();
     this.bank?.begin(this.options.workload.durationMs);
@@ -346,14 +346,10 @@ export class Simulation {
     if (!purgesTombstones(purge)) return;
     const clocks = [...this.#cluster.nodes.values()].map(({ machine }) => machine.wallClock.wallMs());
     if (needsLeaps(purge)) {
-      this.#purgedUpTo = Math.min(...clocks);
-      this.#leap(2 * purge.afterMs);
+      this.#purgedUpTo = Math.min(...clocks) + purge.afterMs;
+      this.world.leap(2 * purge.afterMs);
       await this.world.run(limits.purged);
     } else await this.world.run(purge.afterMs + limits.purged);
-  }
-
-  #leap(byMs: number): void {
-    for (const { wallClock } of this.world.machines()) wallClock.jump(byMs);
   }
 
   async #inspectDisks(): Promise<StoredCopy[]> {

@@ -26,6 +26,8 @@ export class World {
   readonly faults: FaultLog;
   readonly network: Network;
   readonly #machines = new Map<string, Machine>();
+  /** The sum of all leaps. */
+  #leaptMs = 0;
 
   constructor({ seed, network, operationsUnderWay, onTrace }: WorldOptions) {
     this.random = new SeededRandom(seed);
@@ -43,13 +45,19 @@ export class World {
   /** A machine that is not started yet; its name must be new. */
   machine(name: string, options?: MachineOptions): Machine {
     if (this.#machines.has(name)) throw new TypeError(`there is a machine ${name} already`);
-    const machine = new Machine(this, name, options);
+    const machine = new Machine(this, name, { ...options, clockAheadMs: (options?.clockAheadMs ?? 0) + this.#leaptMs });
     this.#machines.set(name, machine);
     return machine;
   }
 
   machines(): readonly Machine[] {
     return [...this.#machines.values()];
+  }
+
+  /** Sets all wall clocks forwards, also those of machines that are added later. */
+  leap(byMs: number): void {
+    this.#leaptMs += byMs;
+    for (const { wallClock } of this.#machines.values()) wallClock.jump(byMs);
   }
 
   /** Lets `milliseconds` of virtual time pass, or less if `enough` returns true. */

@@ -151,8 +151,21 @@ export class ClockOffsets {
 
   /** The latest time that a majority of the members' clocks has surely reached; `-Infinity` while too few members were heard. */
   reachedMs(): number {
+    return this.#reachedWith(this.#clock.wallMs());
+  }
+
+  /**
+   * The certain time, but no later than what a majority of the members reports now. Every member can confirm this time. The certain time
+   * alone may come from an earlier majority, which other members have never heard.
+   */
+  agreedMs(): number {
+    const reachedMs = this.#reachedWith(this.toldMs());
+    return Math.min(this.#certain.nowMs(), Number.isFinite(reachedMs) ? reachedMs : Infinity);
+  }
+
+  #reachedWith(ownMs: number): number {
     const now = this.#refreshedNow();
-    return Math.max(this.#low + now, Math.min(this.#lowWithOwn + now, this.#clock.wallMs()));
+    return Math.max(this.#low + now, Math.min(this.#lowWithOwn + now, ownMs));
   }
 
   /** True if there are enough samples to correct this member's clock, should they agree that it is wrong. */

@@ -155,6 +155,20 @@ describe('a deletion', () => {
     expect((await cluster.put(owners[1]!, 'other', 'value')).outcome).toBe('applied');
   });
 
+  it('is purged although its first owner is certain of a later time than a member that joined since', async () => {
+    await start(1);
+    const [first] = cluster.members as [TestMember];
+    for (const key of 'abcdef') await cluster.delete(first, key);
+    // One clock of one is a majority. One of two is not, so the new member never takes its time.
+    first.clockAheadMs = 86_400_000;
+    await cluster.elapse(300);
+    await cluster.addMember();
+    expect(purged()).toBe(0);
+    await cluster.elapse(untilPurged);
+    expect(debts()).toEqual([]);
+    expect(purged(), 'on both members').toBe(12);
+  });
+
   it('comes to nothing where a value with a time to live lay over one without, on some of the owners only', async () => {
     await start(3);
     const { owners } = cluster.placesOf('key');

@@ -11,7 +11,7 @@ it('tombstones are not purged after the owners have changed, because a new one m
   const parts = {
     self: 'a',
     clock: { monotonicMs: () => 0 },
-    clocks: { certain: { nowMs: () => 9 } },
+    clocks: { offsets: { agreedMs: () => 9 } },
     backupBarrier: { areHeld: false },
     deletions: { ranges: [range], has: () => true },
     options: { purgeAfterMs: 1, purgeIntervalMs: 0 },
@@ -39,7 +39,7 @@ it('a sweep gets more and more time until it ends, so that it keeps up with new 
   const purger = new Purger({
     self: 'a',
     clock: { monotonicMs: () => now },
-    clocks: { certain: { nowMs: () => 0 } },
+    clocks: { offsets: { agreedMs: () => 0 } },
     backupBarrier: { areHeld: false },
     deletions: { ranges: [range], has: () => true, forget: () => undefined },
     options: { purgeAfterMs: 1, purgeIntervalMs: 0 },

@@ -107,7 +107,7 @@ export class Purger {
   #beginRound(): void {
     const range = this.#round === undefined ? this.#nextRange() : undefined;
     const { counters, topology, clocks, options, purges: server, repairer, strategies } = this.#parts;
-    const upTo = { ms: Math.trunc(clocks.certain.nowMs() - options.purgeAfterMs), counter: maxStampCounter };
+    const upTo = { ms: Math.trunc(clocks.offsets.agreedMs() - options.purgeAfterMs), counter: maxStampCounter };
     if (range === undefined || upTo.ms <= 0) return;
     const owners = ownersIn(topology(), range);
     // A member that has become an owner since was not asked, and may lack a tombstone that the others would purge.

@@ -1,0 +1,11 @@
+import { expect, it } from 'vitest';
+import { World } from './world.ts';
+
+it('a leap sets all wall clocks forwards, also that of a machine that is added later', () => {
+  const world = new World({ seed: 1 });
+  const early = world.machine('early', { clockAheadMs: 1 });
+  world.leap(1000);
+  world.leap(500);
+  const late = world.machine('late', { clockAheadMs: 2 });
+  expect([early, late].map(({ wallClock }) => wallClock.aheadMs)).toEqual([1501, 1502]);
+});
