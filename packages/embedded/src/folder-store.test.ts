@@ -69,7 +69,7 @@ it('refuses a second process, and has every acknowledged write after kill -9', a
   expect(await Promise.all(acknowledged.map((n) => keyspace.get(`key:${n}`)))).toEqual(acknowledged);
 });
 
-it('lets a program end that does not close it', async () => {
+it('lets a program end that does not close it', { tags: 'thorough' }, async () => {
   const child = startProgram(`await kv.keyspace('default').set('key', 'value');`);
   expect(await once(child, 'exit')).toEqual([0, null]);
   await using kv = await openKv({ data });

@@ -125,7 +125,7 @@ describe('a program for a cluster of three', () => {
 });
 
 describe('stopped nodes', () => {
-  it('fail calls that need them, and come back with their data', async () => {
+  it('fail calls that need them, and come back with their data', { tags: 'thorough' }, async () => {
     await using kv = await openKv({ nodes: 3 });
     await kv.keyspaces.create('strong', { mode: 'strong' });
     for (const name of ['default', 'strong']) {

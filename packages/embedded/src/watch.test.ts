@@ -133,7 +133,7 @@ describe('changes', () => {
     await resumed.return();
   });
 
-  it('gives newer cursors while only other prefixes change', async () => {
+  it('gives newer cursors while only other prefixes change', { tags: 'thorough', timeout: 30_000 }, async () => {
     const keyspace = kv.keyspace<number>('strong');
     const stop = new AbortController();
     const cursors: string[] = [];
@@ -148,7 +148,7 @@ describe('changes', () => {
     expect(cursors).toEqual([expect.not.stringContaining(cursor)]);
     await keyspace.set('quiet:1', 1);
     expect(await next(keyspace.changes({ prefix: 'quiet:', cursor: cursors[0] }))).toMatchObject({ key: 'quiet:1' });
-  }, 30_000);
+  });
 
   it('loses nothing if its consumer stops after each change', async () => {
     const numbers = kv.keyspace<number>('strong');

@@ -133,7 +133,7 @@ describe('runSeed', () => {
     }
   });
 
-  it('finds no violation while servers join and leave', async () => {
+  it('finds no violation while servers join and leave', { tags: 'thorough' }, async () => {
     let ambushes = 0;
     for (const [seed, focus] of [
       [676, undefined],
@@ -160,7 +160,7 @@ describe('runSeed', () => {
     }
   });
 
-  it('finds no violation within data centres that are cut off from each other', async () => {
+  it('finds no violation within data centres that are cut off from each other', { tags: 'thorough' }, async () => {
     for (const seed of [6, ...inSoak(7)]) {
       const { violations, counts, faults } = await runSeed({ scenario: 'centres', seed });
       expect(violations, `seed ${seed}`).toEqual([]);

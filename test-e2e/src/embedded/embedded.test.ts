@@ -1,4 +1,5 @@
 /** An application begins with a store in its own process, and later has servers on the same folder. */
+// @module-tag thorough
 import { join } from 'node:path';
 import { connect } from '@kv/client-sdk';
 import { openKv } from '@kv/embedded';

@@ -74,7 +74,7 @@ describe('a program run by a script', () => {
     await vi.waitFor(() => expect(isAlive(pid)).toBe(false), 5_000);
   });
 
-  it('is forced to end when it takes no notice', { timeout: 20_000 }, async () => {
+  it('is forced to end when it takes no notice', { tags: 'thorough', timeout: 20_000 }, async () => {
     const script = runShell('trap "" TERM; echo $$ > pid; while :; do sleep 1; done');
     const pid = await readPid();
     script.kill('SIGTERM');

@@ -153,7 +153,7 @@ const how = isServerThere
   ? ''
   : ' (needs weed: micromamba create -p DIR -c conda-forge seaweedfs, then PATH=$PATH:DIR/bin)';
 
-describe.skipIf(!isServerThere)(`storage that speaks the protocol of S3${how}`, () => {
+describe.skipIf(!isServerThere)(`storage that speaks the protocol of S3${how}`, { tags: 'thorough' }, () => {
   let server: ChildProcess;
   const keys = { accessKey: 'user', secretKey: 'secret' };
 

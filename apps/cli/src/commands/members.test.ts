@@ -94,7 +94,7 @@ describe('kv status', () => {
     await expect(kv('status')).rejects.toThrow(detail);
   });
 
-  it('tells below the members how many more can be lost, where the node says it', async () => {
+  it('tells below the members how many more can be lost, where the node says it', { tags: 'thorough' }, async () => {
     nodesThat(() => ({ body: { members: [], canLose: { data: 2, availability: 1 } } }));
     expect(await kv('status')).toContain('any node can fail, and requests still succeed');
   });

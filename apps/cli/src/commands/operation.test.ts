@@ -57,7 +57,7 @@ it('previews a move, makes it, and waits for its end', async () => {
   expect(await kv('status')).toMatch(/^node-1 +\S+ +alive +33\.\d % +2\b/m);
 });
 
-it('restores a keyspace beside itself, and says before what it would do', async () => {
+it('restores a keyspace beside itself, and says before what it would do', { tags: 'thorough' }, async () => {
   const folder = mkdtempSync(join(tmpdir(), 'kv-operation-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   await source.kv.keyspace('default').set('key', 'old');
@@ -80,7 +80,7 @@ it('restores a keyspace beside itself, and says before what it would do', async 
   await refusal(`restore --from ${folder} --as before`, 'USAGE');
 });
 
-it('refuses a leave and a restore that lack room, unless told to ignore it', async () => {
+it('refuses a leave and a restore that lack room, unless told to ignore it', { tags: 'thorough' }, async () => {
   const folder = mkdtempSync(join(tmpdir(), 'kv-operation-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   await source.kv.keyspace('default').set('large', randomBytes(200_000));
@@ -100,7 +100,7 @@ it('refuses a leave and a restore that lack room, unless told to ignore it', asy
   }
 });
 
-it('repairs all copies, and says if a member is missing', async () => {
+it('repairs all copies, and says if a member is missing', { tags: 'thorough', timeout: 60_000 }, async () => {
   expect(await json('repair --keyspace default')).toMatchObject({ comparisons: 64 * 3 * 2, left: 0, problems: [] });
   expect(await kv('repair -k default')).toMatch(/: [\d.]+ [kM]B verified, \d+ comparisons/);
   expect(await json('repair -k default --skip-verify')).not.toHaveProperty('verified');
@@ -112,4 +112,4 @@ it('repairs all copies, and says if a member is missing', async () => {
     code: 'REPAIR_INCOMPLETE',
     message: expect.stringContaining('node-4') as unknown,
   });
-}, 60_000);
+});

@@ -140,7 +140,7 @@ describe('npm start', () => {
     );
   });
 
-  it('has nodes join and leave until there are as many as asked for', async () => {
+  it('has nodes join and leave until there are as many as asked for', { tags: 'thorough' }, async () => {
     const first = run(3);
     await first.terminal.shows('cluster ready');
     first.terminal.interrupt();
@@ -325,7 +325,7 @@ describe('npm run node', () => {
 });
 
 describe('a starter that vanishes', () => {
-  it('takes its nodes with it, and the next start waits for them', async () => {
+  it('takes its nodes with it, and the next start waits for them', { tags: 'thorough' }, async () => {
     const first = spawnStarter();
     await first.shows('cluster ready');
     const pids = names.map(pidOf);

@@ -1,4 +1,5 @@
 /** The suite that `abstract-level` publishes for its implementations, whole, on the database and on a sublevel of it. */
+// @module-tag thorough
 
 import { once } from 'node:events';
 import { existsSync, mkdtempSync } from 'node:fs';

@@ -34,7 +34,7 @@ describe('npm run simulate', () => {
     expect(Object.keys(report.faults)).toHaveLength(24);
   });
 
-  it('exits with 1 and names the replaying command when a promise was broken', async () => {
+  it('exits with 1 and names the replaying command when a promise was broken', { tags: 'thorough' }, async () => {
     // Otherwise it would find out which of them the bug needs, in a run for each.
     const faultless = ['--without', plannedKinds.join(',')];
     const { code, output } = await simulate(...quick, ...faultless, '--bug', 'last-arrival-wins');

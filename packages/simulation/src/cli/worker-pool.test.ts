@@ -19,7 +19,7 @@ describe('Worker', () => {
     worker.stop();
   });
 
-  it('plants a bug when it is told to, and forgets it for the next seed', async () => {
+  it('plants a bug when it is told to, and forgets it for the next seed', { tags: 'thorough' }, async () => {
     const planted = await worker.run({ ...task, bug: 'last-arrival-wins' });
     const clean = await worker.run(task);
     expect(planted.violations.length).toBeGreaterThan(0);

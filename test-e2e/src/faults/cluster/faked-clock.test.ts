@@ -14,6 +14,7 @@ setInterval(() => Date.now(), 100);
 
 it.skipIf(whyNoFakedClock !== undefined)(
   `a clock jumps both ways while its process runs, and only the wall clock${whyNoFakedClock ? ` (${whyNoFakedClock})` : ''}`,
+  { tags: 'thorough' },
   async () => {
     await using folder = await makeTemporaryFolder();
     const clock = new FakedClock(join(folder.path, 'clock'));

@@ -1,4 +1,5 @@
 /** The short form of `npm run e2e -- fuzz` for frames. */
+// @module-tag thorough
 import { expect, it } from 'vitest';
 import { startFuzzedCluster } from '../fuzzed-cluster.ts';
 import { runFrameFuzz } from './frame-fuzz.ts';

@@ -102,7 +102,7 @@ describe('three nodes', () => {
     expect(await client.run('SELECT 2', 'GET a')).toEqual(['+OK', error(/keyspace missing, which does not exist/)]);
   });
 
-  it('finish a scan whose every page asks another node', async () => {
+  it('finish a scan whose every page asks another node', { tags: 'thorough' }, async () => {
     const clients = [0, 1, 2].map(open);
     const keys = Array.from({ length: 250 }, (_, index) => `scan:{one}${index}`);
     await clients[0]!.run(...keys.map((key) => `SET ${key} 1`));

@@ -39,7 +39,7 @@ function answerOf(holds: Held, sends: number): ReplicaScanReply {
   return answer(false);
 }
 
-it('an omitted key is deleted by the same ballot at all owners, or held by none', () => {
+it('an omitted key is deleted by the same ballot at all owners, or held by none', { tags: 'thorough' }, () => {
   fc.assert(
     fc.property(held, fc.array(owner, { minLength: 1, maxLength: 3 }), (common, owners) => {
       const all = owners.map(({ changes }): Held => {

@@ -141,7 +141,9 @@ describe('a scan', () => {
     });
   });
 
-  it('asks for several partitions at once where they have few keys, and for one after the other where they have many', async () => {
+  it('asks for several partitions at once where they have few keys, and for one after the other where they have many', {
+    tags: 'thorough',
+  }, async () => {
     await start({ partitions: 64, options: { scanPageMs: minute, repairIntervalMs: 1e6 * minute } });
     for (let i = 0; i < 640; i += 1) await cluster.put(a, `key ${i}`, 'x', { w: 3 });
     await cluster.elapse(countedMs);

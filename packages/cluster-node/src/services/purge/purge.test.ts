@@ -59,7 +59,9 @@ describe('a deletion', () => {
     expect(debts()).toEqual([]);
   });
 
-  it('is kept while a member is away, however long, which is named; and goes when it is back', async () => {
+  it('is kept while a member is away, however long, which is named; and goes when it is back', {
+    tags: 'thorough',
+  }, async () => {
     await start(4);
     const { owners, others } = cluster.placesOf('key');
     const away = others[0]!;

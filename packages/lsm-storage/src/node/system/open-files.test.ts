@@ -79,6 +79,7 @@ describe('open files', () => {
 
   it.runIf(onLinux)(
     'lets a store have more files than the process may open, and refuses writes only as long as none can be opened',
+    { tags: 'thorough', timeout: 60_000 },
     async () => {
       await using directory = await temporaryDirectory('/dev/shm');
       const { lines } = await runScript(FEW_DESCRIPTORS, [directory.path], { through, timeout: 60_000 });
@@ -86,6 +87,5 @@ describe('open files', () => {
       expect(Number(files?.split(' ').at(-1))).toBeGreaterThan(120);
       expect(others).toEqual(['read at once 1800', 'read in turn 1800', 'refused with TOO_MANY_FILES, then open']);
     },
-    60_000,
   );
 });

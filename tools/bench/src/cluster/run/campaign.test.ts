@@ -100,7 +100,7 @@ describe('a run, with real processes', () => {
     expect(samples.map(({ measurement }) => measurement.operations > 0)).toEqual([true, true]);
   });
 
-  it('reports a system that does not start, and goes on with the others', async () => {
+  it('reports a system that does not start, and goes on with the others', { tags: 'thorough' }, async () => {
     vi.stubEnv('PATH', '/nowhere');
     onTestFinished(() => void vi.unstubAllEnvs());
     const asked = request(['put'], { engines: ['redis', 'ceiling'] });

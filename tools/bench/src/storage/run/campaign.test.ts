@@ -21,7 +21,7 @@ function request(engines: readonly EngineName[], names: readonly string[]) {
 const silent = { stepBegun: () => undefined };
 
 describe('a run, with real processes', () => {
-  it('measures writing, reading and recovery after a kill, and removes its data', async () => {
+  it('measures writing, reading and recovery after a kill, and removes its data', { tags: 'thorough' }, async () => {
     const names = ['put-durable-16', 'get-hot', 'recovery'];
     const { samples, failures } = await runCampaign(
       request(['classic-level'], names),
