@@ -21,16 +21,18 @@ export const redisOptions: Record<'redis' | 'redisDatabases', z.ZodOptional<z.Zo
     .meta({
       value: 'N=KEYSPACE,…',
       description:
-        'the keyspaces that Redis clients choose with `SELECT`; database 0 is `redis` unless it is named here',
+        'the keyspaces that Redis clients choose with `SELECT`; by default 0 is `redis`, and 1 to 15 are `redis-1` to `redis-15`',
     }),
 };
 
-/** The only keyspace that a node creates by itself. */
-export const redisKeyspace = 'redis';
+/** The keyspaces of the databases 0 to 15, unless the option names others. A node creates only these by itself. */
+export const redisKeyspaces: readonly string[] = Array.from({ length: 16 }, (_, number) =>
+  number === 0 ? 'redis' : `redis-${number}`,
+);
 
 /** Returns the keyspace of each database number. */
 export function redisDatabasesOf(option: string | undefined): Map<number, string> {
-  return new Map([[0, redisKeyspace], ...(option === undefined ? [] : readPairs(option))]);
+  return new Map([...redisKeyspaces.entries(), ...(option === undefined ? [] : readPairs(option))]);
 }
 
 function readPairs(text: string): Map<number, string> {

@@ -10,12 +10,16 @@ export interface Client {
   readonly host: Host;
   protocol: Protocol;
   store: Store;
+  /** True from a refused `SELECT` until a successful one. Many clients ignore the error, and would use the wrong store. */
+  hasRefusedSelect: boolean;
   name: string;
   /** Set between `MULTI` and `EXEC`. */
   transaction: Transaction | undefined;
   readonly watched: Map<string, { readonly store: Store; readonly state: WatchedState }>;
   /** True if a `WATCH` has failed. The next `EXEC` must not run unguarded: a pipeline sends it without waiting. */
   hasFailedWatch: boolean;
+  /** The events of Sentinel that it waits for. */
+  readonly subscriptions: Set<string>;
   hasQuit: boolean;
 }
 
@@ -30,8 +34,13 @@ export interface Transaction {
 export interface Job {
   readonly store: Store;
   readonly demand: Demand;
-  /** True if it starts after all earlier commands of the connection, and ends before all later ones. */
+  /**
+   * True if it starts after all earlier commands of the connection, and ends before all later ones. Otherwise this holds
+   * only for the commands that share a key of `needs` with it.
+   */
   readonly isBarrier: boolean;
+  /** True if `run` at once puts all its work into the executor's queues for single keys, which keep the order. */
+  readonly keepsKeyOrder?: boolean;
   readonly needs: readonly { readonly keys: readonly string[]; readonly rights: readonly Right[] }[];
   readonly run: (reservation: Reservation) => Promise<Reply>;
 }

@@ -16,9 +16,26 @@ import { endTransaction } from './transactions.ts';
 
 const pong = status('PONG');
 const maxNameBytes = 1024;
+let lastId = 0;
+
+export function newClient(host: Host): Client {
+  return {
+    id: ++lastId,
+    host,
+    protocol: 2,
+    store: databaseOf(host, 0),
+    hasRefusedSelect: false,
+    name: '',
+    transaction: undefined,
+    watched: new Map(),
+    hasFailedWatch: false,
+    subscriptions: new Set(),
+    hasQuit: false,
+  };
+}
 
 /** @throws ReplyError */
-export function databaseOf({ databases }: Host, index: number): Store {
+function databaseOf({ databases }: Host, index: number): Store {
   const store = databases.get(index);
   if (store === undefined) throw new ReplyError('DB index is out of range');
   return store;
@@ -98,6 +115,7 @@ export const connectionCommands: Commands = {
     arity: 2,
     answer: ([index = ''], client) => {
       client.store = databaseOf(client.host, Number(readInteger(index)));
+      client.hasRefusedSelect = false;
       return ok;
     },
   },
@@ -127,6 +145,8 @@ export const connectionCommands: Commands = {
       endTransaction(client);
       client.host.guard?.reset();
       client.store = databaseOf(client.host, 0);
+      client.hasRefusedSelect = false;
+      client.subscriptions.clear();
       client.protocol = 2;
       client.name = '';
       return status('RESET');

@@ -3,7 +3,7 @@ import type { Plan } from '../execution/plan.ts';
 import { ReplyError, textOf } from '../protocol/reply.ts';
 import type { Entry } from '../store/store.ts';
 import { numberEntry } from '../values/entries.ts';
-import { isInt64, readInteger } from '../values/integer.ts';
+import { addIntegers, isInt64, readInteger } from '../values/integer.ts';
 import { addFloats } from '../values/long-double.ts';
 import { type Command, type Commands, updater } from './command.ts';
 
@@ -14,9 +14,8 @@ function counter(arity: number, amountOf: (text: string) => bigint): Command {
     const adds = amountOf(amount);
     if (!isInt64(adds)) throw new ReplyError('decrement would overflow');
     const run: Plan['run'] = (draft) => {
-      const old = draft.get(key);
-      const sum = readInteger(digitsOf(old)) + adds;
-      if (!isInt64(sum)) throw new ReplyError('increment or decrement would overflow');
+      const old = draft.getString(key);
+      const sum = addIntegers(readInteger(digitsOf(old)), adds);
       draft.replace(key, numberEntry(String(sum), old?.deadline));
       return sum;
     };
@@ -31,7 +30,7 @@ export const counterCommands: Commands = {
   incrby: counter(3, readInteger),
   decrby: counter(3, (text) => -readInteger(text)),
   incrbyfloat: updater(3, ['get', 'put'], (key, [, amount = '']) => (draft) => {
-    const old = draft.get(key);
+    const old = draft.getString(key);
     const sum = addFloats(digitsOf(old), amount);
     draft.replace(key, numberEntry(sum, old?.deadline));
     return sum;

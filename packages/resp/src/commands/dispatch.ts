@@ -1,8 +1,8 @@
 /** Takes a command through the checks that all commands share, and returns its reply or the job that will give it. */
 import { parallelKeys, runKeyByKey } from '../execution/key-by-key.ts';
 import type { Plan } from '../execution/plan.ts';
-import { argumentOverhead } from '../protocol/parser.ts';
-import { asReply, quoted, type Reply, ReplyError } from '../protocol/reply.ts';
+import { argumentOverhead, type CommandTooLarge } from '../protocol/parser.ts';
+import { asReply, ok, quoted, type Reply, ReplyError } from '../protocol/reply.ts';
 import { type Arguments, type Client, type Command, type Job, wrongArity } from './command.ts';
 import { checkSizes, jobOf } from './jobs.ts';
 import { commands } from './table.ts';
@@ -18,6 +18,7 @@ export function dispatch(words: readonly string[], client: Client): Dispatched {
   const name = words[0]?.toLowerCase() ?? '';
   const args = words.slice(1);
   const { transaction } = client;
+  if (name === 'select') beginSelect(args, client);
   let command: Command;
   try {
     command = find(name, words, client);
@@ -35,16 +36,32 @@ export function dispatch(words: readonly string[], client: Client): Dispatched {
   }
 }
 
-function find(name: string, words: readonly string[], { host }: Client): Command {
+/** Answers a command that the parser has skipped. */
+export function refuseSkipped({ command, message }: CommandTooLarge, client: Client): Dispatched {
+  const name = command.toLowerCase();
+  if (name === 'select') beginSelect([], client);
+  if (name === 'watch') client.hasFailedWatch = true;
+  return { reply: refuse(name, new ReplyError(message), client) };
+}
+
+/** A `SELECT` can fail at many checks, so it counts as refused until it succeeds. One that changes nothing is harmless. */
+function beginSelect([index = '']: Arguments, client: Client): void {
+  client.hasRefusedSelect ||= !/^\d+$/.test(index) || client.host.databases.get(Number(index)) !== client.store;
+}
+
+function find(name: string, words: readonly string[], { host, hasRefusedSelect }: Client): Command {
   const command = commands.get(name);
   if (command === undefined) {
-    const offered = 'this server has strings, counters and expiry, and COMMAND LIST names its commands';
+    const offered = 'this server has strings, counters, hashes and expiry, and COMMAND LIST names its commands';
     throw new ReplyError(`unknown command ${quoted(words[0] ?? '')}: it is unsupported here; ${offered}`);
   }
   const { arity } = command;
   if (arity > 0 ? words.length !== arity : words.length < -arity) throw wrongArity(name);
   if (host.guard?.isAuthenticated === false && !beforeAuthentication.has(name)) {
     throw new ReplyError('Authentication required.', 'NOAUTH');
+  }
+  if (hasRefusedSelect && !('answer' in command)) {
+    throw new ReplyError('no database is selected, because the last SELECT of this connection was refused');
   }
   return command;
 }
@@ -58,6 +75,8 @@ function refuse(name: string, error: ReplyError, client: Client): ReplyError {
 }
 
 function queuedPlan(name: string, command: Command, args: Arguments, client: Client): Plan {
+  // EXEC ends the watches itself. When the plan runs, the client may have begun new ones.
+  if (name === 'unwatch') return keyless(() => ok);
   if ('answer' in command && command.inTransaction === 'queued') return keyless(() => command.answer(args, client));
   if (!('plan' in command)) throw new ReplyError(`${quoted(name)} is unsupported inside MULTI`);
   let plan: Plan;
@@ -80,6 +99,7 @@ function keyJob({ plan: planOf, combine }: KeyCommand, args: Arguments, { store 
   return {
     ...job,
     demand: { ...job.demand, keys: Math.min(args.length, parallelKeys) },
+    keepsKeyOrder: args.length <= parallelKeys,
     run: (reservation) => runKeyByKey(store, args, (key) => planOf([key]), reservation).then(combine),
   };
 }

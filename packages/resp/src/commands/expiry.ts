@@ -65,7 +65,7 @@ function planGetEx([key = '', ...words]: Arguments): Plan {
     option = word;
   }
   const run: Plan['run'] = (draft) => {
-    const old = draft.get(key);
+    const old = draft.getString(key);
     if (old === undefined) return null;
     if (option === 'persist') persist(draft, key);
     else if (option !== undefined && isTimeOption(option)) {

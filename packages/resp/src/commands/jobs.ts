@@ -8,17 +8,23 @@ import type { Arguments, Job } from './command.ts';
 
 /** @param bytes the size of the command */
 export function jobOf(store: Store, plan: Plan, bytes: number): Job {
-  const { keys, effect, parts } = plan;
+  const { keys, effect } = plan;
   return {
     store,
     demand: { kind: effect === 'read' ? 'read' : 'write', bytes, keys: Math.min(keys.length, maxAtomicKeys) },
-    isBarrier: keys.length > 1 || parts !== undefined,
-    needs: parts ?? [plan],
+    isBarrier: keys.length === 0,
+    keepsKeyOrder: keys.length === 1,
+    needs: needsOf(plan),
     run: (reservation) => Executor.of(store).run(plan, reservation),
   };
 }
 
-/** The most keys that a connection may watch. A store may have a limit of its own for one commit. */
+/** Returns the plans whose `rights` a client needs for this one. */
+export function needsOf(plan: Plan): Plan[] {
+  return plan.parts?.flatMap(needsOf) ?? [plan];
+}
+
+/** The most keys that a connection may watch, and for which a command reserves memory. */
 export const maxAtomicKeys = 128;
 
 /**

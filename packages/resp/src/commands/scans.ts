@@ -4,12 +4,13 @@ import type { Plan } from '../execution/plan.ts';
 import { cursorFor, positionOf } from '../execution/scan-cursors.ts';
 import { requestOptions } from '../execution/transact.ts';
 import { argumentOverhead } from '../protocol/parser.ts';
-import { asReply, bytesOf, ok, ReplyError, textOf } from '../protocol/reply.ts';
+import { asReply, bytesOf, ok, type Reply, ReplyError, textOf } from '../protocol/reply.ts';
 import type { Reservation, Right } from '../store/host.ts';
-import type { ScanPosition, Store } from '../store/store.ts';
+import type { ScanPage, ScanPosition, Store } from '../store/store.ts';
 import { Glob } from '../values/glob.ts';
 import { readInteger } from '../values/integer.ts';
 import { type Arguments, type Client, type Commands, type Job, syntaxError } from './command.ts';
+import { typeOf } from './keys.ts';
 
 /** `COUNT` is a hint. Its default of 10 would cost a distributed store ten times the requests. */
 const minPage = 100;
@@ -23,13 +24,34 @@ function scanJob(store: Store, { prefix }: Glob, run: Job['run'], rights: readon
   return { store, demand, isBarrier: true, needs: [{ keys: [prefix], rights }], run };
 }
 
-async function* pagesOf(store: Store, glob: Glob, reservation: Reservation, start?: ScanPosition, limit = maxPage) {
-  let from = start;
+interface Paging {
+  readonly from?: ScanPosition | undefined;
+  readonly limit?: number;
+  /** Default: keys of all types. */
+  readonly type?: string | undefined;
+}
+
+async function* pagesOf(store: Store, glob: Glob, reservation: Reservation, paging: Paging = {}) {
+  const { limit = maxPage, type } = paging;
+  let { from } = paging;
   do {
-    const { keys, next } = await store.scan(bytesOf(glob.prefix), from, limit, requestOptions(reservation));
-    yield { keys: keys.map(textOf).filter((key) => glob.matches(key)), next };
-    from = next;
+    const page = await store.scan(bytesOf(glob.prefix), from, limit, requestOptions(reservation));
+    const types = type === undefined ? undefined : await typesIn(page, store, reservation);
+    const keys = page.keys.map(textOf).filter((key, index) => types?.[index] === type && glob.matches(key));
+    yield { keys, next: page.next };
+    from = page.next;
   } while (from !== undefined);
+}
+
+async function typesIn({ keys, contentTypes }: ScanPage, store: Store, reservation: Reservation): Promise<Reply[]> {
+  if (contentTypes !== undefined) return contentTypes.map((contentType) => typeOf({ contentType }));
+  const plan = (key: string): Plan => ({
+    keys: [key],
+    effect: 'read',
+    rights: [],
+    run: (draft) => typeOf(draft.get(key)),
+  });
+  return runKeyByKey(store, keys.map(textOf), plan, reservation);
 }
 
 function collect(found: string[], keys: readonly string[], reservation: Reservation): void {
@@ -37,24 +59,45 @@ function collect(found: string[], keys: readonly string[], reservation: Reservat
   found.push(...keys);
 }
 
-function scan([cursor = '', ...words]: Arguments, { store }: Client): Job {
+export function checkCursor(cursor: string): void {
   if (!/^\d{1,16}$/.test(cursor)) throw new ReplyError('invalid cursor');
-  let [glob, count, wantsStrings] = [everything, 0, true];
-  for (let at = 0; at < words.length; at += 2) {
-    const [option, value] = [words[at]?.toLowerCase(), words[at + 1]];
+}
+
+interface ScanOptions {
+  glob: Glob;
+  count: number;
+  type?: string;
+  hasValues: boolean;
+}
+
+export function readScanOptions(words: Arguments, command: 'scan' | 'hscan'): ScanOptions {
+  const options: ScanOptions = { glob: everything, count: 1, hasValues: true };
+  for (let at = 0; at < words.length; at++) {
+    const option = words[at]?.toLowerCase();
+    if (option === 'novalues' && command === 'hscan') {
+      options.hasValues = false;
+      continue;
+    }
+    const value = words[++at];
     if (value === undefined) throw syntaxError();
-    if (option === 'match') glob = new Glob(value);
-    else if (option === 'type') wantsStrings = value.toLowerCase() === 'string';
-    else if (option === 'count') count = Number(readInteger(value));
+    if (option === 'match') options.glob = new Glob(value);
+    else if (option === 'type' && command === 'scan') options.type = value.toLowerCase();
+    else if (option === 'count') options.count = Number(readInteger(value));
     else throw syntaxError();
-    if (option === 'count' && count < 1) throw syntaxError();
+    if (options.count < 1) throw syntaxError();
   }
+  return options;
+}
+
+function scan([cursor = '', ...words]: Arguments, { store }: Client): Job {
+  checkCursor(cursor);
+  const { glob, count, type } = readScanOptions(words, 'scan');
   return scanJob(store, glob, async (reservation) => {
-    if (!wantsStrings) return ['0', []];
+    if (type !== undefined && type !== 'string' && type !== 'hash') return ['0', []];
     const { from, isRestarted } = positionOf(store, Number(cursor));
     const found: string[] = [];
     const limit = Math.min(maxPage, Math.max(minPage, count));
-    for await (const { keys, next } of pagesOf(store, glob, reservation, from, limit)) {
+    for await (const { keys, next } of pagesOf(store, glob, reservation, { from, limit, type })) {
       collect(found, keys, reservation);
       // A client that alternates between servers would otherwise start the same shard for ever.
       const mustGoOn = isRestarted && next?.shard === from?.shard && found.length < maxRepeated;

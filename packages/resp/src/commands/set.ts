@@ -66,13 +66,14 @@ function planSet(args: Arguments): Plan {
   const { condition, compared, expiry = '', time = '', returnsOld = false } = options;
   const deadlineAt = isTimeOption(expiry) ? readDeadline('set', time, timeUnits[expiry]) : undefined;
   const keepsDeadline = expiry === 'keepttl';
-  const needsOld = condition !== undefined || returnsOld || keepsDeadline;
+  const readsValue = returnsOld || compared !== undefined;
+  const needsOld = readsValue || condition !== undefined || keepsDeadline;
   return {
     keys: [key],
     effect: needsOld ? 'update' : 'overwrite',
-    rights: returnsOld || compared !== undefined ? ['put', 'get'] : ['put'],
+    rights: readsValue ? ['put', 'get'] : ['put'],
     run: (draft) => {
-      const old = needsOld ? draft.get(key) : undefined;
+      const old = readsValue ? draft.getString(key) : needsOld ? draft.get(key) : undefined;
       const deadline = deadlineAt?.(draft.now);
       const isSet = holds(options, old);
       if (isSet && keepsDeadline) draft.replace(key, stringEntry(value, old?.deadline));

@@ -1,13 +1,17 @@
 /** The commands that read a string, or change a part of it. */
-import { ReplyError, textOf } from '../protocol/reply.ts';
+import { type Reply, ReplyError, textOf } from '../protocol/reply.ts';
+import type { Entry } from '../store/store.ts';
 import { stringEntry } from '../values/entries.ts';
+import { isHash } from '../values/hash.ts';
 import { readInteger } from '../values/integer.ts';
 import { type Command, type Commands, reader, updater } from './command.ts';
+
+const stringOrNull = (entry: Entry | undefined): Reply => (entry === undefined || isHash(entry) ? null : entry.value);
 
 const getRange: Command = reader(4, (key, [, first = '', last = '']) => {
   const [start, end] = [readInteger(first), readInteger(last)];
   return (draft) => {
-    const value = draft.get(key)?.value;
+    const value = draft.getString(key)?.value;
     if (value === undefined || (end < 0n && start < 0n && start > end)) return '';
     const position = (index: bigint): number => Math.max(0, Number(index) + (index < 0n ? value.length : 0));
     return value.subarray(position(start), position(end) + 1);
@@ -15,7 +19,7 @@ const getRange: Command = reader(4, (key, [, first = '', last = '']) => {
 });
 
 export const stringCommands: Commands = {
-  get: reader(2, (key) => (draft) => draft.get(key)?.value ?? null),
+  get: reader(2, (key) => (draft) => draft.getString(key)?.value ?? null),
   mget: {
     arity: -2,
     keys: [1, -1, 1],
@@ -24,20 +28,20 @@ export const stringCommands: Commands = {
       keys,
       effect: 'read',
       rights: ['get'],
-      run: (draft) => keys.map((key) => draft.get(key)?.value ?? null),
+      run: (draft) => keys.map((key) => stringOrNull(draft.get(key))),
     }),
     combine: (replies) => replies.flat(),
   },
-  strlen: reader(2, (key) => (draft) => draft.get(key)?.value.length ?? 0),
+  strlen: reader(2, (key) => (draft) => draft.getString(key)?.value.length ?? 0),
   getrange: getRange,
   substr: getRange,
   getdel: updater(2, ['get', 'delete'], (key) => (draft) => {
-    const old = draft.get(key);
+    const old = draft.getString(key);
     draft.delete(key);
     return old?.value ?? null;
   }),
   append: updater(3, ['get', 'put'], (key, [, suffix = '']) => (draft) => {
-    const old = draft.get(key);
+    const old = draft.getString(key);
     const text = (old === undefined ? '' : textOf(old.value)) + suffix;
     draft.checkLength(text.length);
     draft.replace(key, stringEntry(text, old?.deadline));
@@ -47,7 +51,7 @@ export const stringCommands: Commands = {
     const offset = Number(readInteger(position));
     if (offset < 0) throw new ReplyError('offset is out of range');
     return (draft) => {
-      const old = draft.get(key);
+      const old = draft.getString(key);
       if (part === '') return old?.value.length ?? 0;
       draft.checkLength(offset + part.length);
       const before = old === undefined ? '' : textOf(old.value);

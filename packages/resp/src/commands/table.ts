@@ -4,8 +4,10 @@ import { type Arguments, type Command, unsupportedSubcommand } from './command.t
 import { connectionCommands } from './connection.ts';
 import { counterCommands } from './counters.ts';
 import { expiryCommands } from './expiry.ts';
+import { hashCommands } from './hashes.ts';
 import { keyCommands } from './keys.ts';
 import { scanCommands } from './scans.ts';
+import { sentinelCommands } from './sentinel.ts';
 import { serverCommands } from './server.ts';
 import { setCommands } from './set.ts';
 import { stringCommands } from './strings.ts';
@@ -16,11 +18,13 @@ export const commands: ReadonlyMap<string, Command> = new Map(
     ...stringCommands,
     ...setCommands,
     ...counterCommands,
+    ...hashCommands,
     ...expiryCommands,
     ...keyCommands,
     ...scanCommands,
     ...transactionCommands,
     ...connectionCommands,
+    ...sentinelCommands,
     ...serverCommands,
     command: { arity: -1, answer: describeCommands },
   }),

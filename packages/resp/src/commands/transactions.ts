@@ -4,7 +4,16 @@ import { needsLinearizable } from '../execution/executor.ts';
 import { type Plan, replyOf } from '../execution/plan.ts';
 import { requestOptions } from '../execution/transact.ts';
 import { parserLimits } from '../protocol/parser.ts';
-import { bytesOf, nullArray, ok, type Reply, ReplyError, status, valueBytesOf } from '../protocol/reply.ts';
+import {
+  bytesOf,
+  maxReplyBytes,
+  nullArray,
+  ok,
+  type Reply,
+  ReplyError,
+  status,
+  valueBytesOf,
+} from '../protocol/reply.ts';
 import type { RequestOptions } from '../store/store.ts';
 import type { Arguments, Client, Commands, Job, Transaction } from './command.ts';
 import { checkSizes, jobOf, maxAtomicKeys } from './jobs.ts';
@@ -12,8 +21,6 @@ import { checkSizes, jobOf, maxAtomicKeys } from './jobs.ts';
 const queued = status('QUEUED');
 /** The memory that a queued command takes beside its arguments. */
 const planOverhead = 256;
-/** A transaction can read one value many times. Its reply cannot be dropped once its writes are made. */
-const maxReplyBytes = 16 * 1024 * 1024;
 
 /** A step of a transaction that uses no key. */
 export function keyless(run: () => Reply): Plan {
@@ -62,6 +69,7 @@ function exec(_: Arguments, client: Client): Job {
   return jobOf(store, { keys, effect, rights: [], parts, run }, bytes);
 }
 
+/** The size of the replies is checked here, because they cannot be dropped once the writes are made. */
 function runAll(plans: readonly Plan[], draft: Draft): Reply {
   let bytes = 0;
   return plans.map((plan) => {

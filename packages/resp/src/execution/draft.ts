@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { bytesOf, ReplyError } from '../protocol/reply.ts';
 import type { Change, Entry, KeyState, Store } from '../store/store.ts';
+import { isHash, wrongType } from '../values/hash.ts';
 
 export interface WatchedState {
   readonly hasValue: boolean;
@@ -35,6 +36,13 @@ export class Draft {
     return this.#read.get(key)?.entry;
   }
 
+  /** @throws ReplyError if the key has a hash */
+  getString(key: string): Entry | undefined {
+    const entry = this.get(key);
+    if (entry !== undefined && isHash(entry)) throw wrongType();
+    return entry;
+  }
+
   /** A deadline that has passed deletes the key. */
   set(key: string, entry: Entry): void {
     this.#written.set(key, (entry.deadline ?? Infinity) > this.now ? entry : undefined);
@@ -62,6 +70,10 @@ export class Draft {
       this.#written = before;
       throw error;
     }
+  }
+
+  get maxValueBytes(): number {
+    return this.#store.maxValueBytes;
   }
 
   /** @throws ReplyError if a value cannot have this many bytes */

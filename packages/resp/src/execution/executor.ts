@@ -24,6 +24,9 @@ const maxBatch = 512;
  * store together, its requests would time out instead, with unknown outcomes.
  */
 const maxRunning = 512;
+/** A plan with more keys than this is as much work as many batches, so only `maxRunningLarge` of them run at once. */
+const largeKeys = 128;
+const maxRunningLarge = 2;
 const maxSafe = BigInt(Number.MAX_SAFE_INTEGER);
 const executors = new WeakMap<Store, Executor>();
 
@@ -34,6 +37,7 @@ export class Executor {
   /** For each key, the end of the last plan for several keys that uses it: true if the store was unavailable. */
   readonly #lastOfSeveral = new Map<string, Promise<boolean>>();
   readonly #turns = new Turns(maxRunning);
+  readonly #largeTurns = new Turns(maxRunningLarge);
 
   private constructor(store: Store) {
     this.#store = store;
@@ -82,11 +86,12 @@ export class Executor {
     if ((await Promise.all(earlier)).includes(true) && performance.now() - startedAt > giveUpAfterMs) {
       throw new ReplyError('earlier commands for these keys could not be served; nothing was changed', 'TRYAGAIN');
     }
-    await this.#turns.begin(reservation.tenant);
+    const turns = plan.keys.length > largeKeys ? this.#largeTurns : this.#turns;
+    await turns.begin(reservation.tenant);
     try {
       return (await transact(this.#store, [plan], reservation))[0] ?? null;
     } finally {
-      this.#turns.end();
+      turns.end();
     }
   }
 

@@ -16,7 +16,7 @@ export interface Plan {
   readonly rights: readonly Right[];
   /** Set if the command only adds this to an integer, and replies with the sum. */
   readonly adds?: bigint;
-  /** The commands of a transaction, in their order. They decide its rights, and which keys must be read. */
+  /** Its steps in their order, such as the commands of a transaction. They decide its rights, and which keys are read. */
   readonly parts?: readonly Plan[];
   /** @throws ReplyError, but only before its first write */
   run(draft: Draft): Reply;

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { Parser, ProtocolError } from './parser.ts';
+import { CommandTooLarge, Parser, ProtocolError } from './parser.ts';
 
 const encode = (words: string[]) =>
   `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
@@ -50,12 +50,36 @@ it('reads damaged input the same way in any chunks, and holds no more than its l
   fc.assert(property, { numRuns: process.env['KV_SOAK'] === undefined ? 2000 : 200_000 });
 });
 
+it('skips the commands that are too large without holding them, and reads the others', () => {
+  const limits = { commandBytes: 50, arguments: 4, lineBytes: 64 };
+  const property = fc.property(commands, fc.integer({ min: 1, max: 30 }), (all, size) => {
+    const parser = Object.assign(new Parser(), { limits });
+    const input = Buffer.from(all.map(encode).join(''), 'latin1');
+    const found: unknown[] = [];
+    const next = () => {
+      try {
+        return parser.next();
+      } catch (error) {
+        return error instanceof CommandTooLarge && 'too large';
+      }
+    };
+    for (let at = 0; at < input.length; at += size) {
+      parser.push(input.subarray(at, at + size));
+      for (let command = next(); command !== undefined; command = next()) found.push(command);
+      expect(parser.heldBytes).toBeLessThan(160);
+    }
+    expect(found).toEqual(all.map((words) => (words.length > 4 || words.join('').length > 50 ? 'too large' : words)));
+    expect(parser.hasInput).toBe(false);
+  });
+  fc.assert(property);
+});
+
 it.each([
   ['\r\n*0\r\n*-1\r\nPING\n', ['PING']],
   [`set "a b\\x41\\n" 'it\\'s\\n' ""\r\n`, ['set', 'a bA\n', "it's\\n", '']],
   ['set "a"b\r\n', 'unbalanced quotes in request'],
   ['GET / HTTP/1.1\r\n', 'this port speaks the Redis protocol, not HTTP'],
-  ['*1\r\n$4194305\r\n', 'a command has at most 4194304 bytes'],
+  ['*1\r\n$5242881\r\n', 'a command has at most 5242880 bytes'],
   ['*131073\r\n', 'a command has at most 131072 arguments, got 131073'],
   ['*1\r\n$1\r\nab\r\n', 'a bulk string is longer than its length says'],
 ])('reads %j', (input, expected) => {

@@ -12,11 +12,23 @@ export interface ParserLimits {
   readonly lineBytes: number;
 }
 
-export const parserLimits: ParserLimits = { commandBytes: 4 * 1024 * 1024, arguments: 131_072, lineBytes: 64 * 1024 };
+/** A command has room for 4 MiB of keys and values, and for the words around them. */
+export const parserLimits: ParserLimits = { commandBytes: 5 * 1024 * 1024, arguments: 131_072, lineBytes: 64 * 1024 };
 
 /** The input is no command. The connection must be closed, because the start of the next command is unknown. */
 export class ProtocolError extends Error {
   override readonly name = 'ProtocolError';
+}
+
+/** The start of the next command is known, so the caller may go on. The parser then skips the rest of this one. */
+export class CommandTooLarge extends ProtocolError {
+  /** Empty if it has not been read. */
+  readonly command: string;
+
+  constructor(message: string, command = '') {
+    super(message);
+    this.command = command;
+  }
 }
 
 /** The memory that an argument takes beside its bytes. */
@@ -44,6 +56,8 @@ export class Parser {
   #missing = 0;
   /** The length of the next argument, or -1 before its header is read. */
   #length = -1;
+  /** True while the arguments of a command that is too large are discarded. */
+  #isSkipping = false;
 
   /** The memory for input that `next` has not returned yet. */
   get heldBytes(): number {
@@ -95,22 +109,23 @@ export class Parser {
   #readStart(): string[] | undefined {
     if (this.#buffer[this.#start] !== star) return this.#readInline();
     const count = this.#readHeader('multibulk') ?? 0;
-    if (count > this.limits.arguments) {
-      throw new ProtocolError(`a command has at most ${this.limits.arguments} arguments, got ${count}`);
-    }
     this.#missing = Math.max(0, count);
+    if (count > this.limits.arguments) {
+      throw this.#skipCommand(`a command has at most ${this.limits.arguments} arguments, got ${count}`);
+    }
     return undefined;
   }
 
   #readArgument(): string[] | undefined {
     if (this.#length < 0 && !this.#readLength()) return undefined;
+    if (this.#isSkipping) this.#discardBytes();
     const end = this.#start + this.#length;
     if (end + 2 > this.#end) return undefined;
     if (this.#buffer[end] !== carriageReturn || this.#buffer[end + 1] !== lineFeed) {
       throw new ProtocolError('a bulk string is longer than its length says');
     }
     const command = this.#arguments;
-    command.push(this.#buffer.toString('latin1', this.#start, end));
+    if (!this.#isSkipping) command.push(this.#buffer.toString('latin1', this.#start, end));
     this.#argumentBytes += this.#length;
     this.#start = end + 2;
     this.#length = -1;
@@ -118,7 +133,23 @@ export class Parser {
     if (this.#missing > 0) return undefined;
     this.#arguments = [];
     this.#argumentBytes = 0;
-    return command;
+    if (!this.#isSkipping) return command;
+    this.#isSkipping = false;
+    return undefined;
+  }
+
+  #skipCommand(message: string): CommandTooLarge {
+    const [name] = this.#arguments;
+    this.#isSkipping = true;
+    this.#arguments = [];
+    this.#argumentBytes = 0;
+    return new CommandTooLarge(message, name);
+  }
+
+  #discardBytes(): void {
+    const bytes = Math.min(this.#length, this.#end - this.#start);
+    this.#start += bytes;
+    this.#length -= bytes;
   }
 
   #readLength(): boolean {
@@ -127,10 +158,10 @@ export class Parser {
     const length = this.#readHeader('bulk');
     if (length === undefined) return false;
     if (length < 0) throw new ProtocolError('invalid bulk length');
-    if (this.#argumentBytes + length > this.limits.commandBytes) {
-      throw new ProtocolError(`a command has at most ${this.limits.commandBytes} bytes`);
-    }
     this.#length = length;
+    if (!this.#isSkipping && this.#argumentBytes + length > this.limits.commandBytes) {
+      throw this.#skipCommand(`a command has at most ${this.limits.commandBytes} bytes`);
+    }
     return true;
   }
 

@@ -65,9 +65,14 @@ export function asReply(error: unknown): ReplyError {
   throw error;
 }
 
-/** The size of the stored values in a reply. One value can appear many times, so this may exceed what was read. */
+/** The limit for commands that can return one value many times. */
+export const maxReplyBytes: number = 16 * 1024 * 1024;
+
+/** The size of the values in a reply. One value can appear many times, so this may exceed what was read. */
 export function valueBytesOf(reply: Reply): number {
-  if (reply instanceof Uint8Array) return reply.length;
+  if (reply instanceof Uint8Array || typeof reply === 'string') return reply.length;
+  if (reply instanceof Fixed) return reply[2].length;
+  if (reply instanceof Map) return valueBytesOf([...(reply as ReadonlyMap<string, Reply>)]);
   return Array.isArray(reply) ? (reply as Reply[]).reduce<number>((sum, item) => sum + valueBytesOf(item), 0) : 0;
 }
 

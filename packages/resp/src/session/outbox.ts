@@ -17,13 +17,32 @@ export class Outbox {
   #parts: string[] = [];
   /** The size of the write in progress. */
   #writing = 0;
+  #isDiscarding = false;
 
   constructor(socket: Writable, onWritten: () => void) {
     this.#socket = socket;
     this.#onWritten = onWritten;
+    // A write fails if the client has closed without reading. Node.js would then destroy the socket, and with it the
+    // commands that wait in the kernel. Reading goes on instead, and finds the end of the connection after them.
+    const write = socket._write.bind(socket);
+    socket._write = (chunk, encoding, done) =>
+      write(chunk, encoding, (error) => {
+        if (error) this.discard();
+        done();
+      });
+  }
+
+  /** Drops all replies, also later ones. */
+  discard(): void {
+    this.#isDiscarding = true;
+    this.#chunks.length = 0;
+    this.#parts = [];
+    this.#writing = 0;
+    this.bytes = 0;
   }
 
   add(encoded: string): void {
+    if (this.#isDiscarding) return;
     this.bytes += encoded.length;
     if (this.#parts.push(encoded) === maxParts) this.#join();
   }

@@ -1,47 +1,9 @@
-import { Duplex } from 'node:stream';
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { ReplyError } from '../protocol/reply.ts';
 import { MemoryStore } from '../store/memory-store.ts';
 import type { Store } from '../store/store.ts';
-import { Session } from './session.ts';
-
-function open(store: Store = new MemoryStore(), { reads = true } = {}) {
-  let output = '';
-  const socket = new Duplex({
-    read: () => undefined,
-    write: (chunk: Buffer, _, done) => {
-      output += chunk.toString('latin1');
-      if (reads) done();
-    },
-  });
-  const session = new Session(socket, { databases: new Map([[0, store]]) });
-  const send = (...commands: string[]) => socket.push(commands.map((command) => `${command}\r\n`).join(''));
-  /** Returns the lines of the replies, without those that give a length. */
-  const run = async (...commands: string[]) => {
-    send(...commands, 'ECHO end');
-    await vi.waitUntil(() => output.endsWith('end\r\n') || socket.destroyed, { interval: 1, timeout: 60_000 });
-    const lines = output.split('\r\n').filter((line) => !/^(\$\d+|end|)$/.test(line));
-    output = '';
-    return lines;
-  };
-  return { socket, session, send, run };
-}
-
-it('runs commands for different keys in parallel, those for one key in order, and a command for several keys alone', async () => {
-  const store = new MemoryStore();
-  const commit = store.commit.bind(store);
-  const held: (() => void)[] = [];
-  const commits = vi.spyOn(store, 'commit');
-  commits.mockImplementation((changes) => new Promise((resolve) => held.push(() => resolve(commit(changes)))));
-  const replies = open(store).run('SET a 1', 'SET b 2', 'APPEND a x', 'MGET a b c', 'SET c 3');
-  await vi.waitUntil(() => held.length === 2);
-  await turn();
-  expect(commits).toHaveBeenCalledTimes(2);
-  commits.mockImplementation(commit);
-  for (const release of held.reverse()) release();
-  expect(await replies).toEqual(['+OK', '+OK', ':2', '*3', '1x', '2', '$-1', '+OK']);
-});
+import { open } from '../testing/open-session.ts';
 
 it('gives all reads and commits of a command the same deadline for retries', async () => {
   const store: Store = new MemoryStore();
@@ -165,7 +127,7 @@ it('closes a connection that begins like HTTP, and runs nothing of its body', as
   const store = new MemoryStore();
   const { run, socket } = open(store);
   expect(await run('POST / HTTP/1.1', '', 'SET a 1')).toEqual([expect.stringMatching(/^-ERR Protocol error/)]);
-  expect(socket.destroyed).toBe(true);
+  expect(socket.writableEnded).toBe(true);
   expect(await open(store).run('GET a')).toEqual(['$-1']);
 });
 

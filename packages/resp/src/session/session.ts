@@ -1,17 +1,18 @@
 /**
- * One client's connection. The commands of a pipeline run in parallel, and their replies leave in order. Commands for
- * the same key keep their order in the executor. A command for several keys is a barrier.
+ * One client's connection. The commands of a pipeline run in parallel, and their replies leave in order. Commands that
+ * share a key keep their order. Commands that have arrived run even if the client has closed the connection.
  *
  * Memory is bounded: while too many commands run, or too many replies wait, the session stops reading.
  */
 import type { Duplex } from 'node:stream';
 import type { Client, Job } from '../commands/command.ts';
-import { databaseOf } from '../commands/connection.ts';
-import { dispatch, type Dispatched } from '../commands/dispatch.ts';
+import { newClient } from '../commands/connection.ts';
+import { dispatch, type Dispatched, refuseSkipped } from '../commands/dispatch.ts';
 import { smallBytes } from '../execution/transact.ts';
-import { Parser, parserLimits, type ParserLimits, ProtocolError } from '../protocol/parser.ts';
+import { CommandTooLarge, Parser, parserLimits, type ParserLimits, ProtocolError } from '../protocol/parser.ts';
 import { asReply, bytesOf, encodeReply, type Reply, ReplyError } from '../protocol/reply.ts';
 import type { Host, Reservation } from '../store/host.ts';
+import { KeyOrder } from './key-order.ts';
 import { Outbox } from './outbox.ts';
 
 /** A command whose reply has not reached the outbox. */
@@ -20,6 +21,8 @@ interface Slot {
 }
 
 const maxRunning = 128;
+/** Memory is reserved for each key. Some of the connection's budget must be left for the values that are read. */
+const maxRunningKeys = 512;
 /** Fewer commands run at once if their replies would exceed this, judged by the latest replies. */
 const maxExpectedBytes = 4 * 1024 * 1024;
 /** Some clients send a whole pipeline before they read. Their replies must fit in here, or neither side can go on. */
@@ -28,21 +31,25 @@ const maxUnsentBytes = 16 * 1024 * 1024;
 const freeBytes = 128 * 1024;
 const strangerLimits: ParserLimits = { commandBytes: 16 * 1024, arguments: 10, lineBytes: 16 * 1024 };
 const unlimited: Reservation = { grow: () => undefined, release: () => undefined };
-let lastId = 0;
 
 export class Session {
+  /** Resolves when the socket has closed, and the last command has ended. */
+  readonly finished: Promise<void>;
   readonly #socket: Duplex;
   readonly #host: Host;
   readonly #client: Client;
   readonly #parser = new Parser();
   readonly #outbox: Outbox;
+  readonly #order = new KeyOrder();
+  #finish!: () => void;
   /** In the order of the commands. */
   readonly #slots: Slot[] = [];
   #slotBytes = 0;
+  #runningKeys = 0;
   /** The next job, if it must wait for earlier commands. */
   #waiting: Job | undefined;
   #isBehindBarrier = false;
-  /** Follows a larger reply at once, and smaller ones slowly. It starts high, so that a new connection starts gently. */
+  /** For each key. Follows a larger reply at once, and smaller ones slowly. It starts high, so that a connection starts gently. */
   #replyBytes = maxExpectedBytes / 16;
   #heldBytes = 0;
   #commands = 0;
@@ -50,26 +57,41 @@ export class Session {
   #isBusy = false;
   #isScheduled = false;
   #hasInputEnded = false;
+  #hasClosed = false;
   #isStopped = false;
+  /** True if the client must close first. It is still sending, so a close from here would destroy the last reply. */
+  #lingers = false;
 
   /** Serves the socket until it closes. With `allowHalfOpen`, a client that ends its side still gets its replies. */
   constructor(socket: Duplex, host: Host) {
     this.#socket = socket;
     this.#host = host;
     this.#outbox = new Outbox(socket, this.#advance);
-    const fresh = { protocol: 2, name: '', transaction: undefined, hasFailedWatch: false, hasQuit: false } as const;
-    this.#client = { id: ++lastId, host, store: databaseOf(host, 0), watched: new Map(), ...fresh };
-    socket.on('data', (chunk: Buffer) => {
+    this.#client = newClient(host);
+    this.finished = new Promise((resolve) => (this.#finish = resolve));
+    const receive = (chunk: Buffer): void => {
       if (this.#isStopped) return;
       this.#parser.push(chunk);
       this.#advance();
-    });
+    };
+    socket.on('data', receive);
     socket.on('end', () => {
       this.#hasInputEnded = true;
       this.#advance();
     });
-    socket.on('error', () => socket.destroy());
-    socket.on('close', () => this.stop());
+    socket.on('error', () => {
+      this.#hasInputEnded = true;
+      socket.destroy();
+    });
+    socket.on('close', () => {
+      // Without an end or an error, it was the host that closed the socket.
+      this.#isStopped ||= !this.#hasInputEnded;
+      socket.off('data', receive);
+      for (let chunk: unknown; (chunk = socket.read()) !== null; ) receive(chunk as Buffer);
+      this.#hasClosed = true;
+      this.#outbox.discard();
+      this.#advance();
+    });
   }
 
   /** Commands that have started, and are not answered yet. */
@@ -83,22 +105,21 @@ export class Session {
    */
   get stall(): { readonly reason: 'unread' | 'slow-request'; readonly progress: number } | undefined {
     if (this.#outbox.bytes > 0) return { reason: 'unread', progress: this.#outbox.writes };
-    const isIncomplete = this.#needsInput && this.#parser.hasInput;
+    const isIncomplete = this.#lingers || (this.#needsInput && this.#parser.hasInput);
     return isIncomplete ? { reason: 'slow-request', progress: this.#commands } : undefined;
   }
 
   /** Starts no further command, answers those that run, and then ends the connection. */
   stop(): void {
     this.#isStopped = true;
+    this.#lingers = false;
     this.#advance();
   }
 
   readonly #advance = (): void => {
     this.#isScheduled = false;
-    if (this.#socket.destroyed) {
-      this.#host.budget?.hold(0);
-      return;
-    }
+    if (this.#hasClosed) return this.#advanceWithoutClient();
+    if (this.#socket.destroyed) return;
     this.#startCommands();
     const isIdle = this.#slots.length === 0 && this.#outbox.bytes === 0;
     if (!this.#reportBuffers() && isIdle && !this.#isStopped) {
@@ -107,11 +128,24 @@ export class Session {
     this.#outbox.flush();
     this.#setBusy(this.#slots.length > 0 || this.#outbox.bytes > 0);
     const isOver = this.#isStopped || (this.#hasInputEnded && this.#needsInput);
-    if (isOver && !this.#isBusy && !this.#socket.writableEnded) this.#socket.end(() => this.#socket.destroy());
+    if (isOver && !this.#isBusy) this.#end();
     // Input is discarded after a stop: unread input would reset the connection, and destroy the last replies.
     if (this.#isStopped || this.#needsInput || this.#parser.heldBytes < smallBytes) this.#socket.resume();
     else this.#socket.pause();
   };
+
+  #advanceWithoutClient(): void {
+    this.#startCommands();
+    if (this.#slots.length > 0) return void this.#reportBuffers();
+    this.#host.budget?.hold(0);
+    this.#finish();
+  }
+
+  #end(): void {
+    const socket = this.#socket;
+    if (!socket.writableEnded) socket.end(this.#advance);
+    else if (socket.writableFinished && (this.#hasInputEnded || !this.#lingers)) socket.destroy();
+  }
 
   #startCommands(): void {
     this.#needsInput = false;
@@ -130,18 +164,20 @@ export class Session {
 
   #mayStart(): boolean {
     if (this.#isStopped || this.#isBehindBarrier) return false;
-    const running = this.#slots.length;
-    if (running >= maxRunning || running * this.#replyBytes >= maxExpectedBytes) return false;
+    if (this.#slots.length >= maxRunning || this.#runningKeys >= maxRunningKeys) return false;
+    if (this.#runningKeys * this.#replyBytes >= maxExpectedBytes) return false;
     const unsent = this.#outbox.bytes + this.#slotBytes;
     return unsent === 0 || (unsent < maxUnsentBytes && this.#reportBuffers());
   }
 
   #nextCommand(): Dispatched | undefined {
-    this.#parser.limits = this.#host.guard?.isAuthenticated === false ? strangerLimits : parserLimits;
+    const isStranger = this.#host.guard?.isAuthenticated === false;
+    this.#parser.limits = isStranger ? strangerLimits : parserLimits;
     let words: string[] | undefined;
     try {
       words = this.#parser.next();
     } catch (error) {
+      if (error instanceof CommandTooLarge && !isStranger) return refuseSkipped(error, this.#client);
       if (!(error instanceof ProtocolError)) throw error;
       this.#fail(new ReplyError(`Protocol error: ${error.message}`));
       return undefined;
@@ -179,23 +215,27 @@ export class Session {
   }
 
   /** Rejects only for a bug, in the store or here. */
-  async #run({ store, demand, isBarrier, run }: Job, reservation: Reservation): Promise<void> {
+  async #run(job: Job, reservation: Reservation): Promise<void> {
+    const { store, demand, isBarrier } = job;
+    const keys = Math.max(1, demand.keys);
+    this.#runningKeys += keys;
     const { protocol } = this.#client;
     const slot: Slot = { encoded: undefined };
     this.#slots.push(slot);
-    const opening = store.open?.();
+    const opening = store.open?.(demand.kind);
     const blocks = isBarrier || opening !== undefined;
     this.#isBehindBarrier = blocks;
     let encoded: string;
     try {
       if (opening !== undefined) await opening;
-      encoded = encodeReply(await run(reservation), protocol);
+      encoded = encodeReply(await this.#order.run(job, () => job.run(reservation)), protocol);
     } catch (error) {
       encoded = encodeReply(asReply(error), protocol);
     }
     reservation.release();
     if (blocks) this.#isBehindBarrier = false;
-    this.#replyBytes = Math.max(encoded.length, 0.9 * this.#replyBytes);
+    this.#runningKeys -= keys;
+    this.#replyBytes = Math.max(encoded.length / keys, 0.9 * this.#replyBytes);
     if (demand.kind !== 'write' && encoded.length > smallBytes && !this.#reportBuffers(encoded.length)) {
       encoded = encodeReply(new ReplyError('the server has no memory left for this reply', 'TRYAGAIN'), protocol);
     }
@@ -220,6 +260,7 @@ export class Session {
   #fail(error: ReplyError): void {
     this.#answer(error);
     this.#isStopped = true;
+    this.#lingers = true;
   }
 
   #complete(slot: Slot, encoded: string): void {
@@ -234,9 +275,10 @@ export class Session {
 
   /** Returns false if the budget has no room for the buffers, with `more` bytes added. */
   #reportBuffers(more = 0): boolean {
-    if (this.#socket.destroyed) return false;
     const input = this.#parser.heldBytes + (this.#client.transaction?.bytes ?? 0) + (this.#waiting?.demand.bytes ?? 0);
-    const bytes = Math.max(0, input + this.#slotBytes + this.#outbox.bytes + more - freeBytes);
+    // The host limits the number of open connections only.
+    const free = this.#hasClosed ? 0 : freeBytes;
+    const bytes = Math.max(0, input + this.#slotBytes + this.#outbox.bytes + more - free);
     if (bytes === 0 && this.#heldBytes === 0) return true;
     this.#heldBytes = bytes;
     return this.#host.budget?.hold(bytes) ?? true;

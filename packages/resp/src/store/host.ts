@@ -10,8 +10,15 @@ export interface Host {
   readonly budget?: Budget | undefined;
   /** Returns why the server cannot serve keys now, or undefined if it can. `PING` then fails, so that health checks notice. */
   whyDown?(): string | undefined;
+  /** Returns where this client can reach this server. Clients of Sentinel ask for it. Default: `SENTINEL` is refused. */
+  announce?(): Address;
   /** Called when the connection begins to work on commands, and when it has answered all of them. */
   onBusy?(isBusy: boolean): void;
+}
+
+export interface Address {
+  readonly host: string;
+  readonly port: number;
 }
 
 export type Right = 'get' | 'put' | 'delete' | 'scan';

@@ -35,6 +35,8 @@ export interface ScanPosition {
 
 export interface ScanPage {
   readonly keys: readonly Uint8Array[];
+  /** Those of the keys, in the same order. Without them, `SCAN` with `TYPE` reads each key. */
+  readonly contentTypes?: readonly string[] | undefined;
   /** Undefined on the last page. */
   readonly next: ScanPosition | undefined;
 }
@@ -72,8 +74,11 @@ export interface Store<Version = unknown> {
   readonly deletionsKeptMs?: number;
   /** If false, the store gets no conditions and no request for several keys: commands that need them are refused. */
   readonly isLinearizable: boolean;
-  /** Called before each command. Returns a promise if the store cannot be used yet. */
-  open?(): Promise<void> | undefined;
+  /**
+   * Called before each command. Returns a promise if the store cannot be used yet.
+   * @param kind a `scan` works only on the keys that it lists, so a store that does not exist yet need not be created
+   */
+  open?(kind?: 'read' | 'write' | 'scan'): Promise<void> | undefined;
   /** The clock for deadlines, in whole milliseconds since 1970. */
   now(): number;
   /** Returns the states that these keys had at one moment. */

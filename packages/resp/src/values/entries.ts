@@ -2,6 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { bytesOf } from '../protocol/reply.ts';
 import type { Entry } from '../store/store.ts';
+import { changedHashWithDeadline } from './hash.ts';
 
 const plainText = 'text/plain; charset=utf-8';
 
@@ -17,6 +18,6 @@ export function numberEntry(digits: string, deadline?: number): Entry {
   return { value: bytesOf(digits), contentType: isExact ? 'application/json' : plainText, deadline };
 }
 
-export function withDeadline({ value, contentType }: Entry, deadline: number | undefined): Entry {
-  return { value, contentType, deadline };
+export function withDeadline(entry: Entry, deadline: number | undefined): Entry {
+  return changedHashWithDeadline(entry, deadline) ?? { value: entry.value, contentType: entry.contentType, deadline };
 }

@@ -20,6 +20,7 @@ const maxLength = 5119;
 /** No text within `maxLength` is in range with a larger exponent, and the power would take long to compute. */
 const maxWrittenExponent = 40_000;
 const places = 17;
+const infinite = /^[+-]?inf(?:inity)?$/i;
 const decimal = /^([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i;
 const hexadecimal = /^([+-]?)0x(?=\.?[\da-f])([\da-f]*)(?:\.([\da-f]*))?(?:p([+-]?\d+))?$/i;
 
@@ -35,15 +36,21 @@ export function addFloats(first: string, second: string): string {
   throw new ReplyError('increment would produce NaN or Infinity');
 }
 
+export function kindOfFloat(text: string): 'finite' | 'infinite' | 'invalid' {
+  if (infinite.test(text)) return 'infinite';
+  return parseFinite(text) === undefined ? 'invalid' : 'finite';
+}
+
 function parse(text: string): Float | 'infinite' {
-  if (/^[+-]?inf(?:inity)?$/i.test(text)) return 'infinite';
-  const float = text.length > maxLength ? undefined : parseFinite(text);
+  if (infinite.test(text)) return 'infinite';
+  const float = parseFinite(text);
   if (float === undefined) throw new ReplyError('value is not a valid float');
   return float;
 }
 
 /** Returns undefined for other text, and for a number that overflows or underflows. */
 function parseFinite(text: string): Float | undefined {
+  if (text.length > maxLength) return undefined;
   const hex = hexadecimal.exec(text);
   const match = hex ?? decimal.exec(text);
   if (match === null) return undefined;

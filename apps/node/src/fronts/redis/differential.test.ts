@@ -74,7 +74,35 @@ const pattern = some(of('*', '*', '?', 'a', 'b', '[', ']', '^', '-', '\\', '[a-b
   all.join(''),
 );
 
+const field = of('f', 'g', '1', '', '__proto__', '\xc3\xa9', '\0\xff');
+// Most commands on hashes use keys that most other commands leave alone, or nearly all would find the wrong type.
+const hash = fc.oneof({ weight: 3, arbitrary: of('h', 'ah') }, key);
+const onHashes = fc.oneof(
+  line(of('HSET', 'HSET', 'HMSET'), hash, some(line(field, value), 1, 3)),
+  line('HSETNX', hash, field, value),
+  line(of('HGET', 'HEXISTS', 'HSTRLEN'), hash, field),
+  line(of('HMGET', 'HDEL', 'HDEL'), hash, some(field, 1, 4)),
+  line(of('HGETALL', 'HKEYS', 'HVALS', 'HLEN', 'TYPE', 'PEXPIRETIME'), hash),
+  line('HINCRBY', hash, field, integer),
+  line('HINCRBYFLOAT', hash, field, fc.oneof(float, float, integer)),
+  // These counts leave nothing to chance but the order.
+  line('HRANDFIELD', hash, of('0', '99', 'x'), some(of('WITHVALUES'), 0, 1)),
+  line(
+    'HSCAN',
+    hash,
+    of('0', '0', 'x'),
+    some(fc.oneof(line('MATCH', pattern), line('COUNT', small), of('NOVALUES')), 0, 2),
+  ),
+  fc.oneof(
+    line('EXPIRE', hash, times.EX),
+    line('RENAME', hash, hash),
+    line('COPY', hash, hash, some(of('REPLACE'), 0, 1)),
+  ),
+);
+
 const onKeys = fc.oneof(
+  { weight: 10, arbitrary: onHashes },
+  line('COPY', key, key, some(of('replace'), 0, 1)),
   line('SET', key, value),
   line('SET', key, small),
   line(
@@ -116,7 +144,10 @@ const odd = fc.oneof(
 const hasOneCondition = (words: string[]) =>
   !words.some((word) => /^if(eq|ne)$/i.test(word)) ||
   words.filter((word) => /^(nx|xx|ifeq|ifne)$/i.test(word)).length === 1;
-const command = fc.oneof({ weight: 9, arbitrary: onKeys }, odd).filter(hasOneCondition);
+const isRandom = (words: string[]) => words[0] === 'HRANDFIELD' && words.length === 2;
+const command = fc
+  .oneof({ weight: 9, arbitrary: onKeys }, odd)
+  .filter((words) => hasOneCondition(words) && !isRandom(words));
 // No AUTH names an unknown user: within a pipeline Redis 8.8 sends no reply to that.
 const outside = fc.oneof(
   line('WATCH', some(key, 1, 2)),
@@ -128,10 +159,10 @@ const outside = fc.oneof(
     pattern,
     'COUNT',
     of('1000', '1000', '0', 'x'),
-    some(line('TYPE', of('string', 'list')), 0, 1),
+    some(line('TYPE', of('string', 'hash', 'list')), 0, 1),
   ),
   line(of('DBSIZE', 'EXEC', 'DISCARD')),
-  fc.oneof(line('FLUSHDB', some(of('SYNC', 'x'), 0, 1)), line('SELECT', of('0', '1', '99', 'x'))),
+  fc.oneof(line('FLUSHDB', some(of('SYNC', 'x'), 0, 1)), line('SELECT', of('0', '1', '15', '16', 'x'))),
   fc.oneof(line('CLIENT', 'SETNAME', value), line('CLIENT', 'GETNAME'), line('AUTH', some(of('default'), 0, 1), 'x')),
 );
 const transaction = fc
@@ -147,17 +178,33 @@ const step = fc.oneof(
   { weight: 2, arbitrary: transaction },
 );
 
-/** Keeps what must be equal: the code and the first words of an error, and keys in any order. */
-function comparable(reply: RawReply, [name]: readonly string[]): RawReply {
+/** The lists whose order Redis leaves open, with the number of items that belong together. */
+function groupSize([name = '', ...args]: readonly string[], list: readonly RawReply[]): number | undefined {
+  if (['KEYS', 'HKEYS', 'HVALS', 'SCAN'].includes(name)) return 1;
+  if (name === 'HRANDFIELD') return args.includes('WITHVALUES') && !Array.isArray(list[0]) ? 2 : 1;
+  if (name === 'HSCAN') return args.includes('NOVALUES') ? 1 : 2;
+  return name === 'HGETALL' ? 2 : undefined;
+}
+
+/** Keeps what must be equal: the code and the first words of an error, and keys and fields in any order. */
+function comparable(reply: RawReply, words: readonly string[], queued: readonly string[][] = []): RawReply {
   if (typeof reply === 'string') return reply.startsWith('-') ? reply.split(' ').slice(0, 3).join(' ') : reply;
-  if (name === 'KEYS') return reply.toSorted();
-  return reply.map((item) => comparable(item, name === 'SCAN' ? ['KEYS'] : []));
+  if (words[0] === 'EXEC') return reply.map((item, at) => comparable(item, queued[at] ?? []));
+  if (words[0]?.endsWith('SCAN') && Array.isArray(reply[1])) return [reply[0]!, comparable(reply[1], words)];
+  const size = groupSize(words, reply);
+  if (size === undefined) return reply;
+  return reply.flatMap((_, at) => (at % size === 0 ? [JSON.stringify(reply.slice(at, at + size))] : [])).toSorted();
 }
 
 /** The two servers ran the command at different times, so times may differ a little. */
-function withTimesOf(theirs: RawReply | undefined, ours: RawReply, name: string, queued: readonly string[]): RawReply {
+function withTimesOf(
+  theirs: RawReply | undefined,
+  ours: RawReply,
+  name: string,
+  queued: readonly string[][],
+): RawReply {
   if (Array.isArray(ours)) {
-    return name === 'EXEC' ? ours.map((item, at) => withTimesOf(theirs?.[at], item, queued[at] ?? '', [])) : ours;
+    return name === 'EXEC' ? ours.map((item, at) => withTimesOf(theirs?.[at], item, queued[at]?.[0] ?? '', [])) : ours;
   }
   if (!/^P?(TTL|EXPIRETIME)$/.test(name) || typeof theirs !== 'string' || !/^:\d+$/.test(ours)) return ours;
   const differenceMs = Math.abs(Number(ours.slice(1)) - Number(theirs.slice(1))) * (name.startsWith('P') ? 1 : second);
@@ -170,8 +217,7 @@ describe.skipIf(!hasRedis)('beside a real Redis (needs redis-server 8.4 or later
   let redisPort = 0;
 
   beforeAll(async () => {
-    const keyspaces = [{ id: 2, name: 'other', replicas: 1, mode: 'strong' as const }];
-    cluster = await TestCluster.start({ nodes: isSoak ? 3 : 1, keyspaces, redisDatabases: '1=other' });
+    cluster = await TestCluster.start({ nodes: isSoak ? 3 : 1, redisDatabases: '0=redis' });
     [redisPort = 0] = await freePorts(1);
     const options = ['--bind', '127.0.0.1', '--port', String(redisPort), '--save', '', '--dir', cluster.folder];
     redis = spawn('redis-server', options, { stdio: 'ignore' });
@@ -193,26 +239,31 @@ describe.skipIf(!hasRedis)('beside a real Redis (needs redis-server 8.4 or later
       using ours = new RespClient(cluster.redisPorts[0]!);
       using theirs = new RespClient(redisPort);
       for (const client of [ours, theirs])
-        await client.run(`HELLO ${protocol}`, 'SELECT 1', 'FLUSHDB', 'SELECT 0', 'FLUSHDB');
-      const steps = fc.sample(step, { seed, numRuns: isSoak ? 30_000 : 1000 });
+        await client.run(`HELLO ${protocol}`, ...[15, 1, 0].flatMap((number) => [`SELECT ${number}`, 'FLUSHDB']));
+      const steps = fc.sample(step, { seed, numRuns: isSoak ? 30_000 : 1500 });
       const differences: unknown[] = [];
       for (let at = 0; at < steps.length && differences.length < 10; at += 10) {
-        // Each pipeline ends with what the keys hold. A watch over two databases is a listed difference.
+        // Each pipeline ends with what the keys hold. A watch over two databases is a listed difference, and so is a
+        // command after a refused SELECT.
         const drawn = steps
           .slice(at, at + 10)
           .flat()
-          .flatMap((words) => (words[0] === 'SELECT' ? [['UNWATCH'], words] : [words]));
-        const commands = [...drawn, ['MGET', 'a', 'b', 'ab'], ['PEXPIRETIME', 'a']];
+          .flatMap((words) =>
+            words[0] === 'SELECT'
+              ? [['UNWATCH'], words, ...(['16', 'x'].includes(words[1]!) ? [['SELECT', '0']] : [])]
+              : [words],
+          );
+        const commands = [...drawn, ['MGET', 'a', 'b', 'ab'], ['PEXPIRETIME', 'a'], ['HGETALL', 'h']];
         const ask = (client: RespClient) => Promise.all(commands.map((words) => client.send(...words)));
         const [found, wanted] = await Promise.all([ask(ours), ask(theirs)]);
-        let queued: string[] = [];
+        let queued: string[][] = [];
         const known = differences.length;
         commands.forEach((words, index) => {
           const [name = ''] = words;
-          const got = comparable(withTimesOf(wanted[index], found[index]!, name, queued), words);
-          queued = found[index] === '+QUEUED' ? [...queued, name] : ['EXEC', 'DISCARD'].includes(name) ? [] : queued;
-          if (differences.length > known || JSON.stringify(got) === JSON.stringify(comparable(wanted[index]!, words)))
-            return;
+          const got = comparable(withTimesOf(wanted[index], found[index]!, name, queued), words, queued);
+          const expected = comparable(wanted[index]!, words, queued);
+          queued = found[index] === '+QUEUED' ? [...queued, words] : ['EXEC', 'DISCARD'].includes(name) ? [] : queued;
+          if (differences.length > known || JSON.stringify(got) === JSON.stringify(expected)) return;
           const before = commands.slice(0, index).map((each) => each.join(' '));
           differences.push(JSON.stringify({ seed, command: words, ours: found[index], redis: wanted[index], before }));
         });

@@ -15,12 +15,12 @@ import {
   noVersion,
   type PutResult,
   type ScanResult,
-  type TopologyChangeResult,
 } from '@kv/cluster-node';
 import type { Version } from '@kv/quorum';
 import {
   type Change,
   type CommitOptions,
+  type Demand,
   type KeyState,
   ReplyError,
   type RequestOptions,
@@ -30,7 +30,7 @@ import {
 } from '@kv/resp';
 import { type AtomicPart, type ChangeCondition, decodeScanCursor, encodeScanCursor, scanFilter } from '@kv/wire';
 import type { Tenant } from '@kv/wire/internal';
-import { redisKeyspace } from '../../config/redis-options.ts';
+import { openKeyspace } from './open-keyspace.ts';
 import { refuse, unavailable, unknownOutcome } from './refusals.ts';
 import { ask, changeOnce, retry, tryTimeoutMs as timeoutMs } from './retries.ts';
 
@@ -43,7 +43,8 @@ export class KeyspaceStore implements Store<Version> {
   /** Half, so that wrong clocks do not matter. */
   readonly deletionsKeptMs: number = defaultOptions.purgeAfterMs / 2;
   readonly #member: RedisMember;
-  #opening: Promise<void> | undefined;
+  /** The calls of {@link openKeyspace} that run, for scans (true) and for other commands. */
+  readonly #opening = new Map<boolean, Promise<void>>();
 
   constructor(member: RedisMember, keyspace: string) {
     this.#member = member;
@@ -58,13 +59,18 @@ export class KeyspaceStore implements Store<Version> {
     return Math.floor(this.#member.wallMs());
   }
 
-  open(): Promise<void> | undefined {
-    const known = this.#member.entrance.topology.keyspace(this.keyspace);
+  open(kind?: Demand['kind']): Promise<void> | undefined {
+    const { entrance } = this.#member;
+    const known = entrance.topology.keyspace(this.keyspace);
     if (known !== undefined && known.conflict !== 'siblings') return undefined;
-    this.#opening ??= this.#open()
-      .catch(refuse)
-      .finally(() => (this.#opening = undefined));
-    return this.#opening;
+    const isScan = kind === 'scan';
+    const opening =
+      this.#opening.get(isScan) ??
+      openKeyspace(entrance, this.keyspace, isScan)
+        .catch(refuse)
+        .finally(() => this.#opening.delete(isScan));
+    this.#opening.set(isScan, opening);
+    return opening;
   }
 
   read(keys: readonly Uint8Array[], { tenant, retryUntil }: RequestOptions = {}): Promise<KeyState<Version>[]> {
@@ -105,7 +111,8 @@ export class KeyspaceStore implements Store<Version> {
   ): Promise<ScanPage> {
     const { entrance } = this.#member;
     const { keyspace } = this;
-    const keyspaceId = entrance.topology.keyspace(keyspace)?.id ?? 0;
+    const keyspaceId = entrance.topology.keyspace(keyspace)?.id;
+    if (keyspaceId === undefined) return { keys: [], next: undefined };
     const after = from?.after && { after: from.after };
     const cursor =
       from && encodeScanCursor({ keyspaceId, filter: scanFilter({ prefix }), partition: from.shard, ...after });
@@ -114,7 +121,11 @@ export class KeyspaceStore implements Store<Version> {
       const page = await ask<ScanResult>((done) => entrance.scan(undefined, request, done));
       if (page.outcome !== 'page') return unavailable(page.outcome);
       const next = page.cursor && decodeScanCursor(page.cursor);
-      return { keys: page.entries.map(({ key }) => key), next: next && { shard: next.partition, after: next.after } };
+      return {
+        keys: page.entries.map(({ key }) => key),
+        contentTypes: page.entries.map(({ contentType }) => contentType),
+        next: next && { shard: next.partition, after: next.after },
+      };
     }, retryUntil);
   }
 
@@ -165,28 +176,6 @@ export class KeyspaceStore implements Store<Version> {
     }).catch(refuse);
     if (outcome === 'applied' || outcome === 'superseded') return true;
     throw (outcome === 'rejected' ? unavailable : unknownOutcome)('too-few-replicas');
-  }
-
-  async #open(): Promise<void> {
-    const { entrance } = this.#member;
-    const { keyspace: name } = this;
-    const refresh = (): Promise<void> =>
-      ask((done, refused) => entrance.refresh(name, (refusal) => (refusal === undefined ? done() : refused(refusal))));
-    if (!entrance.knows(name)) await refresh();
-    if (!entrance.knows(name) && name === redisKeyspace) {
-      const change = { kind: 'create', name, settings: { mode: 'strong' } } as const;
-      const result = await ask<TopologyChangeResult>((done) =>
-        entrance.changeKeyspace(undefined, { change, timeoutMs }, done),
-      );
-      // Another node may have created it at the same time.
-      if (result.outcome === 'refused' && result.error.code !== 'KEYSPACE_EXISTS') throw result.error;
-      if (!entrance.knows(name)) await refresh();
-      if (!entrance.knows(name)) throw new ReplyError(`too few voters answered to create keyspace ${name}`, 'TRYAGAIN');
-    }
-    const known = entrance.topology.keyspace(name);
-    if (known === undefined) throw new ReplyError(`this database is keyspace ${name}, which does not exist: create it`);
-    if (known.conflict === 'siblings')
-      throw new ReplyError(`keyspace ${name} has siblings, which are unsupported here`);
   }
 }
 

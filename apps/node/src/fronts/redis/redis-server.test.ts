@@ -25,6 +25,41 @@ describe('three nodes', () => {
     for (const client of clients) client.socket.destroy();
   });
 
+  it('create the databases 1 to 15 at their first command on a key, each in a keyspace of its own', async () => {
+    using client = open();
+    using other = open(1);
+    const { member } = cluster.node(0);
+    expect(await client.run('SET session 1', 'SELECT 15', 'DBSIZE', 'FLUSHDB')).toEqual(['+OK', '+OK', ':0', '+OK']);
+    expect(member.topology.keyspace('redis-15')).toBeUndefined();
+    expect(await client.run('GET session', 'INCR page')).toEqual(['nil', ':1']);
+    expect(member.topology.keyspace('redis-15')?.mode).toBe('strong');
+    expect(
+      await other.run('SELECT 15', 'KEYS *', 'FLUSHDB', 'SELECT 16', 'FLUSHDB', 'SELECT 0', 'GET session'),
+    ).toEqual([
+      ...['+OK', ['$page'], '+OK'],
+      ...['-ERR DB index is out of range', error(/^-ERR no database is selected/), '+OK', '$1'],
+    ]);
+  });
+
+  it('count every HINCRBY of one hash once, and share the hash with the SDK', async () => {
+    const clients = Array.from({ length: 21 }, (_, index) => open(index % 3));
+    const sums = await Promise.all(
+      clients.map((client) => client.run(...Array<string>(5).fill('HINCRBY user visits 1'))),
+    );
+    expect(new Set(sums.flat())).toEqual(new Set(Array.from({ length: 105 }, (_, index) => `:${index + 1}`)));
+    const kv = await connect(`kv://127.0.0.1:${cluster.ports[1]}`);
+    const keys = kv.keyspace('redis');
+    expect(await keys.get('user')).toEqual({ visits: '105' });
+    await keys.set('user', { name: 'Zoë' }, { contentType: 'application/vnd.kv.hash+json' });
+    expect(await clients[0]!.run('HGETALL user', 'INCR user', 'SCAN 0 TYPE hash COUNT 1000')).toEqual([
+      ['$name', '$Zo\xc3\xab'],
+      error(/^-WRONGTYPE/),
+      ['$0', ['$user']],
+    ]);
+    await kv.close();
+    for (const client of clients) client.socket.destroy();
+  });
+
   it('let EXPIRE claim a turn when it keeps losing against INCR', async () => {
     using limiter = open(0);
     using rival = open(1);
@@ -164,7 +199,11 @@ it('a node with a certificate asks for a token, and checks its rights for each k
   await administer('DELETE', `/${id}`);
   expect(await codes('GET app:1')).toEqual(['-NOAUTH']);
   using certified = new RespClient(cluster.redisPorts[0]!, { ...administrator, ...anyName });
-  expect(await certified.run('DEL app:1')).toEqual([':1']);
+  expect(await certified.run('DEL app:1', 'SENTINEL get-master-addr-by-name any')).toEqual([
+    ':1',
+    ['$127.0.0.1', `$${cluster.redisPorts[0]}`],
+  ]);
+  await eventually(() => cluster.node(0).member.admission.heldBytes === 0);
   await cluster.close();
 });
 

@@ -1,8 +1,9 @@
 /** The port for Redis clients. `@kv/resp` has the protocol and the commands. */
 import { createServer, type Server, type Socket } from 'node:net';
-import { createServer as createTlsServer } from 'node:tls';
-import { Session, type Store } from '@kv/resp';
+import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
+import { type Address, Session, type Store } from '@kv/resp';
 import { isCutOff } from '../../base/cut-off.ts';
+import { splitAddress } from '../../config/listen-address.ts';
 import type { ConnectionLimiter } from '../../network/connection-limiter.ts';
 import { keepAliveMs } from '../../network/connection.ts';
 import { superviseTls, tlsOptionsOf } from '../../network/tls-connections.ts';
@@ -36,7 +37,9 @@ export class RedisServer {
   readonly server: Server;
   readonly #dependencies: RedisServerDependencies;
   readonly #served = new Map<Socket, Served>();
-  readonly #stallTimer: NodeJS.Timeout;
+  readonly #checkTimer: NodeJS.Timeout;
+  /** True if this node has named itself to a client of Sentinel since it was last down. */
+  #isAnnounced = false;
   /** Set while the node serves. */
   #open: { readonly member: RedisMember; readonly databases: ReadonlyMap<number, Store> } | undefined;
 
@@ -54,7 +57,10 @@ export class RedisServer {
       superviseTls(server, gate, limiter);
       this.server = server.on('secureConnection', (socket) => this.#serve(socket));
     }
-    this.#stallTimer = setInterval(() => this.#endStalled(), stallTimeoutMs / maxStalledChecks).unref();
+    this.#checkTimer = setInterval(() => {
+      this.#endStalled();
+      this.#failOverIfDown();
+    }, stallTimeoutMs / maxStalledChecks).unref();
   }
 
   get connections(): number {
@@ -82,8 +88,11 @@ export class RedisServer {
   }
 
   close(): void {
-    clearInterval(this.#stallTimer);
-    for (const socket of this.#served.keys()) socket.destroy();
+    clearInterval(this.#checkTimer);
+    for (const [socket, { session }] of this.#served) {
+      socket.destroy();
+      session.stop();
+    }
   }
 
   #serve(socket: Socket): void {
@@ -102,15 +111,28 @@ export class RedisServer {
       isProtected = isBusy && host.isAuthenticated;
       if (isProtected) limiter.begin(socket);
     };
-    const whyDown = (): string | undefined => {
-      const { refusal, health } = member;
-      if (refusal !== undefined || health.problems.length === 0) return refusal;
-      return isCutOff(member.status()) ? `this node is cut off: ${health.reason}` : undefined;
+    const announce = (): Address => {
+      this.#isAnnounced = true;
+      return addressFor(socket, member);
     };
     socket.allowHalfOpen = true;
-    const session = new Session(socket, { databases, guard: gate && host, budget: host, onBusy, whyDown });
+    const session = new Session(socket, {
+      databases,
+      guard: gate && host,
+      budget: host,
+      onBusy,
+      whyDown: () => whyDown(member),
+      announce,
+    });
     this.#served.set(socket, { session, stall: undefined, stalledChecks: 0 });
-    socket.once('close', () => this.#served.delete(socket));
+    void session.finished.then(() => this.#served.delete(socket));
+  }
+
+  /** Clients of Sentinel look for another node only when they lose their connection. */
+  #failOverIfDown(): void {
+    if (!this.#isAnnounced || this.#open === undefined || whyDown(this.#open.member) === undefined) return;
+    this.#isAnnounced = false;
+    for (const { session } of this.#served.values()) session.stop();
   }
 
   #endStalled(): void {
@@ -119,9 +141,22 @@ export class RedisServer {
       const isSame = stall?.reason === served.stall?.reason && stall?.progress === served.stall?.progress;
       served.stall = stall;
       served.stalledChecks = isSame ? served.stalledChecks + 1 : 0;
-      if (stall === undefined || served.stalledChecks < maxStalledChecks) continue;
+      if (stall === undefined || socket.destroyed || served.stalledChecks < maxStalledChecks) continue;
       this.#dependencies.limiter.countClosing(stall.reason);
       socket.destroy();
     }
   }
+}
+
+function whyDown(member: RedisMember): string | undefined {
+  const { refusal, health } = member;
+  if (refusal !== undefined || health.problems.length === 0) return refusal;
+  return isCutOff(member.status()) ? `this node is cut off: ${health.reason}` : undefined;
+}
+
+/** The address that the client has reached. With TLS it must have a host that the node's certificate names. */
+function addressFor(socket: Socket, member: RedisMember): Address {
+  const { localAddress = '', localPort: port = 0, encrypted, servername } = socket as Partial<TLSSocket>;
+  if (encrypted !== true) return { host: localAddress.replace(/^::ffff:(?=\d+\.)/, ''), port };
+  return { host: servername || splitAddress(member.status().address).host, port };
 }

@@ -1,0 +1,29 @@
+import type { Entrance, TopologyChangeResult } from '@kv/cluster-node';
+import { ReplyError } from '@kv/resp';
+import { redisKeyspaces } from '../../config/redis-options.ts';
+import { ask, tryTimeoutMs as timeoutMs } from './retries.ts';
+
+/**
+ * Finds the keyspace of a database, and creates it if it is one of the default ones.
+ * @param isScan tools look into all databases, which must not create them. So a scan creates only database 0
+ * @throws ReplyError, RequestError
+ */
+export async function openKeyspace(entrance: Entrance, name: string, isScan: boolean): Promise<void> {
+  const refresh = (): Promise<void> =>
+    ask((done, refused) => entrance.refresh(name, (refusal) => (refusal === undefined ? done() : refused(refusal))));
+  if (!entrance.knows(name)) await refresh();
+  if (!entrance.knows(name) && redisKeyspaces.includes(name)) {
+    if (isScan && name !== redisKeyspaces[0]) return;
+    const change = { kind: 'create', name, settings: { mode: 'strong' } } as const;
+    const result = await ask<TopologyChangeResult>((done) =>
+      entrance.changeKeyspace(undefined, { change, timeoutMs }, done),
+    );
+    // Another node may have created it at the same time.
+    if (result.outcome === 'refused' && result.error.code !== 'KEYSPACE_EXISTS') throw result.error;
+    if (!entrance.knows(name)) await refresh();
+    if (!entrance.knows(name)) throw new ReplyError(`too few voters answered to create keyspace ${name}`, 'TRYAGAIN');
+  }
+  const known = entrance.topology.keyspace(name);
+  if (known === undefined) throw new ReplyError(`this database is keyspace ${name}, which does not exist: create it`);
+  if (known.conflict === 'siblings') throw new ReplyError(`keyspace ${name} has siblings, which are unsupported here`);
+}

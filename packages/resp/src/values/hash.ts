@@ -1,0 +1,187 @@
+/**
+ * A hash is one entry, whose value is a JSON object of strings. docs/formats/redis-hash.md describes the format.
+ *
+ * One batch can change a large hash thousands of times. So a change parses and encodes nothing: the new entry takes
+ * over the fields of the old one, and builds its value when that is first read. Entries still never change. An old
+ * entry that is used again, as after a failed transaction, rebuilds its fields from the edits that led to it.
+ */
+import { isUtf8 } from 'node:buffer';
+import { bytesOf, ReplyError, textOf } from '../protocol/reply.ts';
+import type { Entry } from '../store/store.ts';
+
+export const hashContentType = 'application/vnd.kv.hash+json';
+
+/** Fields and values in their stored form. */
+type Fields = Map<string, string>;
+/** The same for a change. An undefined value removes the field. */
+type Edits = ReadonlyMap<string, string | undefined>;
+
+/** How an entry came about whose value is not built yet. */
+interface Origin {
+  readonly base: Entry | undefined;
+  readonly edits: Edits;
+  /** The value will have at most this size. */
+  readonly bytes: number;
+}
+
+const parsed = new WeakMap<Entry, Fields>();
+const origins = new WeakMap<Entry, Origin>();
+/** Begins a text that is stored in base64. */
+const binaryMark = '\0';
+
+export const isHash = ({ contentType }: Pick<Entry, 'contentType'>): boolean => contentType === hashContentType;
+
+export function wrongType(): ReplyError {
+  return new ReplyError('Operation against a key holding the wrong kind of value', 'WRONGTYPE');
+}
+
+/** The fields of one entry. Do not use the object after {@link Hash.with}. */
+export class Hash {
+  readonly #entry: Entry | undefined;
+  readonly #fields: Fields;
+
+  /**
+   * @param entry undefined for a key without a value, which counts as an empty hash
+   * @throws ReplyError if the entry is no hash
+   */
+  constructor(entry: Entry | undefined) {
+    if (entry !== undefined && !isHash(entry)) throw wrongType();
+    this.#entry = entry;
+    this.#fields = fieldsOf(entry);
+  }
+
+  get size(): number {
+    return this.#fields.size;
+  }
+
+  has(field: string): boolean {
+    return this.#fields.has(toStored(field));
+  }
+
+  get(field: string): string | undefined {
+    const value = this.#fields.get(toStored(field));
+    return value === undefined ? undefined : fromStored(value);
+  }
+
+  pairs(): [field: string, value: string][] {
+    return Array.from(this.#fields, ([field, value]) => [fromStored(field), fromStored(value)]);
+  }
+
+  /**
+   * Returns the changed entry, with the same deadline, or undefined if no field is left.
+   * @param changes an undefined value removes the field
+   * @throws ReplyError if the value would exceed `maxBytes`
+   */
+  with(changes: readonly (readonly [field: string, value: string | undefined])[], maxBytes: number): Entry | undefined {
+    const [base, fields] = [this.#entry, this.#fields];
+    const edits: Edits = new Map(changes.map(([field, value]) => [toStored(field), value && toStored(value)]));
+    // Each pair is counted with a comma. The last one has the closing brace instead.
+    let bytes = base === undefined ? 1 : (origins.get(base)?.bytes ?? base.value.length);
+    for (const [field, value] of edits) bytes += pairBytes(field, value) - pairBytes(field, fields.get(field));
+    if (bytes > maxBytes) {
+      throw new ReplyError(`hash exceeds maximum allowed size: its JSON has at most ${maxBytes} bytes, got ${bytes}`);
+    }
+    const entry = derive({ base, edits, bytes }, fields, base?.deadline);
+    return fields.size === 0 ? undefined : entry;
+  }
+}
+
+/** Builds a whole hash. The caller checks the size of its value. */
+export function hashEntry(pairs: Iterable<readonly [field: string, value: string]>, deadline?: number): Entry {
+  const fields = new Map(Array.from(pairs, ([field, value]) => [toStored(field), toStored(value)]));
+  return { value: encode(fields), contentType: hashContentType, deadline };
+}
+
+/** Gives a changed hash another deadline without building its value. Returns undefined for any other entry. */
+export function changedHashWithDeadline(entry: Entry, deadline: number | undefined): Entry | undefined {
+  const origin = origins.get(entry);
+  return origin && derive({ base: entry, edits: new Map(), bytes: origin.bytes }, fieldsOf(entry), deadline);
+}
+
+/** @param fields those of the base, which loses them */
+function derive(origin: Origin, fields: Fields, deadline: number | undefined): Entry {
+  if (origin.base !== undefined) parsed.delete(origin.base);
+  apply(origin.edits, fields);
+  const entry = lazyEntry(deadline);
+  parsed.set(entry, fields);
+  origins.set(entry, origin);
+  return entry;
+}
+
+function lazyEntry(deadline: number | undefined): Entry {
+  let value: Uint8Array | undefined;
+  const entry: Entry = {
+    contentType: hashContentType,
+    deadline,
+    get value() {
+      value ??= encode(fieldsOf(entry));
+      origins.delete(entry);
+      return value;
+    },
+  };
+  return entry;
+}
+
+function fieldsOf(entry: Entry | undefined): Fields {
+  if (entry === undefined) return new Map();
+  const known = parsed.get(entry);
+  if (known !== undefined) return known;
+  const history: Edits[] = [];
+  let first: Entry | undefined = entry;
+  for (let origin = origins.get(entry); origin !== undefined; origin = first && origins.get(first)) {
+    history.push(origin.edits);
+    first = origin.base;
+  }
+  const fields = first === undefined ? new Map<string, string>() : decode(first.value);
+  for (const edits of history.reverse()) apply(edits, fields);
+  parsed.set(entry, fields);
+  return fields;
+}
+
+function apply(edits: Edits, fields: Fields): void {
+  for (const [field, value] of edits) {
+    if (value === undefined) fields.delete(field);
+    else fields.set(field, value);
+  }
+}
+
+function encode(fields: Fields): Uint8Array {
+  const pairs = Array.from(fields, ([field, value]) => `${JSON.stringify(field)}:${JSON.stringify(value)}`);
+  return Buffer.from(`{${pairs.join(',')}}`);
+}
+
+/** A client of another protocol can store anything under the content type of a hash. */
+function decode(value: Uint8Array): Fields {
+  const object = isUtf8(value) ? parseJson(Buffer.from(value).toString()) : undefined;
+  if (typeof object === 'object' && object !== null && !Array.isArray(object)) {
+    const pairs = Object.entries(object as Record<string, unknown>);
+    if (pairs.every((pair): pair is [string, string] => typeof pair[1] === 'string')) return new Map(pairs);
+  }
+  throw new ReplyError('the value has the content type of a hash, but is not a JSON object of strings');
+}
+
+function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+function pairBytes(field: string, value: string | undefined): number {
+  return value === undefined ? 0 : Buffer.byteLength(JSON.stringify(field) + JSON.stringify(value)) + 2;
+}
+
+/** Such a text is its own stored form. */
+const isPrintable = (text: string): boolean => !/[^ -~]/.test(text);
+
+function toStored(text: string): string {
+  if (isPrintable(text)) return text;
+  const bytes = bytesOf(text);
+  return isUtf8(bytes) && !text.startsWith(binaryMark) ? bytes.toString() : binaryMark + bytes.toString('base64');
+}
+
+function fromStored(stored: string): string {
+  if (isPrintable(stored)) return stored;
+  return textOf(stored.startsWith(binaryMark) ? Buffer.from(stored.slice(1), 'base64') : Buffer.from(stored));
+}
