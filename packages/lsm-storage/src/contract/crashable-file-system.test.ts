@@ -23,6 +23,21 @@ async function outcomes(disk: CrashableFileSystem, path: string): Promise<(Uint8
   return found;
 }
 
+it('lengthens a file without allocating its zeros', async () => {
+  const disk = new CrashableFileSystem();
+  await write(disk, 'a', Uint8Array.of(1, 2, 3), true);
+  const file = await disk.open('a', 'modify');
+  const before = process.memoryUsage().arrayBuffers;
+  await file.truncate(2);
+  await file.truncate(2 ** 26);
+  await file.sync();
+  expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(2 ** 20);
+  expect([...(await file.read(0, 5)), ...(await file.read(2 ** 26 - 1, 5))]).toEqual([1, 2, 0, 0, 0, 0]);
+  await disk.syncDirectory('');
+  const survivor = await disk.afterPowerLoss(seededRandom(1)).open('a', 'read');
+  expect([await survivor.size(), ...(await survivor.read(0, 5))]).toEqual([2 ** 26, 1, 2, 0, 0, 0]);
+});
+
 describe('power loss', () => {
   it('keeps what was synced, and the name that was synced', async () => {
     const disk = new CrashableFileSystem();

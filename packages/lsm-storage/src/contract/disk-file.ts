@@ -1,9 +1,11 @@
 /**
  * One file of a disk that can lose power. It holds the visible bytes, the bytes as of the last sync, and the dirty
  * pages. A dirty page survives a power loss fully, partly or not at all.
+ *
+ * The file may be longer than its arrays, and the rest reads as zeros. So lengthening it costs no memory, as on a real
+ * disk: the commit log does that by megabytes.
  */
 
-import { copyBytes } from '../core/base/bytes.ts';
 import type { Random } from './random.ts';
 import type { Survival } from './survival.ts';
 
@@ -30,7 +32,10 @@ export class DiskFile {
   }
 
   read(position: number, length: number): Uint8Array {
-    return copyBytes(this.#current.subarray(Math.min(position, this.#size), Math.min(position + length, this.#size)));
+    const [start, end] = [Math.min(position, this.#size), Math.min(position + length, this.#size)];
+    const bytes = new Uint8Array(end - start);
+    bytes.set(this.#current.subarray(start, end));
+    return bytes;
   }
 
   write(position: number, bytes: Uint8Array): void {
@@ -44,18 +49,18 @@ export class DiskFile {
   }
 
   truncate(size: number): void {
-    this.#current = grown(this.#current, size);
     this.#markDirty(Math.min(size, this.#size), Math.max(size, this.#size));
-    this.#current.fill(0, Math.min(size, this.#size));
+    this.#current.fill(0, size, this.#size);
     this.#size = size;
   }
 
   sync(): void {
-    this.#durable = grown(this.#durable, this.#size);
+    const stored = Math.min(this.#size, this.#current.length);
+    this.#durable = grown(this.#durable, stored);
     this.#durable.fill(0, this.#size, Math.max(this.#size, this.#durableSize));
     for (const page of this.#dirtyPages) {
       const start = page * PAGE_BYTES;
-      const end = Math.min(start + PAGE_BYTES, this.#size);
+      const end = Math.min(start + PAGE_BYTES, stored);
       if (start < end) this.#durable.set(this.#current.subarray(start, end), start);
     }
     this.#durableSize = this.#size;
@@ -69,7 +74,7 @@ export class DiskFile {
 
   /** Returns a copy of the visible bytes. */
   contents(): Uint8Array {
-    return copyBytes(this.#current.subarray(0, this.#size));
+    return this.read(0, this.#size);
   }
 
   /** Returns one possible state after a power loss now. */
