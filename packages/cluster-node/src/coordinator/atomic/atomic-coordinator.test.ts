@@ -26,6 +26,7 @@ import {
   stall,
   stamp,
   start,
+  text,
   total,
   until,
   valuesIn,
@@ -68,6 +69,37 @@ describe('an atomic change', () => {
       (type) => sent.filter((each) => each === type).length,
     );
     expect(counts).toEqual([8, 2, 0, 0]);
+  });
+
+  it.each([0, 1, 2])('is not disturbed by an atomic read at member %i right after its commit', async (reader) => {
+    await start();
+    const keys = [...'abcdef'];
+    const parts = keys.map((key) => add(key, 1));
+    await change(first, parts);
+    await cluster.elapse(100);
+    const sent: string[] = [];
+    cluster.tap(({ type }) => void sent.push(type));
+    await change(first, parts);
+    expect(await read(cluster.members[reader]!, ...keys)).toEqual(keys.map(() => '2'));
+    await cluster.elapse(3000);
+    const count = (type: string) => sent.filter((each) => each === type).length;
+    expect([count('prepare'), count('accept')]).toEqual([0, 4 * keys.length]);
+    // There are two passes. The first may have to ask the third owner, and to read the primary key.
+    expect(count('register-query')).toBeLessThanOrEqual(5 * keys.length);
+  });
+
+  it('takes one round of a key for which others wait: its release shares a round with the next hold', async () => {
+    await start();
+    await change(first, [add('a', 1), add('total', 1)]);
+    await cluster.elapse(100);
+    let accepts = 0;
+    cluster.tap((sent) => void (sent.type === 'accept' && text(sent.key) === 'total' && (accepts += 1)));
+    const changes = Array.from({ length: 20 }, (_, row) => beginChange(first, [set(`row${row}`, ''), add('total', 1)]));
+    for (const each of changes) expect((await resultOf(each)).outcome).toBe('applied');
+    await cluster.elapse(100);
+    // One more round finds the key held, and one makes the last release. Each round goes to two other owners.
+    expect(accepts / 2).toBe(changes.length + 2);
+    expect(await get(first, 'total')).toBe('21');
   });
 
   it('names every key that fails, and changes nothing', async () => {

@@ -116,12 +116,17 @@ export class KeyspaceRegisters implements Registers {
       if (action.kind === 'release') this.#shared.waiters.wake(request.plan.recordKey, attempt);
     };
     const endsAttempt = !('operation' in action);
+    // A release shares its round with the waiters, which saves a round for each holder of a busy key. A full disk refuses
+    // such a round. So the release with which this member settles an attempt goes alone.
+    const isSettling = this.#scope.run === undefined && request.forwardedBy === undefined;
+    const sharesRound = action.kind === 'release' && !isSettling;
     const withdraw = strong.proposer.propose<Exclude<StepResult, { outcome: 'blocked' }>>({
       request,
       bytes,
       deletes: endsAttempt,
       priority: { operation: 'operation' in action ? action.operation : attempt, attempt },
       turn: endsAttempt ? 'passes' : undefined,
+      placed: sharesRound ? wakeWaiters : undefined,
       apply: (current) => {
         if (current !== undefined) this.#observe(current);
         return strategies.applyStep(step, context, current);
@@ -140,7 +145,7 @@ export class KeyspaceRegisters implements Registers {
       failed: done,
     });
     // The waiters line up right behind the release, so that no newcomer takes the key before them.
-    wakeWaiters();
+    if (!sharesRound) wakeWaiters();
     return withdraw;
   }
 

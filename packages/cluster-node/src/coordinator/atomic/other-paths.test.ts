@@ -200,6 +200,13 @@ describe('full disks', () => {
     expect((await cluster.change(second, 'd', 'x')).outcome).not.toBe('applied');
   }
 
+  /** A get of a key with an intent reads the primary key too. */
+  async function isHeld(key: string): Promise<boolean> {
+    const queries = total('acceptorQueries');
+    await get(second, key);
+    return total('acceptorQueries') - queries > 2;
+  }
+
   const deleteB = async () =>
     (
       await resultOf(
@@ -215,14 +222,23 @@ describe('full disks', () => {
       await abandonAndFill(before);
       expect(await deleteB()).toBe('applied');
       await cluster.elapse(4000);
+      expect(await isHeld('c')).toBe(false);
       expect((await change(second, [set('d', 'x'), set('e', 'x')])).outcome).not.toBe('applied');
       expect(await scan(second)).toEqual(before === 'commit' ? ['a=old'] : ['a=new', 'c=new']);
     },
   );
 
-  it('block a deletion with the planted bug: no reserve for aborts and releases', async () => {
+  it('do not refuse the release that a waiting writer causes, although they refuse the writer', async () => {
+    await abandonAndFill('release');
+    const request = { keyspace, key: bytes('c'), to: { type: 'put', value: bytes('x'), contentType: 'a/b' } } as const;
+    const put = await resultOf(begin<ChangeResult>((...ends) => second.node!.change(request, ...ends)));
+    expect([put.outcome === 'applied', await isHeld('c')]).toEqual([false, false]);
+  });
+
+  it('keep an intent with the planted bug: no reserve for aborts and releases', async () => {
     await abandonAndFill('release', storing({ frees: false }));
-    expect(await deleteB()).toBe('unavailable');
+    await cluster.elapse(4000);
+    expect(await isHeld('c')).toBe(true);
   });
 });
 

@@ -111,6 +111,8 @@ export class ProposalQueue {
   readonly #dependencies: StrongDependencies;
   /** The current round of each key. Changes that arrive meanwhile wait behind it. */
   readonly #rounds = new Map<string, Round>();
+  /** The changes of each round that is about to begin. */
+  readonly #forming = new Map<string, Waiting[]>();
   readonly #lastRounds = new LastRounds();
   readonly #roundTimer = new RoundTimer();
   #waitingBytes = 0;
@@ -124,7 +126,8 @@ export class ProposalQueue {
     return this.#roundTimer.roundMs;
   }
 
-  run(job: Proposal): void {
+  /** @param placed called once the proposal has its place, and before its round begins. The proposals that it makes follow directly */
+  run(job: Proposal, placed?: () => void): void {
     const { request } = job;
     const bytes = job.bytes + overheadBytes;
     const { alarm, counters } = this.#dependencies;
@@ -138,8 +141,18 @@ export class ProposalQueue {
     const waiting: Waiting = { job, held: undefined, operationId: 0, wakesAt: request.deadline, wake };
     alarm.add(waiting);
     this.#waitingBytes += bytes;
-    if (round === undefined) this.#begin(key, [waiting]);
-    else round.queued.push(waiting);
+    const queued = round?.queued ?? this.#forming.get(key);
+    if (queued !== undefined) {
+      queued.push(waiting);
+      return placed?.();
+    }
+    const batch = [waiting];
+    if (placed !== undefined) {
+      this.#forming.set(key, batch);
+      placed();
+      this.#forming.delete(key);
+    }
+    this.#begin(key, batch);
   }
 
   /** Ends the proposal with this `change` as if its deadline had passed, unless it has ended or waits for a topology. */

@@ -32,6 +32,8 @@ export interface Operation<Result extends Outcome> extends Pick<Proposal, 'reque
   readonly priority: Priority;
   /** A step that ends an atomic change passes all turns, and a claim begins one. Default: it waits for the present turn. */
   readonly turn?: 'passes' | 'claims' | undefined;
+  /** See {@link ProposalQueue.run}. */
+  readonly placed?: (() => void) | undefined;
   /** Called in each attempt of each round, with the value of the key. */
   readonly apply: (current: RegisterValue | undefined) => Change<RegisterValue, Result | Blocked>;
   /** The outcomes of `apply` with which the operation takes effect. */
@@ -59,7 +61,7 @@ export class Proposer {
 
   propose<Result extends Outcome>(operation: Operation<Result>): Withdraw {
     const { atomic, clock } = this.#dependencies;
-    const { request, bytes, deletes, priority, turn } = operation;
+    const { request, bytes, deletes, priority, turn, placed } = operation;
     let { mayBeMade } = operation;
     /** The latest result in the present round. */
     let latest: Result | Blocked | undefined;
@@ -90,7 +92,8 @@ export class Proposer {
       report?.(intent !== undefined);
     };
     const timeOut = (): void => done('deadline', emptyReceipt(request.plan));
-    const begin = (): void => (isEnded ? timeOut() : this.#queue.run({ request, change, bytes, deletes, done }));
+    const begin = (): void =>
+      isEnded ? timeOut() : this.#queue.run({ request, change, bytes, deletes, done }, placed);
     const run = (): void => {
       if (turn === 'passes') begin();
       else this.#turns.enter({ request, operation: priority.operation, isClaim: turn === 'claims', begin, timeOut });
