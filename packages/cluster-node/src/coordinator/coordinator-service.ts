@@ -1,5 +1,6 @@
-/** Serves the writes that other coordinators forward to an owner. */
+/** Serves the writes and rounds that other coordinators forward to an owner. */
 import { isRecordMeta } from '../base/record.ts';
+import { atAnyMember } from '../cluster/calls/handler.ts';
 import type { Service } from '../cluster/service.ts';
 import type { AtomicCoordinator } from './atomic/atomic-coordinator.ts';
 import type { Coordinator } from './coordinator.ts';
@@ -21,6 +22,13 @@ export function coordinatorService({ atomic, coordinator, strong }: CoordinatorS
           reply.outcome !== 'conflict' || reply.current === undefined || isRecordMeta(reply.current.meta),
       },
       'atomic-step': { serve: (step, _, reply, request) => atomic.serveStep(request, step, reply) },
+      'register-confirm': {
+        // A member that still receives the range can propose already.
+        requires: { ...atAnyMember, kinds: ['strong'], otherwise: 'WRONG_MODE' },
+        serve: (message, _, reply, request) => strong.serveConfirm(request, message, reply),
+        isValidReply: (reply) =>
+          reply.outcome !== 'confirmed' || reply.value === undefined || isRecordMeta(reply.value.meta),
+      },
       'attempt-query': {
         serve: ({ attempt }, _, reply) =>
           reply({ type: 'attempt-reply', isRunning: atomic.attempts.runsHere(attempt) }),

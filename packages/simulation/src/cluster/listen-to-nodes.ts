@@ -264,6 +264,8 @@ function versionsIn(message: Message): Version[] {
       return acceptedIn(message.value);
     case 'register-query-reply':
       return message.accepted === undefined ? [] : [message.accepted.version];
+    case 'register-confirm-reply':
+      return message.outcome === 'confirmed' ? acceptedIn(message.value) : [];
     case 'change-reply': {
       const named = message.outcome === 'applied' || message.outcome === 'conflict' ? message.version : undefined;
       return [...(named === undefined ? [] : [named]), ...versionsOf(message.receipt)];

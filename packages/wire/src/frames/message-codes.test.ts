@@ -60,6 +60,8 @@ it('the codes of the message types never change', () => {
     'accept-reply': 53,
     'register-query': 54,
     'register-query-reply': 55,
+    'register-confirm': 56,
+    'register-confirm-reply': 57,
     'sibling-write': 60,
     'sibling-write-reply': 61,
     'get-siblings': 62,

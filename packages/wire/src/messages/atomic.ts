@@ -119,7 +119,7 @@ export type StepOutcome =
 
 export type AtomicStepReply = { readonly type: 'atomic-step-reply'; readonly receipt: Receipt } & StepOutcome;
 
-/** The first owner of a key says that changes which the receiver has forwarded wait for an intent. It has no reply. */
+/** The first owner of a key says that changes which the receiver has forwarded still wait there. It has no reply. */
 interface ChangesWaiting {
   readonly type: 'changes-waiting';
 }

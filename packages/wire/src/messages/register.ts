@@ -2,12 +2,12 @@
  * A proposer's requests to one acceptor of a key in a strong keyspace, and the replies (CASPaxos, Rystsov 2018).
  * `@kv/quorum` implements the acceptor. It replies once its new state is durable.
  */
-import type { Accepted, Ballot, Version } from '@kv/quorum';
+import type { Accepted, Ballot, Receipt, RegisterFailure, Version } from '@kv/quorum';
 import { longBytes } from '../layout/byte-strings.ts';
 import { list, mapped, type MessageLayouts, oneOf, optional, struct, trailing } from '../layout/composites.ts';
 import { ballot, key, meta, readVersion, stamp, version, writeVersion } from '../layout/fields.ts';
 import type { Layout } from '../layout/layout.ts';
-import { boolean, choice, constant, finite, u16 } from '../layout/scalars.ts';
+import { boolean, choice, constant, finite, u16, u48 } from '../layout/scalars.ts';
 import {
   type Codec,
   type Draft,
@@ -19,6 +19,7 @@ import {
   writeItems,
 } from '../layout/straight.ts';
 import { atomicState } from './intent.ts';
+import { receipt } from './receipt.ts';
 import {
   atomicLayout,
   type ChangeMemory,
@@ -92,7 +93,31 @@ interface AcceptedState {
   readonly value?: RegisterValue | undefined;
 }
 
-export type RegisterMessage = Prepare | PrepareReply | Accept | AcceptReply | RegisterQuery | RegisterQueryReply;
+/** Asks an owner to make a majority agree on the newest value of a key. Only to nodes with the feature `release4`. */
+export interface RegisterConfirm {
+  readonly type: 'register-confirm';
+  readonly partition: number;
+  readonly key: Uint8Array;
+  /** A time that has certainly passed, in milliseconds since 1970. A value that has expired by then is deleted. */
+  readonly nowMs: number;
+}
+
+type ConfirmFailure = RegisterFailure | 'busy';
+
+export type RegisterConfirmReply = { readonly type: 'register-confirm-reply'; readonly receipt: Receipt } & (
+  | { readonly outcome: 'confirmed'; readonly value?: RegisterValue | undefined }
+  | { readonly outcome: 'unavailable'; readonly reason: ConfirmFailure }
+);
+
+export type RegisterMessage =
+  | Prepare
+  | PrepareReply
+  | Accept
+  | AcceptReply
+  | RegisterQuery
+  | RegisterQueryReply
+  | RegisterConfirm
+  | RegisterConfirmReply;
 
 type Remembered = RegisterValue['memory']['recent'][number];
 
@@ -304,6 +329,14 @@ const queryReply = straight<RegisterQueryReply>(
   },
 );
 
+const ofConfirm = { type: constant('register-confirm-reply'), receipt };
+const confirmFailure = choice<ConfirmFailure>({ 'too-few-voters': 1, deadline: 2, busy: 3, outbid: 4 });
+
+const confirmReply = oneOf<RegisterConfirmReply, 'outcome'>('outcome', {
+  confirmed: [1, { value: optional(repliedRegister), ...ofConfirm }],
+  unavailable: [2, { reason: confirmFailure, ...ofConfirm }],
+});
+
 export const registerMessages: MessageLayouts<RegisterMessage> = {
   prepare: [50, { partition: u16, key, ballot, deletes: trailing(boolean) }],
   'prepare-reply': [51, prepareReply],
@@ -311,4 +344,6 @@ export const registerMessages: MessageLayouts<RegisterMessage> = {
   'accept-reply': [53, acceptReply],
   'register-query': [54, query],
   'register-query-reply': [55, queryReply],
+  'register-confirm': [56, { partition: u16, key, nowMs: u48 }],
+  'register-confirm-reply': [57, confirmReply],
 };

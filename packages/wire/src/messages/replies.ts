@@ -14,6 +14,7 @@ const replyTypes = {
   prepare: 'prepare-reply',
   accept: 'accept-reply',
   'register-query': 'register-query-reply',
+  'register-confirm': 'register-confirm-reply',
   'sibling-write': 'sibling-write-reply',
   change: 'change-reply',
   'attempt-query': 'attempt-reply',

@@ -258,6 +258,9 @@ describe('the frozen bytes', () => {
     [{ type: 'accept-reply', outcome: 'accepted' }, '01'],
     [{ type: 'accept-reply', outcome: 'outbid', promised }, '02' + promisedHex],
     [{ type: 'register-query', ...place, want: 'ballot' }, placeHex + '02'],
+    [{ type: 'register-confirm', ...place, nowMs: 7 }, placeHex + '000000000007'],
+    [{ type: 'register-confirm-reply', outcome: 'confirmed', value, receipt }, '01' + '01' + valueHex + receiptHex],
+    [{ type: 'register-confirm-reply', outcome: 'unavailable', reason: 'busy', receipt }, '02' + '03' + receiptHex],
     [{ type: 'register-query-reply' }, '00' + '00'],
     [
       { type: 'register-query-reply', promised, accepted: { ballot: accepted, version, value } },

@@ -257,6 +257,7 @@ export const anyRegisterValue: Arbitrary<RegisterValue> = fc.oneof(
 );
 const offered = fc.oneof(registerValue, anyRegisterValue.map(encodeRegisterValue));
 const register = { partition: u16, key };
+const confirmReply = { type: fc.constant('register-confirm-reply' as const), receipt };
 const changeReply = { type: fc.constant('change-reply' as const), receipt };
 const changeFailure = fc.constantFrom('too-few-replicas', 'deadline', 'busy', 'outbid', 'forgotten' as const);
 const contextBytes = bytes(1, 60, maxContextBytes);
@@ -455,6 +456,11 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
   'register-query-reply': record(
     { type: fc.constant('register-query-reply') },
     { promised: ballot, accepted: record({ ballot, version }, { value: anyRegisterValue }) },
+  ),
+  'register-confirm': record({ type: fc.constant('register-confirm'), ...register, nowMs: u48 }),
+  'register-confirm-reply': fc.oneof(
+    record({ ...confirmReply, outcome: fc.constant('confirmed' as const) }, { value: anyRegisterValue }),
+    record({ ...confirmReply, outcome: fc.constant('unavailable' as const), reason: fc.constant('busy' as const) }),
   ),
   'topology-request': record({ type: fc.constant('topology-request') }),
   'replica-scan': record(

@@ -16,7 +16,7 @@ import type { changeOnce } from './register-change.ts';
 
 export interface StrongDependencies
   extends ReadDriverDependencies,
-    Uses<'codec' | 'durations' | 'hlc' | 'random' | 'timers' | 'traffic'> {
+    Uses<'codec' | 'durations' | 'hlc' | 'random' | 'ready' | 'timers' | 'traffic'> {
   readonly atomic: Intents;
   readonly ballots: BallotSource;
   readonly clocks: MemberClocks;

@@ -11,6 +11,7 @@ import {
   features,
   type Sleeper,
 } from '@kv/wire';
+import type { RegisterConfirm } from '@kv/wire/internal';
 import type { ChangeResult } from '../../base/requests.ts';
 import { appliedResult } from './change-messages.ts';
 import type { StampedChange, StrongDependencies, StrongRequest, Withdraw } from './dependencies.ts';
@@ -42,9 +43,9 @@ const fallRate = 0.2;
 export interface LinkTimes {
   /** When the link to the member was last lost. */
   readonly lostAt: Map<string, number>;
-  /** When the member last settled a forwarded change, refused one as busy, or said that one waits for an intent. */
+  /** When the member last settled a forwarded change, refused one as busy, or said that one still waits there. */
   readonly answeredAt: Map<string, number>;
-  /** When the member last said that a forwarded change waits for an intent. */
+  /** When the member last said that a forwarded change still waits there. */
   readonly waitedAt: Map<string, number>;
   /** When this member last gave up waiting for the member. Removed by its next answer. */
   readonly silentAt: Map<string, number>;
@@ -59,16 +60,23 @@ interface LocalProposer {
   timeOut(stamped: StampedChange): void;
 }
 
-/** A change of one key, or a step of an atomic change. Making it twice has the effect of making it once. */
-export interface Forwardable<Asking extends Change | AtomicStep> {
+type Forwarded = Change | AtomicStep | RegisterConfirm;
+
+/**
+ * A change of one key, a step of an atomic change, or a round that confirms a value. Making it twice has the effect of
+ * making it once.
+ */
+export interface Forwardable<Asking extends Forwarded> {
   readonly request: StrongRequest;
   /** The `features` that a member needs to make it. */
   readonly needs: number;
   /**
-   * True if it goes to no owner that has left another change unanswered. Steps follow each other and hold keys, so
-   * their waits for a dead owner would add up until that owner is believed down.
+   * True if it avoids an owner that has left another change unanswered, even after that owner's next heartbeat. Steps
+   * follow each other and hold keys, so their waits would add up.
    */
   readonly avoidsSilent?: boolean;
+  /** Owners that may have died just now. They get it only if this member would have the time to take it over. */
+  readonly unheard?: readonly string[];
   readonly message: () => Asking;
   /** Makes it at this member. `mayBeMade` is true if the owner may have made it too. */
   readonly make: (mayBeMade: boolean) => Withdraw;
@@ -107,7 +115,7 @@ export function forward(
 }
 
 /** Returns false if this member must make it itself. */
-export function forwardToOwner<Asking extends Change | AtomicStep>(
+export function forwardToOwner<Asking extends Forwarded>(
   dependencies: StrongDependencies,
   links: LinkTimes,
   job: Forwardable<Asking>,
@@ -115,25 +123,32 @@ export function forwardToOwner<Asking extends Change | AtomicStep>(
 export function forwardToOwner(
   dependencies: StrongDependencies,
   { lostAt, answeredAt, waitedAt, silentAt, usualMs }: LinkTimes,
-  job: Forwardable<Change | AtomicStep>,
+  job: Forwardable<Forwarded>,
 ): boolean {
   const { self, membership, handshake, clock, alarm, peers } = dependencies;
   const { keyspaceId, plan, deadline, traceparent, tenant } = job.request;
   const now = clock.monotonicMs();
   const isRecent = (at: number | undefined): boolean => at !== undefined && now - at < linkDistrustMs;
+  // Until a dead owner is believed down, all members would take its changes over and outbid each other. So they turn to the next owner.
+  const isSilent = (owner: string): boolean => {
+    const at = silentAt.get(owner);
+    if (at === undefined || !isRecent(at)) return false;
+    return job.avoidsSilent === true || (membership.viewOf(owner)?.lastHeardAt ?? at) <= at;
+  };
   const isUp = (owner: string): boolean =>
     membership.stateOf(owner) === 'alive' &&
     !isRecent(lostAt.get(owner)) &&
-    !(job.avoidsSilent === true && isRecent(silentAt.get(owner))) &&
+    !isSilent(owner) &&
     handshake.knowsFeature(owner, job.needs, false);
   const first = plan.replicas.find((owner) => owner === self || isUp(owner));
   if (first === undefined || first === self) return false;
-  const message = job.message();
   const [totalMs, ownersMs] = [deadline - now, usualMs.get(first) ?? 0];
   // If the owner has died, this member needs the other half of the time.
   const timeoutMs = Math.max(minTimeoutMs, Math.min(timeoutFactor * ownersMs, totalMs / 2));
   // This member is no faster than the owner. A round that starts later would only outbid the owner's other changes.
   const latestStart = now + Math.max(totalMs / 2, totalMs - ownersMs);
+  if (timeoutMs > totalMs / 2 && job.unheard?.includes(first) === true) return false;
+  const message = job.message();
   const isTooLate = (): boolean => clock.monotonicMs() > latestStart;
   /** Set once this member makes the change beside the owner. */
   let withdraw: Withdraw | undefined;
@@ -157,7 +172,7 @@ export function forwardToOwner(
     timeout.operationId = 0;
     next();
   };
-  const take = (reply: AnswerTo<Change | AtomicStep>): void => {
+  const take = (reply: AnswerTo<Forwarded>): void => {
     const reason = 'reason' in reply ? reply.reason : undefined;
     const isFinal = reason === undefined || reason === 'forgotten' || reason === 'busy';
     if (isFinal || (reason === 'deadline' && isTooLate())) job.answered(reply, message);
@@ -178,7 +193,7 @@ export function forwardToOwner(
       silentAt.delete(first);
       // An owner that reaches too few others answers too, but makes no changes.
       if (!('reason' in reply) || reply.reason === 'busy') answeredAt.set(first, clock.monotonicMs());
-      // Late answers count too: they show that this member gave up too early. A wait for an intent does not.
+      // Late answers count too: they show that this member gave up too early. A wait that the owner announced does not.
       const mayHaveWaited = (waitedAt.get(first) ?? Number.NEGATIVE_INFINITY) >= now;
       if (!('reason' in reply) && !mayHaveWaited)
         usualMs.set(first, nextUsualMs(usualMs.get(first), clock.monotonicMs() - now));

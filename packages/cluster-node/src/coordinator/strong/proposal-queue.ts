@@ -62,6 +62,10 @@ const overheadBytes = 2048;
  * A register can remember the operations of two rounds of this size, so a change whose answer is lost can be retried.
  */
 const maxInRound = 31;
+/** Members take over a forwarded change after 300 ms of silence. So they hear this often that it is still being made. */
+const reassureEveryMs = 100;
+/** If the voters need more than this multiple of their usual time, another member may reach them better. */
+const stalledFactor = 4;
 
 /** One operation on the register of a key. */
 class Round {
@@ -80,7 +84,10 @@ class Round {
    * before.
    */
   receipt: () => Receipt = () => emptyReceipt(this.plan);
-  isAsked = false;
+  /** When the voters were last asked, in monotonic milliseconds. */
+  askedAt: number | undefined;
+  /** True from a voter's refusal of the ballot until the next attempt. */
+  isOutbid = false;
   /** The ballot and the value that the voters are asked to accept. */
   offered: LastRound | undefined;
   /** True if a voter refused the round because it was planned before the last change of the keyspace. */
@@ -116,6 +123,7 @@ export class ProposalQueue {
   readonly #lastRounds = new LastRounds();
   readonly #roundTimer = new RoundTimer();
   #waitingBytes = 0;
+  #isReassuring = false;
 
   constructor(dependencies: StrongDependencies) {
     this.#dependencies = dependencies;
@@ -141,6 +149,7 @@ export class ProposalQueue {
     const waiting: Waiting = { job, held: undefined, operationId: 0, wakesAt: request.deadline, wake };
     alarm.add(waiting);
     this.#waitingBytes += bytes;
+    if (request.forwardedBy !== undefined) this.#reassureLater();
     const queued = round?.queued ?? this.#forming.get(key);
     if (queued !== undefined) {
       queued.push(waiting);
@@ -176,6 +185,30 @@ export class ProposalQueue {
     return this.#dependencies.membership.reachable(replicas).length >= needed;
   }
 
+  #reassureLater(): void {
+    if (this.#isReassuring) return;
+    this.#isReassuring = true;
+    this.#dependencies.timers.set(reassureEveryMs, () => {
+      this.#isReassuring = false;
+      if (this.#dependencies.ready()) this.#reassure();
+    });
+  }
+
+  /** A member that took over would outbid this one and delay the other changes, whose members would then take over too. */
+  #reassure(): void {
+    const { atomic, clock } = this.#dependencies;
+    const now = clock.monotonicMs();
+    for (const { batch, queued, askedAt = now, isOutbid } of this.#rounds.values()) {
+      const isStalled = !isOutbid && now - askedAt > stalledFactor * this.roundMs;
+      for (const { job } of [...batch, ...queued]) {
+        const { forwardedBy, startedAt } = job.request;
+        if (forwardedBy === undefined) continue;
+        if (!isStalled && now - startedAt >= reassureEveryMs / 2) atomic.reassure(forwardedBy);
+        this.#reassureLater();
+      }
+    }
+  }
+
   #begin(key: string, waiting: readonly Waiting[]): void {
     if (waiting.length === 0) return void this.#rounds.delete(key);
     const { ballots, clock, random, timers } = this.#dependencies;
@@ -202,8 +235,10 @@ export class ProposalQueue {
     const { partition, keyspaceId, key } = recordKey;
     const { ballot } = request;
     const proposed = request.type === 'accept' ? request.value : undefined;
-    if (proposed === undefined && round.isAsked) counters.operationsOutbid += 1;
-    round.isAsked = true;
+    if (proposed === undefined && round.askedAt !== undefined) counters.operationsOutbid += 1;
+    const askedAt = clock.monotonicMs();
+    round.askedAt = askedAt;
+    round.isOutbid = false;
     round.offered = proposed && { ballot, value: encodeRegisterValue(proposed), epoch };
     const message: Prepare | Accept =
       round.offered === undefined
@@ -213,7 +248,6 @@ export class ProposalQueue {
     const deadline = Math.max(...batch.map(({ job }) => job.request.deadline));
     const traceparent = batch.find(({ job }) => job.request.traceparent !== undefined)?.job.request.traceparent;
     const ledger = new RequestLedger(plan, startedAt);
-    const askedAt = clock.monotonicMs();
     /** The number of voters that promised or accepted. */
     let agreed = 0;
     const receipt = (): Receipt => ledger.receipt({ mode: 'strict', got: agreed });
@@ -235,6 +269,7 @@ export class ProposalQueue {
         answered: (reply) => {
           const now = clock.monotonicMs();
           if (reply.outcome === 'outbid') {
+            round.isOutbid ||= round.receipt === receipt;
             ledger.answered(voter, { answer: 'refused', reason: 'OUTBID' }, now);
             return answered({ type: 'outbid', promised: reply.promised });
           }

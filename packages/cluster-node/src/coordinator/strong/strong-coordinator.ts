@@ -3,19 +3,24 @@
  *
  * A change is a function of the current value, and is applied once however often it is tried. It is forwarded to the
  * key's first owner (forward-change.ts), which proposes it (proposer.ts). A read takes one round trip if a
- * majority holds the same value (strong-read.ts). Otherwise a full round confirms a value first.
+ * majority holds the same value (strong-read.ts). Otherwise the first owner confirms a value in a full round
+ * (forward-confirm.ts).
  *
  * An atomic change of several keys (../atomic) may hold a key with an intent. Changes wait for it, and reads look past it.
  * A writer that has lost a compare-and-set may claim the key's next turn (key-turns.ts).
  */
 import { type Receipt, type Version, zeroStamp } from '@kv/quorum';
 import { type AtomicStep, features, versionOfMeta } from '@kv/wire';
+import type { RegisterConfirm } from '@kv/wire/internal';
 import { changeCounters, countAnswer, countStoredRead } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
 import { pendingIntentIn } from '../../base/intents.ts';
+import { maxTimeoutMs } from '../../base/options.ts';
 import { isExpired, openRecord, tombstoneRecord } from '../../base/record.ts';
 import type { ChangeResult } from '../../base/requests.ts';
+import type { InboundRequest, Reply } from '../../cluster/calls/handler.ts';
 import type { StoredReadResult } from '../request/read-driver.ts';
+import type { RequestPlan } from '../request/request-plan.ts';
 import { appliedResult, conflictReceipt } from './change-messages.ts';
 import type {
   Priority,
@@ -27,6 +32,7 @@ import type {
   Withdraw,
 } from './dependencies.ts';
 import { forward, type Forwardable, forwardToOwner, type LinkTimes } from './forward-change.ts';
+import { type Confirmation, confirmReply, forwardConfirm, planOfRound } from './forward-confirm.ts';
 import type { PlannedChange } from './plan-change.ts';
 import { emptyReceipt, type Proposal, ProposalQueue } from './proposal-queue.ts';
 import { type Operation, Proposer } from './proposer.ts';
@@ -97,6 +103,7 @@ export class StrongCoordinator {
     const now = this.#dependencies.clock.monotonicMs();
     this.#links.answeredAt.set(owner, now);
     this.#links.waitedAt.set(owner, now);
+    this.#links.silentAt.delete(owner);
   }
 
   linkLost(member: string): void {
@@ -157,7 +164,8 @@ export class StrongCoordinator {
       const value = result.outcome === 'done' ? result.accepted?.value : undefined;
       if (result.outcome === 'done' && withoutExpired(value, nowMs) === value) return answer(undefined, receipt, value);
       this.#dependencies.counters.readsConfirmed += 1;
-      this.confirm({ ...request, plan: read.plan }, answer, nowMs);
+      const unheard = receipt.replicas.filter((each) => each.answer === 'pending').map(({ replica }) => replica);
+      this.#confirm({ request: { ...request, plan: read.plan }, nowMs, unheard, done: answer });
     });
     read.start();
   }
@@ -168,8 +176,44 @@ export class StrongCoordinator {
    * @param nowMs milliseconds since 1970: a value that has expired by then is deleted
    */
   confirm(request: StrongRequest, done: Proposal['done'], nowMs: number = this.#dependencies.clocks.certainMs()): void {
+    this.#confirm({ request, nowMs, unheard: [], done });
+  }
+
+  /** Runs a round that another member has forwarded to this one, the first owner of the key. */
+  serveConfirm(inbound: InboundRequest, { partition, key, nowMs }: RegisterConfirm, reply: Reply): void {
+    const { clock, topology } = this.#dependencies;
+    const { from: forwardedBy, keyspaceId, traceparent, tenant } = inbound;
+    const planAgain = (): RequestPlan => planOfRound(topology(), { partition, keyspaceId, key });
+    const startedAt = clock.monotonicMs();
+    const deadline = Math.min(inbound.deadline, startedAt + maxTimeoutMs);
+    const request = { keyspaceId, plan: planAgain(), planAgain, startedAt, deadline, nowMs, traceparent, tenant };
+    this.#confirmHere({
+      request: { forwardedBy, ...request },
+      nowMs,
+      done: (...result) => reply(confirmReply(...result)),
+    });
+  }
+
+  #confirm(confirmation: Confirmation): void {
+    const make = (): Withdraw => this.#confirmHere(confirmation);
+    if (!forwardConfirm(this.#dependencies, this.#links, confirmation, make)) make();
+  }
+
+  #confirmHere({ request, nowMs, done }: Omit<Confirmation, 'unheard'>): Withdraw {
+    let isEnded = false;
     const change: Proposal['change'] = (current) => withoutExpired(current, nowMs);
-    this.#queue.run({ request, change, bytes: 0, deletes: false, done });
+    const end: Proposal['done'] = (...result) => {
+      if (isEnded) return;
+      isEnded = true;
+      done(...result);
+    };
+    this.#queue.run({ request, change, bytes: 0, deletes: false, done: end });
+    return () => {
+      if (isEnded) return false;
+      isEnded = true;
+      this.#queue.withdraw(request, change);
+      return true;
+    };
   }
 
   /**

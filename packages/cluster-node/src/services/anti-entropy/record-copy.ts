@@ -11,7 +11,8 @@ import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import { isVacant } from '../../cluster/topology/places.ts';
 import { kindIn, ownersIn } from '../../cluster/topology/ranges.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
-import { knownKeyspace, type RequestPlan } from '../../coordinator/request/request-plan.ts';
+import type { RequestPlan } from '../../coordinator/request/request-plan.ts';
+import { planOfRound } from '../../coordinator/strong/forward-confirm.ts';
 import type { StrongCoordinator } from '../../coordinator/strong/strong-coordinator.ts';
 import type { AcceptorStore } from '../../replica/acceptor-store.ts';
 
@@ -118,13 +119,9 @@ export class RecordCopy {
   /** Runs a round that changes nothing, to get past a promise that its proposer may never use. True if a majority agreed. */
   async confirm(recordKey: PlannedKey): Promise<boolean> {
     const { topology, strong, clock, deadlineClock, options } = this.#parts;
-    const { partition, keyspaceId } = recordKey;
+    const { keyspaceId } = recordKey;
     if (topology().keyspaceById(keyspaceId) === undefined) return false;
-    const planAgain = (): RequestPlan => {
-      const keyspace = knownKeyspace(topology(), keyspaceId);
-      const replicas = topology().owners(keyspace, partition);
-      return { keyspace, recordKey, replicas, needed: majority(replicas.length), epoch: topology().epoch };
-    };
+    const planAgain = (): RequestPlan => planOfRound(topology(), recordKey);
     const startedAt = clock.monotonicMs();
     const times = { startedAt, deadline: startedAt + options.requestTimeoutMs, nowMs: deadlineClock() };
     const request = { keyspaceId, plan: planAgain(), planAgain, ...times };

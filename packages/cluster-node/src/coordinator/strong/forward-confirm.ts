@@ -1,0 +1,70 @@
+/**
+ * Forwards the round that confirms a value to the first live owner of its key, where it joins the key's changes.
+ *
+ * Owners disagree during every change, and with one owner down a read then finds no majority. If each reader ran its
+ * own round, readers would outbid the change and each other. Their rounds would leave the owners in disagreement again,
+ * so a few watchers could keep a key from being written for seconds.
+ */
+import { majority } from '@kv/quorum';
+import { features } from '@kv/wire';
+import type { RegisterConfirm, RegisterConfirmReply } from '@kv/wire/internal';
+import type { RecordKey } from '../../base/range.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import { knownKeyspace, type RequestPlan } from '../request/request-plan.ts';
+import type { StrongDependencies, StrongRequest, Withdraw } from './dependencies.ts';
+import { forwardToOwner, type LinkTimes } from './forward-change.ts';
+import { emptyReceipt, type Proposal } from './proposal-queue.ts';
+
+export interface Confirmation {
+  readonly request: StrongRequest;
+  /** Milliseconds since 1970: a value that has expired by then is deleted. */
+  readonly nowMs: number;
+  /** The owners that left the read before this round unanswered. */
+  readonly unheard: readonly string[];
+  readonly done: Proposal['done'];
+}
+
+/**
+ * Returns false if this member must run the round itself.
+ * @param make runs the round at this member, if the owner does not
+ */
+export function forwardConfirm(
+  dependencies: StrongDependencies,
+  links: LinkTimes,
+  { request, nowMs, unheard, done }: Confirmation,
+  make: () => Withdraw,
+): boolean {
+  const topology = dependencies.topology();
+  const { recordKey } = request.plan;
+  const { partition, keyspaceId, key } = recordKey;
+  if (topology.keyspaceById(keyspaceId) === undefined) return false;
+  return forwardToOwner<RegisterConfirm>(dependencies, links, {
+    // A read has sorted the owners of its plan by distance.
+    request: { ...request, plan: planOfRound(topology, recordKey) },
+    needs: features.release4,
+    unheard,
+    message: () => ({ type: 'register-confirm', partition, key, nowMs: Math.max(0, Math.floor(nowMs)) }),
+    make,
+    timeOut: () => done('deadline', emptyReceipt(request.plan)),
+    answered: (reply) => {
+      if (reply.outcome === 'confirmed') done(undefined, reply.receipt, reply.value);
+      else done(reply.reason, reply.receipt);
+    },
+  });
+}
+
+export function confirmReply(...[reason, receipt, value]: Parameters<Proposal['done']>): RegisterConfirmReply {
+  const type = 'register-confirm-reply';
+  if (reason !== undefined) return { type, outcome: 'unavailable', reason, receipt };
+  return { type, outcome: 'confirmed', value, receipt };
+}
+
+/**
+ * Plans a round among the present owners of a key, in the order of the ring.
+ * @throws RequestError UNKNOWN_KEYSPACE
+ */
+export function planOfRound(topology: PlacedTopology, recordKey: RecordKey): RequestPlan {
+  const keyspace = knownKeyspace(topology, recordKey.keyspaceId);
+  const replicas = topology.owners(keyspace, recordKey.partition);
+  return { keyspace, recordKey, replicas, needed: majority(replicas.length), epoch: topology.epoch };
+}

@@ -1,0 +1,133 @@
+/** The rounds of a key run at one member, because two proposers outbid each other. */
+import { setImmediate } from 'node:timers/promises';
+import { decodeFrame, features, type Message } from '@kv/wire';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import type { GetResult } from '../../base/requests.ts';
+import { TestCluster } from '../../testing/test-cluster.ts';
+import type { TestMember } from '../../testing/test-member.ts';
+
+const key = new TextEncoder().encode('key');
+const textOf = (got: GetResult) => (got.outcome === 'found' ? new TextDecoder().decode(got.value) : got.outcome);
+
+let cluster: TestCluster;
+let first: TestMember;
+let second: TestMember;
+let third: TestMember;
+let others: TestMember[];
+let sent: Message[];
+
+beforeEach(async () => {
+  cluster = await TestCluster.start({ turn: setImmediate, members: 6, defaultKeyspace: { mode: 'strong' } });
+  const places = cluster.placesOf('key');
+  [first, second, third] = places.owners as [TestMember, TestMember, TestMember];
+  others = places.others;
+  await cluster.elapse(100);
+  await put(first, 'old');
+  sent = [];
+  cluster.tap((message) => sent.push(message));
+});
+afterEach(() => cluster.close());
+
+const put = (at: TestMember, text: string, more = {}) =>
+  cluster.change(at, 'key', text, { keyspace: 'default', ...more });
+const drop = (member: TestMember, isDropped: (message: Message) => boolean) => {
+  member.intercept = (frame, from) => {
+    if (!isDropped(decodeFrame(frame).message)) member.node?.receive(from, frame);
+  };
+};
+const total = (counter: 'readsConfirmed' | 'operationsOutbid') =>
+  cluster.members.reduce((sum, { node }) => sum + node!.counters[counter], 0);
+const proposers = () =>
+  new Set(sent.flatMap((each) => (each.type === 'accept' ? each.ballot.proposer.split('/', 1) : [])));
+const confirms = () => sent.filter(({ type }) => type === 'register-confirm').length;
+
+/** The third owner is dead, and has not been noticed. Only the first owner has accepted the value `half`. */
+async function disagree(): Promise<void> {
+  drop(third, () => true);
+  drop(second, ({ type }) => type === 'accept');
+  await put(first, 'half', { timeoutMs: 200 });
+  second.intercept = undefined;
+}
+
+it('readers on all members do not outbid the writer of a key that has one owner down', async () => {
+  drop(third, () => true);
+  const readers = [second, ...others];
+  let random = 1;
+  for (const member of [first, ...readers]) {
+    member.intercept = (frame, from) => {
+      random = (random * 48_271) % 2_147_483_647;
+      cluster.time.set(10 + (random % 30), () => member.node?.receive(from, frame));
+    };
+  }
+  const reads: string[] = [];
+  let isReading = true;
+  const read = (member: TestMember): void =>
+    member.node!.get({ keyspace: 'default', key }, (got) => {
+      reads.push(got.outcome);
+      if (isReading) read(member);
+    });
+  readers.forEach(read);
+  for (let count = 0; count < 10; count += 1) {
+    expect(await put(first, `${count}`, { timeoutMs: 2000 })).toMatchObject({ outcome: 'applied' });
+  }
+  isReading = false;
+  expect(total('readsConfirmed')).toBeGreaterThan(3);
+  expect(total('operationsOutbid')).toBe(0);
+  expect(new Set(reads)).toEqual(new Set(['found']));
+});
+
+it('a reader runs the round itself if the first owner does not answer it', async () => {
+  await disagree();
+  drop(first, ({ type }) => type === 'register-confirm');
+  expect(textOf(await cluster.get(second, 'key', { timeoutMs: 2000 }))).toBe('half');
+  expect(confirms()).toBe(1);
+});
+
+it('a reader with little time does not forward to a first owner that left its read unanswered', async () => {
+  drop(third, ({ type }) => type === 'accept');
+  await put(first, 'new');
+  third.intercept = undefined;
+  drop(first, () => true);
+  expect(textOf(await cluster.get(second, 'key', { timeoutMs: 650 }))).toBe('new');
+  expect([second.node!.counters.readsConfirmed, confirms()]).toEqual([1, 0]);
+});
+
+it('a first owner of an earlier release is not asked to confirm', async () => {
+  await disagree();
+  const hello = first.node!.hello('node');
+  second.node!.checkHello({ ...hello, features: hello.features & ~features.release4 });
+  expect(textOf(await cluster.get(second, 'key'))).toBe('half');
+  expect([second.node!.counters.readsConfirmed, confirms()]).toEqual([1, 0]);
+});
+
+it('a change is not taken over from an owner whose rounds are slow', async () => {
+  for (const member of [second, third]) {
+    member.intercept = (frame, from) => void cluster.time.set(240, () => member.node?.receive(from, frame));
+  }
+  // The owner learns how long its rounds take, but the coordinator does not.
+  for (let count = 0; count < 5; count += 1) await put(first, `${count}`);
+  expect(await put(others[0]!, 'new')).toMatchObject({ outcome: 'applied' });
+  first.node!.linkLost(others[2]!.id);
+  expect(await put(others[1]!, 'after a prepare')).toMatchObject({ outcome: 'applied' });
+  expect(proposers().size).toBe(1);
+});
+
+it('a change is taken over from an owner that gets no answers from the other owners', async () => {
+  drop(first, ({ type }) => type === 'accept-reply' || type === 'prepare-reply');
+  const before = cluster.time.monotonicMs();
+  expect(await put(others[0]!, 'new')).toMatchObject({ outcome: 'applied' });
+  expect(cluster.time.monotonicMs() - before).toBeLessThan(500);
+});
+
+it('all members turn to the second owner after the first one has left a change unanswered', async () => {
+  drop(first, () => true);
+  // Its own gossip is lost too, and the last heartbeat spreads.
+  for (const member of [second, third, ...others]) {
+    member.intercept = (frame, from) => from !== first.id && member.node?.receive(from, frame);
+  }
+  await cluster.elapse(2000);
+  for (const member of others) await put(member, 'taken over');
+  sent.length = 0;
+  for (const member of others) expect(await put(member, 'new')).toMatchObject({ outcome: 'applied' });
+  expect(proposers().size).toBe(1);
+});
