@@ -121,8 +121,11 @@ async function createStrongKeyspace({ nodes: [node] }: FaultyCluster): Promise<v
     method: 'PUT',
     body: JSON.stringify({ mode: 'strong', replicas }),
     headers: { 'content-type': 'application/json' },
+    // This is no probe: the voters must agree first.
+    signal: AbortSignal.timeout(finalPatienceMs),
   });
-  if (created?.ok !== true) throw new Error(`could not create a strong keyspace: ${await created?.text()}`);
+  if (created?.ok === true) return;
+  throw new Error(`could not create a strong keyspace: ${(await created?.text()) ?? 'the node did not answer'}`);
 }
 
 /** Brings back whoever is gone, reads every key at R = N until it is read, and what each owner holds. */

@@ -12,7 +12,8 @@ export interface FaultyNodeParts {
   readonly disk: SmallDisk | undefined;
 }
 
-const patienceMs = 1000;
+/** A node that does not answer a probe in this time counts as frozen. */
+const probeMs = 1000;
 
 export class FaultyNode {
   readonly node: LocalNode;
@@ -57,12 +58,13 @@ export class FaultyNode {
   /**
    * What the process answers when it is asked directly, whatever became of the network; undefined if it does not.
    * @param path such as `/livez`
+   * @param request without a `signal`, it gets the time of a probe
    */
   async ask(path: string, request: RequestInit = {}): Promise<Response | undefined> {
     try {
       return await fetch(`${this.#origin}${path}`, {
+        signal: AbortSignal.timeout(probeMs),
         ...request,
-        signal: AbortSignal.timeout(patienceMs),
         headers: { ...request.headers, ...this.#access, connection: 'close' },
       });
     } catch {
