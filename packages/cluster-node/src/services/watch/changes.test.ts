@@ -261,6 +261,8 @@ describe('the changes of a prefix', () => {
     committer.node?.receive(proposer.id, delayed[0] as Uint8Array);
     expect(await changed).toMatchObject({ outcome: 'applied' });
     await cluster.kill(committer);
+    // The proposer runs the round of the second read, and needs the reader's vote for it.
+    reader.intercept = undefined;
     await mirror.catchUp(reader);
     expect(mirror.contents).toEqual([found]);
   });
