@@ -37,14 +37,14 @@ const folderEntries = {
 const engineFinder = { name: 'node/package-files', test: new RegExp(`/${engine}/package-files`) };
 
 /**
- * A bundler cannot see that a client never looks these messages up, and pages would load them.
+ * A bundler cannot see that a client never looks these messages and parts of the topology up, and pages would load them.
  * @type {import('rolldown').Plugin}
  */
 const withoutMemberMessages = {
   name: 'without-member-messages',
   load: {
-    filter: { id: /wire\/src\/messages\/member-messages\.ts$/ },
-    handler: () => 'export const memberMessages = {};',
+    filter: { id: /wire\/src\/messages\/member-(messages|parts)\.ts$/ },
+    handler: () => 'export const memberMessages = {}, memberParts = {};',
   },
 };
 

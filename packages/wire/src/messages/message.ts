@@ -15,6 +15,7 @@ import { type MemberMessage, memberMessages } from './member-messages.ts';
 import { type ClientScanMessage, scanMessages } from './scan.ts';
 import { type SiblingMessage, siblingMessages } from './sibling.ts';
 import { type TopologyMessage, topologyMessages } from './topology.ts';
+import { topologyBehind } from './topology-register.ts';
 import { type WatchMessage, watchMessages } from './watch.ts';
 
 export type Message =
@@ -34,6 +35,9 @@ export type Message =
   | MemberMessage;
 export type MessageType = Message['type'];
 
+/** Clients get this message too, and their bundle has no `memberMessages`. */
+const behindMessages = { 'topology-behind': topologyBehind };
+
 /** The type codes are frozen: never change or reuse one. */
 const layouts: MessageLayouts<Message> = {
   ...helloMessages,
@@ -43,6 +47,7 @@ const layouts: MessageLayouts<Message> = {
   ...atomicMessages,
   ...topologyMessages,
   ...keyspaceMessages,
+  ...behindMessages,
   ...siblingMessages,
   ...scanMessages,
   ...watchMessages,

@@ -8,13 +8,12 @@ import { ByteReader } from '../bytes/byte-reader.ts';
 import { ByteWriter } from '../bytes/byte-writer.ts';
 import { copyBytes } from '../bytes/copy-bytes.ts';
 import { malformed, WireError } from '../bytes/errors.ts';
-import { list, struct } from '../layout/composites.ts';
 import { checkEnd, type Layout } from '../layout/layout.ts';
-import { u32, u48, u64 } from '../layout/scalars.ts';
-import { accessEntries, type AccessEntry } from './access.ts';
+import type { AccessEntry } from './access.ts';
 import { type KeyspaceJournal, keyspaceJournals } from './prefix-watch.ts';
 import { type Elastic, elastic } from './elastic.ts';
-import { type HealingPart, healingPart } from './healing.ts';
+import type { HealingPart } from './healing.ts';
+import { type KeyspaceRename, memberParts, type RequiredFeatures } from './member-parts.ts';
 
 export interface TopologyParts {
   /** Absent until the first token is created. At most 256. */
@@ -31,38 +30,15 @@ export interface TopologyParts {
   readonly renames?: readonly KeyspaceRename[] | undefined;
 }
 
-/** The latest rename of a keyspace. */
-interface KeyspaceRename {
-  readonly keyspaceId: number;
-  /** The first epoch in which the keyspace has its present name. */
-  readonly epoch: number;
-  /** When that epoch was proposed, in milliseconds since 1970. */
-  readonly atMs: number;
-}
-
-interface RequiredFeatures {
-  /** The bits of `features` that every member must know. */
-  readonly features: number;
-}
-
 type PartLayouts = {
   readonly [Name in keyof TopologyParts]-?: readonly [number, Layout<NonNullable<TopologyParts[Name]>>];
 };
 
-/** The tag and layout of each part, in the order of the tags. Frozen: never change or reuse a tag. */
-const layouts: PartLayouts = {
-  access: [1, accessEntries],
-  elastic: [2, elastic],
-  journals: [3, keyspaceJournals],
-  required: [4, struct<RequiredFeatures>({ features: u32 })],
-  renames: [5, list(struct<KeyspaceRename>({ keyspaceId: u32, epoch: u64, atMs: u48 }), 1024)],
-  healing: [6, healingPart],
-};
-const parts = Object.entries<readonly [number, unknown]>(layouts).map(([name, [tag, layout]]) => ({
-  name: name as keyof TopologyParts,
-  tag,
-  layout: layout as Layout<unknown>,
-}));
+/** The tag and layout of each part. Frozen: never change or reuse a tag. */
+const layouts: PartLayouts = { elastic: [2, elastic], journals: [3, keyspaceJournals], ...memberParts };
+const parts = Object.entries<readonly [number, unknown]>(layouts)
+  .map(([name, [tag, layout]]) => ({ name: name as keyof TopologyParts, tag, layout: layout as Layout<unknown> }))
+  .sort((a, b) => a.tag - b.tag);
 
 /** A separate writer, because the length of a part precedes its bytes. */
 const partWriter = new ByteWriter();

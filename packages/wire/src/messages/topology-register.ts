@@ -66,11 +66,16 @@ const reply = oneOf<AcceptorReply<TopologyState>, 'type'>('type', {
   outbid: [3, { promised: ballot }],
 });
 
+export const topologyBehind: MessageLayouts<TopologyBehind>['topology-behind'] = [
+  49,
+  { topology: bareTopologyState, behind: list(uuid, 1024) },
+];
+
 export const topologyRegisterMessages: MessageLayouts<TopologyRegisterMessage> = {
   'topology-prepare': [44, { ballot }],
   'topology-accept': [45, { ballot, topology: topologyState }],
   'topology-reply': [46, { reply }],
   'topology-adopt': [47, { topology: topologyState }],
   'topology-adopted': [48, { epoch: u64 }],
-  'topology-behind': [49, { topology: bareTopologyState, behind: list(uuid, 1024) }],
+  'topology-behind': topologyBehind,
 };

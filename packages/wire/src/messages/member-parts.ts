@@ -1,0 +1,35 @@
+/** The parts of a topology that only members get. The bundle of the client has an empty table in place of this module. */
+import { list, struct } from '../layout/composites.ts';
+import type { Layout } from '../layout/layout.ts';
+import { u32, u48, u64 } from '../layout/scalars.ts';
+import { accessEntries, type AccessEntry } from './access.ts';
+import { type HealingPart, healingPart } from './healing.ts';
+
+/** The latest rename of a keyspace. */
+export interface KeyspaceRename {
+  readonly keyspaceId: number;
+  /** The first epoch in which the keyspace has its present name. */
+  readonly epoch: number;
+  /** When that epoch was proposed, in milliseconds since 1970. */
+  readonly atMs: number;
+}
+
+export interface RequiredFeatures {
+  /** The bits of `features` that every member must know. */
+  readonly features: number;
+}
+
+type Tagged<Part> = readonly [tag: number, Layout<Part>];
+
+/** The other tags are in `topology-parts.ts`. */
+export const memberParts: {
+  readonly access: Tagged<readonly AccessEntry[]>;
+  readonly required: Tagged<RequiredFeatures>;
+  readonly renames: Tagged<readonly KeyspaceRename[]>;
+  readonly healing: Tagged<HealingPart>;
+} = {
+  access: [1, accessEntries],
+  required: [4, struct<RequiredFeatures>({ features: u32 })],
+  renames: [5, list(struct<KeyspaceRename>({ keyspaceId: u32, epoch: u64, atMs: u48 }), 1024)],
+  healing: [6, healingPart],
+};
