@@ -103,3 +103,32 @@ describe('atomic', () => {
     }
   });
 });
+
+describe('an increment with bounds', () => {
+  const outcomesOf = (calls: Promise<unknown>[]) =>
+    Promise.all(calls.map((call) => call.then(() => 'applied').catch(({ code }: { code: string }) => code)));
+
+  it('is applied only while the sum stays within them, alone or in an atomic change', async () => {
+    const keyspace = kv.keyspace('strong');
+    expect(await keyspace.increment('stock', 15, { max: 15 })).toBe(15);
+    await expect(keyspace.increment('stock', 1, { max: 15 })).rejects.toThrow('within its bounds');
+    const outcomes = await outcomesOf(
+      Array.from({ length: 20 }, (_, buyer) =>
+        buyer % 2 === 0
+          ? keyspace.increment('stock', -1, { min: 0 })
+          : keyspace.atomic().increment('stock', -1, { min: 0 }).set(`buyer/${buyer}`, 1).commit(),
+      ),
+    );
+    expect(outcomes.sort()).toEqual([...Array<string>(5).fill('CONFLICT'), ...Array<string>(15).fill('applied')]);
+    expect(await keyspace.get('stock')).toBe(0);
+  });
+
+  it('refuses a bound that is no finite number', async () => {
+    const keyspace = kv.keyspace('strong');
+    const calls = [
+      keyspace.increment('n', 1, { min: NaN }),
+      keyspace.atomic().increment('n', 1, { max: NaN }).commit(),
+    ];
+    expect(await outcomesOf(calls)).toEqual(['INVALID_VALUE', 'INVALID_VALUE']);
+  });
+});

@@ -7,3 +7,4 @@ export { type DiskRoom, maxMeasuredRanges, type RoomReport } from './messages/ro
 export { type ScrubRecord, scrubRecord } from './records/scrub-record.ts';
 export type { HotSpot } from './messages/scaling.ts';
 export { lockContentType } from './messages/lock.ts';
+export { hasBounds, type SumBounds } from './messages/bounds.ts';

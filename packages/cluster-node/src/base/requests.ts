@@ -94,7 +94,7 @@ export type RequestCondition =
 export interface ChangeRequest extends RequestOptions {
   /**
    * `add` adds to the number that the key has, as JSON; a key without a value counts as 0. It is a conflict if the value is no number, or
-   * if the sum would not be exact. Its `ttlMs` applies only if the key has no value.
+   * if the sum would not be exact or within its bounds. Its `ttlMs` applies only if the key has no value.
    */
   readonly to:
     | ({ readonly type: 'put'; readonly value: Uint8Array; readonly contentType: string } & Expiry)

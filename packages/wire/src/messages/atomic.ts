@@ -4,9 +4,10 @@
  */
 import type { Receipt, Stamp, Version } from '@kv/quorum';
 import { longBytes } from '../layout/byte-strings.ts';
-import { list, type MessageLayouts, oneOf, optional, struct } from '../layout/composites.ts';
+import { list, mapped, type MessageLayouts, oneOf, optional, struct } from '../layout/composites.ts';
 import { contentType, key, meta, stamp, version } from '../layout/fields.ts';
 import { boolean, constant, finite, u48, u8 } from '../layout/scalars.ts';
+import { type BoundedAddition, boundedAddition, hasBounds, type SumBounds } from './bounds.ts';
 import { type ChangeCondition, changeCondition, type ChangeFailure, changeFailure } from './change.ts';
 import { maxAtomicKeys } from './intent.ts';
 import { receipt } from './receipt.ts';
@@ -24,7 +25,13 @@ export type AtomicWrite =
       readonly deadline?: number | undefined;
     }
   | { readonly type: 'delete' }
-  | { readonly type: 'add'; readonly by: number; readonly ttlMs?: number };
+  | Addition;
+
+interface Addition extends SumBounds {
+  readonly type: 'add';
+  readonly by: number;
+  readonly ttlMs?: number;
+}
 
 /** Everything that an atomic change checks and writes in one key. */
 export interface AtomicPart {
@@ -138,11 +145,18 @@ interface AttemptReply {
 export type AtomicMessage = AtomicChange | AtomicChangeReply | AtomicRead | AtomicReadReply;
 export type AtomicStepMessage = AtomicStep | AtomicStepReply | ChangesWaiting | AttemptQuery | AttemptReply;
 
-const write = oneOf<AtomicWrite, 'type'>('type', {
-  put: [1, { contentType, value: longBytes, ttlMs: optional(u48), deadline: optional(u48) }],
-  delete: [2, {}],
-  add: [3, { by: finite, ttlMs: optional(u48) }],
-});
+type LaidWrite = Exclude<AtomicWrite, Addition> | Omit<Addition, keyof SumBounds> | BoundedAddition;
+
+const write = mapped<AtomicWrite, LaidWrite>(
+  oneOf<LaidWrite, 'type'>('type', {
+    put: [1, { contentType, value: longBytes, ttlMs: optional(u48), deadline: optional(u48) }],
+    delete: [2, {}],
+    add: [3, { by: finite, ttlMs: optional(u48) }],
+    'add-bounded': [4, boundedAddition],
+  }),
+  (to) => (to.type === 'add' && hasBounds(to) ? { ...to, type: 'add-bounded' } : to),
+  (laid) => (laid.type === 'add-bounded' ? { ...laid, type: 'add' } : laid),
+);
 const part = { condition: changeCondition, to: optional(write) };
 const keys = list(key, maxAtomicKeys);
 const entry = struct<AtomicEntry>({ meta: optional(meta), value: optional(longBytes), receipt });

@@ -6,6 +6,7 @@ import { type Content, content, contentType, key, meta, readVersion, version, wr
 import type { Layout } from '../layout/layout.ts';
 import { choice, constant, finite, u48 } from '../layout/scalars.ts';
 import { type Draft, has, isGiven, straight, type StraightLayout } from '../layout/straight.ts';
+import { type BoundedAddition, boundedAddition, hasBounds, type SumBounds } from './bounds.ts';
 import { readReceipt, receipt, writeReceipt } from './receipt.ts';
 
 /** The precondition of a change: none, that the key has no value, or that its value has this version. */
@@ -31,14 +32,14 @@ interface ChangeToPut extends Content {
 /**
  * Adds to the key's value, a JSON number; a missing value counts as 0. Only for nodes with the feature `increments`.
  */
-interface ChangeToAdd {
+interface ChangeToAdd extends SumBounds {
   readonly type: 'add';
   readonly by: number;
   /** As in a put, but used only if the key has no value yet. Only for nodes with the feature `sums`. */
   readonly ttlMs?: number;
   /**
-   * The value must be an integer in its shortest decimal form, and a new one never expires: `ttlMs` is ignored. Only for
-   * nodes with the feature `integers`.
+   * The value must be an integer in its shortest decimal form, and a new one never expires: `ttlMs` and the bounds
+   * are ignored. Only for nodes with the feature `integers`.
    */
   readonly integer?: true;
 }
@@ -132,16 +133,27 @@ export const changeCondition: StraightLayout<ChangeCondition> = straight<ChangeC
 /** Each kind of addition has its own code, so that the encoding of the other changes stays the same. */
 type LaidTo =
   | Exclude<ChangeTo, ChangeToAdd>
-  | Omit<ChangeToAdd, 'ttlMs' | 'integer'>
+  | Pick<ChangeToAdd, 'type' | 'by'>
+  | BoundedAddition
   | { readonly type: 'add-integer'; readonly by: number }
   | { readonly type: 'add-expiring'; readonly by: number; readonly ttlMs: number };
 
 function laidTo(to: ChangeTo): LaidTo {
-  if (to.type === 'add' && to.integer === true) return { type: 'add-integer', by: to.by };
-  return to.type === 'add' && to.ttlMs !== undefined ? { type: 'add-expiring', by: to.by, ttlMs: to.ttlMs } : to;
+  if (to.type !== 'add') return to;
+  if (to.integer === true) return { type: 'add-integer', by: to.by };
+  if (hasBounds(to)) return { ...to, type: 'add-bounded' };
+  return to.ttlMs === undefined ? to : { type: 'add-expiring', by: to.by, ttlMs: to.ttlMs };
 }
 
-const toType = choice<LaidTo['type']>({ put: 1, delete: 2, add: 3, 'add-expiring': 4, 'add-integer': 5 });
+const toType = choice<LaidTo['type']>({
+  put: 1,
+  delete: 2,
+  add: 3,
+  'add-expiring': 4,
+  'add-integer': 5,
+  'add-bounded': 6,
+});
+const bounded = struct<Omit<BoundedAddition, 'type'>>(boundedAddition);
 const changeTo = straight<ChangeTo>(
   mapped<ChangeTo, LaidTo>(
     oneOf<LaidTo, 'type'>('type', {
@@ -150,11 +162,12 @@ const changeTo = straight<ChangeTo>(
       add: [3, { by: finite }],
       'add-expiring': [4, { by: finite, ttlMs: u48 }],
       'add-integer': [5, { by: finite }],
+      'add-bounded': [6, boundedAddition],
     }),
     laidTo,
     (laid) => {
       if (laid.type === 'add-integer') return { type: 'add', by: laid.by, integer: true };
-      return laid.type === 'add-expiring' ? { ...laid, type: 'add' } : laid;
+      return laid.type === 'add-expiring' || laid.type === 'add-bounded' ? { ...laid, type: 'add' } : laid;
     },
   ),
   {
@@ -164,6 +177,7 @@ const changeTo = straight<ChangeTo>(
       if (its === 'add') return { type: its, by: finite.read(from) };
       if (its === 'add-expiring') return { type: 'add', by: finite.read(from), ttlMs: from.u48() };
       if (its === 'add-integer') return { type: 'add', by: finite.read(from), integer: true };
+      if (its === 'add-bounded') return { type: 'add', ...bounded.read(from) };
       const put: Draft<ChangeToPut> = {
         type: its,
         contentType: contentType.read(from),
@@ -177,6 +191,7 @@ const changeTo = straight<ChangeTo>(
     write(to, given) {
       const value = laidTo(given);
       toType.write(to, value.type);
+      if (value.type === 'add-bounded') return bounded.write(to, value);
       if ('by' in value) finite.write(to, value.by);
       if (value.type === 'add-expiring') to.u48(value.ttlMs);
       if (value.type !== 'put') return;

@@ -419,7 +419,7 @@ export const messages: { readonly [Type in MessageType]: Arbitrary<Extract<Messa
           { ttlMs: u48 },
         ),
         record({ type: fc.constant('delete' as const) }),
-        record({ type: fc.constant('add' as const), by: finite }, { ttlMs: u48 }),
+        record({ type: fc.constant('add' as const), by: finite }, { ttlMs: u48, min: finite, max: finite }),
         record({ type: fc.constant('add' as const), by: finite, integer: fc.constant(true as const) }),
       ),
       wantCurrent: fc.boolean(),

@@ -19,10 +19,11 @@ const condition = fc.oneof(
   record({ type: is('version'), version }),
   record({ type: is('absent-since'), version }),
 );
+const finite = fc.double({ noNaN: true, noDefaultInfinity: true });
 const to = fc.oneof(
   record({ type: is('put'), contentType: printable, value }, { ttlMs: u48, deadline: u48 }),
   record({ type: is('delete') }),
-  record({ type: is('add'), by: fc.double({ noNaN: true, noDefaultInfinity: true }) }, { ttlMs: u48 }),
+  record({ type: is('add'), by: finite }, { ttlMs: u48, min: finite, max: finite }),
 );
 const part = { operation: version, condition };
 const action = fc.oneof(

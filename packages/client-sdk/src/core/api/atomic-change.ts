@@ -2,7 +2,7 @@
 import type { AtomicWrite, ChangeCondition } from '@kv/wire';
 import { type AtomicResult, checkKeyCount, type NamedPart } from '../operations/atomic.ts';
 import { calledNow } from '../operations/batch.ts';
-import { checkAddend, type IncrementOptions } from '../operations/increment.ts';
+import { additionOf, type IncrementOptions } from '../operations/increment.ts';
 import type { KeyspaceCall } from '../operations/keyspace-call.ts';
 import { conditionOf } from '../values/conditions.ts';
 import { KvError } from '../values/errors.ts';
@@ -72,13 +72,11 @@ export class AtomicChange<Input = unknown> {
     return this.#add(key, () => ({ to: { type: 'delete' } }));
   }
 
-  /** Adds to the key's number, as {@link Keyspace.increment} does. A value that is no number is a conflict. */
-  increment(key: Key, by = 1, options: Pick<IncrementOptions, 'ttlMs'> = {}): this {
+  /** Adds to the key's number, as {@link Keyspace.increment} does. A value that is no number, or a sum out of bounds, is a conflict. */
+  increment(key: Key, by = 1, options: Pick<IncrementOptions, 'ttlMs' | 'min' | 'max'> = {}): this {
     return this.#add(key, () => {
-      checkOptions(options, ['ttlMs']);
-      checkAddend(by);
-      const { ttlMs } = options;
-      return { to: ttlMs === undefined ? { type: 'add', by } : { type: 'add', by, ttlMs: checkedTtl(ttlMs) } };
+      checkOptions(options, ['ttlMs', 'min', 'max']);
+      return { to: additionOf(by, options) };
     });
   }
 

@@ -156,8 +156,8 @@ export class Keyspace<Value = unknown, Input = Value> {
   /**
    * In a strong keyspace: adds to the key's number, exactly once and without reading it first. A key without a value
    * counts as 0. Returns the sum that this call made, even after a retry. A sum that does not fit the schema causes a warning.
-   * @throws KvError `NOT_SUPPORTED` in any other keyspace, `CONFLICT` if the value is not a number, `WRITE_UNKNOWN` if
-   *   it may have been added, `SUM_UNKNOWN` if it was added but the sum is unknown
+   * @throws KvError `NOT_SUPPORTED` in any other keyspace, `CONFLICT` if the value is not a number or the sum is out of
+   *   bounds, `WRITE_UNKNOWN` if it may have been added, `SUM_UNKNOWN` if it was added but the sum is unknown
    */
   async increment(key: Key, by = 1, options: IncrementOptions = {}): Promise<number> {
     const take = (bytes: Uint8Array) => (call: KeyspaceCall) => increment(call, bytes, by, options);

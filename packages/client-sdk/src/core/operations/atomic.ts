@@ -8,6 +8,7 @@ import {
   maxAtomicKeys,
   type Message,
 } from '@kv/wire';
+import { hasBounds } from '@kv/wire/internal';
 import type { Judge, Request, Verdict } from '../routing/request.ts';
 import type { Route } from '../routing/topology-view.ts';
 import type { WriteTime } from '../routing/write-clock.ts';
@@ -60,10 +61,12 @@ export function atomicChangeRequest(
 ): Request<AtomicResult | KvError> {
   /** The deadlines are fixed when the request is first sent, and stay the same if it gets a new stamp. */
   let sent: AtomicPart[] | undefined;
+  /** Values with the same time to live expire together. */
+  const deadlines: Record<number, number | undefined> = {};
   const withDeadline = (write: AtomicWrite | undefined): AtomicWrite | undefined => {
     if (write?.type !== 'put' || write.deadline !== undefined) return write;
     const ttlMs = write.ttlMs ?? to.ttlMs;
-    return { ...write, ttlMs, deadline: ttlMs === 0 ? undefined : clock.deadlineAfter(ttlMs) };
+    return { ...write, ttlMs, deadline: ttlMs === 0 ? undefined : (deadlines[ttlMs] ??= clock.deadlineAfter(ttlMs)) };
   };
   return {
     kind: 'write',
@@ -105,7 +108,8 @@ function conflictError(failed: readonly NamedPart[], receipt: Receipt): KvError 
 function causeOf({ condition, to }: AtomicPart): string {
   const check = condition.type === 'absent' ? 'has a value' : 'does not have the checked version';
   const ofCheck = condition.type === 'none' ? [] : [check];
-  const ofAddition = to?.type === 'add' ? ['has no number to which the increment can be added exactly'] : [];
+  const bounds = hasBounds(to) ? ' and within its bounds' : '';
+  const ofAddition = to?.type === 'add' ? [`has no number to which the increment can be added exactly${bounds}`] : [];
   return [...ofCheck, ...ofAddition].join(', or ');
 }
 

@@ -1,5 +1,6 @@
 /** Adds to a counter at the owners of its key, so that the client need not read it first. */
 import { formatVersion } from '@kv/quorum';
+import { hasBounds } from '@kv/wire/internal';
 import { AdditionNotSupported } from '../transport/older-nodes.ts';
 import { KvError } from '../values/errors.ts';
 import { type CallOptions, checkedTtl } from '../values/options.ts';
@@ -14,27 +15,33 @@ export interface IncrementOptions extends Pick<CallOptions, 'timeoutMs' | 'signa
    * keeps its deadline.
    */
   readonly ttlMs?: number | undefined;
+  /** The lowest sum that is allowed. A lower one is a `CONFLICT`, and changes nothing. */
+  readonly min?: number | undefined;
+  /** The highest sum that is allowed. */
+  readonly max?: number | undefined;
 }
 
 /**
  * Returns the sum that this increment made.
  * @throws KvError NOT_SUPPORTED in an eventual keyspace, INVALID_VALUE if `by` is not finite, CONFLICT if the value is
- *   not a number, SUM_UNKNOWN
+ *   not a number or the sum is out of bounds, SUM_UNKNOWN
  */
 export async function increment(
   call: KeyspaceCall,
   key: Uint8Array,
   by: number,
-  { ttlMs, timeoutMs, signal }: IncrementOptions,
+  { timeoutMs, signal, ...terms }: IncrementOptions,
 ): Promise<number> {
   if (call.rules.mode !== 'strong') {
     throw new KvError('NOT_SUPPORTED', 'increment needs a strong keyspace', { outcome: 'rejected' });
   }
-  checkAddend(by);
-  const addition: Addition = ttlMs === undefined ? { type: 'add', by } : { type: 'add', by, ttlMs: checkedTtl(ttlMs) };
+  const addition = additionOf(by, terms);
   const options = { timeoutMs, signal };
   try {
-    return sumIn(await call.change(key, addition, { condition: { type: 'none' }, wantCurrent: false }, options));
+    return sumIn(
+      await call.change(key, addition, { condition: { type: 'none' }, wantCurrent: false }, options),
+      addition,
+    );
   } catch (error) {
     const isOld =
       error instanceof KvError && error.cause instanceof AdditionNotSupported && error.outcome !== 'unknown';
@@ -43,18 +50,28 @@ export async function increment(
   return addByUpdate(call, key, addition, options);
 }
 
-/** @throws KvError INVALID_VALUE */
-export function checkAddend(by: number): void {
-  if (Number.isFinite(by)) return;
-  throw new KvError('INVALID_VALUE', `a finite number can be added, got ${typeof by === 'number' ? by : typeof by}`);
+/** @throws KvError INVALID_VALUE, INVALID_TTL */
+export function additionOf(by: number, { ttlMs, min, max }: IncrementOptions): Addition {
+  return {
+    type: 'add',
+    by: finite('can be added', by),
+    ...(ttlMs !== undefined && { ttlMs: checkedTtl(ttlMs) }),
+    ...(min !== undefined && { min: finite('can be min', min) }),
+    ...(max !== undefined && { max: finite('can be max', max) }),
+  };
 }
 
 export function unreadableSum(keyspace: string): string {
   return `increment stored a sum that does not fit the schema of ${keyspace}`;
 }
 
-function sumIn(answer: ChangeAnswer): number {
-  if (answer.outcome === 'conflict') throw noNumber();
+function finite(use: string, given: number): number {
+  if (Number.isFinite(given)) return given;
+  throw new KvError('INVALID_VALUE', `a finite number ${use}, got ${typeof given === 'number' ? given : typeof given}`);
+}
+
+function sumIn(answer: ChangeAnswer, addition: Addition): number {
+  if (answer.outcome === 'conflict') throw noNumber(hasBounds(addition));
   if (answer.count !== undefined) return answer.count;
   const message = 'the increment was applied, but its answer was lost and the key has changed since: do not repeat it';
   const { receipt, version } = answer;
@@ -84,7 +101,9 @@ async function addByUpdate(
   return sum;
 }
 
-function noNumber(): KvError {
+function noNumber(isBounded = false): KvError {
   const message = 'the key has something else than a number, or one with which the sum would not be exact';
-  return new KvError('CONFLICT', `${message}; nothing was changed`, { outcome: 'rejected' });
+  return new KvError('CONFLICT', `${message}${isBounded ? ' or within its bounds' : ''}; nothing was changed`, {
+    outcome: 'rejected',
+  });
 }

@@ -48,3 +48,16 @@ it('a node of release 0.3.0 gets no claim of a turn', () => {
   expect(withoutRelease4(all & ~features.release4, claim)).toEqual(change);
   expect(withoutRelease4(all, claim)).toBe(claim);
 });
+
+it('a node of release 0.3.0 gets no addition with a bound, which it could not read', () => {
+  const part = { key: Uint8Array.of(1), condition: { type: 'none' }, to: { type: 'add', by: -1, min: 0 } } as const;
+  const operation = { ms: 1, counter: 0, actor: 'a'.repeat(32) };
+  const messages: Message[] = [
+    { type: 'change', ...part, wantCurrent: false },
+    { type: 'atomic-change', operation, parts: [part] },
+  ];
+  for (const message of messages) {
+    expect(() => withoutRelease4(all & ~features.release4, message)).toThrow('min and max need release 0.4.0');
+    expect(withoutRelease4(all, message)).toBe(message);
+  }
+});

@@ -1,6 +1,6 @@
 /** Messages for older nodes. A node refuses a message that has a field it does not know, so that field is left out. */
 import { features, type Message, type PutSibling, splitTrace, unpackQuorum } from '@kv/wire';
-import { lockContentType } from '@kv/wire/internal';
+import { hasBounds, lockContentType } from '@kv/wire/internal';
 import { KvError } from '../values/errors.ts';
 
 /**
@@ -53,9 +53,12 @@ export function understoodWith(known: number, message: Message): Message {
   return rest;
 }
 
-/** Adapts a message to a node of release 0.3.0. Both builds use it. */
+/** Adapts a message to a node of release 0.3.0. Both builds use it. @throws KvError MEMBERS_TOO_OLD */
 export function withoutRelease4(known: number, message: Message): Message {
-  if (message.type !== 'change' || (known & features.release4) !== 0) return message;
+  if ((known & features.release4) !== 0) return message;
+  const writes = message.type === 'atomic-change' ? message.parts : message.type === 'change' ? [message] : [];
+  if (writes.some(({ to }) => hasBounds(to))) throw new KvError('MEMBERS_TOO_OLD', 'min and max need release 0.4.0');
+  if (message.type !== 'change') return message;
   const { wantsTurn: _, ...change } = message;
   return change;
 }

@@ -99,7 +99,7 @@ export class KvError extends Error {
   readonly receipt: Receipt | undefined;
   /** The key whose value could not be read. */
   readonly key: Key | undefined;
-  /** After a `CONFLICT` of an atomic change: the keys whose checks failed, or that had no number to add to. */
+  /** After a `CONFLICT` of an atomic change: the keys whose checks failed, or whose increments were refused. */
   declare readonly keys: readonly Key[] | undefined;
   /** The stored bytes that could not be read as a value. */
   declare readonly raw: Uint8Array | undefined;

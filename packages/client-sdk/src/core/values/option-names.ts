@@ -27,7 +27,7 @@ export const optionNames: Readonly<
   /** All calls on keys accept the same names, because programs pass one object of options to several calls. */
   call: ofCalls.split(' '),
   set: `${ofCalls} expiresAt`.split(' '),
-  increment: ['timeoutMs', 'signal', 'ttlMs'],
+  increment: ['timeoutMs', 'signal', 'ttlMs', 'min', 'max'],
   atomic: ['timeoutMs', 'signal'],
   getAtomic: ['timeoutMs', 'signal'],
   watch: ['signal', 'onUnreadable'],

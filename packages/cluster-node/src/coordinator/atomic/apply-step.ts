@@ -154,7 +154,7 @@ function remembering({ memory }: RegisterValue, id: Version, result: ChangeMemor
   return rememberLast(memory, id, result, rememberedOperations);
 }
 
-/** Returns undefined if the condition fails, or if an addition finds no number. */
+/** Returns undefined if the condition fails, or if an addition finds no number or leaves its bounds. */
 function evaluate(
   { condition }: Action<'hold' | 'decide'>,
   context: StepContext,

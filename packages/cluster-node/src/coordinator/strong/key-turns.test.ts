@@ -159,6 +159,23 @@ it.each([
   expect(sent.has('changes-waiting')).toBe(isTold);
 });
 
+it.each([
+  ['gets', 0, ['atomic-step', 'change']],
+  ['of release 0.3.0 does not get', features.release4, []],
+])('a first owner %s the additions with a bound', async (_, lacking, expected) => {
+  const [owner, other] = cluster.placesOf('key').owners as [TestMember, TestMember];
+  await change(owner, [add('key', 2)]);
+  const hello = owner.node!.hello('node');
+  other.node!.checkHello({ ...hello, features: hello.features & ~lacking });
+  const sent = new Set<string>();
+  cluster.tap(({ type }) => sent.add(type));
+  const to = { type: 'add', by: -1, min: 0 } as const;
+  await change(other, [{ ...add('key', 0), to }]);
+  await run(ask(other, 1, { to }));
+  expect(['atomic-step', 'change'].filter((type) => sent.has(type))).toEqual(expected);
+  expect(await get(first, 'key')).toBe('0');
+});
+
 it('a change whose turn would come too late is refused as busy before its deadline, and changes nothing', async () => {
   await change(first, [add('key', 0), set('a', 'row')]);
   const startedAt = now();

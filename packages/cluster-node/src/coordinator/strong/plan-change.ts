@@ -2,6 +2,7 @@
 import { type Codec, noCodec } from '@kv/lsm-storage/core';
 import type { Version } from '@kv/quorum';
 import { type Change, type ChangeTo, deadlineOfMeta, features, isTombstoneMeta, type TopologyKeyspace } from '@kv/wire';
+import { hasBounds } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { isDropped, openRecord, type StoredRecord, tombstoneRecord, valueRecords } from '../../base/record.ts';
 import type { ChangeRequest } from '../../base/requests.ts';
@@ -54,7 +55,7 @@ export function planChange(
           } as const;
           return to.type !== 'put' || deadline === undefined ? change : { ...change, deadline };
         };
-  const needs = wantsTurn === true ? features.release4 : featureFor(condition, to);
+  const needs = wantsTurn === true || hasBounds(to) ? features.release4 : featureFor(condition, to);
   if (to.type === 'delete')
     return { operation, condition, record: tombstoneRecord, bytes: 0, message, needs, wantsTurn };
   if (to.type === 'add') {
@@ -87,7 +88,7 @@ const isIntegerAddition = (to: ChangeRequest['to']): boolean => to.type === 'add
 
 /** An addition keeps the number's deadline. `deadline` applies only if the addition creates the number. */
 function sumsOf(
-  { by, integer }: Extract<ChangeTo, { type: 'add' }>,
+  { by, integer, min = -Infinity, max = Infinity }: Extract<ChangeTo, { type: 'add' }>,
   deadline: number | undefined,
   codec: Codec,
 ): PlannedChange['record'] {
@@ -97,7 +98,7 @@ function sumsOf(
     const isExact = [before, by].every(Number.isInteger)
       ? [before, by, sum].every(Number.isSafeInteger)
       : Number.isFinite(sum);
-    if (!isExact) return undefined;
+    if (!isExact || sum < min || sum > max) return undefined;
     const isNew = current === undefined || isTombstoneMeta(current.meta);
     const written = { contentType: 'application/json', value: encoder.encode(JSON.stringify(sum)) };
     return valueRecords({ deadline: isNew ? deadline : deadlineOfMeta(current.meta), ...written }, noCodec)(version);

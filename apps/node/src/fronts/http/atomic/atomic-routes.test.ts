@@ -24,6 +24,13 @@ const read = async (...keys: object[]) => (await post('strong/atomic/read', { ke
 const binary = { key: '_w', encoding: 'base64url' };
 
 describe('an atomic change over HTTP', () => {
+  it('is refused if a sum would leave its bounds', async () => {
+    const add = (terms: object) => change([{ type: 'increment', key: 'stock', ...terms }]);
+    expect(await add({ by: 2, max: 2 })).toMatchObject({ status: 200 });
+    expect(await add({ by: -3, min: 0 })).toMatchObject({ status: 412, keys: [{ key: 'stock' }] });
+    expect(await add({ max: 2 })).toMatchObject({ status: 412 });
+  });
+
   it('is made whole, and an atomic read returns it', async () => {
     const first = await change([{ type: 'put', key: 'old', value: { text: 'x' } }]);
     const { status, version } = await change([

@@ -137,7 +137,8 @@ function conditionOf(version: string | null): ChangeCondition {
 function writeOf(operation: Exclude<AtomicOperation, { type: 'check' }>): AtomicWrite {
   if (operation.type === 'delete') return { type: 'delete' };
   const expiry = operation.ttl === undefined ? {} : { ttlMs: parseTtl(operation.ttl) };
-  if (operation.type === 'increment') return { type: 'add', by: operation.by, ...expiry };
+  if (operation.type === 'increment')
+    return { type: 'add', by: operation.by, ...expiry, min: operation.min, max: operation.max };
   const { bytes: value, contentType } = readValueForm(operation.value);
   return { type: 'put', value, contentType: operation.contentType ?? contentType, ...expiry };
 }
@@ -153,7 +154,7 @@ function changeAnswer(result: AtomicChangeResult, parts: readonly NamedPart[], n
   }
   if (outcome !== 'conflict') throw changeFailed(result, nameOf, headers);
   const keys = parts.filter((_, index) => result.failed.includes(index)).map(({ form }) => form);
-  const detail = 'the listed keys fail their checks, or have no number to add to; nothing was changed';
+  const detail = 'the listed keys fail their checks, or cannot take their increments; nothing was changed';
   throw new Problem('CONDITION_FAILED', detail, { headers, members: { outcome, keys } });
 }
 

@@ -22,6 +22,8 @@ const operation = z.discriminatedUnion('type', [
       .default(1)
       .meta({ description: 'Added to the number of the key. A key without a value counts as 0.' }),
     ttl: ttlMember.meta({ description: 'As in a put, but used only if the key has no value yet.' }),
+    min: z.number().optional().meta({ description: 'The lowest sum that is allowed.' }),
+    max: z.number().optional().meta({ description: 'The highest sum that is allowed.' }),
   }),
 ]);
 

@@ -215,7 +215,7 @@ export const describeIncrement: DescribeRouteOptions = {
   summary: 'Add to a number',
   description:
     'In a strong keyspace: adds to the number that the key has, in one step, and returns the sum. A key without a ' +
-    'value counts as 0. The answer is 412 if the value is not a number, or if the sum would not be exact.',
+    'value counts as 0. The answer is 412 if the value is not a number, or if the sum would not be exact or within its bounds.',
   operationId: 'incrementKey',
   tags: ['keys'],
   parameters: [
@@ -227,6 +227,8 @@ export const describeIncrement: DescribeRouteOptions = {
       schema: { type: 'number', default: 1 },
       description: 'The number to add. It may be negative.',
     },
+    { name: 'min', in: 'query', schema: { type: 'number' }, description: 'The lowest sum that is allowed.' },
+    { name: 'max', in: 'query', schema: { type: 'number' }, description: 'The highest sum that is allowed.' },
     {
       ...ttlParameter,
       description:

@@ -49,6 +49,8 @@ export function readPutRequest(incoming: IncomingMessage): PutKeyRequest {
 
 export interface IncrementRequest extends RequestOptions {
   readonly by: number;
+  readonly min: number | undefined;
+  readonly max: number | undefined;
   /** Applies only if the increment creates the counter. */
   readonly ttlMs: number | undefined;
 }
@@ -59,20 +61,25 @@ export const incrementStep = '/increment';
 /** @throws Problem */
 export function readIncrementRequest(incoming: IncomingMessage): IncrementRequest {
   const { path, parameters } = parseRequestTarget(incoming.url ?? '');
-  checkParameterNames(parameters, ['by', 'ttl', 'timeout', 'encoding']);
+  checkParameterNames(parameters, ['by', 'min', 'max', 'ttl', 'timeout', 'encoding']);
   const { keyspace, key } = keyAddress(path.slice(0, -incrementStep.length));
-  const text = parameters.get('by') ?? '1';
-  const by = /^-?\d+(\.\d+)?$/.test(text) ? Number(text) : Number.NaN;
-  if (!Number.isFinite(by))
-    throw new Problem('INVALID_PARAMETER', `by is a number such as 1 or -2.5, got ${quote(text)}`);
   return {
     keyspace,
     key: keyIn(key, parameters),
     timeoutMs: timeoutOf(parameters),
-    by,
+    by: numberOf(parameters, 'by') ?? 1,
+    min: numberOf(parameters, 'min'),
+    max: numberOf(parameters, 'max'),
     ttlMs: ttlOf(parameters),
     traceparent: traceparentOf(incoming),
   };
+}
+
+function numberOf(parameters: ReadonlyMap<string, string>, name: string): number | undefined {
+  const text = parameters.get(name);
+  if (text === undefined) return undefined;
+  if (/^-?\d+(\.\d+)?$/.test(text) && Number.isFinite(Number(text))) return Number(text);
+  throw new Problem('INVALID_PARAMETER', `${name} is a number such as 1 or -2.5, got ${quote(text)}`);
 }
 
 function keyIn(segment: string, parameters: ReadonlyMap<string, string>): Uint8Array {

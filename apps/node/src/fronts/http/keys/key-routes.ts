@@ -100,11 +100,11 @@ export function addKeyRoutes(app: Hono<{ Bindings: HttpBindings }>, dependencies
 
   app.post(incrementPath, describeRoute(describeIncrement), async (context) => {
     const { incoming } = context.env;
-    const { by, ttlMs, ...request } = readIncrementRequest(incoming);
+    const { by, min, max, ttlMs, ...request } = readIncrementRequest(incoming);
     const entrance = dependencies.entrance();
     const { tenant } = await enter(context.env, entrance, 'change', request.keyspace);
     const [condition, operation] = [readCondition(incoming), operationIn(incoming)];
-    const to = { type: 'add', by, ...(ttlMs !== undefined && { ttlMs }) } as const;
+    const to = { type: 'add', by, min, max, ...(ttlMs !== undefined && { ttlMs }) } as const;
     const change: ChangeRequest = { ...request, to, condition, operation, tenant };
     const result = await new Promise<ChangeResult>((resolve, reject) =>
       entrance.change(callerOf(incoming), change, resolve, reject),

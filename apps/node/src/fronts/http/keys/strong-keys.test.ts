@@ -66,6 +66,16 @@ describe('a number in a strong keyspace over HTTP', () => {
     expect(problemOf(await add(0, '?ttl=soon'))['code']).toBe('INVALID_TTL');
   });
 
+  it('stays within the bounds of a request', async () => {
+    const stock = (query: string) => to(0, `${keys}/stock/increment?${query}`, { method: 'POST' });
+    expect((await stock('by=2&max=2')).status).toBe(200);
+    for (const query of ['by=-3&min=0', 'max=2']) {
+      expect(problemOf(await stock(query))).toMatchObject({ status: 412, code: 'CONDITION_FAILED' });
+    }
+    expect(problemOf(await stock('min=none'))['code']).toBe('INVALID_PARAMETER');
+    expect(String((await stock('by=-2&min=0')).body)).toBe('0');
+  });
+
   it('is left alone where a condition of the request does not hold', async () => {
     const known = etagOf(await add(0));
     expect((await add(1, '', { 'if-match': known })).status).toBe(200);

@@ -1,0 +1,28 @@
+/** An addition whose sum has bounds. Only for nodes with the feature `release4`. */
+import { type Fields, optional } from '../layout/composites.ts';
+import { finite, u48 } from '../layout/scalars.ts';
+
+/** A sum below `min` or above `max` is a conflict. */
+export interface SumBounds {
+  readonly min?: number | undefined;
+  readonly max?: number | undefined;
+}
+
+/** It has its own code, so that an addition without bounds stays readable for older nodes. */
+export interface BoundedAddition extends SumBounds {
+  readonly type: 'add-bounded';
+  readonly by: number;
+  readonly ttlMs?: number;
+}
+
+export const boundedAddition: Fields<Omit<BoundedAddition, 'type'>> = {
+  by: finite,
+  ttlMs: optional(u48),
+  min: optional(finite),
+  max: optional(finite),
+};
+
+/** Returns true if the write is an addition with a bound. */
+export function hasBounds(to: (SumBounds & { readonly type: string }) | undefined): boolean {
+  return (to?.min ?? to?.max) !== undefined;
+}
