@@ -13,19 +13,27 @@ const depConstraints = [
   { sourceTag: 'layer:front', onlyDependOnLibsWithTags: [] },
   { sourceTag: 'layer:protocol', onlyDependOnLibsWithTags: ['pkg:quorum'] },
   { sourceTag: 'layer:client', onlyDependOnLibsWithTags: ['pkg:wire', 'pkg:hash-ring', 'pkg:quorum'] },
+  // Its tests run on the embedded store.
+  { sourceTag: 'layer:collections', onlyDependOnLibsWithTags: ['pkg:client-sdk', 'layer:embedded'] },
   { sourceTag: 'layer:member', onlyDependOnLibsWithTags: ['layer:core', 'layer:protocol'] },
   { sourceTag: 'layer:host', onlyDependOnLibsWithTags: ['layer:core', 'layer:member'] },
   // `serve` uses the fronts of a node.
   { sourceTag: 'layer:embedded', onlyDependOnLibsWithTags: [...libraries, 'pkg:node'] },
   {
     sourceTag: 'layer:simulation',
-    onlyDependOnLibsWithTags: ['layer:core', 'layer:protocol', 'layer:member', 'layer:client'],
+    onlyDependOnLibsWithTags: ['layer:core', 'layer:protocol', 'layer:member', 'layer:client', 'layer:collections'],
   },
   { sourceTag: 'layer:app', onlyDependOnLibsWithTags: [...libraries, 'layer:front'] },
   { sourceTag: 'layer:command', onlyDependOnLibsWithTags: [...libraries, 'layer:app', 'pkg:local-cluster'] },
   {
     sourceTag: 'layer:outside',
-    onlyDependOnLibsWithTags: [...libraries, 'layer:embedded', 'layer:simulation', 'layer:outside'],
+    onlyDependOnLibsWithTags: [
+      ...libraries,
+      'layer:collections',
+      'layer:embedded',
+      'layer:simulation',
+      'layer:outside',
+    ],
   },
 ];
 
@@ -59,6 +67,7 @@ const layersOf = {
     'node',
   ],
   'packages/local-cluster': ['cluster', 'try-it', 'commands'],
+  'packages/collections': ['base', 'format', 'store', 'records', 'counters', 'queues'],
   'packages/lsm-storage': ['core', 'contract', 'node', 'level'],
   'packages/cluster-node': ['base', 'cluster', 'replica', 'coordinator', 'services', 'node'],
   'packages/gossip': ['messages', 'api', 'detection', 'members'],
@@ -75,6 +84,7 @@ const layersOf = {
     'keyspaces',
     'scenario',
     'unattended',
+    'shop',
     'planted-bugs',
     'cli',
   ],

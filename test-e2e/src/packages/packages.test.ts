@@ -132,7 +132,7 @@ beforeAll(async () => {
   libraries = (await readdir(join(workspace, 'packages'))).filter(
     (name) => !['admin-client', 'local-cluster'].includes(name),
   );
-  const bundled = ['client-sdk', 'embedded'];
+  const bundled = ['client-sdk', 'collections', 'embedded'];
   const parentOf = (name: string) =>
     small.includes(name) ? 'dist/small' : bundled.includes(name) ? 'dist' : 'packages';
   const folders = libraries.map((name) => `./${parentOf(name)}/${name}`);
@@ -266,7 +266,8 @@ it('kv from git starts a cluster and has the client', { timeout: 900_000 }, asyn
     const { stdout } = await run(process.execPath, ['application.js', `kv://${address}`], { cwd: home });
     expect(stdout.trim()).toBe('applied 36');
     // Without the flag, Node would load ES modules here too.
-    const required = "require('kv'); require('kv/embedded'); require('kv/keyv'); require('kv/unstorage')";
+    const required =
+      "require('kv'); require('kv/collections'); require('kv/embedded'); require('kv/keyv'); require('kv/unstorage')";
     await run(process.execPath, ['--no-experimental-require-module', '--eval', required], { cwd: home });
   } finally {
     cluster.kill('SIGTERM');

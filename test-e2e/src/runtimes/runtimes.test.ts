@@ -179,6 +179,11 @@ describe('a bundle', () => {
     },
   );
 
+  it('can read the answer to a change of a keyspace that a member has not confirmed', async () => {
+    const code = await bundle(home, 'connect', "export { connect } from 'kv';");
+    expect(code).toMatch(/"topology-behind":\s*\[49,/);
+  });
+
   it('for the web has the exports that its types name', async () => {
     const names = (file: string) =>
       `console.log(Object.keys(await import('./node_modules/kv/dist/client-sdk/${file}.js')).join());`;
@@ -190,6 +195,23 @@ describe('a bundle', () => {
 describe.skipIf(lacks('chromium'))(titled('chromium', 'a page'), () => {
   const connecting = (target: string) =>
     `import { connect } from 'kv'; export default connect('${target}').then((kv) => kv.close(), (error) => error.code + ' ' + error.message);`;
+
+  it('uses collections', async () => {
+    const code = `import { connect } from 'kv'; import { collection, counters, openDatabase, queue } from 'kv/collections';
+      const any = { '~standard': { version: 1, vendor: 'test', validate: (value) => ({ value }) } };
+      async function run() {
+        const kv = await connect('ws://${site.host}/kv?timeout=60s');
+        const orders = collection(any, { indexes: { byItem: 'item' } });
+        const db = await openDatabase(kv, 'page', { orders, stock: counters(), mail: queue(any) });
+        await db.transaction((tx) => {
+          tx.stock.add('tea', 1, { max: 1 });
+          tx.mail.enqueue(tx.orders.insert({ id: 'first', item: 'tea' }));
+        });
+        return [await new Promise((resolve) => db.mail.work(resolve)), (await db.orders.byItem.page('tea')).items];
+      }
+      export default run();`;
+    expect(await runInPage('collections-page', code)).toEqual(['first', [{ id: 'first', item: 'tea' }]]);
+  });
 
   it('of the guide shows what others write', async () => {
     const html = (await exampleOf('html')).replace('127.0.0.1:7400', `${site.host}/kv`);

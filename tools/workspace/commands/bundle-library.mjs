@@ -12,7 +12,7 @@ import { withoutStraightCodecs } from './without-straight-codecs.mjs';
  * The folders of `packages/` that are published as bundles. To add one, name it here and set the `packageRoot` of its
  * `nx-release-publish` target to `dist/NAME`.
  */
-export const bundledLibraries = ['client-sdk', 'embedded'];
+export const bundledLibraries = ['client-sdk', 'collections', 'embedded'];
 
 /**
  * Packages without dependencies. They are published as bundles too, for their CommonJS, which Jest needs. Other bundles contain them. The

@@ -12,6 +12,7 @@ const clusterOfStart = /'kv:\/\/127\.0\.0\.1:7400[^']*'/g;
 /** The entry points of the package `kv` are bundles, which may not be built. Examples get the packages that they come from. */
 export const sourcesOfKv: ReadonlyMap<string, string> = new Map([
   ['kv', '@kv/client-sdk'],
+  ['kv/collections', '@kv/collections'],
   ['kv/embedded', '@kv/embedded'],
   ['kv/keyv', '@kv/client-sdk/keyv'],
   ['kv/unstorage', '@kv/client-sdk/unstorage'],

@@ -1,0 +1,38 @@
+/** Checks of arguments, for callers without TypeScript. A check that fails throws a CollectionError. */
+import { CollectionError, quote } from './errors.ts';
+
+/** A misspelt option would otherwise be ignored silently. */
+export function checkOptions(options: object, names: readonly string[]): void {
+  const unknown = Object.keys(options).find((name) => !names.includes(name));
+  if (unknown === undefined) return;
+  throw new CollectionError('INVALID_ARGUMENT', `there is no option ${unknown}: there is ${names.join(', ')}`);
+}
+
+export function checkInteger(name: string, given: number, min: number = -Infinity, max: number = Infinity): void {
+  if (Number.isSafeInteger(given) && given >= min && given <= max) return;
+  const range = `${min > -Infinity ? ` from ${min}` : ''}${max < Infinity ? ` to ${max}` : ''}`;
+  const found = typeof given === 'number' ? given : typeof given;
+  throw new CollectionError('INVALID_ARGUMENT', `${name} is a whole number${range}, got ${found}`);
+}
+
+export function checkId(id: unknown, name = 'an id'): asserts id is string {
+  if (typeof id === 'string' && id !== '') return;
+  throw new CollectionError('INVALID_ARGUMENT', `${name} is text, got ${id === '' ? 'an empty one' : typeof id}`);
+}
+
+/** A declared name becomes a part of keys, and a property beside the `methods`. */
+export function checkName(name: string, methods: readonly string[]): void {
+  if (!/^[A-Za-z]\w{0,63}$/.test(name)) {
+    const rule = 'a name has up to 64 letters, digits and _, and begins with a letter';
+    throw new CollectionError('INVALID_DECLARATION', `${rule}, got ${quote(name)}`);
+  }
+  if (methods.includes(name) || name === 'then' || name in Object.prototype) {
+    throw new CollectionError('INVALID_DECLARATION', `${name} is the name of a method: choose another one`);
+  }
+}
+
+/** Returns true if the text has at most this many bytes in UTF-8. */
+export function fitsInto(bytes: number, text: string): boolean {
+  // A unit of UTF-16 takes at most three bytes.
+  return text.length * 3 <= bytes || new TextEncoder().encode(text).length <= bytes;
+}

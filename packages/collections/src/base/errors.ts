@@ -1,0 +1,61 @@
+/** The errors of this package. Failures of the cluster pass through as the client's `KvError`. */
+import type { KvError, KvErrorCode, SchemaIssue } from '@kv/client-sdk';
+
+/** Frozen: programs compare these codes. The README explains each one. */
+export type CollectionErrorCode =
+  | 'DUPLICATE'
+  | 'NOT_FOUND'
+  | 'OUT_OF_BOUNDS'
+  | 'SCHEMA'
+  | 'TOO_LARGE'
+  | 'CONTENDED'
+  | 'OUTDATED'
+  | 'INDEX_NOT_READY'
+  | 'JOB_FAILED'
+  | 'INVALID_DECLARATION'
+  | 'INVALID_ARGUMENT';
+
+interface Details {
+  readonly collection?: string;
+  readonly index?: string | undefined;
+  readonly id?: string | undefined;
+  readonly issues?: readonly SchemaIssue[];
+  readonly cause?: unknown;
+}
+
+/** A call that throws this error has changed nothing. */
+export class CollectionError extends Error {
+  override readonly name = 'CollectionError';
+  readonly code: CollectionErrorCode;
+  /** The name of the collection, counters or queue in the declaration. */
+  declare readonly collection: string | undefined;
+  declare readonly index: string | undefined;
+  /** The record, counter or job. With `DUPLICATE`, it is the record that exists already. */
+  declare readonly id: string | undefined;
+  /** The schema's complaints. They may quote the value, so logs do not show them. */
+  declare readonly issues: readonly SchemaIssue[] | undefined;
+
+  constructor(code: CollectionErrorCode, message: string, { cause, issues, ...names }: Details = {}) {
+    super(message, cause === undefined ? {} : { cause });
+    this.code = code;
+    Object.assign(this, names);
+    Object.defineProperty(this, 'issues', { value: issues });
+  }
+}
+
+export function isCollectionError(error: unknown, code: CollectionErrorCode): boolean {
+  return error instanceof CollectionError && error.code === code;
+}
+
+export function isKvError(error: unknown, code?: KvErrorCode): error is KvError {
+  return error instanceof Error && error.name === 'KvError' && 'code' in error && (code ?? error.code) === error.code;
+}
+
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
+/** Formats an id or a name for a message. */
+export function quote(text: string): string {
+  return JSON.stringify(text);
+}

@@ -1,0 +1,68 @@
+/** Time and randomness. A simulator replaces them. */
+import type { ClientPorts } from '@kv/client-sdk';
+
+export type Ports = Pick<ClientPorts, 'clock' | 'timers' | 'random'>;
+
+export const realPorts: Ports = {
+  clock: { wallMs: () => Date.now(), monotonicMs: () => performance.now() },
+  timers: {
+    set(delayMs, run) {
+      const timer = setTimeout(run, Math.ceil(delayMs));
+      return { cancel: () => clearTimeout(timer) };
+    },
+  },
+  random: { next: () => Math.random(), bytes: (count) => crypto.getRandomValues(new Uint8Array(count)) },
+};
+
+/** The longest delay that `setTimeout` takes. */
+export const maxDelayMs: number = 2 ** 31 - 1;
+
+/** Waits for the event, but at most for this time. Returns true if the event came first, and throws if it failed. */
+export async function waitFor({ timers }: Ports, event: Promise<unknown>, ms: number): Promise<boolean> {
+  let timer: { cancel(): void } | undefined;
+  const timeout = new Promise<boolean>((resolve) => (timer = timers.set(Math.max(0, ms), () => resolve(false))));
+  try {
+    return await Promise.race([event.then(() => true), timeout]);
+  } finally {
+    timer?.cancel();
+  }
+}
+
+const listeners = new WeakMap<AbortSignal, Set<() => void>>();
+
+/** The functions of a signal share one listener, because Node warns of more than ten. Returns a function that removes this one. */
+export function onAbort(signal: AbortSignal, run: () => void): () => void {
+  const all = listeners.get(signal) ?? new Set();
+  if (!listeners.has(signal)) signal.addEventListener('abort', () => all.forEach((each) => each()));
+  listeners.set(signal, all.add(run));
+  return () => void all.delete(run);
+}
+
+/** Returns true after the time, or false as soon as the signal aborts. */
+export function sleep({ timers }: Ports, ms: number, signal: AbortSignal): Promise<boolean> {
+  if (signal.aborted) return Promise.resolve(false);
+  return new Promise((resolve) => {
+    const wake = (): void => {
+      timer.cancel();
+      forget();
+      resolve(!signal.aborted);
+    };
+    const timer = timers.set(ms, wake);
+    const forget = onAbort(signal, wake);
+  });
+}
+
+/** Returns a whole number from 0 to `count` - 1. */
+export function randomBelow({ random }: Ports, count: number): number {
+  return Math.floor(random.next() * count);
+}
+
+/** Returns a UUID of version 7, so ids sort by the millisecond of their creation. */
+export function newId({ clock, random }: Ports): string {
+  const time = Math.floor(clock.wallMs()).toString(16).padStart(12, '0');
+  const bytes = random
+    .bytes(10)
+    .map((byte, at) => (at === 0 ? 0x70 | (byte & 15) : at === 2 ? 0x80 | (byte & 63) : byte));
+  const rest = Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
+  return (time + rest).replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
+}

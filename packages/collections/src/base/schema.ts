@@ -1,0 +1,36 @@
+/** Runs a Standard Schema. */
+import type { SchemaIssue, StandardSchema } from '@kv/client-sdk';
+import { CollectionError } from './errors.ts';
+
+/** @throws CollectionError INVALID_DECLARATION */
+export function checkSchema(schema: StandardSchema | undefined): void {
+  if (typeof schema?.['~standard']?.validate === 'function') return;
+  throw new CollectionError('INVALID_DECLARATION', 'the first argument is a Standard Schema, such as one of zod');
+}
+
+/**
+ * Returns the output of the schema.
+ * @param subject names the value in the message
+ * @throws CollectionError SCHEMA
+ */
+export async function validate<Output>(
+  schema: StandardSchema<unknown, Output>,
+  value: unknown,
+  subject: string,
+  names: { readonly collection: string; readonly id: string },
+): Promise<Output> {
+  const result = await schema['~standard'].validate(value);
+  if (result.issues === undefined) return result.value;
+  const { issues } = result;
+  const described = issues.map((issue) => describe(issue, value)).join('; ');
+  throw new CollectionError('SCHEMA', `${subject} does not fit the schema: ${described}`, { ...names, issues });
+}
+
+/** Errors go into logs, so a message that quotes the field is left out. */
+function describe({ message, path = [] }: SchemaIssue, value: unknown): string {
+  const steps = path.map((step) => (typeof step === 'object' ? step.key : step));
+  const field = steps.reduce((outer, step): unknown => Reflect.get(Object(outer) as object, step), value);
+  const text = typeof field === 'string' || typeof field === 'number' ? String(field).slice(0, 16) : '';
+  const safe = text.length > 3 && message.includes(text) ? 'not valid (see error.issues)' : message;
+  return steps.length === 0 ? safe : `${steps.map(String).join('.')}: ${safe}`;
+}

@@ -1,0 +1,147 @@
+/** Opens a database: stores its declaration in the catalog, and joins its parts. */
+import type { KvClient } from '@kv/client-sdk';
+import { checkInteger, checkName, checkOptions } from './base/checks.ts';
+import { CollectionError } from './base/errors.ts';
+import { maxDelayMs, type Ports, realPorts } from './base/ports.ts';
+import { resultKey } from './format/keys.ts';
+import { fromJson, toJson } from './format/values.ts';
+import type { Attempt } from './store/attempt.ts';
+import type { CatalogParts } from './store/catalog.ts';
+import type { Part, Problem } from './store/part.ts';
+import { Store } from './store/store.ts';
+import { transact } from './store/transact.ts';
+
+/** The parts of a database, by their names. */
+export type Declaration = Readonly<Record<string, Part>>;
+
+export interface DatabaseOptions {
+  /** How long a transaction runs again after conflicts, and a query waits for a new index, in milliseconds. Default 10,000. */
+  readonly timeoutMs?: number | undefined;
+  /** Gets the errors of the work in the background: of jobs, workers and new indexes. Default: `console.error`. */
+  readonly onError?: ((error: unknown) => void) | undefined;
+  /** Replaces the clock, the timers and the randomness, for a simulator. */
+  readonly ports?: Ports | undefined;
+}
+
+export interface TransactionOptions {
+  /** For a day after a transaction with this key has committed, later ones return its result, and do not run. */
+  readonly idempotencyKey?: string | undefined;
+  /** Default: that of the database. */
+  readonly timeoutMs?: number | undefined;
+}
+
+/** The argument of a transaction's function. Its reads see its writes. */
+export type Transaction<Parts extends Declaration> = {
+  readonly [Name in keyof Parts]: Parts[Name] extends Part<unknown, infer Calls> ? Calls : never;
+};
+
+export type Database<Parts extends Declaration> = DatabaseCalls<Parts> & {
+  readonly [Name in keyof Parts]: Parts[Name] extends Part<infer Calls> ? Calls : never;
+};
+
+interface DatabaseCalls<Parts extends Declaration> extends AsyncDisposable {
+  /**
+   * Makes all writes of the function or none, and only if nothing that it has read has changed. Otherwise it runs the
+   * function again, so the function must have no other effects.
+   * @throws what the function throws; CollectionError; KvError, whose `outcome` may be `unknown`
+   */
+  transaction<Result>(
+    run: (tx: Transaction<Parts>) => Result | Promise<Result>,
+    options?: TransactionOptions,
+  ): Promise<Result>;
+  /** Waits until all declared indexes are complete. @throws CollectionError INDEX_NOT_READY, naming the records that prevent it */
+  ready(): Promise<void>;
+  /** Waits for {@link ready}, and compares all records with their indexes. Other programs may write meanwhile. */
+  verify(): Promise<Problem[]>;
+  /** Stops the workers and the filling of indexes, and waits for running jobs. It leaves the client open. */
+  close(): Promise<void>;
+}
+
+const methods = ['transaction', 'ready', 'verify', 'close'];
+const resultTtlMs = 86_400_000;
+
+/**
+ * Opens the database in the strong keyspace of this name, which it creates if necessary. New indexes are filled in the background.
+ * @throws CollectionError INVALID_DECLARATION, OUTDATED; KvError
+ */
+export async function openDatabase<Parts extends Declaration>(
+  kv: KvClient,
+  name: string,
+  declaration: Parts,
+  options: DatabaseOptions = {},
+): Promise<Database<Parts>> {
+  checkOptions(options, ['timeoutMs', 'onError', 'ports']);
+  const { timeoutMs = 10_000, onError = logError, ports = realPorts } = options;
+  checkInteger('timeoutMs', timeoutMs, 1, maxDelayMs);
+  for (const [partName, part] of Object.entries<Partial<Part> | undefined>(declaration)) {
+    checkName(partName, methods);
+    if (typeof part?.declare === 'function') continue;
+    throw new CollectionError('INVALID_DECLARATION', `declare ${partName} with collection(), counters() or queue()`);
+  }
+  await kv.keyspaces.ensure(name, { mode: 'strong' });
+  const store = new Store(kv.keyspace(name), { ports, timeoutMs, onError });
+  await store.catalog.change((stored) => declared(stored, declaration));
+
+  const parts = Object.entries(declaration).map(([partName, part]) => ({ partName, ...part.open(store, partName) }));
+  const within = (attempt: Attempt): Transaction<Parts> =>
+    Object.fromEntries(parts.map((part) => [part.partName, part.within(attempt)])) as Transaction<Parts>;
+  const calls: DatabaseCalls<Parts> = {
+    async transaction(run, given = {}) {
+      checkOptions(given, ['idempotencyKey', 'timeoutMs']);
+      checkInteger('timeoutMs', given.timeoutMs ?? timeoutMs, 1, maxDelayMs);
+      const work = (attempt: Attempt): ReturnType<typeof run> => run(within(attempt));
+      const { idempotencyKey } = given;
+      if (idempotencyKey === undefined) return await transact(store, work, given.timeoutMs);
+      const key = resultKey(idempotencyKey);
+      return await transact(store, (attempt) => once(attempt, key, work), given.timeoutMs);
+    },
+    async ready() {
+      for (const part of parts) await part.ready?.();
+    },
+    async verify() {
+      await calls.ready();
+      const problems: Problem[][] = [];
+      for (const part of parts) problems.push((await part.verify?.()) ?? []);
+      return problems.flat();
+    },
+    async close() {
+      store.close();
+      for (const part of parts) await part.ended?.();
+    },
+    [Symbol.asyncDispose]: () => calls.close(),
+  };
+  return { ...Object.fromEntries(parts.map((part) => [part.partName, part.calls])), ...calls } as Database<Parts>;
+}
+
+/** Parts that only other programs declare stay in the catalog. */
+function declared(stored: CatalogParts, declaration: Declaration): CatalogParts {
+  const parts = { ...stored };
+  for (const [name, part] of Object.entries(declaration)) {
+    const next = part.declare(name, stored[name]);
+    const { kind } = stored[name] ?? next;
+    if (kind !== next.kind) {
+      const found = `${name} is stored as ${kind}, and declared as ${next.kind}`;
+      throw new CollectionError('INVALID_DECLARATION', `${found}: choose another name`, { collection: name });
+    }
+    parts[name] = next;
+  }
+  return parts;
+}
+
+/** The result is stored by the same commit, and the read of its key is a check. So only one attempt ever commits. */
+async function once<Result>(
+  attempt: Attempt,
+  key: string,
+  work: (attempt: Attempt) => Result | Promise<Result>,
+): Promise<Result> {
+  const earlier = await attempt.read(key);
+  if (earlier !== undefined) return (fromJson(earlier.value) as { result: Result }).result;
+  const result = await work(attempt);
+  attempt.set(key, toJson({ result }), { ttlMs: resultTtlMs });
+  return result;
+}
+
+function logError(error: unknown): void {
+  // oxlint-disable-next-line no-console -- No caller awaits this work, and its errors must not vanish.
+  console.error(error);
+}

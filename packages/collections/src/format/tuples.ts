@@ -1,0 +1,60 @@
+/** Writes values as text whose byte order is the order of the values. See docs/formats/collections.md. */
+import { CollectionError } from '../base/errors.ts';
+
+export type IndexValue = string | number | bigint | boolean | Date;
+
+/** Sorts after every encoded value, and after the id that follows them in a key. */
+export const afterAll = '~';
+
+/**
+ * Escapes the space that ends a value, the braces of hash tags, and halves of surrogate pairs. Each escape begins with a
+ * character of the range that it replaces, so the order of code points stays.
+ */
+export function escapeText(text: string): string {
+  return text.replace(/[\0-!{|}\u{d7ff}-\u{dfff}]/gu, (character) => {
+    const code = character.charCodeAt(0);
+    return (code <= 0x21 ? '!' : code <= 0x7d ? '|' : '\u{d7ff}') + hex(code, 2);
+  });
+}
+
+export function unescapeText(text: string): string {
+  return text.replace(/[!|]..|\u{d7ff}..../gu, (escape) => String.fromCharCode(parseInt(escape.slice(1), 16)));
+}
+
+/**
+ * Returns a letter for the type, the value, and a space.
+ * @param index names the index in a message
+ * @throws CollectionError INVALID_ARGUMENT
+ */
+export function encodeValue(value: unknown, index: string): string {
+  if (value === undefined || value === null) return 'a ';
+  if (typeof value === 'boolean') return `b${Number(value)} `;
+  if (value instanceof Date && !Number.isNaN(value.getTime())) return `d${encodeNumber(value.getTime())} `;
+  if (typeof value === 'bigint') return `i${encodeBigInt(value)} `;
+  if (typeof value === 'number' && !Number.isNaN(value)) return `n${encodeNumber(value)} `;
+  if (typeof value === 'string') return `s${escapeText(value)} `;
+  const found = typeof value === 'number' ? 'NaN' : value instanceof Date ? 'an invalid date' : typeof value;
+  throw new CollectionError(
+    'INVALID_ARGUMENT',
+    `${index} takes text, numbers, BigInts, booleans and dates, got ${found}`,
+  );
+}
+
+const float = new DataView(new ArrayBuffer(8));
+
+/** The bits of a double sort like its value if a positive one gets its sign flipped, and a negative one all bits. */
+function encodeNumber(value: number): string {
+  float.setFloat64(0, value === 0 ? 0 : value);
+  return hex(float.getBigUint64(0) ^ (value < 0 ? 2n ** 64n - 1n : 2n ** 63n), 16);
+}
+
+/** The number of digits comes first. A negative value has the complements of both. */
+function encodeBigInt(value: bigint): string {
+  const { length } = (value < 0n ? -value : value).toString(16);
+  if (value >= 0n) return hex(0x8000 + length, 4) + hex(value, length);
+  return hex(0x8000 - length, 4) + hex(16n ** BigInt(length) - 1n + value, length);
+}
+
+function hex(value: number | bigint, digits: number): string {
+  return value.toString(16).padStart(digits, '0');
+}

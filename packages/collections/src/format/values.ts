@@ -1,0 +1,57 @@
+/** Converts values to JSON and back. Dates, BigInts and bytes keep their types. See docs/formats/collections.md. */
+import { CollectionError } from '../base/errors.ts';
+
+export type Fields = Readonly<Record<string, unknown>>;
+
+/** Deeper values are probably cyclic. */
+const maxDepth = 100;
+
+/**
+ * Returns a copy that JSON can hold. Fields that are undefined are left out.
+ * @throws CollectionError INVALID_ARGUMENT, for a value that would not read back the same
+ */
+export function toJson(value: unknown, path: readonly (string | number)[] = []): unknown {
+  if (value === null || typeof value === 'string' || typeof value === 'boolean') return value;
+  if (typeof value === 'number' && Number.isFinite(value)) return value;
+  if (typeof value === 'bigint') return { $bigint: String(value) };
+  if (value instanceof Date && !Number.isNaN(value.getTime())) return { $date: value.toISOString() };
+  if (value instanceof Uint8Array)
+    return { $bytes: btoa(Array.from(value, (byte) => String.fromCharCode(byte)).join('')) };
+  if (path.length > maxDepth) throw refusal('a cycle or too many levels', path.slice(0, 5));
+  if (Array.isArray(value)) return Array.from(value, (item, at) => toJson(item, [...path, at]));
+  if (!isFields(value)) throw refusal(kindOf(value), path);
+  const fields = Object.entries(value).filter(([, field]) => field !== undefined);
+  return Object.fromEntries(
+    fields.map(([name, field]) => [name.startsWith('$') ? `$${name}` : name, toJson(field, [...path, name])]),
+  );
+}
+
+export function fromJson(json: unknown): unknown {
+  if (Array.isArray(json)) return json.map(fromJson);
+  if (!isFields(json)) return json;
+  const { $bigint, $date, $bytes } = json;
+  if (typeof $bigint === 'string') return BigInt($bigint);
+  if (typeof $date === 'string') return new Date($date);
+  if (typeof $bytes === 'string') return Uint8Array.from(atob($bytes), (character) => character.charCodeAt(0));
+  return Object.fromEntries(
+    Object.entries(json).map(([name, field]) => [name.startsWith('$') ? name.slice(1) : name, fromJson(field)]),
+  );
+}
+
+/** Accepts the plain objects of other realms too, such as those of a test runner. */
+export function isFields(value: unknown): value is Fields {
+  if (typeof value !== 'object' || value === null) return false;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
+}
+
+function kindOf(value: unknown): string {
+  if (value instanceof Date) return 'an invalid date';
+  if (typeof value === 'object' && value !== null) return `an instance of ${value.constructor.name}`;
+  return typeof value === 'number' ? String(value) : typeof value;
+}
+
+function refusal(found: string, path: readonly (string | number)[]): CollectionError {
+  const place = path.length === 0 ? '' : ` at ${path.join('.')}`;
+  return new CollectionError('INVALID_ARGUMENT', `JSON, dates, BigInts and bytes can be stored, got ${found}${place}`);
+}

@@ -1,0 +1,40 @@
+/**
+ * Typed records, indexes, transactions, counters and queues, in one strong keyspace.
+ *
+ * ```ts
+ * const db = await openDatabase(kv, 'shop', { users: collection(User, { unique: { email: 'email' } }) });
+ * await db.users.insert({ email: 'ada@example.com' });
+ * ```
+ *
+ * The package imports only types of the client, so it runs wherever the client does. Its folders are layers, and import
+ * only downwards: records, counters and queues; store; format; base.
+ * @packageDocumentation
+ */
+export { CollectionError, type CollectionErrorCode } from './base/errors.ts';
+export type { Ports } from './base/ports.ts';
+export { type Bounds, type Counters, counters, type CountersInTransaction } from './counters/counters.ts';
+export {
+  type Database,
+  type DatabaseOptions,
+  type Declaration,
+  openDatabase,
+  type Transaction,
+  type TransactionOptions,
+} from './database.ts';
+export type { DeadLetter, EnqueueOptions } from './queues/jobs.ts';
+export { type Queue, queue, type QueueInTransaction, type QueueOptions } from './queues/queue.ts';
+export type { JobContext, QueueWorker, WorkOptions } from './queues/worker.ts';
+export { collection } from './records/collection.ts';
+export type {
+  Collection,
+  CollectionInTransaction,
+  CollectionOptions,
+  Index,
+  IndexOptions,
+  QueryOptions,
+  RecordOf,
+  UniqueIndex,
+  WriteOptions,
+} from './records/types.ts';
+export type { Page, PageOptions } from './store/pages.ts';
+export type { Part, Problem } from './store/part.ts';

@@ -1,0 +1,173 @@
+/**
+ * Finds the jobs of a queue that are due and have no lease. It scans a shard only when there is a reason: a signal, a
+ * job that becomes due, or a lease that ends.
+ *
+ * Finished jobs leave tombstones at the beginning of a shard, so a scan continues where the last one ended. Two kinds of
+ * jobs can lie before that point: those whose worker has died, and those whose commit was slow or whose enqueuer's clock
+ * is behind. A sweep finds them: it scans from the shard's floor, once after each lease and after each signal.
+ */
+import { maxDelayMs, randomBelow, sleep } from '../base/ports.ts';
+import { dueAtIn, jobKey, shardCount, shardPrefixOf, signalKey } from '../format/keys.ts';
+import { allRows } from '../store/pages.ts';
+import type { Store } from '../store/store.ts';
+import type { Floors } from './floors.ts';
+import type { Placed, StoredJob } from './jobs.ts';
+
+/** All times are milliseconds since 1970. */
+interface Shard {
+  readonly number: number;
+  /** The next scan begins with the jobs that are due at this time. */
+  from: number;
+  scanAt: number;
+  sweepAt: number;
+  /** No sweep begins before this time. */
+  restsUntil: number;
+  /** True if another worker has taken a job that the last scan found. */
+  isContested: boolean;
+}
+
+export interface Candidate extends Placed {
+  readonly shard: number;
+  /** Must be called when the worker is done with the job, or has failed to lease it. */
+  readonly release: (wasLeased: boolean) => void;
+}
+
+const pageSize = 32;
+/** After a signal, a scan goes back this far. So most new jobs need not wait for a sweep. */
+const rewindMs = 1000;
+/** A shard rests this many times as long as its sweep took. So sweeps stay cheap, however many tombstones there are. */
+const restFactor = 100;
+const maxRestMs = 60_000;
+const pauseAfterErrorMs = 2000;
+
+export class JobFinder {
+  readonly #store: Store;
+  readonly #queue: string;
+  readonly #floors: Floors;
+  readonly #leaseMs: number;
+  readonly #stopped: AbortSignal;
+  readonly #shards: Shard[];
+  /** The keys that this worker is leasing or running. */
+  readonly #taken = new Set<string>();
+  #idle = new AbortController();
+
+  constructor(store: Store, { name, floors }: { name: string; floors: Floors }, leaseMs: number, stopped: AbortSignal) {
+    this.#store = store;
+    this.#queue = name;
+    this.#floors = floors;
+    this.#leaseMs = leaseMs;
+    this.#stopped = stopped;
+    this.#shards = Array.from({ length: shardCount }, (_, number) => {
+      return { number, from: Infinity, scanAt: Infinity, sweepAt: Infinity, restsUntil: 0, isContested: false };
+    });
+    stopped.addEventListener('abort', () => this.#idle.abort());
+  }
+
+  /** Visits the shards in turn, until the worker stops. It never throws. */
+  async *candidates(): AsyncGenerator<Candidate, void> {
+    const { ports } = this.#store;
+    for (const shard of this.#shards) void this.#store.persist(this.#stopped, () => this.#watch(shard));
+    let last = randomBelow(ports, shardCount);
+    while (!this.#stopped.aborted) {
+      const now = ports.clock.wallMs();
+      const shard = rotated(this.#shards, last + 1).find((each) => nextVisitOf(each) <= now);
+      if (shard === undefined) {
+        this.#idle = new AbortController();
+        await sleep(
+          ports,
+          Math.min(maxDelayMs, ...this.#shards.map((each) => nextVisitOf(each) - now)),
+          this.#idle.signal,
+        );
+        continue;
+      }
+      last = shard.number;
+      const found = await this.#visit(shard, now);
+      // Workers that have met in a shard begin at different jobs.
+      const start = shard.isContested ? randomBelow(ports, found.length) : 0;
+      shard.isContested = false;
+      for (const candidate of rotated(found, start)) {
+        if (shard.isContested || this.#stopped.aborted) break;
+        this.#taken.add(candidate.key);
+        yield candidate;
+      }
+    }
+  }
+
+  /** The first state of the signal causes the first scan. So no job comes between the scan and the watch. */
+  async #watch(shard: Shard): Promise<void> {
+    const { keyspace, ports } = this.#store;
+    for await (const entry of keyspace.watch(signalKey(this.#queue, shard.number), { signal: this.#stopped })) {
+      if (!entry.found) continue;
+      Object.assign(shard, { from: Math.min(shard.from, ports.clock.wallMs() - rewindMs), scanAt: 0, sweepAt: 0 });
+      this.#idle.abort();
+    }
+  }
+
+  /** A signal may arrive during the scan. So the times of the shard are cleared before it, and afterwards only lowered. */
+  async #visit(shard: Shard, now: number): Promise<Candidate[]> {
+    const { clock } = this.#store.ports;
+    const isSweep = nextSweepOf(shard) <= now;
+    const { from } = shard;
+    Object.assign(shard, { from: now, scanAt: Infinity }, isSweep && { sweepAt: Infinity });
+    const startedAt = clock.monotonicMs();
+    try {
+      const found = await this.#scan(shard, isSweep ? await this.#floors.get(shard.number) : from, now);
+      if (isSweep) shard.restsUntil = now + Math.min(maxRestMs, restFactor * (clock.monotonicMs() - startedAt));
+      if (found[0] !== undefined)
+        Object.assign(shard, { from: Math.min(shard.from, dueAtIn(found[0].key)), scanAt: 0 });
+      return found;
+    } catch (error) {
+      // The next sweep finds what this visit has missed.
+      Object.assign(shard, { sweepAt: 0, restsUntil: clock.wallMs() + pauseAfterErrorMs });
+      this.#store.report(error);
+      return [];
+    }
+  }
+
+  /** Returns the free jobs of the first page that has some. */
+  async #scan(shard: Shard, from: number, now: number): Promise<Candidate[]> {
+    const bounds = {
+      prefix: shardPrefixOf(this.#queue, shard.number),
+      range: { gte: jobKey(this.#queue, shard.number, from) },
+    };
+    const found: Candidate[] = [];
+    for await (const rows of allRows(this.#store, bounds, pageSize)) {
+      for (const { key, value, version } of rows) {
+        if (dueAtIn(key) > now) {
+          shard.scanAt = Math.min(shard.scanAt, dueAtIn(key));
+          return found;
+        }
+        const stored = value as StoredJob;
+        const busyUntil = this.#taken.has(key) ? now + this.#leaseMs : stored.leasedUntil;
+        if (busyUntil > now) shard.sweepAt = Math.min(shard.sweepAt, busyUntil);
+        else
+          found.push({
+            key,
+            stored,
+            version,
+            shard: shard.number,
+            release: (wasLeased) => this.#release(shard, key, wasLeased),
+          });
+      }
+      if (found.length > 0) break;
+    }
+    return found;
+  }
+
+  #release(shard: Shard, key: string, wasLeased: boolean): void {
+    this.#taken.delete(key);
+    shard.isContested ||= !wasLeased;
+  }
+}
+
+function nextSweepOf({ sweepAt, restsUntil }: Shard): number {
+  return Math.max(sweepAt, restsUntil);
+}
+
+function nextVisitOf(shard: Shard): number {
+  return Math.min(shard.scanAt, nextSweepOf(shard));
+}
+
+function rotated<Each>(all: readonly Each[], start: number): Each[] {
+  return [...all.slice(start), ...all.slice(0, start)];
+}

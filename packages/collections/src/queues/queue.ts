@@ -1,0 +1,97 @@
+/** Declares a queue, and gives it its calls. */
+import type { SchemaInput, SchemaOutput, StandardSchema } from '@kv/client-sdk';
+import { checkInteger, checkOptions } from '../base/checks.ts';
+import { CollectionError } from '../base/errors.ts';
+import { maxDelayMs, newId, onAbort } from '../base/ports.ts';
+import { checkSchema } from '../base/schema.ts';
+import { toJson } from '../format/values.ts';
+import type { Attempt } from '../store/attempt.ts';
+import type { Page, PageOptions } from '../store/pages.ts';
+import type { OpenPart, Part } from '../store/part.ts';
+import type { Store } from '../store/store.ts';
+import { transact } from '../store/transact.ts';
+import { type DeadLetter, type EnqueueOptions, Jobs } from './jobs.ts';
+import { type Handler, type QueueWorker, Worker, type WorkerSettings, type WorkOptions } from './worker.ts';
+
+export interface QueueOptions {
+  /** The pause before each further attempt, in milliseconds. Then the job is a dead letter. Default: 1 s, 5 s, 30 s, 5 min, 30 min. */
+  readonly backoffMs?: readonly number[] | undefined;
+  /** How long the job of a dead worker waits for another one, in milliseconds. A live worker renews its lease. Default 30,000. */
+  readonly leaseMs?: number | undefined;
+}
+
+/** Every job runs at least once, in no fixed order. */
+export interface Queue<Job, Input = Job> {
+  /** Returns the id of the job. @throws CollectionError SCHEMA, TOO_LARGE */
+  enqueue(job: Input, options?: EnqueueOptions): Promise<string>;
+  /** Runs jobs until the worker is stopped. A job is done when the handler returns, and has failed if it throws. */
+  work(handler: Handler<Job>, options?: WorkOptions): QueueWorker;
+  /** Returns a page of the jobs that have failed too often, in the order of their ids. */
+  deadLetters(options?: PageOptions): Promise<Page<DeadLetter>>;
+  /** Enqueues a dead letter again. @throws CollectionError NOT_FOUND */
+  retry(id: string): Promise<void>;
+  /** Removes a dead letter, if there is one. */
+  discard(id: string): Promise<void>;
+}
+
+export interface QueueInTransaction<Input> {
+  /** Returns the id of the job, which exists only if the transaction commits. */
+  enqueue(job: Input, options?: EnqueueOptions): string;
+}
+
+/** A hundred years. The key of a job has room for its time. */
+const maxJobDelayMs = 100 * 365 * 86_400_000;
+
+/** Declares a queue of jobs that fit a Standard Schema. @throws CollectionError INVALID_DECLARATION, INVALID_ARGUMENT */
+export function queue<Schema extends StandardSchema>(
+  schema: Schema,
+  options: QueueOptions = {},
+): Part<Queue<SchemaOutput<Schema>, SchemaInput<Schema>>, QueueInTransaction<SchemaInput<Schema>>> {
+  checkSchema(schema);
+  checkOptions(options, ['backoffMs', 'leaseMs']);
+  const { backoffMs = [1000, 5000, 30_000, 300_000, 1_800_000], leaseMs = 30_000 } = options;
+  for (const ms of backoffMs) checkInteger('each backoffMs', ms, 0, maxJobDelayMs);
+  checkInteger('leaseMs', leaseMs, 100, maxDelayMs);
+  return {
+    declare: () => ({ kind: 'queue' }),
+    open: (store, name) => open(store, new Jobs(store, name, schema), { backoffMs, leaseMs }),
+  };
+}
+
+function open<Job>(
+  store: Store,
+  jobs: Jobs<Job>,
+  settings: Pick<WorkerSettings<Job>, 'backoffMs' | 'leaseMs'>,
+): OpenPart<Queue<Job, unknown>, QueueInTransaction<unknown>> {
+  const workers = new Set<Worker<Job>>();
+  const stopAll = (): Promise<unknown> => Promise.all([...workers].map((worker) => worker.stop()));
+  onAbort(store.closed, () => void stopAll());
+  const within = (attempt: Attempt): QueueInTransaction<unknown> => ({
+    enqueue(job, options = {}) {
+      checkOptions(options, ['delayMs', 'id']);
+      const { delayMs = 0, id = newId(store.ports) } = options;
+      checkInteger('delayMs', delayMs, 0, maxJobDelayMs);
+      const [input, named] = [toJson(job), options.id !== undefined];
+      void attempt.step(() => jobs.enqueue(attempt, { id, named }, input, delayMs));
+      return id;
+    },
+  });
+  const calls: Queue<Job, unknown> = {
+    enqueue: (job, options) => transact(store, (attempt) => within(attempt).enqueue(job, options)),
+    work(handler, options = {}) {
+      if (typeof handler !== 'function') throw new CollectionError('INVALID_ARGUMENT', 'work takes a function');
+      checkOptions(options, ['concurrency']);
+      const { concurrency = 1 } = options;
+      checkInteger('concurrency', concurrency, 1, 1000);
+      if (store.closed.aborted) throw new CollectionError('INVALID_ARGUMENT', 'the database was closed');
+      const worker = new Worker(store, jobs, { ...settings, handler, concurrency });
+      workers.add(worker);
+      void worker.ended.then(() => workers.delete(worker));
+      return worker;
+    },
+    deadLetters: (options = {}) => jobs.deadLetters(options),
+    retry: (id) => jobs.retry(id),
+    discard: (id) => jobs.discard(id),
+  };
+  return { calls, within, ended: stopAll };
+}

@@ -1,0 +1,149 @@
+/** Declares a collection, and gives it its calls. */
+import type { SchemaInput } from '@kv/client-sdk';
+import { checkInteger, checkOptions } from '../base/checks.ts';
+import { CollectionError } from '../base/errors.ts';
+import { newId } from '../base/ports.ts';
+import { idIn, keyOf, prefixOf } from '../format/keys.ts';
+import { type Fields, isFields, toJson } from '../format/values.ts';
+import type { Attempt, Expiry } from '../store/attempt.ts';
+import { allItems, readPage } from '../store/pages.ts';
+import type { OpenPart, Part } from '../store/part.ts';
+import type { Store } from '../store/store.ts';
+import { transact } from '../store/transact.ts';
+import { declare, type Item, type Options, readDeclaration } from './declaration.ts';
+import { Filler } from './filler.ts';
+import { IndexReader } from './queries.ts';
+import { Table } from './table.ts';
+import type {
+  Collection,
+  CollectionInTransaction,
+  CollectionOptions,
+  Indexes,
+  RecordCalls,
+  RecordCallsInTransaction,
+  RecordOf,
+  RecordSchema,
+  WriteOptions,
+} from './types.ts';
+import { verify } from './verify.ts';
+import { RecordWriter } from './writes.ts';
+
+/**
+ * Declares a collection of records that fit a Standard Schema, such as one of zod, valibot or arktype.
+ * @throws CollectionError INVALID_DECLARATION, INVALID_ARGUMENT
+ */
+export function collection<
+  Schema extends RecordSchema,
+  const Plain extends Indexes<RecordOf<Schema>> = Record<never, never>,
+  const Unique extends Indexes<RecordOf<Schema>> = Record<never, never>,
+>(
+  schema: Schema,
+  options?: CollectionOptions<Schema, Plain, Unique>,
+): Part<
+  Collection<RecordOf<Schema>, SchemaInput<Schema>, Plain, Unique>,
+  CollectionInTransaction<RecordOf<Schema>, SchemaInput<Schema>, Unique>
+>;
+export function collection(schema: RecordSchema, options: object = {}): Part {
+  const declared = readDeclaration(schema, options satisfies Options);
+  return {
+    declare: (name, stored) => declare(name, declared, stored?.kind === 'collection' ? stored : undefined),
+    open: (store, name) => open(store, new Table(name, declared)),
+  };
+}
+
+function open(store: Store, table: Table): OpenPart {
+  const filler = new Filler(store, table);
+  const indexes = [...table.declared.indexes.keys()].map(
+    (name) => [name, new IndexReader(store, table, filler, name)] as const,
+  );
+  return {
+    calls: { ...callsOf(store, table), ...Object.fromEntries(indexes) },
+    within(attempt) {
+      const lookups = indexes.map(([name, reader]) => {
+        return [name, { get: (equal: unknown) => attempt.lookup(() => reader.getWithin(attempt, equal)) }] as const;
+      });
+      return { ...callsWithin(store, table, attempt), ...Object.fromEntries(lookups) };
+    },
+    ready: () => filler.fill(),
+    verify: () => verify(store, table),
+    ended: () => filler.ended(),
+  };
+}
+
+function callsOf(store: Store, table: Table): RecordCalls<Item, Fields> {
+  const { keyspace } = store;
+  const { name } = table;
+  const alone = <Result>(
+    call: (calls: RecordCallsInTransaction<Item, Fields>) => Result | Promise<Result>,
+  ): Promise<Result> => transact(store, (attempt) => call(callsWithin(store, table, attempt)));
+  const calls: RecordCalls<Item, Fields> = {
+    async get(id) {
+      const stored = await keyspace.get(keyOf(name, id));
+      return stored === undefined ? undefined : await table.decode(id, stored);
+    },
+    insert: (record, options) => alone((within) => within.insert(record, options)),
+    put: (id, record, options) => alone((within) => within.put(id, record, options)),
+    patch: (id, changes, options) => alone((within) => within.patch(id, changes, options)),
+    delete: (id) => alone((within) => within.delete(id)),
+    page: (options = {}) =>
+      readPage(store, { prefix: prefixOf(name) }, options, (rows) =>
+        Promise.all(rows.map(({ key, value }) => table.decode(idIn(key), value))),
+      ),
+    list(options = {}) {
+      checkOptions(options, ['order']);
+      return allItems((cursor) => calls.page({ ...options, cursor }));
+    },
+    watch(id, options) {
+      const entries = keyspace.watch(keyOf(name, id), options);
+      const records = (async function* () {
+        for await (const entry of entries) yield entry.found ? await table.decode(id, entry.value) : undefined;
+      })();
+      // A generator would return only after the next state, which may never come.
+      const finish = records.return.bind(records);
+      records.return = (value) => entries.return().then(() => finish(value));
+      return records;
+    },
+  };
+  return calls;
+}
+
+/** The calls copy their arguments at once, and take effect in the order in which they were made. */
+function callsWithin({ ports }: Store, table: Table, attempt: Attempt): RecordCallsInTransaction<Item, Fields> {
+  const writer = new RecordWriter(table, attempt);
+  const { ttlMs } = table.declared;
+  return {
+    get: (id) => attempt.lookup(() => writer.get(id)),
+    insert(record, options) {
+      const [input, expiry] = [toJson(checkedFields(record)), expiryOf(options) ?? { ttlMs }];
+      const id = record.id ?? newId(ports);
+      void attempt.step(() => writer.insert(id, input, expiry));
+      return id;
+    },
+    put(id, record, options) {
+      const [input, expiry] = [toJson(checkedFields(record)), expiryOf(options) ?? { ttlMs }];
+      void attempt.step(() => writer.put(id, input, expiry));
+    },
+    patch(id, changes, options) {
+      const own =
+        typeof changes === 'function'
+          ? (record: Item) => checkedFields(changes(record))
+          : { ...checkedFields(changes) };
+      const expiry = expiryOf(options);
+      return attempt.step(() => writer.patch(id, own, expiry));
+    },
+    delete: (id) => void attempt.step(() => writer.delete(id)),
+  };
+}
+
+function expiryOf(options: WriteOptions = {}): Expiry | undefined {
+  checkOptions(options, ['ttlMs']);
+  const { ttlMs } = options;
+  if (ttlMs === undefined) return undefined;
+  checkInteger('ttlMs', ttlMs, 0);
+  return { ttlMs };
+}
+
+function checkedFields(given: unknown): Fields {
+  if (isFields(given)) return given;
+  throw new CollectionError('INVALID_ARGUMENT', 'a record, and the changes of a patch, are plain objects');
+}

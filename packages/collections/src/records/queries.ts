@@ -1,0 +1,96 @@
+/** Finds records through an index. A scan is no snapshot, so each entry is compared with its record. */
+import { checkOptions } from '../base/checks.ts';
+import { CollectionError } from '../base/errors.ts';
+import { guardKey, holderIn, IndexKeys, keyOf } from '../format/keys.ts';
+import type { Attempt } from '../store/attempt.ts';
+import type { CatalogIndex } from '../store/catalog.ts';
+import { allItems, type Page, readPage, type Row } from '../store/pages.ts';
+import type { Store } from '../store/store.ts';
+import { type Item, listOf } from './declaration.ts';
+import type { Filler } from './filler.ts';
+import type { Table } from './table.ts';
+import type { QueryOptions } from './types.ts';
+import { RecordWriter } from './writes.ts';
+
+export class IndexReader {
+  readonly #store: Store;
+  readonly #table: Table;
+  readonly #filler: Filler;
+  readonly #name: string;
+
+  constructor(store: Store, table: Table, filler: Filler, name: string) {
+    this.#store = store;
+    this.#table = table;
+    this.#filler = filler;
+    this.#name = name;
+  }
+
+  async page(equal: unknown, { range = {}, ...options }: QueryOptions<unknown> = {}): Promise<Page<Item>> {
+    const index = await this.#filler.ready(this.#name);
+    const bounds = this.#keysOf(index).bounds(this.#checked(index, equal), range);
+    return await readPage(this.#store, bounds, options, (rows) => this.#recordsOf(index, rows));
+  }
+
+  list(equal: unknown, options: QueryOptions<unknown> = {}): AsyncGenerator<Item, void> {
+    checkOptions(options, ['order', 'range']);
+    return allItems((cursor) => this.page(equal, { ...options, cursor }));
+  }
+
+  async get(equal: unknown): Promise<Item | undefined> {
+    const [index, key] = await this.#uniqueKey(equal);
+    const value = await this.#store.keyspace.get(key);
+    return (await this.#recordsOf(index, [{ key, value }]))[0];
+  }
+
+  /** The entry becomes a check, also if there is none. */
+  async getWithin(attempt: Attempt, equal: unknown): Promise<Item | undefined> {
+    const [index, key] = await this.#uniqueKey(equal);
+    this.#table.in(attempt.catalog());
+    const id = holderIn((await attempt.read(key))?.value);
+    const record = id === undefined ? undefined : await new RecordWriter(this.#table, attempt).get(id);
+    return record && this.#table.entryKey(this.#name, index, record) === key ? record : undefined;
+  }
+
+  async #uniqueKey(equal: unknown): Promise<[CatalogIndex, string]> {
+    const index = await this.#filler.ready(this.#name);
+    if (!index.unique) throw this.#refusal('is not unique: use page');
+    const values = this.#checked(index, equal);
+    if (values.length < (index.fields?.length ?? 1)) throw this.#refusal('needs all its values for get');
+    return [index, this.#keysOf(index).beginning(values)];
+  }
+
+  /** It also reads a guard to notice a higher version, which may have removed entries before the scan reached them. */
+  async #recordsOf(index: CatalogIndex, rows: readonly Pick<Row, 'key' | 'value'>[]): Promise<Item[]> {
+    const [table, { keyspace, catalog }] = [this.#table, this.#store];
+    const matching = async (key: string, id: string | undefined): Promise<Item[]> => {
+      if (id === undefined) return [];
+      const stored = await keyspace.get(keyOf(table.name, id));
+      const record = stored === undefined ? undefined : await table.decode(id, stored);
+      return record !== undefined && table.entryKey(this.#name, index, record) === key ? [record] : [];
+    };
+    const [revision, ...found] = await Promise.all([
+      keyspace.get(guardKey(this.#store.nextLane())),
+      ...rows.map(({ key, value }) => matching(key, holderIn(value))),
+    ]);
+    table.in(revision === catalog.state.revision ? catalog.state : await catalog.load());
+    return found.flat();
+  }
+
+  #keysOf(index: CatalogIndex): IndexKeys {
+    return new IndexKeys(this.#table.name, this.#name, index);
+  }
+
+  #checked({ fields }: CatalogIndex, equal: unknown): readonly unknown[] {
+    const values = listOf(equal);
+    if (values.length > 0 && (values[0] ?? null) === null)
+      throw this.#refusal('has no records whose first value is missing');
+    if (fields !== null && values.length > fields.length)
+      throw this.#refusal(`has only the fields ${fields.join(', ')}`);
+    return values;
+  }
+
+  #refusal(why: string): CollectionError {
+    const [collection, index] = [this.#table.name, this.#name];
+    return new CollectionError('INVALID_ARGUMENT', `index ${index} of ${collection} ${why}`, { collection, index });
+  }
+}

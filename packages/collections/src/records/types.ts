@@ -1,0 +1,127 @@
+/** The calls of a collection, and how their types follow from its declaration. */
+import type { SchemaInput, SchemaOutput, StandardSchema } from '@kv/client-sdk';
+import type { Range } from '../format/keys.ts';
+import type { IndexValue } from '../format/tuples.ts';
+import type { Page, PageOptions } from '../store/pages.ts';
+
+/** A schema of objects. If they have an `id`, it is text. */
+export type RecordSchema = StandardSchema<unknown, object & { readonly id?: string | undefined }>;
+
+/** A record as reads return it. */
+export type RecordOf<Schema extends RecordSchema> = SchemaOutput<Schema> & { id: string };
+
+type MaybeValue = IndexValue | null | undefined;
+type FieldOf<Item> = { [Name in keyof Item & string]-?: Item[Name] extends MaybeValue ? Name : never }[keyof Item &
+  string];
+type OneOrMore<Each> = Each | readonly [Each, ...Each[]];
+type IndexBy<Item> = OneOrMore<FieldOf<Item>> | ((record: Item) => OneOrMore<MaybeValue>);
+
+export interface IndexOptions {
+  /** True stores the entries on all servers. Default: entries with the same first value lie in one partition. */
+  readonly spread?: boolean | undefined;
+  /** True promises that this version gives each record the same values as before. The index then serves during the migration. */
+  readonly stable?: boolean | undefined;
+}
+
+/** Indexes by their names: each is a field, a list of fields, or a function. A record whose first value is missing has no entry. */
+export type Indexes<Item> = Readonly<Record<string, IndexBy<Item> | ({ readonly by: IndexBy<Item> } & IndexOptions)>>;
+
+export interface CollectionOptions<Schema extends RecordSchema, Plain, Unique> {
+  readonly indexes?: Plain & Indexes<RecordOf<Schema>>;
+  /** Indexes in which no two records have the same values. */
+  readonly unique?: Unique & Indexes<RecordOf<Schema>>;
+  /** How long a record lives after `insert` or `put`, in milliseconds. Default: for ever. */
+  readonly ttlMs?: number | undefined;
+  /** Default 1. Raise it to migrate records, or to change or remove an index. Programs with a lower one can then no longer write. */
+  readonly version?: number | undefined;
+  /** Converts a record of an earlier version whenever it is read. It must always give the same result. */
+  readonly migrate?: ((stored: Readonly<Record<string, unknown>>, version: number) => SchemaInput<Schema>) | undefined;
+}
+
+export interface WriteOptions {
+  /** How long the record lives from now, in milliseconds; 0: for ever. Default: the collection's, but `patch` keeps the deadline. */
+  readonly ttlMs?: number | undefined;
+}
+
+export interface QueryOptions<Value> extends PageOptions {
+  /** Bounds for the first value that the query does not give. */
+  readonly range?: Range<Value> | undefined;
+}
+
+type Values = readonly unknown[];
+
+/** The types of an index's values, as a tuple. */
+type ValuesOf<Item, By> = By extends { readonly by: infer Inner }
+  ? ValuesOf<Item, Inner>
+  : By extends (record: never) => infer Result
+    ? TupleOf<NonNullable<Result>>
+    : By extends Values
+      ? { readonly [At in keyof By]: Item[By[At] & keyof Item] }
+      : readonly [Item[By & keyof Item]];
+type TupleOf<Result> = [Result] extends [Values] ? Result : readonly [Result];
+type PrefixOf<All extends Values> = All extends readonly [...infer Before, unknown]
+  ? Readonly<All> | PrefixOf<Before>
+  : readonly [];
+
+/** What a query gives: the first value, or a list of the first values. */
+type Equal<All extends Values> = NonNullable<All[0]> | PrefixOf<All>;
+type NextValue<All extends Values, Given> = NonNullable<All[Given extends Values ? Given['length'] : 1]>;
+
+/** Records come in the order of their indexed values, and then of their ids. */
+export interface Index<Item, All extends Values> {
+  /** Returns a page of the records whose first values are `equal`. With `[]` it selects all. */
+  page<const Given extends Equal<All>>(
+    equal: Given,
+    options?: QueryOptions<NextValue<All, Given>>,
+  ): Promise<Page<Item>>;
+  /** Iterates over the records of all pages. */
+  list<const Given extends Equal<All>>(
+    equal: Given,
+    options?: Pick<QueryOptions<NextValue<All, Given>>, 'order' | 'range'>,
+  ): AsyncGenerator<Item, void>;
+}
+
+interface Lookup<Item, All extends Values> {
+  /** Returns the record that has these values. */
+  get(equal: All extends readonly [infer Only] ? NonNullable<Only> : Readonly<All>): Promise<Item | undefined>;
+}
+
+export interface UniqueIndex<Item, All extends Values> extends Index<Item, All>, Lookup<Item, All> {}
+
+type NewRecord<Input> = Input & { readonly id?: string | undefined };
+type Changes<Item, Input> = Partial<Input> | ((record: Item) => Partial<Input>);
+
+/** Each write is a transaction of its own. @throws CollectionError SCHEMA, DUPLICATE, OUTDATED; KvError */
+export interface RecordCalls<Item, Input> {
+  get(id: string): Promise<Item | undefined>;
+  /** Stores a new record, and returns its id: its own, or else a new UUID. */
+  insert(record: NewRecord<Input>, options?: WriteOptions): Promise<string>;
+  /** Stores the record, whether or not there is one with this id. */
+  put(id: string, record: Input, options?: WriteOptions): Promise<void>;
+  /** Replaces the given fields, keeps all others, and returns the new record. @throws CollectionError NOT_FOUND */
+  patch(id: string, changes: Changes<Item, Input>, options?: WriteOptions): Promise<Item>;
+  /** Removes the record, if there is one. */
+  delete(id: string): Promise<void>;
+  /** Returns a page of all records, in the order of their ids. */
+  page(options?: PageOptions): Promise<Page<Item>>;
+  /** Iterates over the records of all pages. */
+  list(options?: Pick<PageOptions, 'order'>): AsyncGenerator<Item, void>;
+  /** Iterates over the states of a record: the present one, and then newer ones. Undefined means that there is none. */
+  watch(id: string, options?: { readonly signal?: AbortSignal | undefined }): AsyncGenerator<Item | undefined, void>;
+}
+
+/** Writes take effect at the commit. If one of them fails, so does the transaction. */
+export interface RecordCallsInTransaction<Item, Input> extends Pick<RecordCalls<Item, Input>, 'get' | 'patch'> {
+  insert(record: NewRecord<Input>, options?: WriteOptions): string;
+  put(id: string, record: Input, options?: WriteOptions): void;
+  delete(id: string): void;
+}
+
+export type Collection<Item, Input, Plain = unknown, Unique = unknown> = RecordCalls<Item, Input> & {
+  readonly [Name in keyof Plain]: Index<Item, ValuesOf<Item, Plain[Name]>>;
+} & { readonly [Name in keyof Unique]: UniqueIndex<Item, ValuesOf<Item, Unique[Name]>> };
+
+/** Pages cannot become checks, so a transaction has only the lookups of unique indexes. */
+export type CollectionInTransaction<Item, Input, Unique = unknown> = RecordCallsInTransaction<Item, Input> & {
+  readonly [Name in keyof Unique]: Lookup<Item, ValuesOf<Item, Unique[Name]>>;
+};

@@ -1,0 +1,112 @@
+/**
+ * The catalog is the declaration that all programs of a database share. Each change of it also writes all guards. A
+ * transaction checks one guard, and so commits only if it knew the present catalog. There are many guards, because a
+ * checked key is held: with one, all writers would take turns.
+ */
+import type { Keyspace } from '@kv/client-sdk';
+import { CollectionError, isKvError } from '../base/errors.ts';
+import { catalogKey, guardKey } from '../format/keys.ts';
+
+export const guardCount = 64;
+const format = 1;
+
+export interface IndexShape {
+  /** Null if a function computes the values. */
+  readonly fields: readonly string[] | null;
+  readonly unique: boolean;
+  readonly spread: boolean;
+}
+
+export interface CatalogIndex extends IndexShape {
+  /** The version of the collection that added the index. Another index of the same name has other keys. */
+  readonly since: number;
+  /** True once every record has its entry. */
+  readonly ready: boolean;
+}
+
+export interface CatalogCollection {
+  readonly kind: 'collection';
+  readonly version: number;
+  readonly indexes: Readonly<Record<string, CatalogIndex>>;
+  /** Rises with each change of the version or of the set of indexes. */
+  readonly revision: number;
+  /** True once the entries of all records follow this revision. */
+  readonly filled: boolean;
+}
+
+export type CatalogPart = CatalogCollection | { readonly kind: 'counters' | 'queue' };
+export type CatalogParts = Readonly<Record<string, CatalogPart>>;
+
+interface StoredCatalog {
+  readonly format: number;
+  /** Rises with each change. It is the value of the guards. */
+  readonly revision: number;
+  readonly parts: CatalogParts;
+}
+
+export interface CatalogState extends StoredCatalog {
+  /** The version of the catalog's key, and of all guards. Undefined if there is no catalog yet. */
+  readonly version: string | undefined;
+}
+
+const empty: CatalogState = { format, revision: 0, parts: {}, version: undefined };
+
+export class Catalog {
+  /** The catalog as this program last saw it. */
+  state: CatalogState = empty;
+  readonly #keyspace: Keyspace;
+
+  constructor(keyspace: Keyspace) {
+    this.#keyspace = keyspace;
+  }
+
+  /** @throws CollectionError OUTDATED */
+  async load(): Promise<CatalogState> {
+    const entry = await this.#keyspace.getEntry(catalogKey);
+    const state = entry.found ? { ...(entry.value as StoredCatalog), version: entry.version } : empty;
+    if (state.format === format) return (this.state = state);
+    const found = `the database ${this.#keyspace.name} has a format that this release cannot read`;
+    throw new CollectionError('OUTDATED', `${found}: upgrade the program`);
+  }
+
+  /** Stores the parts that `next` returns, if they differ. It is called again after a conflict. */
+  async change(next: (parts: CatalogParts) => CatalogParts): Promise<void> {
+    for (let failed: CatalogState | undefined; ; ) {
+      const state = await this.load();
+      const parts = next(state.parts);
+      if (JSON.stringify(parts) === JSON.stringify(state.parts)) return;
+      // After a conflict without a change of the catalog, the guards have other versions: see `follow`.
+      if (await this.#write(state, parts, failed === undefined || failed.version !== state.version)) return;
+      failed = state;
+    }
+  }
+
+  /**
+   * Catches up after a guard had another version than expected. If the catalog has not changed, its keys were written
+   * one by one, as by `kv import`. Writing them again gives them one version.
+   */
+  async follow(expected: CatalogState): Promise<void> {
+    const state = await this.load();
+    if (state.version === expected.version) await this.#write(state, state.parts, false);
+  }
+
+  /**
+   * Returns false if another program has changed the catalog first.
+   * @param checksGuards if true, a change that loses to another program holds no guard, and so delays no transaction
+   */
+  async #write(before: CatalogState, parts: CatalogParts, checksGuards: boolean): Promise<boolean> {
+    const stored: StoredCatalog = { format, revision: before.revision + 1, parts };
+    const change = this.#keyspace.atomic().check(catalogKey, before.version).set(catalogKey, stored, { ttlMs: 0 });
+    for (let guard = 0; guard < guardCount; guard += 1) {
+      if (checksGuards) change.check(guardKey(guard), before.version);
+      change.set(guardKey(guard), stored.revision, { ttlMs: 0 });
+    }
+    try {
+      this.state = { ...stored, version: (await change.commit()).version };
+      return true;
+    } catch (error) {
+      if (isKvError(error, 'CONFLICT')) return false;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,66 @@
+/** What all parts of an open database share. */
+import type { Keyspace } from '@kv/client-sdk';
+import { isKvError } from '../base/errors.ts';
+import { type Ports, randomBelow, sleep } from '../base/ports.ts';
+import { Catalog, guardCount } from './catalog.ts';
+
+export interface StoreSettings {
+  readonly ports: Ports;
+  readonly timeoutMs: number;
+  readonly onError: (error: unknown) => void;
+}
+
+const [firstPauseMs, maxPauseMs] = [100, 10_000];
+
+export class Store {
+  readonly keyspace: Keyspace;
+  readonly catalog: Catalog;
+  readonly ports: Ports;
+  readonly timeoutMs: number;
+  /** For each contended key, the end of the last transaction that waits for its turn. */
+  readonly turns: Map<string, Promise<unknown>> = new Map();
+  readonly #onError: StoreSettings['onError'];
+  readonly #closing = new AbortController();
+  #lane: number;
+
+  constructor(keyspace: Keyspace, { ports, timeoutMs, onError }: StoreSettings) {
+    this.keyspace = keyspace;
+    this.catalog = new Catalog(keyspace);
+    this.ports = ports;
+    this.timeoutMs = timeoutMs;
+    this.#onError = onError;
+    this.#lane = randomBelow(ports, guardCount);
+  }
+
+  /** Aborts when the work in the background must end. */
+  get closed(): AbortSignal {
+    return this.#closing.signal;
+  }
+
+  close(): void {
+    this.#closing.abort();
+  }
+
+  /** Returns the number of a guard. They are used in turn, so the transactions of one program seldom share one. */
+  nextLane(): number {
+    return (this.#lane = (this.#lane + 1) % guardCount);
+  }
+
+  /** Takes an error of the work in the background, which no caller awaits. */
+  report(error: unknown): void {
+    if (isKvError(error, 'CLOSED')) this.close();
+    else if (!isKvError(error, 'ABORTED')) this.#onError(error);
+  }
+
+  /** Runs work until it succeeds, and reports each failure. Returns undefined if it fails after the signal has aborted. */
+  async persist<Result>(signal: AbortSignal, work: () => Promise<Result>): Promise<Result | undefined> {
+    for (let pauseMs = firstPauseMs; ; pauseMs = Math.min(2 * pauseMs, maxPauseMs)) {
+      try {
+        return await work();
+      } catch (error) {
+        this.report(error);
+        if (!(await sleep(this.ports, pauseMs, signal))) return undefined;
+      }
+    }
+  }
+}

@@ -1,0 +1,159 @@
+import { KvError } from '@kv/client-sdk';
+import { describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { collection, counters, type Transaction } from '../index.ts';
+import { all, fixture, hooked, outcomeOf } from '../testing/fixture.ts';
+
+const store = fixture();
+const declaration = {
+  accounts: collection(z.object({ owner: z.string().optional(), cents: z.number() }), { unique: { owner: 'owner' } }),
+  stock: counters(),
+};
+type Tx = Transaction<typeof declaration>;
+const times = <Result>(count: number, run: (n: number) => Promise<Result>) =>
+  Promise.all(Array.from({ length: count }, (_, n) => run(n)));
+
+describe('a transaction', () => {
+  it('sees its own writes in their order, and makes none if it throws', async () => {
+    const db = await store.open(declaration);
+    const run = async (tx: Tx) => {
+      const before = tx.accounts.owner.get('ada');
+      const id = tx.accounts.insert({ owner: 'ada', cents: 1 });
+      void tx.accounts.patch(id, { owner: 'grace' });
+      tx.accounts.put('second', { owner: 'ada', cents: 2 });
+      tx.stock.add('tea', 2);
+      expect(await before).toBeUndefined();
+      expect(await tx.accounts.owner.get('grace')).toEqual({ id, owner: 'grace', cents: 1 });
+      expect(await tx.stock.get('tea')).toBe(2);
+    };
+    expect(await outcomeOf(db.transaction((tx) => run(tx).then(() => Promise.reject(new Error('no')))))).toBe('no');
+    expect(await store.keys()).toEqual(await store.keys('~'));
+    await db.transaction(run);
+    expect(await all(db.accounts.owner.list([]))).toMatchObject([{ owner: 'ada' }, { owner: 'grace' }]);
+  });
+
+  it('fails with a write that nobody awaits, and refuses writes after its end', async () => {
+    const db = await store.open(declaration);
+    expect(await outcomeOf(db.transaction((tx) => void tx.accounts.patch('nobody', {})))).toBe('NOT_FOUND');
+    const tx = await db.transaction((given) => given);
+    expect(() => tx.stock.add('tea', 1)).toThrow('the transaction is over');
+  });
+
+  it('loses no update among 40 callers of two programs on one record, and needs few attempts', async () => {
+    const programs = [await store.open(declaration), await store.open(declaration)];
+    await programs[0]!.accounts.put('a', { cents: 0 });
+    let attempts = 0;
+    await times(40, (n) =>
+      programs[n % 2]!.accounts.patch('a', ({ cents }) => ((attempts += 1), { cents: cents + 1 })),
+    );
+    expect(await programs[0]!.accounts.get('a')).toMatchObject({ cents: 40 });
+    expect(attempts).toBeLessThan(160);
+  });
+
+  it('allows no write skew, also for records that do not exist', async () => {
+    const db = await store.open(declaration);
+    const putUnless = (id: string, other: string) =>
+      db.transaction(async (tx) => (await tx.accounts.get(other)) ?? tx.accounts.put(id, { cents: 0 }));
+    await Promise.all([putUnless('a', 'b'), putUnless('b', 'a')]);
+    expect(await all(db.accounts.list())).toHaveLength(1);
+  });
+
+  it.each(['returns', 'throws'])('runs again if it %s after reading values of different moments', async (end) => {
+    const db = await store.open(declaration);
+    await db.stock.set('a', 10);
+    let runs = 0;
+    const sum = await db.transaction(async (tx) => {
+      const a = await tx.stock.get('a');
+      if ((runs += 1) === 1) await db.transaction(({ stock }) => [stock.add('a', -3), stock.add('b', 3)]);
+      const both = a + (await tx.stock.get('b'));
+      if (end === 'throws' && both !== 10) throw new Error('the books do not balance');
+      return both;
+    });
+    expect([sum, runs]).toEqual([10, 2]);
+  });
+
+  it('gives up at its timeout, and at the limit of an atomic change', async () => {
+    const db = await store.open(declaration);
+    const spoiled = async (tx: Tx) => tx.stock.set('a', (await tx.stock.get('a')) + (await db.stock.add('a', 1)));
+    expect(await outcomeOf(db.transaction(spoiled, { timeoutMs: 20 }))).toBe('CONTENDED');
+    const put = (count: number) =>
+      db.transaction((tx) => Array.from({ length: count }, () => tx.accounts.insert({ cents: 0 })));
+    await put(127);
+    await expect(put(128)).rejects.toThrow('at most 127 records, index entries, counters and jobs');
+    expect(await outcomeOf(db.transaction((tx) => times(200, (n) => tx.stock.get(`c${n}`))))).toBe('TOO_LARGE');
+  });
+
+  it('runs again if a conflict names a key that has not failed', async () => {
+    let isArmed = false;
+    const lying = hooked(store.kv, (method, run) => {
+      if (method !== 'commit' || !isArmed) return run();
+      isArmed = false;
+      return Promise.reject(new KvError('CONFLICT', '', { keys: ['accounts.owner.1/{sada }', 'stock/tea'] }));
+    });
+    const db = await store.open(declaration, {}, lying);
+    isArmed = true;
+    await db.transaction((tx) => [tx.accounts.insert({ owner: 'ada', cents: 0 }), tx.stock.add('tea', 1, { max: 1 })]);
+    expect(await db.stock.get('tea')).toBe(1);
+  });
+});
+
+describe('an idempotency key', () => {
+  const buy = (tx: Tx) => {
+    tx.stock.add('sold', 1, { max: 1 });
+    return { id: tx.accounts.insert({ cents: 0 }), at: new Date(5) };
+  };
+
+  it('gives concurrent calls the result of the one that has committed', async () => {
+    const db = await store.open(declaration);
+    const results = await times(10, () => db.transaction(buy, { idempotencyKey: 'request' }));
+    expect(results).toEqual(Array(10).fill({ id: (await all(db.accounts.list()))[0]!.id, at: new Date(5) }));
+  });
+
+  it.each([true, false])(
+    'makes a call safe to repeat after an unknown outcome (committed: %s)',
+    async (isCommitted) => {
+      const db = await store.open(declaration);
+      const losing = hooked(store.kv, async (method, run) => {
+        if (method !== 'commit') return run();
+        if (isCommitted) await run();
+        throw new KvError('WRITE_UNKNOWN', 'no answer', { outcome: 'unknown' });
+      });
+      const unlucky = await store.open(declaration, {}, losing);
+      expect(await outcomeOf(unlucky.transaction(buy, { idempotencyKey: 'request' }))).toBe('WRITE_UNKNOWN');
+      const { id } = await db.transaction(buy, { idempotencyKey: 'request' });
+      expect(await all(db.accounts.list())).toMatchObject([{ id }]);
+    },
+  );
+});
+
+describe('counters', () => {
+  it('sell 35 items to 40 buyers, and nobody runs twice', async () => {
+    const db = await store.open(declaration);
+    await db.stock.set('tea', 35);
+    let runs = 0;
+    const buy = (tx: Tx) => {
+      runs += 1;
+      tx.stock.add('tea', -1, { min: 0 });
+      tx.accounts.insert({ cents: 0 });
+    };
+    const outcomes = await times(40, () => outcomeOf(db.transaction(buy)));
+    expect(outcomes.filter((outcome) => outcome !== 'ok')).toEqual(Array(5).fill('OUT_OF_BOUNDS'));
+    expect([runs, await db.stock.get('tea'), (await all(db.accounts.list())).length]).toEqual([40, 0, 35]);
+    await expect(db.stock.add('tea', -1, { min: 0 })).rejects.toMatchObject({ code: 'OUT_OF_BOUNDS', id: 'tea' });
+  });
+
+  it('hold each addition of a transaction to its own bounds', async () => {
+    const db = await store.open(declaration);
+    await db.stock.set('tea', 3);
+    const refused: ((tx: Tx['stock']) => unknown)[] = [
+      (stock) => [stock.add('tea', -4, { min: 0 }), stock.add('tea', 10)],
+      (stock) => [stock.add('tea', -2, { min: 0 }), stock.add('tea', -2, { min: 0 })],
+      (stock) => [stock.add('tea', 1, { max: 3 }), stock.set('tea', 1)],
+      (stock) => [stock.set('tea', 1), stock.add('tea', -2, { min: 0 })],
+      async (stock) => stock.add('tea', -1 - (await stock.get('tea')), { min: 0 }),
+    ];
+    for (const run of refused) expect(await outcomeOf(db.transaction(({ stock }) => run(stock)))).toBe('OUT_OF_BOUNDS');
+    await db.transaction(({ stock }) => [stock.add('tea', -3, { min: 0 }), stock.add('tea', 5, { max: 5 })]);
+    expect(await db.stock.get('tea')).toBe(5);
+  });
+});

@@ -1,0 +1,64 @@
+/** Runs a transaction's function until its attempt commits. */
+import { CollectionError, quote } from '../base/errors.ts';
+import { waitFor } from '../base/ports.ts';
+import { Attempt } from './attempt.ts';
+import type { Store } from './store.ts';
+
+type Work<Result> = (attempt: Attempt) => Result | Promise<Result>;
+type Outcome<Result> = { readonly result: Result } | { readonly conflict: string };
+
+const maxPauseMs = 200;
+
+/**
+ * After a conflict, the transactions of this program take turns at the key, so a thousand of them need about two
+ * thousand attempts. Random pauses separate those of different programs.
+ * @throws CollectionError CONTENDED, and what the work or the commit throws
+ */
+export async function transact<Result>(
+  store: Store,
+  work: Work<Result>,
+  timeoutMs: number = store.timeoutMs,
+): Promise<Result> {
+  const { ports, turns } = store;
+  const deadline = ports.clock.monotonicMs() + timeoutMs;
+  const leftMs = (): number => deadline - ports.clock.monotonicMs();
+  const first = await attemptOnce(store, work);
+  if ('result' in first) return first.result;
+
+  let key = first.conflict;
+  const retry = async (before: Promise<unknown> | undefined): Promise<Result> => {
+    if (before !== undefined) await waitFor(ports, before, leftMs());
+    for (let pauseMs = 4; leftMs() > 0; pauseMs = Math.min(2 * pauseMs, maxPauseMs)) {
+      const outcome = await attemptOnce(store, work);
+      if ('result' in outcome) return outcome.result;
+      key = outcome.conflict;
+      await new Promise<void>((resume) => void ports.timers.set(ports.random.next() * pauseMs, resume));
+    }
+    throw new CollectionError('CONTENDED', `other transactions kept changing ${quote(key)} for ${timeoutMs} ms`);
+  };
+  const retrying = retry(turns.get(first.conflict));
+  const turn = Promise.allSettled([retrying]);
+  turns.set(first.conflict, turn);
+  try {
+    return await retrying;
+  } finally {
+    if (turns.get(first.conflict) === turn) turns.delete(first.conflict);
+  }
+}
+
+async function attemptOnce<Result>(store: Store, work: Work<Result>): Promise<Outcome<Result>> {
+  const attempt = new Attempt(store);
+  let result: Result;
+  try {
+    result = await work(attempt);
+    await attempt.end();
+  } catch (error) {
+    await attempt.end().catch(() => undefined);
+    // The function may have thrown only because it saw values of different moments.
+    const conflict = await attempt.checkReads();
+    if (conflict === undefined) throw error;
+    return { conflict };
+  }
+  const conflict = await attempt.commit();
+  return conflict === undefined ? { result } : { conflict };
+}
