@@ -31,13 +31,14 @@ const tasks = {
   },
   async example([name = 'quickstart', ...argv], progress) {
     await build(['examples', 'node'], progress);
-    const names = listExamples();
-    if (!names.includes(name)) {
+    const examples = listExamples();
+    const file = examples.get(name);
+    if (file === undefined) {
       throw new Refusal(
-        `there is no example ${name}: npm run example -- NAME, where NAME is one of ${names.join(', ')}`,
+        `there is no example ${name}: npm run example -- NAME, where NAME is one of ${[...examples.keys()].join(', ')}`,
       );
     }
-    return becomeExample(`examples/dist/${name}.js`, argv);
+    return becomeExample(`examples/dist/${file}`, argv);
   },
   async screenshot(_argv, progress) {
     await build(['node', 'local-cluster', 'dashboard'], progress);
@@ -87,11 +88,11 @@ async function becomeExample(file, argv) {
   }
 }
 
+/** An example is one file, or a folder with `main.js`. @returns {Map<string, string>} the files by the names of the examples */
 function listExamples() {
-  return readdirSync(join(root, 'examples/dist'))
-    .filter((name) => name.endsWith('.js') && name !== 'index.js')
-    .map((name) => name.slice(0, -3))
-    .sort();
+  const files = readdirSync(join(root, 'examples/dist'), { recursive: true, encoding: 'utf8' }).sort();
+  const programs = files.filter((file) => /^[^/]+(\/main)?\.js$/.test(file));
+  return new Map(programs.map((file) => [file.replace(/(\/main)?\.js$/, ''), file]));
 }
 
 /**
@@ -122,7 +123,16 @@ async function soak(argv, progress) {
     const line = [join(root, folder, 'dist/cli.js'), ...options];
     await follow(command, runChild(process.execPath, line, { cwd: root, output: 'inherit', ...limit }));
   }
-  for (const scenario of ['mixed', 'membership', 'watch', 'strong-watch', 'centres', 'atomic', 'unattended']) {
+  for (const scenario of [
+    'mixed',
+    'membership',
+    'watch',
+    'strong-watch',
+    'centres',
+    'atomic',
+    'unattended',
+    'collections',
+  ]) {
     const line = [
       join(root, 'packages/simulation/dist/cli/main.js'),
       '--scenario',
@@ -168,6 +178,7 @@ const longTests = [
   'test-e2e mirror',
   // Nodes that come and go without being killed: no call may fail.
   'tools/bench elastic --quick --values 50000 --rate 1000',
+  'tools/bench collections --quick',
   'test-e2e centres',
   'test-e2e autoscaling',
   'test-e2e unattended',
