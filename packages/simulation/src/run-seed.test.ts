@@ -36,6 +36,8 @@ const knownSeeds: Record<string, readonly [seed: number, check: string]> = {
   'deadline-says-rejected': [38, 'honest-outcomes'],
   'decides-on-stale-read': [9, 'replica-memory'],
   'drops-last-segment': [15, 'node-failed'],
+  'drops-results': [16, 'orders-once'],
+  'drops-signals': [16, 'jobs-run'],
   'entry-after-record': [135, 'watch-complete'],
   'erases-early': [9, 'replica-memory'],
   'expires-held-values': [38, 'linearizability'],
@@ -52,6 +54,8 @@ const knownSeeds: Record<string, readonly [seed: number, check: string]> = {
   'forgets-seals': [29, 'acceptor-memory'],
   'giver-goes-on': [387, 'given-up'],
   'heals-without-room': [6378, 'room-stays'],
+  'ignores-bounds': [16, 'stock'],
+  'ignores-guards': [16, 'indexes-match'],
   'ignores-stamps': [6, 'clock-hears'],
   'keeps-first-deadline': [634, 'replica-memory'],
   'keeps-given-ranges': [135, 'copies-in-place'],
@@ -66,6 +70,7 @@ const knownSeeds: Record<string, readonly [seed: number, check: string]> = {
   'old-voters-decide': [15, 'one-topology'],
   'one-voter-removes': [1230, 'healthy-stays'],
   'overlooks-deletions': [177, 'absent-since'],
+  'overwrites-entries': [16, 'unique-values'],
   'positions-after-listing': [135, 'watch-complete'],
   'purges-by-age': [678, 'convergence'],
   'reads-beside-intents': [135, 'whole-changes'],
@@ -98,6 +103,7 @@ const oneOfEachScenario = [
   'forgets-given-watermark',
   'forgets-operations',
   'heals-without-room',
+  'ignores-bounds',
   'no-sync-before-ack',
   'serves-earlier-names',
   'watch-reads-one-owner',
@@ -167,6 +173,12 @@ describe('runSeed', () => {
       expect(faults.partition.fired).toBeGreaterThan(0);
       expect(counts.succeeded).toBeGreaterThan(50);
     }
+  });
+
+  it('finds no violation in a shop on collections', { tags: 'thorough' }, async () => {
+    const { violations, counts } = await runClean('collections', 16);
+    expect(violations).toEqual([]);
+    expect(counts.succeededDuringFaults).toBeGreaterThan(10);
   });
 
   it('repeats a run for the same seed, and differs for another', async () => {

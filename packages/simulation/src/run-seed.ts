@@ -6,6 +6,7 @@ import type { ScenarioOptions } from './scenario/options.ts';
 import type { OperationCounts } from './scenario/recorder.ts';
 import { checkKeyspaces, type ScenarioName } from './scenario/scenarios.ts';
 import { type SeedSettings, Simulation } from './scenario/simulation.ts';
+import { ShopRun } from './shop/shop-run.ts';
 import type { Incident } from './unattended/draw.ts';
 import { UnattendedRun } from './unattended/unattended-run.ts';
 import type { FaultCount, FaultKind } from './world/kernel/fault-log.ts';
@@ -33,7 +34,7 @@ export interface SeedResult {
 
 /** An error in a run is a violation. Rejects only if a check itself fails. */
 export async function runSeed(settings: SeedSettings): Promise<SeedResult> {
-  const simulation = settings.scenario === 'unattended' ? new UnattendedRun(settings) : new Simulation(settings);
+  const simulation = runOf(settings);
   const violations: Violation[] = [];
   if (settings.stopsEarly === true) stopAtViolation(simulation);
   try {
@@ -51,9 +52,8 @@ export async function runSeed(settings: SeedSettings): Promise<SeedResult> {
     violations,
     faults: world.faults.counts(),
     kills: world.faults.kills(),
-    ...(simulation instanceof Simulation
-      ? { availability: simulation.availability }
-      : { incidents: simulation.incidents }),
+    ...(simulation instanceof Simulation && { availability: simulation.availability }),
+    ...(simulation instanceof UnattendedRun && { incidents: simulation.incidents }),
     counts: recorder.counts,
     events: world.scheduler.events,
     virtualMs: world.now,
@@ -72,10 +72,15 @@ class EarlyStop extends Error {
 }
 
 /** Looks for violations every virtual second. That leaves the trace as it is. */
-function stopAtViolation(simulation: Simulation | UnattendedRun): void {
+function stopAtViolation(simulation: ReturnType<typeof runOf>): void {
   const violations = simulation instanceof Simulation ? simulation.witnessed : simulation.violations;
   if (violations.length > 0) throw new EarlyStop(violations);
   simulation.world.scheduler.after(1000, () => stopAtViolation(simulation));
+}
+
+function runOf(settings: SeedSettings): Simulation | UnattendedRun | ShopRun {
+  if (settings.scenario === 'collections') return new ShopRun(settings);
+  return settings.scenario === 'unattended' ? new UnattendedRun(settings) : new Simulation(settings);
 }
 
 function uncaught(error: unknown): Violation {

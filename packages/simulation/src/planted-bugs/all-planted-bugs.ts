@@ -6,6 +6,7 @@ import * as membership from './membership-bugs.ts';
 import * as mixed from './mixed-bugs.ts';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 import { type ScenarioName, scenarios } from '../scenario/scenarios.ts';
+import * as shop from './shop-bugs.ts';
 import * as siblings from './sibling-bugs.ts';
 import * as slowReads from './slow-read-bugs.ts';
 import * as storage from './storage-bugs.ts';
@@ -25,6 +26,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...showing('membership', membership),
   ...showing('atomic', atomic),
   ...showing('unattended', healing),
+  ...showing('collections', shop),
 ].sort((a, b) => (a.name < b.name ? -1 : 1));
 
 /** @param bugs a module that exports nothing else */
@@ -38,7 +40,7 @@ function showing(
 /** Returns the bugs that a scenario searches for. */
 export function bugsWithin(scenario: ScenarioName): readonly PlantedBug[] {
   const { keyspaces } = scenarios[scenario];
-  const hasOwnBugs = ['watch', 'strong-watch', 'membership', 'atomic', 'unattended'].includes(scenario);
+  const hasOwnBugs = ['watch', 'strong-watch', 'membership', 'atomic', 'unattended', 'collections'].includes(scenario);
   if (hasOwnBugs) return plantedBugs.filter(({ within }) => within === scenario);
   return plantedBugs.filter(({ within }) => within === undefined || [scenario, ...keyspaces].includes(within));
 }

@@ -13,7 +13,15 @@ export interface PlantedBug extends Replacements {
    * others, `atomic` for those of atomic changes, and `unattended` for those of healing. `mixed` also searches for the bugs
    * that need its rare uses.
    */
-  readonly within?: KeyspaceKindName | 'mixed' | 'watch' | 'strong-watch' | 'membership' | 'atomic' | 'unattended';
+  readonly within?:
+    | KeyspaceKindName
+    | 'mixed'
+    | 'watch'
+    | 'strong-watch'
+    | 'membership'
+    | 'atomic'
+    | 'unattended'
+    | 'collections';
 }
 
 /** A run with another planted bug has no bank, which would only make the search for that bug slower. */

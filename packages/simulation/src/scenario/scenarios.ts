@@ -43,6 +43,7 @@ export interface Scenario {
  * - `centres`: two data centres, which are cut off from each other for a while.
  * - `atomic`: mainly the bank. In some seeds servers join and leave.
  * - `unattended`: the keyspaces of `mixed`, in a cluster that must heal itself. It has its own run, see `unattended/`.
+ * - `collections`: a shop on `@kv/collections`. It has its own run, see `shop/`.
  */
 export const scenarioNames = [
   'eventual',
@@ -56,6 +57,7 @@ export const scenarioNames = [
   'centres',
   'atomic',
   'unattended',
+  'collections',
 ] as const;
 export type ScenarioName = (typeof scenarioNames)[number];
 
@@ -85,6 +87,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   },
   centres: { keyspaces: ['centres'], faults: true },
   atomic: { keyspaces: ['strong'], faults: true, moving: 0.2, hasFocus: true, bank: 1 },
+  collections: { keyspaces: ['strong'], faults: true },
   unattended: { keyspaces: ['eventual', 'strong', 'siblings'], faults: true },
 };
 

@@ -1,0 +1,77 @@
+/** What the programs of the shop have done and were told, and the checks of the database against it. */
+import type { Problem } from '@kv/collections';
+import type { Violation } from '../history/history.ts';
+import type { PendingOperations } from '../scenario/nemesis.ts';
+import type { OperationCounts } from '../scenario/recorder.ts';
+import type { Order, User } from './declaration.ts';
+
+/** The database after the faults. */
+export interface Audit {
+  readonly problems: readonly Problem[];
+  readonly users: readonly User[];
+  readonly orders: readonly Order[];
+  readonly stock: number;
+}
+
+export class Ledger implements PendingOperations {
+  underWay = 0;
+  /** The requests whose transaction has returned. */
+  readonly placed: Set<string> = new Set();
+  /** The requests whose job has ended without an error. */
+  readonly mailed: Set<string> = new Set();
+  readonly violations: Violation[] = [];
+  readonly counts: { -readonly [Name in keyof OperationCounts]: number } = {
+    operations: 0,
+    succeeded: 0,
+    begunDuringFaults: 0,
+    succeededDuringFaults: 0,
+  };
+  readonly #waiting: (() => void)[] = [];
+
+  atNextBegin(work: () => void): void {
+    this.#waiting.push(work);
+  }
+
+  /** Counts an operation. Returns the function that ends it. */
+  begin(isFaultActive: boolean): (hasSucceeded: boolean) => void {
+    const { counts } = this;
+    this.underWay += 1;
+    counts.operations += 1;
+    counts.begunDuringFaults += Number(isFaultActive);
+    for (const work of this.#waiting.splice(0)) work();
+    return (hasSucceeded) => {
+      this.underWay -= 1;
+      counts.succeeded += Number(hasSucceeded);
+      counts.succeededDuringFaults += Number(hasSucceeded && isFaultActive);
+    };
+  }
+
+  note(violation: Omit<Violation, 'operations'>): void {
+    if (!this.violations.some(({ check }) => check === violation.check))
+      this.violations.push({ ...violation, operations: [] });
+  }
+
+  sawStock(stock: number): void {
+    if (stock < 0) this.note({ check: 'stock', message: `the stock is ${stock}` });
+  }
+
+  check({ problems, users, orders, stock }: Audit): void {
+    for (const { type, collection, id, index } of problems) {
+      this.note({ check: 'indexes-match', message: `${type}: record ${id} of ${collection}, index ${index}` });
+    }
+    for (const email of repeated(users.map((user) => user.email))) {
+      this.note({ check: 'unique-values', message: `two users have the address ${email}` });
+    }
+    const requests = orders.map(({ request }) => request);
+    for (const request of [...repeated(requests), ...[...this.placed].filter((each) => !requests.includes(each))]) {
+      this.note({ check: 'orders-once', message: `${request} has no order, or several` });
+    }
+    this.sawStock(stock);
+    const left = orders.reduce((sum, { quantity }) => sum - quantity, 0);
+    if (left !== stock) this.note({ check: 'stock', message: `the stock is ${stock}, and the orders leave ${left}` });
+  }
+}
+
+function repeated(values: readonly string[]): string[] {
+  return values.filter((value, at) => values.indexOf(value) < at);
+}

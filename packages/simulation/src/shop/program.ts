@@ -1,0 +1,161 @@
+/** One process of the shop, from its start to its crash. It uses the real client and the real collections. */
+import { type ClientPorts, connectWith, KvError } from '@kv/client-sdk/core';
+import { CollectionError, type JobContext, openDatabase } from '@kv/collections';
+import { sdkPorts } from '../cluster/sdk-ports.ts';
+import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
+import { processCrash } from '../world/disk/crash.ts';
+import type { SeededRandom } from '../world/kernel/seeded-random.ts';
+import type { Machine } from '../world/machine.ts';
+import type { World } from '../world/world.ts';
+import { declaration, type Order, type Shop } from './declaration.ts';
+import type { Ledger } from './ledger.ts';
+
+export interface ProgramDependencies {
+  readonly world: World;
+  readonly cluster: SimulatedCluster;
+  readonly ledger: Ledger;
+  /** The orders whose outcome nobody knows yet. Any program may repeat one, also while its first call still runs. */
+  readonly unsettled: Map<string, Order>;
+  readonly isFaultActive: () => boolean;
+}
+
+const ids = ['a', 'b', 'c', 'd', 'e', 'f'];
+const emails = ['p', 'q', 'r', 's'];
+/** These outcomes are answers of the database. */
+const answers = ['ok', 'DUPLICATE', 'NOT_FOUND', 'OUT_OF_BOUNDS'];
+const expectedCodes = [...answers, 'CONTENDED', 'JOB_FAILED'];
+
+export class Program {
+  readonly #dependencies: ProgramDependencies;
+  readonly #machine: Machine;
+  readonly #random: SeededRandom;
+  readonly #ports: ClientPorts;
+  #requests = 0;
+  #endOperation: ((hasSucceeded: boolean) => void) | undefined;
+
+  constructor(dependencies: ProgramDependencies, name: string, random: SeededRandom) {
+    const { world, cluster } = dependencies;
+    this.#dependencies = dependencies;
+    this.#machine = world.machine(name, { clockAheadMs: random.pick([0, 0, -3000, 3000]) });
+    this.#machine.start();
+    this.#random = random;
+    this.#ports = sdkPorts(world, cluster, this.#machine, random.fork('sdk'));
+  }
+
+  crash(): void {
+    this.#machine.crash(processCrash);
+    this.#endOperation?.(false);
+  }
+
+  /** Starts a worker, and makes operations until this virtual time. The worker goes on. */
+  async serve(isNew: boolean, until: number): Promise<void> {
+    const { world, ledger, isFaultActive } = this.#dependencies;
+    const db = await this.open(isNew);
+    db.mail.work((request, context) => this.#send(request, context), { concurrency: 2 });
+    while (world.now < until) {
+      const end = (this.#endOperation = ledger.begin(isFaultActive()));
+      const outcome = await this.#operate(db).then(
+        () => 'ok',
+        (error: unknown) => this.#codeOf(error),
+      );
+      this.#endOperation = undefined;
+      end(answers.includes(outcome));
+      world.trace.record(world.now, 'answer', `${this.#machine.name} ${outcome}`);
+      // Programs wake together, so that their transactions meet.
+      await this.#sleep(1000 - (world.now % 1000) + this.#random.logBetween(0.1, 50));
+    }
+  }
+
+  open(isNew: boolean): Promise<Shop> {
+    // Workers raise the floor of a shard after a draw of 0, which would be too rare for a run with so few jobs.
+    const random = { ...this.#ports.random, next: () => (this.#random.chance(0.3) ? 0 : this.#random.next()) };
+    const options = { ports: { ...this.#ports, random }, onError: (error: unknown) => void this.#codeOf(error) };
+    return this.insist(async () => {
+      const kv = await connectWith(this.#ports, { nodes: this.#dependencies.cluster.addresses });
+      return await openDatabase(kv, 'shop', declaration(isNew), options).catch(async (error: unknown) => {
+        await kv.close();
+        throw error;
+      });
+    });
+  }
+
+  /** Repeats work while it fails because of the faults. */
+  async insist<Result>(work: () => Promise<Result>): Promise<Result> {
+    for (;;) {
+      try {
+        return await work();
+      } catch (error) {
+        if (!(error instanceof KvError && error.retryable)) throw error;
+        await this.#sleep(500);
+      }
+    }
+  }
+
+  async #operate(db: Shop): Promise<unknown> {
+    const { unsettled } = this.#dependencies;
+    const random = this.#random;
+    const [id, email] = [random.pick(ids), random.pick(emails)];
+    switch (random.pick(['order', 'order', 'order', 'repeat', 'move', 'put', 'put', 'patch', 'delete'] as const)) {
+      case 'order': {
+        const request = `${this.#machine.name}/${(this.#requests += 1)}`;
+        return this.#order(db, { request, customer: id, quantity: random.pick([1, 1, 2, 3, -4]) });
+      }
+      case 'repeat':
+        return unsettled.size > 0 && this.#order(db, random.pick([...unsettled.values()]));
+      case 'move': {
+        const { items } = await db.orders.page({ order: 'descending', limit: 3 });
+        return items.length > 0 && db.orders.patch(random.pick(items).id, { customer: id });
+      }
+      case 'put':
+        return db.users.put(id, { email });
+      case 'patch':
+        return db.users.patch(id, { email });
+      case 'delete':
+        return db.users.delete(id);
+    }
+  }
+
+  async #order(db: Shop, order: Order): Promise<void> {
+    const { ledger, unsettled } = this.#dependencies;
+    const { request, customer, quantity } = order;
+    unsettled.set(request, order);
+    await db.transaction(
+      async (tx) => {
+        await tx.users.get(customer);
+        tx.stock.add('tea', -quantity, { min: 0 });
+        tx.orders.insert(order);
+        tx.mail.enqueue(request);
+      },
+      { idempotencyKey: request },
+    );
+    ledger.placed.add(request);
+    // A client may have missed the answer.
+    if (this.#random.chance(0.7)) unsettled.delete(request);
+    ledger.sawStock(await db.stock.get('tea'));
+  }
+
+  /** Some jobs fail once, and some need a renewal of their lease. */
+  async #send(request: string, { attempt }: JobContext): Promise<void> {
+    await this.#sleep(this.#random.logBetween(1, 5000));
+    if (attempt === 1 && this.#random.chance(0.3)) throw new Error('the mail server is busy');
+    this.#dependencies.ledger.mailed.add(request);
+  }
+
+  #codeOf(error: unknown): string {
+    // The unique index would otherwise hide that a transaction ran twice.
+    if (error instanceof CollectionError && error.code === 'DUPLICATE' && error.index === 'request') {
+      this.#dependencies.ledger.note({
+        check: 'orders-once',
+        message: `the request of order ${error.id} was placed again`,
+      });
+    }
+    if (error instanceof KvError && error.retryable) return error.code;
+    if (error instanceof CollectionError && expectedCodes.includes(error.code)) return error.code;
+    this.#dependencies.ledger.note({ check: 'shop-calls', message: `${this.#machine.name} got ${String(error)}` });
+    return 'defect';
+  }
+
+  #sleep(ms: number): Promise<void> {
+    return new Promise((wake) => void this.#ports.timers.set(ms, wake));
+  }
+}
