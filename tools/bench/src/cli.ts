@@ -1,5 +1,6 @@
 /** `npm run bench -- SUITE [options]`. */
 import { clusterSuite } from './cluster/cluster-suite.ts';
+import { collectionsSuite } from './collections/collections-suite.ts';
 import { commandSuite } from './command/command-suite.ts';
 import { UsageError } from './command-line.ts';
 import { elasticSuite } from './elastic/elastic-suite.ts';
@@ -18,6 +19,10 @@ const suites = new Map([
   ['join', { usage: joinSuite.usage, run: (argv: readonly string[]) => runSuite(joinSuite, argv) }],
   ['scrub', { usage: scrubSuite.usage, run: (argv: readonly string[]) => runSuite(scrubSuite, argv) }],
   ['overload', { usage: overloadSuite.usage, run: (argv: readonly string[]) => runSuite(overloadSuite, argv) }],
+  [
+    'collections',
+    { usage: collectionsSuite.usage, run: (argv: readonly string[]) => runSuite(collectionsSuite, argv) },
+  ],
   ['command', { usage: commandSuite.usage, run: (argv: readonly string[]) => runSuite(commandSuite, argv) }],
 ]);
 
