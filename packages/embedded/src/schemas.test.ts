@@ -74,6 +74,16 @@ describe('update', () => {
     for (const [change, stored] of changes) expect(await updated(list, [a, b], change)).toEqual(stored);
   });
 
+  it.each(['id', '_id'])('follows the field %s, and not a rank that comes before it', async (id) => {
+    const list = z.array(z.object({ rank: z.number(), [id]: z.number() }));
+    const [a, b] = [1, 2].map((rank) => ({ rank, [id]: 10 * rank, newer: rank }));
+    const swapRanks = (items: z.output<typeof list>) => items.map((each, index) => ({ ...each, rank: 2 - index }));
+    expect(await updated(list, [a, b], swapRanks)).toEqual([
+      { ...a, rank: 2 },
+      { ...b, rank: 1 },
+    ]);
+  });
+
   it('never converts a field of a changed item twice, if the list has changed too', async () => {
     const [a, b] = [5, 5].map((price, views) => ({ views, price }));
     const list = z.array(item);

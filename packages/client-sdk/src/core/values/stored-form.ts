@@ -27,7 +27,7 @@ export function storedFormOf(next: unknown, readings: readonly Reading[]): unkno
 
 /**
  * Finds the old item for each new one: first an equal item, then one with the same id, and then the one at its index if the list has kept
- * its length. The id is the first field that has a different value in each old item.
+ * its length. The id has a different value in each old item: it is the field `id` or `_id`, or else the first such field.
  */
 function storedItemsOf(next: readonly unknown[], readings: readonly Reading[]): unknown[] {
   const items = readings.flatMap(([stored, read]) =>
@@ -40,7 +40,8 @@ function storedItemsOf(next: readonly unknown[], readings: readonly Reading[]): 
     for (const old of unused) if (isEqual(partOf(old[1]), partOf(item)) && unused.delete(old)) return old;
     return undefined;
   };
-  const idOf = Object.keys(items[0]?.[1] ?? {})
+  const names = Object.keys(items[0]?.[1] ?? {});
+  const idOf = [...names.filter((name) => /^_?id$/.test(name)), ...names]
     .map((name) => (item: unknown) => (item as Fields | undefined)?.[name])
     .find((fieldOf) => new Set(items.map(([, read]) => fieldOf(read))).size === items.length);
   const found = next.map((item) => take(item)).map((equal, index) => equal ?? take(next[index], idOf));
