@@ -10,7 +10,7 @@ import { readFolderHolder } from '@kv/member-host/internal';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { EmbeddedCluster } from './embedded-cluster.ts';
 import type * as FolderHost from './folder-host.ts';
-import { folderStore } from './folder-store.ts';
+import { folderStore, prepareFolder } from './folder-store.ts';
 import { openKv } from './index.ts';
 
 let parent: string;
@@ -67,6 +67,14 @@ it('refuses a second process, and has every acknowledged write after kill -9', a
   await using kv = await openKv({ data });
   const keyspace = kv.keyspace('default');
   expect(await Promise.all(acknowledged.map((n) => keyspace.get(`key:${n}`)))).toEqual(acknowledged);
+});
+
+it('tells a process of Next.js how to avoid a folder that is in use', async () => {
+  const held = await folderStore(prepareFolder(data));
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv('NEXT_RUNTIME', 'nodejs');
+  await expect(openKv({ data })).rejects.toMatchObject(refusal('DATA_IN_USE', 'call openKv at the first request'));
+  await held.close();
 });
 
 it('lets a program end that does not close it', { tags: 'thorough' }, async () => {

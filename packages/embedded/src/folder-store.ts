@@ -29,6 +29,11 @@ const codes: Readonly<Record<string, EmbeddedErrorCode>> = {
   STORAGE_MISSING: 'DATA_DAMAGED',
 };
 
+const remedyForSharing = 'To share the data, call kv.serve() there or run kv start, and use connect';
+const remedyForNext =
+  'Next.js loads modules in several processes: call openKv at the first request, and not at the top of a module. ' +
+  `For next build, set experimental: { cpus: 1 }. ${remedyForSharing}`;
+
 /** Makes the folder, and returns its path without links. @throws EmbeddedError */
 export function prepareFolder(data: string): string {
   const folder = resolve(data);
@@ -91,8 +96,9 @@ function explain(cause: unknown, folder: string): EmbeddedError {
   if (cause instanceof EmbeddedError) return cause;
   const { code = '', message } = cause as NodeJS.ErrnoException;
   if (code === 'LOCKED') {
-    const advice =
-      'only one process can open a folder. To share the data, call kv.serve() there or run kv start, and use connect';
+    // Next.js sets this variable in all its processes.
+    const remedy = process.env['NEXT_RUNTIME'] ? remedyForNext : remedyForSharing;
+    const advice = `only one process can open a folder. ${remedy}`;
     return new EmbeddedError('DATA_IN_USE', `${folder} is in use (${message}): ${advice}`, { cause });
   }
   const text = message.includes(folder) ? message : `cannot open ${folder}: ${message}`;
