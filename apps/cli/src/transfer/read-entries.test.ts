@@ -297,6 +297,13 @@ it('refuses a first line that does not end', async () => {
   expect(await read('a,'.repeat(6e5))).toEqual(['line 1: the first line is longer than 1 MiB']);
 });
 
+it('refuses a header with more columns than a value can hold', async () => {
+  const wide = `id,a${','.repeat(2e5)}b`;
+  const refusal = 'the header has 200002 columns, and a value has at most 1 MiB';
+  expect(await read(`${wide}\n1,x`)).toEqual([`line 1: ${refusal}`]);
+  expect(await read(`id,a\n${wide}\n1,x`)).toEqual([`line 2: ${refusal}`]);
+});
+
 describe('lines of kv export', () => {
   const text = (arbitrary: fc.Arbitrary<string>) => arbitrary.map((made) => new Uint8Array(Buffer.from(made)));
   const space = fc.constantFrom('', ' ', '\n', '\r', '\t', '\uFEFF');

@@ -18,6 +18,9 @@ export interface Header {
 /** The header is sought in this many lines. */
 export const maxTitleLines = 100;
 
+/** With more columns, no row would fit into a value of 1 MiB. */
+const maxColumns = 2 ** 17;
+
 const delimiters = [',', ';', '\t', '|'];
 const withoutHeader = 'If the file has no header, name its columns, as in --columns id,name';
 
@@ -75,10 +78,12 @@ export function columnOf(field: string, names: readonly string[]): number {
 
 /**
  * Returns the names of the columns, up to the last one that the header names.
- * @throws BadLine if two columns have the same name, because an object could keep only one of them
+ * @throws BadLine if two columns have the same name, because an object could keep only one of them, or if there are too many
  */
 export function columnNames(cells: readonly string[], line: number, notes: Notes): string[] {
-  const named = cells.slice(0, widthOf({ cells }));
+  const width = widthOf({ cells });
+  if (width > maxColumns) throw new BadLine({ line }, `the header has ${width} columns, and a value has at most 1 MiB`);
+  const named = cells.slice(0, width);
   if (named.includes('')) notes.add('unnamed-column', line);
   const names = new Set<string>();
   for (const [index, cell] of named.entries()) {
