@@ -15,8 +15,6 @@ export interface Audit {
 
 export class Ledger implements PendingOperations {
   underWay = 0;
-  /** The requests whose transaction has returned. */
-  readonly placed: Set<string> = new Set();
   /** The requests whose job has ended without an error. */
   readonly mailed: Set<string> = new Set();
   readonly violations: Violation[] = [];
@@ -26,6 +24,8 @@ export class Ledger implements PendingOperations {
     begunDuringFaults: 0,
     succeededDuringFaults: 0,
   };
+  /** The requests whose transaction has returned, with the ids of their orders. */
+  readonly #placed = new Map<string, string>();
   readonly #waiting: (() => void)[] = [];
 
   atNextBegin(work: () => void): void {
@@ -55,15 +55,27 @@ export class Ledger implements PendingOperations {
     if (stock < 0) this.note({ check: 'stock', message: `the stock is ${stock}` });
   }
 
+  sawOrder(request: string, id: string): void {
+    const first = this.#placed.get(request) ?? id;
+    this.#placed.set(request, first);
+    if (first !== id) this.note({ check: 'orders-once', message: `${request} has the orders ${first} and ${id}` });
+  }
+
+  /** @param users as of one moment */
+  sawUsers(users: readonly (User | undefined)[]): void {
+    for (const email of repeated(users.flatMap((user) => user?.email ?? []))) {
+      this.note({ check: 'unique-values', message: `two users have the address ${email}` });
+    }
+  }
+
   check({ problems, users, orders, stock }: Audit): void {
     for (const { type, collection, id, index } of problems) {
       this.note({ check: 'indexes-match', message: `${type}: record ${id} of ${collection}, index ${index}` });
     }
-    for (const email of repeated(users.map((user) => user.email))) {
-      this.note({ check: 'unique-values', message: `two users have the address ${email}` });
-    }
+    this.sawUsers(users);
     const requests = orders.map(({ request }) => request);
-    for (const request of [...repeated(requests), ...[...this.placed].filter((each) => !requests.includes(each))]) {
+    const lost = [...this.#placed.keys()].filter((each) => !requests.includes(each));
+    for (const request of [...repeated(requests), ...lost]) {
       this.note({ check: 'orders-once', message: `${request} has no order, or several` });
     }
     this.sawStock(stock);

@@ -92,13 +92,16 @@ export class Program {
   }
 
   async #operate(db: Shop): Promise<unknown> {
-    const { unsettled } = this.#dependencies;
+    const { ledger, unsettled } = this.#dependencies;
     const random = this.#random;
     const [id, email] = [random.pick(ids), random.pick(emails)];
     switch (random.pick(['order', 'order', 'order', 'repeat', 'move', 'put', 'put', 'patch', 'delete'] as const)) {
       case 'order': {
         const request = `${this.#machine.name}/${(this.#requests += 1)}`;
-        return this.#order(db, { request, customer: id, quantity: random.pick([1, 1, 2, 3, -4]) });
+        const order = { request, customer: id, quantity: random.pick([1, 1, 2, -4]) };
+        await this.#order(db, order);
+        // A client may have missed the answer.
+        return random.chance(0.7) && this.#order(db, order);
       }
       case 'repeat':
         return unsettled.size > 0 && this.#order(db, random.pick([...unsettled.values()]));
@@ -107,7 +110,8 @@ export class Program {
         return items.length > 0 && db.orders.patch(random.pick(items).id, { customer: id });
       }
       case 'put':
-        return db.users.put(id, { email });
+        await db.users.put(id, { email });
+        return ledger.sawUsers(await db.transaction((tx) => Promise.all(ids.map((each) => tx.users.get(each)))));
       case 'patch':
         return db.users.patch(id, { email });
       case 'delete':
@@ -119,18 +123,17 @@ export class Program {
     const { ledger, unsettled } = this.#dependencies;
     const { request, customer, quantity } = order;
     unsettled.set(request, order);
-    await db.transaction(
+    const id = await db.transaction(
       async (tx) => {
         await tx.users.get(customer);
         tx.stock.add('tea', -quantity, { min: 0 });
-        tx.orders.insert(order);
         tx.mail.enqueue(request);
+        return tx.orders.insert(order);
       },
       { idempotencyKey: request },
     );
-    ledger.placed.add(request);
-    // A client may have missed the answer.
-    if (this.#random.chance(0.7)) unsettled.delete(request);
+    ledger.sawOrder(request, id);
+    unsettled.delete(request);
     ledger.sawStock(await db.stock.get('tea'));
   }
 
