@@ -88,7 +88,7 @@ describe('the shop', () => {
     expect(await shop.stop()).toEqual([0, null]);
   });
 
-  it('sells 35 items to 40 buyers on a cluster, although each sends its form twice', async () => {
+  it('sells 35 items to 40 buyers on a cluster, although each sends its form twice', { tags: 'thorough' }, async () => {
     const { url, stop } = await startShop({ KV_URL: `${process.env['KV_URL']}?timeout=60s` });
     const post = (path: string, form: Record<string, string>) =>
       fetch(url + path, {

@@ -76,6 +76,7 @@ function callsWithin(attempt: Attempt, name: string): CountersInTransaction {
         if (earlier !== undefined && earlier.type !== 'add') return write(key, sumOf(id, await get(id), addition));
         const all = earlier === undefined ? addition : joined(earlier, addition);
         attempt.add(key, all, (value) => void sumOf(id, value, all));
+        attempt.counters.add(key);
       }),
     set: (id, value) =>
       void attempt.step(async () => {

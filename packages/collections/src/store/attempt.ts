@@ -37,6 +37,8 @@ const maxKeys = 128;
 export class Attempt {
   /** Chooses the guard, and the shard of new jobs. */
   readonly lane: number;
+  /** The keys of the counters that it adds to. The commit waits for its turn at each. */
+  readonly counters: Set<string> = new Set();
   readonly #store: Store;
   readonly #reads = new Map<string, Promise<Found | undefined>>();
   /** The versions that the function has seen. Undefined stands for a key without a value. */
@@ -132,7 +134,7 @@ export class Attempt {
       else if (write.type === 'delete') change.delete(key);
       else change.increment(key, write.by, { min: write.min, max: write.max, ttlMs: 0 });
     }
-    return await this.#send(change, this.#rules);
+    return await this.#store.counterLines.run([...this.counters], () => this.#send(change, this.#rules));
   }
 
   /** Returns undefined if all that the function has read was true at one moment, or else a key that has changed. */

@@ -142,6 +142,26 @@ describe('counters', () => {
     await expect(db.stock.add('tea', -1, { min: 0 })).rejects.toMatchObject({ code: 'OUT_OF_BOUNDS', id: 'tea' });
   });
 
+  it('get few commits of a program at once, unless the cluster fails, and delay no other counter', async () => {
+    const sent: { resolve: () => void; reject: (error: Error) => void }[] = [];
+    let isHeld = false;
+    const holding = hooked(store.kv, (method, run) => {
+      if (method !== 'commit' || !isHeld) return run();
+      return new Promise<void>((resolve, reject) => sent.push({ resolve, reject })).then(run);
+    });
+    const db = await store.open(declaration, {}, holding);
+    const add = (id: string) => outcomeOf(db.transaction((tx) => tx.stock.add(id, 1)));
+    isHeld = true;
+    const outcomes = Promise.all([times(9, () => add('tea')), add('ink')]);
+    await expect.poll(() => sent.length).toBe(3 + 1);
+    sent[0]!.resolve();
+    await expect.poll(() => sent.length, { timeout: 60_000 }).toBe(4 + 1);
+    for (const { reject } of sent.filter((_, at) => at !== 3)) reject(new KvError('UNREACHABLE', 'cut off'));
+    await expect.poll(() => sent.length).toBe(9 + 1);
+    for (const { resolve } of sent) resolve();
+    expect((await outcomes).flat().filter((outcome) => outcome === 'ok')).toHaveLength(7);
+  });
+
   it('hold each addition of a transaction to its own bounds', async () => {
     const db = await store.open(declaration);
     await db.stock.set('tea', 3);

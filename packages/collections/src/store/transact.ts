@@ -20,11 +20,11 @@ export async function transact<Result>(
   timeoutMs: number = store.timeoutMs,
 ): Promise<Result> {
   const { ports, turns } = store;
-  const deadline = ports.clock.monotonicMs() + timeoutMs;
-  const leftMs = (): number => deadline - ports.clock.monotonicMs();
   const first = await attemptOnce(store, work);
   if ('result' in first) return first.result;
 
+  const deadline = ports.clock.monotonicMs() + timeoutMs;
+  const leftMs = (): number => deadline - ports.clock.monotonicMs();
   let key = first.conflict;
   const retry = async (before: Promise<unknown> | undefined): Promise<Result> => {
     if (before !== undefined) await waitFor(ports, before, leftMs());
