@@ -161,6 +161,22 @@ describe('a higher version', () => {
     expect(await all(db.users.byCity.list('Rome'))).toHaveLength(1);
   });
 
+  it('takes no entry from before the migration for a duplicate', async () => {
+    const Seat = z.object({ number: z.number() });
+    const unique = { number: 'number' } as const;
+    const old = await store.open({ seats: collection(Seat, { unique }) });
+    for (const number of [0, 1, 2, 3]) await old.seats.put(`s${number}`, { number });
+    const lock = await store.raw.lock('~fill-lock/seats');
+    // s0 and s2 swap their numbers, s1 keeps its own, and s3 leaves 3 free.
+    const mirrored = (stored: unknown) => ({ number: 2 - Seat.parse(stored).number });
+    const db = await store.open({ seats: collection(Seat, { unique, version: 2, migrate: mirrored }) });
+    await db.seats.put('new', { number: 3 });
+    expect(await outcomeOf(db.seats.put('twin', { number: 1 }))).toBe('DUPLICATE');
+    await lock.release();
+    expect(await db.verify()).toEqual([]);
+    expect((await all(db.seats.number.list([]))).map(({ id }) => id)).toEqual(['s3', 's2', 's1', 's0', 'new']);
+  });
+
   it('removes the indexes that it does not declare, and an old program does not bring them back', async () => {
     await (await store.open(byName)).users.put('a', { name: 'Ada' });
     const db = await store.open({ users: collection(User, { version: 2 }) });

@@ -3,6 +3,7 @@ import { CollectionError, quote } from '../base/errors.ts';
 import { entryValueOf, holderIn, keyOf } from '../format/keys.ts';
 import type { Fields } from '../format/values.ts';
 import type { Attempt, Expiry, Found } from '../store/attempt.ts';
+import type { CatalogIndex } from '../store/catalog.ts';
 import type { Item } from './declaration.ts';
 import type { Encoded, IndexEntry, StoredRecord, Table } from './table.ts';
 
@@ -74,13 +75,17 @@ export class RecordWriter {
 
   async #write(before: Found | undefined, { version, fields, record }: Encoded, expiry: Expiry): Promise<void> {
     const [table, attempt, { id }] = [this.#table, this.#attempt, record];
-    const wanted = table.entriesOf(table.in(attempt.catalog()), record);
+    const collection = table.in(attempt.catalog());
+    const wanted = table.entriesOf(collection, record);
     const [old, entries] = [entriesIn(before), wanted.map(({ key }) => key)];
     const keepsDeadline = before?.expiry.expiresAt === expiry.expiresAt && before?.expiry.ttlMs === expiry.ttlMs;
     for (const key of old) if (!entries.includes(key)) await this.#removeEntry(key, id, before);
     for (const entry of wanted) {
       const isOld = old.includes(entry.key);
       if (isOld && keepsDeadline) continue;
+      const stored = collection.indexes[entry.index];
+      const isMigrating = stored?.ready === false && stored.since < collection.version;
+      if (entry.isUnique && isMigrating) await this.#freeIfOutdated(entry, stored, id);
       if (entry.isUnique && !(isOld && (await this.#owns(entry.key, id, before)))) await this.#claim(entry, id);
       attempt.set(entry.key, entryValueOf(id), expiry);
     }
@@ -97,6 +102,21 @@ export class RecordWriter {
    */
   async #owns(key: string, id: string, record: Found | undefined): Promise<boolean> {
     return record?.expiry.expiresAt === undefined || holderIn((await this.#attempt.read(key))?.value) === id;
+  }
+
+  /**
+   * Until an index is filled again, a record may hold the entry of the value that it had before its migration. That is no
+   * duplicate, so the record loses the entry. The filler gives it the right one.
+   */
+  async #freeIfOutdated({ key, index }: IndexEntry, stored: CatalogIndex, id: string): Promise<void> {
+    const [table, attempt] = [this.#table, this.#attempt];
+    const holder = holderIn((await attempt.read(key))?.value);
+    if (holder === undefined || holder === id) return;
+    const found = await this.#read(holder);
+    if (found === undefined || table.entryKey(index, stored, await table.decode(holder, found.value)) === key) return;
+    const entries = entriesIn(found).filter((each) => each !== key);
+    attempt.set(keyOf(table.name, holder), { ...(found.value as StoredRecord), entries }, found.expiry);
+    attempt.delete(key);
   }
 
   #claim({ key, index }: IndexEntry, id: string): Promise<void> {
