@@ -51,8 +51,14 @@ export function isKvError(error: unknown, code?: KvErrorCode): error is KvError 
   return error instanceof Error && error.name === 'KvError' && 'code' in error && (code ?? error.code) === error.code;
 }
 
+/** Never throws, whatever a handler has thrown. Otherwise a worker could not store that the job has failed. */
 export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  try {
+    const { message } = Object(error) as { message?: unknown };
+    return typeof message === 'string' ? message : String(error);
+  } catch {
+    return 'a value that has no text';
+  }
 }
 
 /** Formats an id or a name for a message. */

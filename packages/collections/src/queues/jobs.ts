@@ -150,7 +150,7 @@ export class Jobs<Job> {
     );
   }
 
-  /** @throws CollectionError NOT_FOUND */
+  /** @throws CollectionError NOT_FOUND, DUPLICATE */
   retry(id: string): Promise<void> {
     const { name: collection } = this;
     return transact(this.#store, async (attempt) => {
@@ -159,7 +159,9 @@ export class Jobs<Job> {
         throw new CollectionError('NOT_FOUND', `${collection} has no dead letter ${quote(id)}`, { collection, id });
       }
       attempt.delete(this.#letterKey(id));
-      await this.#add(attempt, letter, 0);
+      if (await this.#add(attempt, letter, 0)) return;
+      const message = `${collection} has another job ${quote(id)}: retry the dead letter later, or discard it`;
+      throw new CollectionError('DUPLICATE', message, { collection, id });
     });
   }
 
@@ -167,16 +169,18 @@ export class Jobs<Job> {
     await this.#store.keyspace.delete(this.#letterKey(id));
   }
 
+  /** Returns false if another job has this id. */
   async #add(
     attempt: Attempt,
     { id, named, job }: Pick<StoredJob, 'id' | 'named' | 'job'>,
     delayMs: number,
-  ): Promise<void> {
+  ): Promise<boolean> {
     if (named) {
-      if ((await attempt.read(keyOf(this.name, id))) !== undefined) return;
+      if ((await attempt.read(keyOf(this.name, id))) !== undefined) return false;
       attempt.set(keyOf(this.name, id), true);
     }
     await this.#place(attempt, { id, job, named, attempts: 0, failures: 0, leasedUntil: 0 }, delayMs);
+    return true;
   }
 
   #place(attempt: Attempt, stored: StoredJob, delayMs: number): Promise<void> {

@@ -96,6 +96,31 @@ describe('a job', () => {
     expect(await outcomeOf(db.mail.retry('a'))).toBe('NOT_FOUND');
   });
 
+  it.each([
+    ['an error without a message', Object.assign(new Error(), { message: undefined }), 'Error'],
+    ['a plain object', { message: 'no such address' }, 'no such address'],
+    ['an object without a prototype', Object.create(null) as unknown, 'a value that has no text'],
+  ])('that throws %s blocks no other', async (_, thrown, error) => {
+    const db = await store.open({ mail: queue(z.string(), { backoffMs: [] }) });
+    await db.transaction((tx) => [tx.mail.enqueue('bad', { id: 'a' }), tx.mail.enqueue('good', { id: 'b' })]);
+    db.mail.work((job) => {
+      if (job === 'bad') throw thrown;
+    });
+    await whenEmpty();
+    expect((await db.mail.deadLetters()).items).toMatchObject([{ id: 'a', error }]);
+  });
+
+  it('stays a dead letter while another job has its id', async () => {
+    const db = await store.open({ mail: queue(z.string(), { backoffMs: [] }) });
+    await db.mail.enqueue('first', { id: 'a' });
+    const worker = db.mail.work(() => Promise.reject(new Error('no')));
+    await whenEmpty();
+    await worker.stop();
+    await db.mail.enqueue('second', { id: 'a' });
+    expect(await outcomeOf(db.mail.retry('a'))).toBe('DUPLICATE');
+    expect((await db.mail.deadLetters()).items).toMatchObject([{ job: 'first' }]);
+  });
+
   it('of the largest size can become a dead letter', async () => {
     const db = await store.open({ mail: queue(z.string(), { backoffMs: [0] }) });
     const job = 'x'.repeat(1_000_000 - 2);

@@ -28,7 +28,7 @@ export interface Queue<Job, Input = Job> {
   work(handler: Handler<Job>, options?: WorkOptions): QueueWorker;
   /** Returns a page of the jobs that have failed too often, in the order of their ids. */
   deadLetters(options?: PageOptions): Promise<Page<DeadLetter>>;
-  /** Enqueues a dead letter again. @throws CollectionError NOT_FOUND */
+  /** Enqueues a dead letter again. @throws CollectionError NOT_FOUND, and DUPLICATE while another job has its id */
   retry(id: string): Promise<void>;
   /** Removes a dead letter, if there is one. */
   discard(id: string): Promise<void>;
