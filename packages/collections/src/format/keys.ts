@@ -1,7 +1,7 @@
 /** The keys of a database. See docs/formats/collections.md. */
 import type { ScanBounds } from '@kv/client-sdk';
 import { checkId, checkOptions, fitsInto } from '../base/checks.ts';
-import { CollectionError } from '../base/errors.ts';
+import { CollectionError, quote } from '../base/errors.ts';
 import { afterAll, encodeValue, escapeText, unescapeText } from './tuples.ts';
 
 const maxKeyBytes = 4096;
@@ -118,6 +118,14 @@ export function jobKey(queue: string, shard: number, dueAt: number, id = ''): st
 
 export function dueAtIn(key: string): number {
   return parseInt(key.slice(key.indexOf('}') + 1), 10);
+}
+
+/** Names a key in the user's terms. Messages go into logs, so it leaves out indexed values and idempotency keys. */
+export function subjectOf(key: string): string {
+  if (key.startsWith('~')) return key.startsWith('~result/') ? 'the result of this idempotency key' : 'the declaration';
+  const [name = '', part, since] = key.slice(0, key.indexOf('/')).split('.');
+  if (part === undefined) return `${quote(idIn(key))} of ${name}`;
+  return since === undefined ? `the queue ${name}` : `an entry in index ${part} of ${name}`;
 }
 
 /** @throws CollectionError TOO_LARGE */

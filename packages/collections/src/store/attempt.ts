@@ -199,5 +199,6 @@ function versionOf(entry: Entry<unknown>): string | undefined {
 function checkKeyCount(count: number): void {
   if (count <= maxKeys) return;
   const limit = `a transaction reads and writes at most ${maxKeys - 1} records, index entries, counters and jobs`;
-  throw new CollectionError('TOO_LARGE', `${limit}: split it into smaller ones`);
+  const others = "a job's id and an idempotency key count too, and each queue up to twice";
+  throw new CollectionError('TOO_LARGE', `${limit} (${others}): split it into smaller ones`);
 }

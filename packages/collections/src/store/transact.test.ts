@@ -79,8 +79,24 @@ describe('a transaction', () => {
     const put = (count: number) =>
       db.transaction((tx) => Array.from({ length: count }, () => tx.accounts.insert({ cents: 0 })));
     await put(127);
-    await expect(put(128)).rejects.toThrow('at most 127 records, index entries, counters and jobs');
+    await expect(put(128)).rejects.toThrow(/at most 127 records, index entries, counters and jobs.*a job's id/);
     expect(await outcomeOf(db.transaction((tx) => times(200, (n) => tx.stock.get(`c${n}`))))).toBe('TOO_LARGE');
+  });
+
+  it.each([
+    ['accounts/a!20b', '"a b" of accounts'],
+    ['accounts.owner.1/{ssecret }', 'an entry in index owner of accounts'],
+    ['mail.floor/3', 'the queue mail'],
+    ['~result/secret', 'the result of this idempotency key'],
+    ['~guard/3', 'the declaration'],
+  ])('names what is contended at %s, without an indexed value', async (key, subject) => {
+    await store.open(declaration);
+    const conflict = new KvError('CONFLICT', '', { keys: [key] });
+    const losing = hooked(store.kv, (method, run) => (method === 'commit' ? Promise.reject(conflict) : run()));
+    const db = await store.open(declaration, { timeoutMs: 1 }, losing);
+    await expect(db.accounts.insert({ cents: 0 })).rejects.toThrow(
+      `other transactions kept changing ${subject} for 1 ms`,
+    );
   });
 
   it('runs again if a conflict names a key that has not failed', async () => {

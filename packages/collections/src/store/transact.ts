@@ -1,6 +1,7 @@
 /** Runs a transaction's function until its attempt commits. */
-import { CollectionError, quote } from '../base/errors.ts';
+import { CollectionError } from '../base/errors.ts';
 import { waitFor } from '../base/ports.ts';
+import { subjectOf } from '../format/keys.ts';
 import { Attempt } from './attempt.ts';
 import type { Store } from './store.ts';
 
@@ -34,7 +35,7 @@ export async function transact<Result>(
       key = outcome.conflict;
       await new Promise<void>((resume) => void ports.timers.set(ports.random.next() * pauseMs, resume));
     }
-    throw new CollectionError('CONTENDED', `other transactions kept changing ${quote(key)} for ${timeoutMs} ms`);
+    throw new CollectionError('CONTENDED', `other transactions kept changing ${subjectOf(key)} for ${timeoutMs} ms`);
   };
   const retrying = retry(turns.get(first.conflict));
   const turn = Promise.allSettled([retrying]);
