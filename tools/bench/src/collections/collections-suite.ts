@@ -93,7 +93,7 @@ async function measure(args: Arguments, progress: Progress, signal: AbortSignal)
   };
 
   const [inserted, byHand] = await onOurs('collection-insert', inserts);
-  const hasMongodb = inserted !== undefined && findInstalled([], ['mongodb']).engines.includes('mongodb');
+  const hasMongodb = inserted !== undefined && findInstalled(['mongodb'], []).engines.includes('mongodb');
   if (inserted !== undefined && !hasMongodb) progress.print(['MongoDB is left out: there is no mongod on PATH']);
   const [mongodb] = hasMongodb
     ? await withServers('mongodb', { data, signal }, ({ addresses, pids }) =>
