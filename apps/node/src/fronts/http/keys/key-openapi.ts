@@ -227,8 +227,18 @@ export const describeIncrement: DescribeRouteOptions = {
       schema: { type: 'number', default: 1 },
       description: 'The number to add. It may be negative.',
     },
-    { name: 'min', in: 'query', schema: { type: 'number' }, description: 'The lowest sum that is allowed.' },
-    { name: 'max', in: 'query', schema: { type: 'number' }, description: 'The highest sum that is allowed.' },
+    {
+      name: 'min',
+      in: 'query',
+      schema: { type: 'number' },
+      description: 'The lowest sum that is allowed, within ±(2^53 - 1).',
+    },
+    {
+      name: 'max',
+      in: 'query',
+      schema: { type: 'number' },
+      description: 'The highest sum that is allowed, within ±(2^53 - 1).',
+    },
     {
       ...ttlParameter,
       description:

@@ -68,8 +68,8 @@ export function readIncrementRequest(incoming: IncomingMessage): IncrementReques
     key: keyIn(key, parameters),
     timeoutMs: timeoutOf(parameters),
     by: numberOf(parameters, 'by') ?? 1,
-    min: numberOf(parameters, 'min'),
-    max: numberOf(parameters, 'max'),
+    min: boundOf(parameters, 'min'),
+    max: boundOf(parameters, 'max'),
     ttlMs: ttlOf(parameters),
     traceparent: traceparentOf(incoming),
   };
@@ -80,6 +80,13 @@ function numberOf(parameters: ReadonlyMap<string, string>, name: string): number
   if (text === undefined) return undefined;
   if (/^-?\d+(\.\d+)?$/.test(text) && Number.isFinite(Number(text))) return Number(text);
   throw new Problem('INVALID_PARAMETER', `${name} is a number such as 1 or -2.5, got ${quote(text)}`);
+}
+
+/** A larger bound would be rounded in silence. */
+function boundOf(parameters: ReadonlyMap<string, string>, name: string): number | undefined {
+  const bound = numberOf(parameters, name);
+  if (bound === undefined || Math.abs(bound) <= Number.MAX_SAFE_INTEGER) return bound;
+  throw new Problem('INVALID_PARAMETER', `${name} must be within ±${Number.MAX_SAFE_INTEGER}`);
 }
 
 function keyIn(segment: string, parameters: ReadonlyMap<string, string>): Uint8Array {

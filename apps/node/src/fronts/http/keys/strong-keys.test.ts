@@ -72,7 +72,9 @@ describe('a number in a strong keyspace over HTTP', () => {
     for (const query of ['by=-3&min=0', 'max=2']) {
       expect(problemOf(await stock(query))).toMatchObject({ status: 412, code: 'CONDITION_FAILED' });
     }
-    expect(problemOf(await stock('min=none'))['code']).toBe('INVALID_PARAMETER');
+    for (const query of ['min=none', 'min=-9007199254740993', `max=${'9'.repeat(40)}`]) {
+      expect(problemOf(await stock(query))['code']).toBe('INVALID_PARAMETER');
+    }
     expect(String((await stock('by=-2&min=0')).body)).toBe('0');
   });
 
