@@ -1,4 +1,4 @@
-/** The routes of the shop. It has no passwords: whoever knows the address of a page may use it. */
+/** The routes of the shop. It has no passwords: every visitor can open every page. */
 import { KvError } from '@kv/client-sdk';
 import { CollectionError } from '@kv/collections';
 import { Hono } from 'hono';

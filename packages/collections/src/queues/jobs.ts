@@ -1,6 +1,6 @@
 /**
  * The stored jobs of one queue, and their changes. The key of a job sorts by the time when it is due. A lease changes
- * only its value. Whoever creates a key also writes the signal of its shard, which idle workers watch: see floors.ts.
+ * only its value. A change that creates a key also writes the signal of its shard, which idle workers watch: see floors.ts.
  */
 import type { StandardSchema } from '@kv/client-sdk';
 import { fitsInto } from '../base/checks.ts';

@@ -101,7 +101,7 @@ export class Worker<Job> implements QueueWorker {
     }
   }
 
-  /** @param delayMs until the next attempt; undefined if there is none */
+  /** @param delayMs the pause before the next attempt; undefined after the last attempt */
   #failed(leased: Placed, cause: unknown, delayMs: number | undefined): () => Promise<unknown> {
     const jobs = this.#jobs;
     const { id, failures } = leased.stored;

@@ -42,7 +42,7 @@ export class IndexReader {
     return (await this.#recordsOf(index, [{ key, value }]))[0];
   }
 
-  /** The entry becomes a check, also if there is none. */
+  /** The commit checks the index entry, or that the entry is still absent. */
   async getWithin(attempt: Attempt, equal: unknown): Promise<Item | undefined> {
     const [index, key] = await this.#uniqueKey(equal);
     this.#table.in(attempt.catalog());

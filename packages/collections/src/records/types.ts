@@ -63,7 +63,7 @@ type PrefixOf<All extends Values> = All extends readonly [...infer Before, unkno
   ? Readonly<All> | PrefixOf<Before>
   : readonly [];
 
-/** What a query gives: the first value, or a list of the first values. */
+/** The values that a query must match: the first value of the index, or a list of its first values. */
 type Equal<All extends Values> = NonNullable<All[0]> | PrefixOf<All>;
 type NextValue<All extends Values, Given> = NonNullable<All[Given extends Values ? Given['length'] : 1]>;
 
@@ -106,7 +106,7 @@ export interface RecordCalls<Item, Input> {
   page(options?: PageOptions): Promise<Page<Item>>;
   /** Iterates over the records of all pages. */
   list(options?: Pick<PageOptions, 'order'>): AsyncGenerator<Item, void>;
-  /** Iterates over the states of a record: the present one, and then newer ones. Undefined means that there is none. */
+  /** Iterates over the states of a record: the present one, and then newer ones. Yields undefined for an absent record. */
   watch(id: string, options?: { readonly signal?: AbortSignal | undefined }): AsyncGenerator<Item | undefined, void>;
 }
 

@@ -3,7 +3,7 @@ import type { Attempt } from './attempt.ts';
 import type { CatalogPart } from './catalog.ts';
 import type { Store } from './store.ts';
 
-/** What `collection`, `counters` and `queue` return. Only `openDatabase` uses its members. */
+/** The declaration of one collection, set of counters or queue. Only `openDatabase` uses its members. */
 export interface Part<Calls = unknown, TransactionCalls = unknown> {
   /** Returns what the catalog must say of this part. */
   declare(name: string, stored: CatalogPart | undefined): CatalogPart;

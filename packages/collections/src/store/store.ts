@@ -1,4 +1,4 @@
-/** What all parts of an open database share. */
+/** The keyspace, catalog and settings that all parts of an open database share. */
 import type { Keyspace } from '@kv/client-sdk';
 import { isKvError } from '../base/errors.ts';
 import { type Ports, randomBelow, sleep } from '../base/ports.ts';

@@ -8,7 +8,7 @@ export interface Fixture {
   readonly kv: EmbeddedKv;
   /** The keyspace of this test's database. */
   readonly raw: Keyspace;
-  /** What the databases of this test have reported. */
+  /** The errors that the databases of this test have reported. */
   readonly errors: unknown[];
   /** Each call stands for another program on the same database. */
   open<Parts extends Declaration>(parts: Parts, options?: DatabaseOptions, client?: KvClient): Promise<Database<Parts>>;

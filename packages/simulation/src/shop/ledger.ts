@@ -1,4 +1,4 @@
-/** What the programs of the shop have done and were told, and the checks of the database against it. */
+/** Records the calls of the shop's programs with their outcomes, and checks the database against them. */
 import type { Problem } from '@kv/collections';
 import type { Violation } from '../history/history.ts';
 import type { PendingOperations } from '../scenario/nemesis.ts';
