@@ -120,7 +120,7 @@ export class AtomicModel implements Registers {
     const change: { parts: AtomicPart[]; version?: Version; isRefused?: true } = { parts };
     this.#changes.set(formatVersion(operation), change);
     const coordinate = async (isOnlyTry: boolean): Promise<void> => {
-      const result = await changeAtomically(this, operation, parts);
+      const result = await changeAtomically(this, operation, parts, this.#pick([true, false]));
       if (result.outcome === 'applied' && !sameVersion(result.version, change.version))
         this.#violated('a false success');
       if (result.outcome !== 'conflict' && !(result.outcome === 'unavailable' && isOnlyTry)) return;

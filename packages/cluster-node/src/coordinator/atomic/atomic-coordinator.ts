@@ -42,11 +42,15 @@ import { type AtomicChangeResult, changeAtomically, readAtomically, settle } fro
 import { readPass } from './read-pass.ts';
 import { IntentRequirement, type RequirementParts } from './require-intents.ts';
 import { type Run, RunningAttempts } from './running-attempts.ts';
+import { SlowStart } from './slow-start.ts';
 
 interface AtomicParts extends RegisterParts, RequirementParts, Uses<'durations' | 'self' | 'timers' | 'traffic'> {
   readonly membership: Membership;
   readonly peers: PeerRequests;
 }
+
+/** A change of more keys may take so long that its client sends it to other members too. */
+const maxQuickKeys = 16;
 
 const readCounters = { read: 'readsFound', unavailable: 'readsUnavailable', 'timed-out': 'readsTimedOut' } as const;
 
@@ -56,6 +60,7 @@ export class AtomicCoordinator implements Intents, Settler {
   readonly #parts: AtomicParts;
   readonly #shared: SharedByRegisters;
   readonly #requirement: IntentRequirement;
+  readonly #slowStart: SlowStart;
 
   constructor(parts: AtomicParts) {
     const waiters = new IntentWaiters(parts, this);
@@ -63,6 +68,7 @@ export class AtomicCoordinator implements Intents, Settler {
     this.#parts = parts;
     this.#shared = { parts, plans: new PartitionPlans(parts), waiters };
     this.#requirement = new IntentRequirement(parts);
+    this.#slowStart = new SlowStart(parts.timers, parts.strong);
   }
 
   /**
@@ -167,8 +173,21 @@ export class AtomicCoordinator implements Intents, Settler {
   ): Promise<AtomicChangeResult> {
     if (parts.every(({ to }) => to === undefined)) return this.#check(registers, parts, operation);
     await this.#requirement.ensure();
+    return this.#slowStart.run(parts.length, (hasWaited) => {
+      const mayBeRepeated = operation !== undefined && (hasWaited || parts.length > maxQuickKeys);
+      return this.#write(registers, parts, operation, mayBeRepeated);
+    });
+  }
+
+  async #write(
+    registers: KeyspaceRegisters,
+    parts: readonly AtomicPart[],
+    operation: Version | undefined,
+    mayBeRepeated: boolean,
+  ): Promise<AtomicChangeResult> {
     for (;;) {
-      const result = await changeAtomically(registers, operation ?? (await registers.newAttempt()), parts);
+      const stamp = operation ?? (await registers.newAttempt());
+      const result = await changeAtomically(registers, stamp, parts, mayBeRepeated);
       if (result.outcome !== 'unavailable' || result.reason !== 'forgotten') return result;
       // An earlier try of the client may have been applied. A stamp of this member has no other tries, and is replaced.
       if (operation !== undefined) return { ...result, outcome: 'unknown' };

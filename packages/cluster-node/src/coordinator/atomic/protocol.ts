@@ -9,7 +9,7 @@
  * Anybody may `abort` an attempt at its primary key at any time, so safety never depends on a clock.
  */
 import { compareKeys } from '@kv/anti-entropy';
-import { compareStamps, type Receipt, sameVersion, type Stamp, type Version, zeroStamp } from '@kv/quorum';
+import { compareStamps, recall, type Receipt, sameVersion, type Stamp, type Version, zeroStamp } from '@kv/quorum';
 import {
   type AtomicOutcome,
   type AtomicPart,
@@ -46,14 +46,19 @@ export function primaryIndexOf(keys: readonly Uint8Array[]): number {
   return keys.reduce((lowest, key, index) => (compareKeys(key, keys[lowest] as Uint8Array) < 0 ? index : lowest), 0);
 }
 
-/** @param parts at least one, each with another key */
+/**
+ * @param parts at least one, each with another key
+ * @param mayBeRepeated true if other members probably run the same operation. It then takes one more round and one
+ *   read, so that only one of them does the work
+ */
 export async function changeAtomically(
   registers: Registers,
   operation: Version,
   parts: readonly AtomicPart[],
+  mayBeRepeated = false,
 ): Promise<AtomicChangeResult> {
   for (;;) {
-    const result = await attemptChange(registers, operation, parts);
+    const result = await attemptChange(registers, operation, parts, mayBeRepeated);
     if (result !== undefined) return result;
   }
 }
@@ -63,15 +68,28 @@ async function attemptChange(
   registers: Registers,
   operation: Version,
   parts: readonly AtomicPart[],
+  mayBeRepeated: boolean,
 ): Promise<AtomicChangeResult | undefined> {
   const attempt = await registers.newAttempt();
   const primary = parts[primaryIndexOf(parts.map(({ key }) => key))] as AtomicPart;
   const rest = parts.filter((part) => part !== primary);
-  const answers = await holdAll(registers, { attempt, operation, primary: primary.key }, rest);
+  const holder = { attempt, operation, primary: primary.key };
+  // All tries of an operation hold the same key first, so the others wait there, and not at every key.
+  const answers = await holdAll(registers, holder, mayBeRepeated ? rest.slice(0, 1) : rest);
+  if (answers.length < rest.length && answers.every(isDecisive)) {
+    const applied = await findApplied(registers, operation, primary.key);
+    if (applied !== undefined) {
+      registers.inBackground((later) => releaseAll(later, attempt, [(rest[0] as AtomicPart).key]));
+      return applied;
+    }
+    answers.push(...(await holdAll(registers, holder, rest.slice(1))));
+  }
   const refusing = rest.filter((_, index) => answers[index]?.outcome === 'conflict');
   const others = rest.filter((part) => !refusing.includes(part)).map(({ key }) => key);
   // A release of a key that was never held would only fill the memory of a busy register.
-  const touched = rest.filter((part, index) => !refusing.includes(part) && answers[index]?.outcome !== 'unavailable');
+  const touched = rest
+    .slice(0, answers.length)
+    .filter((part, index) => !refusing.includes(part) && answers[index]?.outcome !== 'unavailable');
   const drop = (at: Registers): Promise<boolean> =>
     releaseAll(
       at,
@@ -126,6 +144,23 @@ function holdAll(
   const hold = ({ key, condition, to }: AtomicPart): Promise<StepAnswer> =>
     registers.step({ type: 'atomic-step', key, attempt, action: { kind: 'hold', operation, condition, to, primary } });
   return Promise.all(parts.map(hold));
+}
+
+/** True if the attempt can go on to its primary key after this answer to a `hold`. */
+function isDecisive({ outcome }: StepAnswer): boolean {
+  return outcome === 'held' || outcome === 'conflict';
+}
+
+/** Returns the result of the operation if its primary key remembers that another try has applied it. */
+async function findApplied(
+  registers: Registers,
+  operation: Version,
+  primary: Uint8Array,
+): Promise<AtomicChangeResult | undefined> {
+  const { failure, value, receipt } = await registers.read(primary);
+  const known = failure === undefined && value !== undefined ? recall(value.memory, operation) : undefined;
+  if (known?.kind !== 'done' || known.result.outcome !== 'applied') return undefined;
+  return { outcome: 'applied', version: known.result.version, receipt };
 }
 
 function highestStamp(answers: readonly StepAnswer[]): Stamp {
