@@ -14,8 +14,10 @@ export interface CentresLoad {
 export interface CentresFound {
   /** Of writes at `local-quorum`, in milliseconds: with copies in one data centre only, and in both. */
   readonly medianMs: { readonly one: number; readonly both: number };
-  /** That went to the other data centre, for each write. */
+  /** The messages that went to the other data centre, for each write. */
   readonly messagesAcross: number;
+  /** The part of `messagesAcross` that went through a relay. */
+  readonly relayedAcross: number;
   /** While the data centres were cut off from each other. */
   readonly calls: Readonly<Record<Centre, number>>;
   /** Errors of all calls by their codes. */
@@ -42,9 +44,10 @@ export async function runCentres(load: CentresLoad): Promise<CentresFound> {
     return keepBusy(keyspace, { perSecond: load.perSecond, seconds, failed });
   };
 
-  const crossedBefore = cluster.crossedWrites;
+  const before = cluster.crossed;
   const [one, both] = await Promise.all(['one', 'both'].map((name) => work(berlin.keyspace(name), load.calmSeconds)));
-  const messagesAcross = (cluster.crossedWrites - crossedBefore) / (both?.length ?? 0);
+  const after = cluster.crossed;
+  const writes = both?.length ?? 0;
   cluster.cut();
   const [here, there] = await Promise.all(
     [berlin, paris].map((client) => work(client.keyspace('both'), load.cutSeconds)),
@@ -55,7 +58,8 @@ export async function runCentres(load: CentresLoad): Promise<CentresFound> {
   while (!(await areEqual(addresses)) && performance.now() - mendedAt < longestSeconds * 1000) await sleep(500);
   return {
     medianMs: { one: medianOf(one), both: medianOf(both) },
-    messagesAcross,
+    messagesAcross: (after.writes - before.writes) / writes,
+    relayedAcross: (after.relayed - before.relayed) / writes,
     calls: { berlin: 2 * (here?.length ?? 0), paris: 2 * (there?.length ?? 0) },
     failed,
     equalAfterSeconds: (performance.now() - mendedAt) / 1000,

@@ -12,21 +12,30 @@ const oneWayMs = 50;
 /** Messages that hold what a client wrote. */
 const writes: ReadonlySet<string> = new Set(['relayed-write', 'replica-write', 'hint-write']);
 
+/** Counts messages with a write that went from one data centre to the other. */
+interface Crossed {
+  writes: number;
+  /** Only those that their receiver passes on. The others go to owners that were late. */
+  relayed: number;
+}
+
 export class TwoCentres implements AsyncDisposable {
   readonly #cluster: LocalCluster;
   readonly #network: FaultyNetwork;
-  readonly #crossed: { writes: number };
+  readonly #crossed: Crossed;
 
-  private constructor(cluster: LocalCluster, network: FaultyNetwork, crossed: { writes: number }) {
+  private constructor(cluster: LocalCluster, network: FaultyNetwork, crossed: Crossed) {
     this.#cluster = cluster;
     this.#network = network;
     this.#crossed = crossed;
   }
 
   static async start(data: string): Promise<TwoCentres> {
-    const crossed = { writes: 0 };
+    const crossed = { writes: 0, relayed: 0 };
     const network = new FaultyNetwork((from, to, { type }) => {
-      if (writes.has(type) && isInBerlin(from) !== isInBerlin(to)) crossed.writes += 1;
+      if (!writes.has(type) || isInBerlin(from) === isInBerlin(to)) return;
+      crossed.writes += 1;
+      if (type === 'relayed-write') crossed.relayed += 1;
     });
     const launch = async (node: LaunchedNode) => {
       if (node.number === 1) await placeMembers(join(node.folder, '../topology.json'));
@@ -46,9 +55,9 @@ export class TwoCentres implements AsyncDisposable {
     }
   }
 
-  /** How many messages with a write went from one data centre to the other, since the start. */
-  get crossedWrites(): number {
-    return this.#crossed.writes;
+  /** The counts since the start. */
+  get crossed(): Crossed {
+    return { ...this.#crossed };
   }
 
   /** `host:port` of each node there. */
