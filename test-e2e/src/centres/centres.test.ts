@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { quick, runCentres } from './run-centres.ts';
 
-// Latency is left to `npm run e2e -- centres`, and so is the number of all messages: a write goes again to owners that are late.
+// A slow machine sends writes again to owners that are late. So only `npm run e2e -- centres` bounds the messages and the latency.
 it('a data centre that is cut off keeps serving, and catches up soon after the cut', {
   tags: 'thorough',
   timeout: 90_000,

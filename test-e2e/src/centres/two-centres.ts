@@ -15,7 +15,7 @@ const writes: ReadonlySet<string> = new Set(['relayed-write', 'replica-write', '
 /** Counts messages with a write that went from one data centre to the other. */
 interface Crossed {
   writes: number;
-  /** Only those that their receiver passes on. The others go to owners that were late. */
+  /** The messages that went to a relay. The rest are repeats for owners that were late. */
   relayed: number;
 }
 

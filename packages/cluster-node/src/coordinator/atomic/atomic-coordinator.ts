@@ -68,7 +68,7 @@ export class AtomicCoordinator implements Intents, Settler {
     this.#parts = parts;
     this.#shared = { parts, plans: new PartitionPlans(parts), waiters };
     this.#requirement = new IntentRequirement(parts);
-    this.#slowStart = new SlowStart(parts.timers, parts.strong);
+    this.#slowStart = new SlowStart(parts);
   }
 
   /**
@@ -173,7 +173,7 @@ export class AtomicCoordinator implements Intents, Settler {
   ): Promise<AtomicChangeResult> {
     if (parts.every(({ to }) => to === undefined)) return this.#check(registers, parts, operation);
     await this.#requirement.ensure();
-    return this.#slowStart.run(parts.length, (hasWaited) => {
+    return this.#slowStart.run(parts.length, registers.deadline, (hasWaited) => {
       const mayBeRepeated = operation !== undefined && (hasWaited || parts.length > maxQuickKeys);
       return this.#write(registers, parts, operation, mayBeRepeated);
     });

@@ -47,17 +47,18 @@ export interface Scope {
 
 /** The methods reject with a RequestError if the keyspace was dropped, or this member no longer serves. */
 export class KeyspaceRegisters implements Registers {
+  /** In monotonic milliseconds. */
+  readonly deadline: number;
   readonly #shared: SharedByRegisters;
   readonly #parts: RegisterParts;
   readonly #scope: Scope;
-  readonly #deadline: number;
 
   constructor(shared: SharedByRegisters, scope: Scope) {
     const { parts } = shared;
     this.#shared = shared;
     this.#parts = parts;
     this.#scope = scope;
-    this.#deadline = scope.deadline ?? parts.clock.monotonicMs() + parts.options.requestTimeoutMs;
+    this.deadline = scope.deadline ?? parts.clock.monotonicMs() + parts.options.requestTimeoutMs;
   }
 
   read(key: Uint8Array): Promise<RegisterReading> {
@@ -70,7 +71,7 @@ export class KeyspaceRegisters implements Registers {
 
   async newAttempt(): Promise<Version> {
     const attempt = await new Promise<Version>((done, refused) =>
-      this.#parts.stamps.issue(done, refused, false, this.#deadline),
+      this.#parts.stamps.issue(done, refused, false, this.deadline),
     );
     this.#scope.run?.attempt(attempt);
     return attempt;
@@ -157,7 +158,7 @@ export class KeyspaceRegisters implements Registers {
       if (!ready()) throw new RequestError('NOT_READY', 'this member is still starting');
       return this.#shared.plans.ofRequest({ keyspace: '', key }, { name: 'w' }, 'strong', keyspaceId);
     };
-    const [startedAt, deadline, nowMs] = [clock.monotonicMs(), this.#deadline, deadlineClock()];
+    const [startedAt, deadline, nowMs] = [clock.monotonicMs(), this.deadline, deadlineClock()];
     return {
       keyspaceId,
       plan: planAgain(),

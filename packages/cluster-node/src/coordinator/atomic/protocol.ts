@@ -49,7 +49,7 @@ export function primaryIndexOf(keys: readonly Uint8Array[]): number {
 /**
  * @param parts at least one, each with another key
  * @param mayBeRepeated true if other members probably run the same operation. It then takes one more round and one
- *   read, so that only one of them does the work
+ *   read, so that the others need not repeat an operation that one of them has applied
  */
 export async function changeAtomically(
   registers: Registers,
@@ -79,7 +79,8 @@ async function attemptChange(
   if (answers.length < rest.length && answers.every(isDecisive)) {
     const applied = await findApplied(registers, operation, primary.key);
     if (applied !== undefined) {
-      registers.inBackground((later) => releaseAll(later, attempt, [(rest[0] as AtomicPart).key]));
+      const held = rest.filter((_, index) => answers[index]?.outcome === 'held').map(({ key }) => key);
+      registers.inBackground((later) => releaseAll(later, attempt, held));
       return applied;
     }
     answers.push(...(await holdAll(registers, holder, rest.slice(1))));

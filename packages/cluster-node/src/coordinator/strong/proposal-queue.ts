@@ -134,11 +134,6 @@ export class ProposalQueue {
     return this.#roundTimer.roundMs;
   }
 
-  /** See {@link RoundTimer.takeDelayMs}. */
-  takeDelayMs(): number {
-    return this.#roundTimer.takeDelayMs();
-  }
-
   /** @param placed called once the proposal has its place, and before its round begins. The proposals that it makes follow directly */
   run(job: Proposal, placed?: () => void): void {
     const { request } = job;

@@ -78,11 +78,6 @@ export class StrongCoordinator {
     return this.#queue.roundMs;
   }
 
-  /** See {@link ProposalQueue.takeDelayMs}. */
-  takeDelayMs(): number {
-    return this.#queue.takeDelayMs();
-  }
-
   /**
    * Calls `done` or the request's `refused`. The latter is also called if this member cannot issue a stamp.
    * @param isHere true if the change must not be forwarded: it was forwarded to this member, or the first owner did not
