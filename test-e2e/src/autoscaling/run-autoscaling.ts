@@ -34,8 +34,9 @@ export interface Autoscaled {
   readonly calm: ScaledPhase;
   readonly growing: ScaledPhase;
   readonly shrinking: ScaledPhase;
-  /** Reads that found less than was acknowledged before they began. */
+  /** See {@link ElasticLoad}. */
   readonly staleReads: number;
+  readonly sloppyMisses: number;
   /** Keys that have less than was acknowledged at the end. */
   readonly lost: number;
   /** What the starter said of the nodes that it started and stopped. */
@@ -87,7 +88,15 @@ export async function runAutoscaling(options: AutoscalingOptions): Promise<Autos
     const growing = await phase(high, grown);
     const shrinking = await phase(low, bounds.from);
     const lost = await load.countLost();
-    return { calm, growing, shrinking, staleReads: load.staleReads, lost, said: terminal.lines };
+    return {
+      calm,
+      growing,
+      shrinking,
+      staleReads: load.staleReads,
+      sloppyMisses: load.sloppyMisses,
+      lost,
+      said: terminal.lines,
+    };
   } finally {
     terminal.interrupt();
     await ended;

@@ -11,8 +11,9 @@ import { Servers, type ServersOptions } from './servers.ts';
 export interface Unattended {
   /** The calls of the SDK during each step. */
   readonly phases: Readonly<Record<string, Phase>>;
-  /** Reads that found less than was acknowledged before they began. */
+  /** See {@link ElasticLoad}. */
   readonly staleReads: number;
+  readonly sloppyMisses: number;
   /** Keys that have less than was acknowledged at the end. */
   readonly lost: number;
 }
@@ -115,5 +116,5 @@ export async function runUnattended(
     );
   });
   await phase('the load falls', low, () => until('three members serve, and the other servers are stopped', isWhole(3)));
-  return { phases, staleReads: load.staleReads, lost: await load.countLost() };
+  return { phases, staleReads: load.staleReads, sloppyMisses: load.sloppyMisses, lost: await load.countLost() };
 }

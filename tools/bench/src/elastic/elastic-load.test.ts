@@ -2,13 +2,15 @@ import type { Keyspace } from '@kv/client-sdk';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { ElasticLoad } from './elastic-load.ts';
 
+const strict = { receipt: { mode: 'strict' } };
+
 it('lets writes wait while every key has a write under way', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'performance'] });
   onTestFinished(() => void vi.useRealTimers());
   let answer = (): void => undefined;
   const stalled = new Promise<void>((resolve) => (answer = resolve));
-  const set = vi.fn(() => stalled);
-  const keyspace = { set, get: () => Promise.resolve(undefined) } as unknown as Keyspace<Uint8Array>;
+  const set = vi.fn(() => stalled.then(() => strict));
+  const keyspace = { set, getEntry: () => Promise.resolve(strict) } as unknown as Keyspace<Uint8Array>;
   const load = new ElasticLoad(keyspace, { values: 2, valueBytes: 8, perSecond: 8 });
   load.start();
   vi.advanceTimersByTime(1000);
@@ -16,4 +18,24 @@ it('lets writes wait while every key has a write under way', async () => {
   answer();
   await load.stop();
   expect(set).toHaveBeenCalledTimes(4);
+});
+
+it.each([
+  ['strict', 'strict', { staleReads: 1, sloppyMisses: 0 }],
+  ['sloppy', 'strict', { staleReads: 0, sloppyMisses: 1 }],
+  ['strict', 'sloppy', { staleReads: 0, sloppyMisses: 1 }],
+])('counts a %s write that a %s read misses, and takes it for lost at the end', async (write, read, counts) => {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'performance'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const keyspace = {
+    set: () => Promise.resolve({ receipt: { mode: write } }),
+    getEntry: () => Promise.resolve({ found: false, receipt: { mode: read } }),
+  } as unknown as Keyspace<Uint8Array>;
+  const load = new ElasticLoad(keyspace, { values: 1, valueBytes: 8, perSecond: 2 });
+  await load.fill();
+  load.start();
+  vi.advanceTimersByTime(900);
+  await load.stop();
+  expect(load).toMatchObject(counts);
+  expect(await load.countLost()).toBe(1);
 });

@@ -33,8 +33,10 @@ const sampleValues = 64;
 const headerBytes = 8;
 
 export class ElasticLoad {
-  /** Reads that found less than was acknowledged before they began. */
+  /** Reads that missed an acknowledged write, although both receipts said `strict`. The store promises that there are none. */
   staleReads = 0;
+  /** Reads that missed an acknowledged write where a fallback stood in for a late owner. The store allows these. */
+  sloppyMisses = 0;
   readonly #keyspace: Keyspace<Uint8Array>;
   readonly #options: LoadOptions;
   readonly #random = new Random(1);
@@ -42,6 +44,8 @@ export class ElasticLoad {
   /** By key: the last write that was begun, and the last one that was acknowledged. */
   readonly #begun: Uint32Array;
   readonly #acknowledged: Uint32Array;
+  /** By key: the last write that the owners alone have acknowledged. */
+  readonly #strict: Uint32Array;
   readonly #busy = new Set<number>();
   readonly #underWay = new Set<Promise<void>>();
   #phase = new Measuring();
@@ -52,6 +56,7 @@ export class ElasticLoad {
     this.#options = options;
     this.#begun = new Uint32Array(options.values);
     this.#acknowledged = new Uint32Array(options.values);
+    this.#strict = new Uint32Array(options.values);
     this.#samples = Array.from({ length: sampleValues }, () => {
       const sample = Buffer.alloc(Math.max(headerBytes, options.valueBytes));
       fillValue(sample, this.#random);
@@ -91,7 +96,7 @@ export class ElasticLoad {
   async countLost(): Promise<number> {
     let lost = 0;
     await this.#eachKey(async (key) => {
-      if (!(await this.#isThere(key))) lost += 1;
+      if ((await this.#get(key)).write < (this.#acknowledged[key] ?? 0)) lost += 1;
     });
     return lost;
   }
@@ -125,24 +130,28 @@ export class ElasticLoad {
       const value = Buffer.from(this.#samples[(key + write) % sampleValues] ?? Buffer.alloc(headerBytes));
       value.writeUInt32LE(key, 0);
       value.writeUInt32LE(write, 4);
-      await this.#keyspace.set(nameOf(key), value);
+      const { receipt } = await this.#keyspace.set(nameOf(key), value);
       this.#acknowledged[key] = write;
+      if (receipt.mode === 'strict') this.#strict[key] = write;
     } finally {
       this.#busy.delete(key);
     }
   }
 
   async #read(key: number): Promise<void> {
-    if (!(await this.#isThere(key))) this.staleReads += 1;
+    const [acknowledged = 0, strict = 0] = [this.#acknowledged[key], this.#strict[key]];
+    const { write, isStrict } = await this.#get(key);
+    if (write < 0 || (isStrict && write < strict)) this.staleReads += 1;
+    else if (write < acknowledged) this.sloppyMisses += 1;
   }
 
-  /** Whether the key has what was acknowledged before, or something newer. */
-  async #isThere(key: number): Promise<boolean> {
-    const acknowledged = this.#acknowledged[key] ?? 0;
-    const stored = await this.#keyspace.get(nameOf(key));
-    if (stored === undefined) return acknowledged === 0;
-    const value = Buffer.from(stored.buffer, stored.byteOffset, stored.byteLength);
-    return value.readUInt32LE(0) === key && value.readUInt32LE(4) >= acknowledged;
+  /** Returns the number of the stored write: 0 if there is none, and -1 for the value of another key. */
+  async #get(key: number): Promise<{ readonly write: number; readonly isStrict: boolean }> {
+    const entry = await this.#keyspace.getEntry(nameOf(key));
+    const isStrict = entry.receipt.mode === 'strict';
+    if (!entry.found) return { write: 0, isStrict };
+    const value = Buffer.from(entry.value.buffer, entry.value.byteOffset, entry.value.byteLength);
+    return { write: value.readUInt32LE(0) === key ? value.readUInt32LE(4) : -1, isStrict };
   }
 
   async #eachKey(work: (key: number) => Promise<void>): Promise<void> {

@@ -4,7 +4,15 @@ import type { Elastic } from './elastic-run.ts';
 
 const phase = { seconds: 60, done: 60_000, failed: {}, p50Us: 1000, p99Us: 10_000 };
 const move = { ...phase, copies: 192, takenCopies: 194, idealCopies: 192 };
-const good: Elastic = { before: phase, joining: move, between: phase, leaving: move, staleReads: 0, lost: 0 };
+const good: Elastic = {
+  before: phase,
+  joining: move,
+  between: phase,
+  leaving: move,
+  staleReads: 0,
+  sloppyMisses: 0,
+  lost: 0,
+};
 
 const reached = (run: Elastic) => judgeElastic(run).map((target) => `${target.workload} ${target.reached}`);
 

@@ -54,7 +54,9 @@ export function printReport(report: ElasticReport, print: (line: string) => void
   ];
   const rows = phases.map(([name, phase]) => [name, ...describePhase(phase)]);
   for (const line of alignColumns([['', 'seconds', 'done', 'failed', 'p50', 'p99'], ...rows], 1)) print(line);
-  print(`\nlost writes: ${lost}, stale reads: ${staleReads}\n`);
+  print(
+    `\nlost writes: ${lost}, stale reads: ${staleReads}, reads that missed a sloppy write: ${report.sloppyMisses}\n`,
+  );
   for (const line of describeTargets(report.targets, ({ workload }) => meanings[workload] ?? '')) print(line);
 }
 

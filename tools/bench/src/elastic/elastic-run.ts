@@ -26,8 +26,9 @@ export interface Elastic {
   readonly joining: Move;
   readonly between: Phase;
   readonly leaving: Move;
-  /** Reads that found less than was acknowledged before they began. */
+  /** See {@link ElasticLoad}. */
   readonly staleReads: number;
+  readonly sloppyMisses: number;
   /** Keys that have less than was acknowledged at the end. */
   readonly lost: number;
 }
@@ -76,7 +77,7 @@ export async function runElastic(options: ElasticOptions): Promise<Elastic> {
     await load.stop();
     say('reading everything back');
     const lost = await load.countLost();
-    return { before, joining, between, leaving, staleReads: load.staleReads, lost };
+    return { before, joining, between, leaving, staleReads: load.staleReads, sloppyMisses: load.sloppyMisses, lost };
   } finally {
     await load.stop();
   }
