@@ -24,11 +24,11 @@ const inSoak = <T>(...seeds: T[]): T[] => (isSoak ? seeds : []);
  */
 const knownSeeds: Record<string, readonly [seed: number, check: string]> = {
   'accepts-anything': [135, 'acceptor-memory'],
-  'answers-before-taken': [2678, 'acceptor-memory'],
+  'answers-before-taken': [2678, 'replica-memory'],
   'answers-from-stale-read': [56, 'replica-memory'],
   'answers-what-it-lost': [1138, 'replica-memory'],
   'believes-one-acceptor': [135, 'linearizability'],
-  'commits-retries': [135, 'counting'],
+  'commits-retries': [157, 'counting'],
   'context-not-kept': [1207, 'replaced-for-good'],
   'counts-ack-twice': [6, 'replica-memory'],
   'counts-hint-twice': [6, 'replica-memory'],
@@ -49,7 +49,7 @@ const knownSeeds: Record<string, readonly [seed: number, check: string]> = {
   'forgets-hints-early': [6, 'kept-hints'],
   'forgets-operations': [135, 'counting'],
   'forgets-others': [6, 'node-failed'],
-  'forgets-promises': [52, 'acceptor-memory'],
+  'forgets-promises': [54, 'acceptor-memory'],
   'forgets-removed': [13, 'joins-again'],
   'forgets-seals': [29, 'acceptor-memory'],
   'giver-goes-on': [387, 'given-up'],
@@ -77,7 +77,7 @@ const knownSeeds: Record<string, readonly [seed: number, check: string]> = {
   'reads-one-replica': [6, 'monotone-reads'],
   'refusal-is-absent': [77, 'read-after-write'],
   'removes-at-once': [7, 'healthy-stays'],
-  'removes-many': [1945, 'one-at-a-time'],
+  'removes-many': [7695, 'one-at-a-time'],
   'removes-needed-owner': [160, 'majority-stays'],
   'removes-rack': [108, 'rack-stays'],
   'repairs-backwards': [26, 'repaired-unread'],
@@ -90,10 +90,10 @@ const knownSeeds: Record<string, readonly [seed: number, check: string]> = {
   'trusts-own-clock': [16, 'time-to-live'],
   'watch-reads-one-owner': [17, 'watch-order'],
   'watch-reuses-read': [16, 'watch-complete'],
-  'watch-tells-accepted': [6, 'watch-committed'],
+  'watch-tells-accepted': [6, 'watch-order'],
   'watchers-read-apart': [135, 'watch-shared'],
   'write-replaces-all': [135, 'no-lost-sibling'],
-  'writes-over-intents': [135, 'counting'],
+  'writes-over-intents': [137, 'counting'],
 };
 
 /** One bug of each scenario shows that its checkers work. CI and the soak search for all of them. */
