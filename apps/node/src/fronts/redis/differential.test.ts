@@ -148,6 +148,8 @@ const isRandom = (words: string[]) => words[0] === 'HRANDFIELD' && words.length 
 const command = fc
   .oneof({ weight: 9, arbitrary: onKeys }, odd)
   .filter((words) => hasOneCondition(words) && !isRandom(words));
+// Redis checks a name only up to its first zero byte, and so accepts control characters. We refuse them.
+const clientName = value.map((name) => name.replace('\0', ''));
 // No AUTH names an unknown user: within a pipeline Redis 8.8 sends no reply to that.
 const outside = fc.oneof(
   line('WATCH', some(key, 1, 2)),
@@ -163,7 +165,11 @@ const outside = fc.oneof(
   ),
   line(of('DBSIZE', 'EXEC', 'DISCARD')),
   fc.oneof(line('FLUSHDB', some(of('SYNC', 'x'), 0, 1)), line('SELECT', of('0', '1', '15', '16', 'x'))),
-  fc.oneof(line('CLIENT', 'SETNAME', value), line('CLIENT', 'GETNAME'), line('AUTH', some(of('default'), 0, 1), 'x')),
+  fc.oneof(
+    line('CLIENT', 'SETNAME', clientName),
+    line('CLIENT', 'GETNAME'),
+    line('AUTH', some(of('default'), 0, 1), 'x'),
+  ),
 );
 const transaction = fc
   .tuple(
