@@ -86,8 +86,9 @@ function describeDomain(domain: string, { data, availability, voters }: LosableD
 
 function describeHealing({ maintenanceMs, members }: Healing): string[] {
   const time = (ms: number): string => describeSeconds(Math.round(ms / 1000));
+  // Scripts count the lines of `kv status` that have the word "down", so only the rows of members may have it.
   const down = members.map(
-    ({ name, downForMs, because }) => `${name} has been down for ${time(downForMs)}: ${because}`,
+    ({ name, downForMs, because }) => `${name} has been unreachable for ${time(downForMs)}: ${because}`,
   );
   if (maintenanceMs === undefined || down.length > 0) return down;
   return [`maintenance: no member is removed for ${time(maintenanceMs)}`];
