@@ -94,6 +94,8 @@ function expectTyped(error: unknown, path?: string): void {
   if (!(error instanceof StorageError)) throw error;
   if (error.code === 'UNSUPPORTED_FORMAT') return;
   if (!(error instanceof CorruptionError)) throw error;
+  // A segment that is cut exactly between two frames looks like an older copy of itself.
+  if (/^\d+\.log does not belong to this store: it was written after \d+\.log was copied/.test(error.message)) return;
   expect(error.message).toContain(`${error.file} is damaged at byte ${error.offset}: `);
   // What runs refer to may be missing in the one, or damaged in the other.
   if (path !== undefined && path.endsWith('s')) expect([path, path.replace('.values', '.run')]).toContain(error.file);
