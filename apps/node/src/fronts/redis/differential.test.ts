@@ -250,14 +250,14 @@ describe.skipIf(!hasRedis)('beside a real Redis (needs redis-server 8.4 or later
       const differences: unknown[] = [];
       for (let at = 0; at < steps.length && differences.length < 10; at += 10) {
         // Each pipeline ends with what the keys hold. A watch over two databases is a listed difference, and so is a
-        // command after a refused SELECT.
+        // command after a refused SELECT, and a watched key that is set with a time in the past.
         const drawn = steps
           .slice(at, at + 10)
           .flat()
           .flatMap((words) =>
             words[0] === 'SELECT'
               ? [['UNWATCH'], words, ...(['16', 'x'].includes(words[1]!) ? [['SELECT', '0']] : [])]
-              : [words],
+              : [words, ...(/^set .* [ep]xat 1( |$)/is.test(words.join(' ')) ? [['UNWATCH']] : [])],
           );
         const commands = [...drawn, ['MGET', 'a', 'b', 'ab'], ['PEXPIRETIME', 'a'], ['HGETALL', 'h']];
         const ask = (client: RespClient) => Promise.all(commands.map((words) => client.send(...words)));
