@@ -73,7 +73,7 @@ it('gives no outlook if the status has none and there is no plan', async () => {
 it.each([
   [
     { members: [{ name: 'n2', downForMs: 61_000, because: 'add a server' }] },
-    'n2 has been unreachable for 61 s: add a server',
+    'n2 has been out of service for 61 s: add a server',
   ],
   [{ maintenanceMs: 600_000, members: [] }, 'maintenance: no member is removed for 10 minutes'],
 ])('tells what holds healing back: %j', async (healing, text) => {

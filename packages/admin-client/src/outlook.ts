@@ -88,7 +88,7 @@ function describeHealing({ maintenanceMs, members }: Healing): string[] {
   const time = (ms: number): string => describeSeconds(Math.round(ms / 1000));
   // Scripts count the lines of `kv status` that have the word "down", so only the rows of members may have it.
   const down = members.map(
-    ({ name, downForMs, because }) => `${name} has been unreachable for ${time(downForMs)}: ${because}`,
+    ({ name, downForMs, because }) => `${name} has been out of service for ${time(downForMs)}: ${because}`,
   );
   if (maintenanceMs === undefined || down.length > 0) return down;
   return [`maintenance: no member is removed for ${time(maintenanceMs)}`];
