@@ -33,9 +33,9 @@ const sampleValues = 64;
 const headerBytes = 8;
 
 export class ElasticLoad {
-  /** Reads that missed an acknowledged write, although both receipts said `strict`. The store promises that there are none. */
+  /** Counts reads that missed a write although both receipts said `strict`. Each such read is a fault of the store. */
   staleReads = 0;
-  /** Reads that missed an acknowledged write where a fallback stood in for a late owner. The store allows these. */
+  /** Counts reads that missed a write while a fallback stood in for a late owner. A sloppy quorum allows such misses. */
   sloppyMisses = 0;
   readonly #keyspace: Keyspace<Uint8Array>;
   readonly #options: LoadOptions;
@@ -145,7 +145,7 @@ export class ElasticLoad {
     else if (write < acknowledged) this.sloppyMisses += 1;
   }
 
-  /** Returns the number of the stored write: 0 if there is none, and -1 for the value of another key. */
+  /** `write` is the number of the stored write. It is 0 if the key has no value, and -1 if the value belongs to another key. */
   async #get(key: number): Promise<{ readonly write: number; readonly isStrict: boolean }> {
     const entry = await this.#keyspace.getEntry(nameOf(key));
     const isStrict = entry.receipt.mode === 'strict';
