@@ -8,3 +8,4 @@ export { type ScrubRecord, scrubRecord } from './records/scrub-record.ts';
 export type { HotSpot } from './messages/scaling.ts';
 export { lockContentType } from './messages/lock.ts';
 export { hasBounds, type SumBounds } from './messages/bounds.ts';
+export { maxBulkKeys } from './messages/intent.ts';

@@ -9,7 +9,7 @@ import { contentType, key, meta, stamp, version } from '../layout/fields.ts';
 import { boolean, constant, finite, u48, u8 } from '../layout/scalars.ts';
 import { type BoundedAddition, boundedAddition, hasBounds, type SumBounds } from './bounds.ts';
 import { type ChangeCondition, changeCondition, type ChangeFailure, changeFailure } from './change.ts';
-import { maxAtomicKeys } from './intent.ts';
+import { maxAtomicKeys, maxBulkKeys } from './intent.ts';
 import { receipt } from './receipt.ts';
 
 /** The most bytes of keys and values in an atomic change. */
@@ -171,7 +171,7 @@ const changeReply = oneOf<AtomicChangeReply, 'outcome'>('outcome', {
 
 const action = oneOf<StepAction, 'kind'>('kind', {
   hold: [1, { operation: version, ...part, primary: key }],
-  decide: [2, { operation: version, ...part, others: keys, isRefused: boolean, above: stamp }],
+  decide: [2, { operation: version, ...part, others: list(key, maxBulkKeys), isRefused: boolean, above: stamp }],
   abort: [3, {}],
   release: [4, { version: optional(version) }],
 });

@@ -12,8 +12,10 @@ import { key, meta, readVersion, stamp, version, writeVersion } from '../layout/
 import { boolean } from '../layout/scalars.ts';
 import { has, isGiven, readItems, straight, type StraightLayout, writeItems } from '../layout/straight.ts';
 
-/** The most keys in an atomic change or an atomic read. */
+/** The most keys in a client's atomic change or atomic read. */
 export const maxAtomicKeys = 128;
+/** The most keys in a change that a member makes itself. Only members with the feature `release4` read more than 128. */
+export const maxBulkKeys = 1024;
 
 interface IntentOwner {
   /** Identifies one attempt of one coordinator. */
@@ -57,7 +59,7 @@ const states = { pending: 1, committed: 2 } as const;
 
 const intent = oneOf<Intent, 'state'>('state', {
   pending: [states.pending, { ...owner, primary: key, record: optional(record) }],
-  committed: [states.committed, { ...owner, version, others: list(key, maxAtomicKeys) }],
+  committed: [states.committed, { ...owner, version, others: list(key, maxBulkKeys) }],
 });
 
 export const atomicState: StraightLayout<AtomicState> = straight<AtomicState>(
@@ -82,7 +84,7 @@ function readIntent(from: ByteReader): Intent {
   const operation = readVersion(from);
   if (code === states.committed) {
     const made = readVersion(from);
-    return { state: 'committed', attempt, operation, version: made, others: readItems(from, maxAtomicKeys, key.read) };
+    return { state: 'committed', attempt, operation, version: made, others: readItems(from, maxBulkKeys, key.read) };
   }
   if (code !== states.pending) throw malformed(`needed the state of an intent, got ${code}`);
   const primary = key.read(from);
@@ -97,7 +99,7 @@ function writeIntent(to: ByteWriter, value: Intent): void {
   writeVersion(to, value.operation);
   if (value.state === 'committed') {
     writeVersion(to, value.version);
-    return writeItems(to, maxAtomicKeys, value.others, key.write);
+    return writeItems(to, maxBulkKeys, value.others, key.write);
   }
   key.write(to, value.primary);
   if (!isGiven(to, value.record)) return;

@@ -94,7 +94,8 @@ from django.conf import settings
 settings.configure(CACHES={'default': {'BACKEND': 'django.core.cache.backends.redis.RedisCache', 'LOCATION': sys.argv[1]}})
 from django.core.cache import cache
 cache.set('user', {'name': 'Ada'}, 60)
-cache.set_many({'a': 1, 'b': [2]}, 60)
+cache.set_many({'a': 1, 'b': [2], **{f'n{n}': n for n in range(200)}}, 60)
+assert cache.get('n199') == 199
 print(cache.get('user'), cache.add('user', 0), cache.incr('a', 5), cache.get_many(['a', 'b', 'c']))
 print(cache.touch('a', None), cache.delete('b'), cache.has_key('b'), cache.clear(), cache.get('user'))
 print(redis.Redis.from_url(sys.argv[1], protocol=3).incr('visits'))

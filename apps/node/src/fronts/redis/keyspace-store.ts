@@ -36,6 +36,8 @@ import { ask, changeOnce, retry, tryTimeoutMs as timeoutMs } from './retries.ts'
 
 export type RedisMember = Pick<ClusterNode, 'entrance' | 'health' | 'refusal' | 'issueVersion' | 'wallMs' | 'status'>;
 
+const msForEachKey = 10;
+
 export class KeyspaceStore implements Store<Version> {
   readonly keyspace: string;
   readonly maxKeyBytes: number = maxKeyBytes;
@@ -81,7 +83,8 @@ export class KeyspaceStore implements Store<Version> {
       const result = await ask<GetResult | AtomicReadResult>((done, refused) => {
         if (key !== undefined && keys.length === 1)
           entrance.get(undefined, { keyspace, key, timeoutMs, tenant }, done, refused);
-        else entrance.atomicRead(undefined, { keyspace, keys, timeoutMs, tenant }, done, refused);
+        else
+          entrance.atomicRead(undefined, { keyspace, keys, ...inBulk(keys.length, timeoutMs), tenant }, done, refused);
       });
       if (result.outcome === 'found' || result.outcome === 'absent') return [stateOf(result)];
       return result.outcome === 'read' ? result.results.map(stateOf) : unavailable(result.outcome);
@@ -154,7 +157,12 @@ export class KeyspaceStore implements Store<Version> {
 
   /** The member stamps the change and repeats its steps. A new try would have a new stamp, so an unknown outcome is final. */
   #commitAtomically(parts: readonly AtomicPart[], { tenant, retryUntil }: RequestOptions): Promise<boolean> {
-    const request = { keyspace: this.keyspace, parts, tenant };
+    const request = {
+      keyspace: this.keyspace,
+      parts,
+      ...inBulk(parts.length, defaultOptions.requestTimeoutMs),
+      tenant,
+    };
     return retry(async () => {
       const result = await ask<AtomicChangeResult>((done, refused) =>
         this.#member.entrance.atomicChange(undefined, request, done, refused),
@@ -177,6 +185,11 @@ export class KeyspaceStore implements Store<Version> {
     if (outcome === 'applied' || outcome === 'superseded') return true;
     throw (outcome === 'rejected' ? unavailable : unknownOutcome)('too-few-replicas');
   }
+}
+
+/** Each key of an atomic request takes rounds of its own, so it adds to the time that the request may take. */
+function inBulk(keys: number, baseMs: number): { readonly bulk: true; readonly timeoutMs: number } {
+  return { bulk: true, timeoutMs: baseMs + keys * msForEachKey };
 }
 
 type Write = Extract<NonNullable<AtomicPart['to']>, { type: 'put' | 'delete' }>;

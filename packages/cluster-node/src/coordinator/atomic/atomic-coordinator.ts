@@ -3,7 +3,14 @@
  * protocol.ts has the protocol, apply-step.ts its steps, and keyspace-registers.ts carries them out.
  */
 import { sameVersion, type Version } from '@kv/quorum';
-import { type AtomicPart, type AtomicStep, type Intent, type PendingIntent, type TopologyKeyspace } from '@kv/wire';
+import {
+  type AtomicPart,
+  type AtomicStep,
+  type Intent,
+  maxAtomicKeys,
+  type PendingIntent,
+  type TopologyKeyspace,
+} from '@kv/wire';
 import type { Uses } from '../../base/basics.ts';
 import { changeCounters, countAnswer } from '../../base/count-requests.ts';
 import { RequestError } from '../../base/errors.ts';
@@ -29,6 +36,7 @@ import {
   type AtomicReadResult,
   checkedKeys,
   checkedParts,
+  limitsOf,
 } from './atomic-request.ts';
 import { IntentWaiters, type Settler } from './intent-waiters.ts';
 import {
@@ -39,8 +47,8 @@ import {
   type SharedByRegisters,
 } from './keyspace-registers.ts';
 import { type AtomicChangeResult, changeAtomically, readAtomically, settle } from './protocol.ts';
-import { readPass } from './read-pass.ts';
-import { IntentRequirement, type RequirementParts } from './require-intents.ts';
+import { readPass, type Wanted } from './read-pass.ts';
+import { forBulkChanges, forIntents, IntentRequirement, type RequirementParts } from './require-intents.ts';
 import { type Run, RunningAttempts } from './running-attempts.ts';
 import { SlowStart } from './slow-start.ts';
 
@@ -60,6 +68,7 @@ export class AtomicCoordinator implements Intents, Settler {
   readonly #parts: AtomicParts;
   readonly #shared: SharedByRegisters;
   readonly #requirement: IntentRequirement;
+  readonly #bulkRequirement: IntentRequirement;
   readonly #slowStart: SlowStart;
 
   constructor(parts: AtomicParts) {
@@ -67,7 +76,8 @@ export class AtomicCoordinator implements Intents, Settler {
     this.attempts = new RunningAttempts(parts);
     this.#parts = parts;
     this.#shared = { parts, plans: new PartitionPlans(parts), waiters };
-    this.#requirement = new IntentRequirement(parts);
+    this.#requirement = new IntentRequirement(parts, forIntents);
+    this.#bulkRequirement = new IntentRequirement(parts, forBulkChanges);
     this.#slowStart = new SlowStart(parts);
   }
 
@@ -81,6 +91,7 @@ export class AtomicCoordinator implements Intents, Settler {
     const startedAt = clock.monotonicMs();
     const { keyspace, registers, run } = this.#begin(request);
     const parts = checkedParts(request.parts, keyspace, {
+      limits: limitsOf(request),
       maxValueBytes: options.maxValueBytes,
       nowMs: deadlineClock(),
     });
@@ -102,7 +113,8 @@ export class AtomicCoordinator implements Intents, Settler {
     const { clock, counters } = this.#parts;
     const startedAt = clock.monotonicMs();
     const { registers, run } = this.#begin(request);
-    const keys = checkedKeys(request.keys);
+    const limits = limitsOf(request);
+    const keys = checkedKeys(request.keys, limits);
     const { recordKey } = registers.requestFor(keys[0] as Uint8Array, refused).plan;
     const answer = (result: AtomicReadResult): void => {
       counters.atomicReads += 1;
@@ -112,7 +124,7 @@ export class AtomicCoordinator implements Intents, Settler {
       countAnswer(this.#parts, readCounters[result.outcome], clock.monotonicMs() - startedAt, answered);
       done(result);
     };
-    run.during(this.#read(registers, keys)).then(answer, orThrow(refused));
+    run.during(this.#read(registers, keys, limits)).then(answer, orThrow(refused));
   }
 
   /** Serves a step that another member forwarded to this one, the first owner of the key. */
@@ -172,7 +184,7 @@ export class AtomicCoordinator implements Intents, Settler {
     operation: Version | undefined,
   ): Promise<AtomicChangeResult> {
     if (parts.every(({ to }) => to === undefined)) return this.#check(registers, parts, operation);
-    await this.#requirement.ensure();
+    await (parts.length > maxAtomicKeys ? this.#bulkRequirement : this.#requirement).ensure();
     return this.#slowStart.run(parts.length, registers.deadline, (hasWaited) => {
       const mayBeRepeated = operation !== undefined && (hasWaited || parts.length > maxQuickKeys);
       return this.#write(registers, parts, operation, mayBeRepeated);
@@ -216,11 +228,7 @@ export class AtomicCoordinator implements Intents, Settler {
   }
 
   /** It never makes intents required, because that ends the way back to an earlier release. */
-  #snapshot(
-    registers: KeyspaceRegisters,
-    keys: readonly Uint8Array[],
-    want: 'values' | 'versions',
-  ): Promise<RegisterReading[]> {
+  #snapshot(registers: KeyspaceRegisters, keys: readonly Uint8Array[], want: Wanted): Promise<RegisterReading[]> {
     const requirement = this.#requirement;
     requirement.checkMembers();
     return readAtomically(registers, keys, {
@@ -229,8 +237,8 @@ export class AtomicCoordinator implements Intents, Settler {
     });
   }
 
-  async #read(registers: KeyspaceRegisters, keys: readonly Uint8Array[]): Promise<AtomicReadResult> {
-    const readings = await this.#snapshot(registers, keys, 'values');
+  async #read(registers: KeyspaceRegisters, keys: readonly Uint8Array[], want: Wanted): Promise<AtomicReadResult> {
+    const readings = await this.#snapshot(registers, keys, want);
     const failed = readings.find(({ failure }) => failure !== undefined);
     if (failed !== undefined) {
       return { outcome: failed.failure === 'deadline' ? 'timed-out' : 'unavailable', receipt: failed.receipt };

@@ -12,6 +12,7 @@ import {
   maxAtomicKeys,
   type TopologyKeyspace,
 } from '@kv/wire';
+import { maxBulkKeys } from '@kv/wire/internal';
 import { RequestError } from '../../base/errors.ts';
 import { nameOfKey } from '../../base/range.ts';
 import { tombstoneRecord } from '../../base/record.ts';
@@ -19,7 +20,13 @@ import type { GetResult, RequestOptions } from '../../base/requests.ts';
 import { deadlineOf } from '../../base/time-to-live.ts';
 import { checkContentType, checkKey, checkValue, checkVersion } from '../request/request-checks.ts';
 
-export type AtomicOptions = Pick<RequestOptions, 'keyspace' | 'timeoutMs' | 'traceparent' | 'tenant'>;
+export interface AtomicOptions extends Pick<RequestOptions, 'keyspace' | 'timeoutMs' | 'traceparent' | 'tenant'> {
+  /**
+   * Raises the limits to 1,024 keys and 5 MiB, for a request whose parts and answer need not fit into a frame. The
+   * first change of more than 128 keys needs release 0.4.0 on every member, and shuts out earlier ones from then on.
+   */
+  readonly bulk?: boolean | undefined;
+}
 
 export interface AtomicChangeRequest extends AtomicOptions {
   /** 1 to 128, each for another key. Their keys and values have at most 1 MiB together. */
@@ -45,15 +52,37 @@ export type AtomicReadResult =
 /** The most bytes of values that an atomic read returns. The answer must fit into one frame. */
 export const maxAtomicReadBytes: number = 3 * 1024 * 1024;
 
+export interface AtomicLimits {
+  readonly keys: number;
+  /** Of the keys and values of a change. */
+  readonly bytes: number;
+  /** Of the values that a read returns. */
+  readonly readBytes: number;
+}
+
+const usualLimits: AtomicLimits = { keys: maxAtomicKeys, bytes: maxAtomicBytes, readBytes: maxAtomicReadBytes };
+const bulkLimits: AtomicLimits = { keys: maxBulkKeys, bytes: 5 * 1024 * 1024, readBytes: 5 * 1024 * 1024 };
+/** The register of the primary key holds all keys of a change beside its values, and must fit into a frame. */
+const maxBytesOfKeys = 1024 * 1024;
+
+export const limitsOf = ({ bulk }: AtomicOptions): AtomicLimits => (bulk === true ? bulkLimits : usualLimits);
+
 /**
  * Returns copies, because keys are released after the request has ended.
  * @throws RequestError INVALID_KEYS, KEY_EMPTY, KEY_TOO_LONG
  */
-export function checkedKeys(keys: readonly Uint8Array[]): Uint8Array[] {
-  if (keys.length === 0 || keys.length > maxAtomicKeys) {
-    throw new RequestError('INVALID_KEYS', `an atomic request has 1 to ${maxAtomicKeys} keys, got ${keys.length}`);
+export function checkedKeys(keys: readonly Uint8Array[], limits: AtomicLimits): Uint8Array[] {
+  if (keys.length === 0 || keys.length > limits.keys) {
+    throw new RequestError('INVALID_KEYS', `an atomic request has 1 to ${limits.keys} keys, got ${keys.length}`);
   }
   for (const key of keys) checkKey(key);
+  const bytes = keys.reduce((sum, key) => sum + key.length, 0);
+  if (bytes > maxBytesOfKeys) {
+    throw new RequestError(
+      'INVALID_KEYS',
+      `the keys of an atomic request have at most ${maxBytesOfKeys} bytes, got ${bytes}`,
+    );
+  }
   return keys.map(copyBytes);
 }
 
@@ -65,15 +94,22 @@ export function checkedKeys(keys: readonly Uint8Array[]): Uint8Array[] {
 export function checkedParts(
   parts: readonly AtomicPart[],
   keyspace: TopologyKeyspace,
-  { maxValueBytes, nowMs }: { readonly maxValueBytes: number; readonly nowMs: number },
+  {
+    limits,
+    maxValueBytes,
+    nowMs,
+  }: { readonly limits: AtomicLimits; readonly maxValueBytes: number; readonly nowMs: number },
 ): AtomicPart[] {
-  const keys = checkedKeys(parts.map(({ key }) => key));
+  const keys = checkedKeys(
+    parts.map(({ key }) => key),
+    limits,
+  );
   if (new Set(keys.map((key) => nameOfKey({ partition: 0, keyspaceId: 0, key }))).size < parts.length) {
     throw new RequestError('INVALID_KEYS', 'an atomic change has one part for each key, got two for the same key');
   }
   const bytes = parts.reduce((sum, { key, to }) => sum + key.length + (to?.type === 'put' ? to.value.length : 0), 0);
-  if (bytes > maxAtomicBytes) {
-    const limit = `the keys and values of an atomic change have at most ${maxAtomicBytes} bytes`;
+  if (bytes > limits.bytes) {
+    const limit = `the keys and values of an atomic change have at most ${limits.bytes} bytes`;
     throw new RequestError('VALUE_TOO_LARGE', `${limit}, got ${bytes}`);
   }
   return parts.map(({ condition, to }, index) => {

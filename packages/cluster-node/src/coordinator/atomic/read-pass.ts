@@ -4,22 +4,23 @@ import { copyBytes } from '@kv/wire';
 import { RequestError } from '../../base/errors.ts';
 import { plainLength } from '../../base/record.ts';
 import type { RegisterReading } from '../strong/dependencies.ts';
-import { maxAtomicReadBytes } from './atomic-request.ts';
 import type { Registers } from './protocol.ts';
 
 /** Higher: a pass over many keys takes fewer round trips. Lower: fewer large values arrive before they are refused. */
 const maxReadsAtOnce = 16;
 
+export type Wanted = { readonly readBytes: number } | 'versions';
+
 const noBytes = new Uint8Array(0);
 
 /**
  * Returns a reading for each key. Rejects with ANSWER_TOO_LARGE as soon as the values exceed the limit.
- * @param want with `versions` the values are dropped, and have no limit
+ * @param want the most bytes of values. With `versions` the values are dropped, and have no limit
  */
 export async function readPass(
   registers: Registers,
   keys: readonly Uint8Array[],
-  want: 'values' | 'versions',
+  want: Wanted,
 ): Promise<RegisterReading[]> {
   const readings: RegisterReading[] = [];
   let bytes = 0;
@@ -33,8 +34,8 @@ export async function readPass(
     }
     readings.push(...some);
     bytes += some.reduce((sum, { value }) => sum + (value === undefined ? 0 : plainLength(value)), 0);
-    if (bytes > maxAtomicReadBytes) {
-      const limit = `an atomic read returns at most ${maxAtomicReadBytes} bytes of values`;
+    if (bytes > want.readBytes) {
+      const limit = `an atomic read returns at most ${want.readBytes} bytes of values`;
       throw new RequestError('ANSWER_TOO_LARGE', `${limit}, and these keys have at least ${bytes}`);
     }
   }
