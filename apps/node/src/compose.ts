@@ -352,6 +352,7 @@ function optionsOf(config: Config): Partial<ClusterNodeOptions> {
   return {
     ...{ requestBytes, requestBytesPerClient: requestBytes / 2 },
     watchBytes: watchBudgetOf(config) * mebibyte,
+    sizeIntervalMs: 10_000,
     ...(refuseWhenCutOff !== undefined && { refuseCutOffAfterMs: refuseWhenCutOff }),
     ...(healAfter !== undefined && { removeDownAfterMs: healAfter }),
     ...(scrubInterval !== undefined && { scrubIntervalMs: scrubInterval }),

@@ -122,7 +122,7 @@ export class EmbeddedCluster {
     const ports = { clock: this.clocks.member, timers, random: systemRandom, transport, log: silentLog, fatal };
     const storage = { memoryBudget: this.#memoryBudget * mebibyte, readsInFlight: threadPool().readsInFlight };
     // An idle store must write nothing, and it has no other machine to turn to.
-    const options = { ...quickRestart, storage, diskProbeMs: never, scrubIntervalMs: never };
+    const options = { ...quickRestart, storage, diskProbeMs: never, scrubIntervalMs: never, sizeIntervalMs: 10_000 };
     const given = { topology, nodeId: id, address: this.#addresses.get(id), founding: defaultFounding, options };
     const member = await this.#store.openMember(id, (storagePorts, create) =>
       ClusterNode.open({ ...ports, ...storagePorts }, { ...given, create }, strategies),

@@ -3,7 +3,7 @@ import { type ChangedKeyspace, connect, type KvClient, type ListedKeyspace } fro
 import type { Report } from '../command-line/command.ts';
 import { CommandError, usageError } from '../terminal/command-error.ts';
 import { formatTable } from '../terminal/format-table.ts';
-import { formatDuration, readDuration, readWholeNumber } from '../terminal/units.ts';
+import { describeBytes, formatDuration, readDuration, readWholeNumber } from '../terminal/units.ts';
 import type { Endpoint } from './endpoint.ts';
 
 type Keyspaces = KvClient['keyspaces'];
@@ -66,8 +66,10 @@ function readReplicas(text: string): number | Record<string, number> {
   throw usageError(`--replicas takes a number, or one for each data centre, such as berlin=3,paris=2, got "${text}"`);
 }
 
+type SizedKeyspace = ListedKeyspace & { readonly estimatedKeys?: number; readonly estimatedBytes?: number };
+
 /** A table with the settings in the words of the options. */
-export function formatKeyspaces(keyspaces: readonly ListedKeyspace[]): string {
+export function formatKeyspaces(keyspaces: readonly SizedKeyspace[]): string {
   const rows = keyspaces.map((keyspace) => {
     const { name, mode, conflict, replicas, dataCentres, readLevel, writeLevel, ttlMs, sloppy, compressed } = keyspace;
     const spread = Object.entries(dataCentres ?? {}).map((entry) => entry.join('='));
@@ -84,10 +86,13 @@ export function formatKeyspaces(keyspaces: readonly ListedKeyspace[]): string {
       String(sloppy),
       String(compressed),
       keyspace.changesKeptMs === undefined ? '' : formatDuration(keyspace.changesKeptMs),
+      keyspace.estimatedKeys?.toLocaleString('en') ?? '',
+      keyspace.estimatedBytes === undefined ? '' : describeBytes(keyspace.estimatedBytes),
     ];
   });
   const columns = ['keyspace', 'mode', 'conflict', 'replicas', 'read', 'write', 'ttl', 'sloppy', 'compressed'];
-  return formatTable([...columns, 'changes kept'], rows).join('\n');
+  const sizes = ['est. keys', 'est. size'].map((title) => ({ title, align: 'right' }) as const);
+  return formatTable([...columns, 'changes kept', ...sizes], rows).join('\n');
 }
 
 /** @param behind the members that have not confirmed the change */

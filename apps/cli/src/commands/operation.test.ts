@@ -29,6 +29,9 @@ it('creates, changes, renames and drops a keyspace', async () => {
   await refusal('keyspace rename b a --replace', 'CONFIRMATION_NEEDED');
   await kv('keyspace rename b a --replace --yes');
   expect(await json('keyspace list a')).toMatchObject({ keyspaces: [{ name: 'a', mode: 'strong' }] });
+  await expect
+    .poll(() => kv('keyspace list a'), { timeout: 30_000 })
+    .toMatch(/est\. keys +est\. size\na .* 1 +\d+ \w+$/i);
   await refusal('keyspace drop a', 'CONFIRMATION_NEEDED');
   await kv('keyspace drop a -y');
   await refusal('keyspace drop a -y', 'UNKNOWN_KEYSPACE');

@@ -19,7 +19,7 @@ export const keyspaces: Section = {
   commands: [
     define({
       name: 'keyspace list',
-      summary: 'show the keyspaces and their settings',
+      summary: 'show the keyspaces, their settings and their estimated sizes',
       forms: ['[NAME]'],
       options: { ca },
       args: [0, 1],

@@ -110,6 +110,11 @@ export class ClusterNodeOptions {
    */
   readonly scrubIntervalMs: number = 7 * 24 * 3_600_000;
   /**
+   * With a finite interval, the status estimates the size of each keyspace. The member then measures its files at most
+   * this often, if they have changed.
+   */
+  readonly sizeIntervalMs: number = Number.POSITIVE_INFINITY;
+  /**
    * The size of one owner's reply to a scan. Higher: fewer messages. Lower: less memory for entries that the page does
    * not use.
    */

@@ -51,6 +51,7 @@ import type { Watermarks } from '../replica/ranges/watermarks.ts';
 import { replicaService } from '../replica/replica-service.ts';
 import { Replica } from '../replica/replica.ts';
 import { StoredIntents } from '../replica/ranges/stored-intents.ts';
+import { KeyspaceSizes } from '../replica/trees/keyspace-sizes.ts';
 import { RangeTrees } from '../replica/trees/range-trees.ts';
 import { AccessControl } from '../services/access/access-control.ts';
 import { ActivityReports } from '../services/activity/activity-reports.ts';
@@ -157,6 +158,7 @@ export class Parts extends PartsBase implements Basics {
   readonly losses: Losses = this.strategies.losses(this.engine);
   readonly ceiling: BallotCeiling = new BallotCeiling(this);
   readonly trees: RangeTrees = new RangeTrees(this, this.inputs.opened.savedTrees.splice(0));
+  readonly sizes: KeyspaceSizes = new KeyspaceSizes(this);
   readonly journals: Journals = this.strategies.journals(this);
   readonly keySignals: KeySignals = new KeySignals(this);
   readonly replica: Replica = new Replica(this);
@@ -206,6 +208,7 @@ export class Parts extends PartsBase implements Basics {
     this.healer,
     this.scrubber,
     this.room,
+    this.sizes,
     rebalanceService(this),
     this.lostMembers,
     this.scaling,

@@ -7,6 +7,7 @@ import type { ClockOffset } from '../cluster/clocks/clock-offsets.ts';
 import { hasSteppedBack, type MemberHealth } from '../cluster/health/member-health.ts';
 import { type KeyspaceView, viewKeyspace } from '../cluster/topology/data-centres.ts';
 import { changeOf } from '../cluster/topology/places.ts';
+import type { KeyspaceSize } from '../replica/trees/keyspace-sizes.ts';
 import type { RepairDebt } from '../services/anti-entropy/repairer.ts';
 import { type HintStatus, hintStatus } from '../services/handoff/hinted-handoff.ts';
 import type { HealingStatus } from '../services/lost-members/lost-members.ts';
@@ -44,6 +45,8 @@ export interface NodeStatus {
   readonly members: readonly MemberStatus[];
   readonly canLose: CanLose;
   readonly keyspaces: readonly KeyspaceView[];
+  /** Absent unless the option `sizeIntervalMs` is finite. */
+  readonly estimatedSizes?: readonly KeyspaceSize[];
   readonly storage: StorageStats;
   /** Milliseconds since this member heard from a majority of the voters; absent while it does. */
   readonly cutOffForMs?: number;
@@ -105,6 +108,7 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
   const disk = parts.failures.freeSpace.space;
   const repairDebt = repairer.debt();
   const purgeDebt = parts.purger.debt();
+  const estimatedSizes = parts.sizes.estimate();
   const waitingForRoom = parts.room.waiting()?.names;
   const ready = parts.ready() && !health.hasSteppedBack;
   const topology = parts.topology();
@@ -128,6 +132,7 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
     members: members.map((member) => memberStatus(member, parts, keyspace)),
     canLose: canLose(parts),
     keyspaces: keyspaces.map((each) => viewKeyspace(topology.state, each)),
+    ...(estimatedSizes !== undefined && { estimatedSizes }),
     storage: parts.engine.stats(),
     ...(cutOffForMs !== undefined && { cutOffForMs }),
     ...(diskFullForMs !== undefined && { diskFullForMs }),

@@ -11,6 +11,7 @@ import { signalOf } from './watch/signal-of.ts';
 import type { Deletions } from './ranges/deletions.ts';
 import type { RangeRecords } from './ranges/range-records.ts';
 import type { Watermarks } from './ranges/watermarks.ts';
+import type { KeyspaceSizes } from './trees/keyspace-sizes.ts';
 import type { VersionChange, WriteNote } from './trees/range-tree.ts';
 import type { RangeTrees } from './trees/range-trees.ts';
 
@@ -18,6 +19,7 @@ interface WriterParts extends Uses<'failures'> {
   readonly deletions: Deletions;
   readonly journals?: Pick<Journals, 'of'>;
   readonly keySignals?: Pick<KeySignals, 'written'>;
+  readonly sizes?: Pick<KeyspaceSizes, 'created'>;
   readonly trees: RangeTrees;
   readonly engine: Pick<StorageEngine, 'apply'>;
 }
@@ -56,7 +58,7 @@ export class Declined extends Error {
 }
 
 export function writeRecord(
-  { deletions, engine, failures, journals, keySignals, trees }: WriterParts,
+  { deletions, engine, failures, journals, keySignals, sizes, trees }: WriterParts,
   records: RangeRecords,
   recordKey: RecordKey,
   { offer, decide, read, written, failed, declined }: RecordWrite,
@@ -76,8 +78,11 @@ export function writeRecord(
     const before = current === undefined || current.length === 0 ? undefined : records.versionIn(current);
     const after = next.length === 0 ? undefined : records.versionIn(next);
     if (compareKeys(before ?? noBytes, after ?? noBytes) !== 0) {
-      change = { before, after };
-      note = tree?.writing(recordKey.key, before) ?? false;
+      const hadValue = current !== undefined && before !== undefined && records.hasValue(current);
+      const hasValue = after !== undefined && records.hasValue(next);
+      change = { before, after, hadValue, hasValue };
+      note = tree?.writing(recordKey.key, before, hadValue) ?? false;
+      if (hasValue && !hadValue) sizes?.created(recordKey, next, (decision === 'replace' ? offer : decision).value);
     }
     // A bare promise does not count as a deletion, although it can be purged too. Otherwise every new key would cause a
     // purge round.

@@ -1,5 +1,7 @@
 /** What the server says about itself: the facts that clients read before they work, and no invented statistics. */
-import { type Reply, verbatim } from '../protocol/reply.ts';
+import { asReply, type Reply, verbatim } from '../protocol/reply.ts';
+import type { Host } from '../store/host.ts';
+import type { Store } from '../store/store.ts';
 import { Glob } from '../values/glob.ts';
 import { type Arguments, type Client, type Commands, unsupportedSubcommand, wrongArity } from './command.ts';
 
@@ -20,10 +22,34 @@ const cutOff = { ...sections, Replication: ['role:slave', 'master_link_status:do
 function info(args: Arguments, { host }: Client): Reply {
   const wanted = new Set(args.map((section) => section.toLowerCase()));
   const wantsAll = wanted.size === 0 || ['all', 'default', 'everything'].some((word) => wanted.has(word));
-  const shown = Object.entries(host.whyDown?.() === undefined ? sections : cutOff).filter(
-    ([title]) => wantsAll || wanted.has(title.toLowerCase()),
-  );
-  return verbatim(shown.map(([title, lines]) => `# ${title}\r\n${lines.join('\r\n')}\r\n`).join('\r\n'));
+  const isWanted = (title: string): boolean => wantsAll || wanted.has(title.toLowerCase());
+  const facts = host.whyDown?.() === undefined ? sections : cutOff;
+  const all = isWanted('Keyspace') || isWanted('Estimates') ? { ...facts, ...sizeSections(host) } : facts;
+  const shown = Object.entries(all).filter(([title]) => isWanted(title));
+  return verbatim(shown.map(([title, lines]) => `${[`# ${title}`, ...lines].join('\r\n')}\r\n`).join('\r\n'));
+}
+
+function sizeSections(host: Host): Record<'Estimates' | 'Keyspace', string[]> {
+  const sizes = [...host.databases].flatMap(([number, store]) => {
+    const size = store.estimate?.();
+    return size !== undefined && size.keys > 0 && mayCount(host, store) ? { name: `db${number}`, ...size } : [];
+  });
+  return {
+    Estimates: ['keyspace_is_estimated:1', ...sizes.map(({ name, bytes }) => `estimated_bytes_${name}:${bytes}`)],
+    // Parsers expect all three fields.
+    Keyspace: sizes.map(({ name, keys }) => `${name}:keys=${keys},expires=0,avg_ttl=0`),
+  };
+}
+
+/** True if the client has the right that `DBSIZE` needs. */
+function mayCount({ guard }: Host, store: Store): boolean {
+  try {
+    guard?.check(store, 'scan', new Uint8Array(0));
+    return true;
+  } catch (error) {
+    asReply(error);
+    return false;
+  }
 }
 
 function config([word = '', ...patterns]: Arguments, { host }: Client): Reply {

@@ -91,6 +91,8 @@ export interface Store<Version = unknown> {
    * form, it changes nothing and returns undefined.
    */
   add?(key: Uint8Array, by: number, options?: RequestOptions): Promise<number | undefined>;
+  /** Estimates the size for `INFO`, without waiting. Returns undefined if it is unknown. */
+  estimate?(): { readonly keys: number; readonly bytes: number } | undefined;
   /** Lists up to `limit` keys, at most 1,024. `from` is undefined at the start. */
   scan(prefix: Uint8Array, from: ScanPosition | undefined, limit: number, options?: RequestOptions): Promise<ScanPage>;
 }

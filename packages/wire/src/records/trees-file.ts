@@ -5,7 +5,7 @@
 import { crc32 } from '../bytes/crc32.ts';
 import { malformed } from '../bytes/errors.ts';
 import { longBytes } from '../layout/byte-strings.ts';
-import { struct } from '../layout/composites.ts';
+import { struct, trailing } from '../layout/composites.ts';
 import { uuid } from '../layout/fields.ts';
 import { decode, encode } from '../layout/layout.ts';
 import { boolean, u16, u32, u64 } from '../layout/scalars.ts';
@@ -35,6 +35,8 @@ export interface TreeRecord {
   readonly hasDeletions: boolean;
   /** The tree, as `HashTree.toBytes` writes it. */
   readonly hashes: Uint8Array;
+  /** The keys that have a value. Release 0.3.0 did not count them. */
+  readonly keys?: number | undefined;
 }
 
 /** The size of a record's length field, and of its checksum. */
@@ -50,7 +52,13 @@ const origin = struct<TreesOrigin>({
   valueBytes: u64,
 });
 const header = versionedRecord('a file of hash trees', 1, struct<TreesHeader>({ origin, trees: u32 }));
-const tree = struct<TreeRecord>({ partition: u16, keyspaceId: u32, hasDeletions: boolean, hashes: longBytes });
+const tree = struct<TreeRecord>({
+  partition: u16,
+  keyspaceId: u32,
+  hasDeletions: boolean,
+  hashes: longBytes,
+  keys: trailing(u64),
+});
 const checked = struct<{ body: Uint8Array; checksum: number }>({ body: longBytes, checksum: u32 });
 
 export function encodeTreesHeader(fields: TreesHeader): Uint8Array {

@@ -46,7 +46,7 @@ export function Overview(props: ClusterViewProps): VNode {
   );
 }
 
-function Keyspaces({ keyspaces, cluster }: ClusterViewProps): VNode {
+function Keyspaces({ keyspaces, cluster, status }: ClusterViewProps): VNode {
   const traffic = new Map(cluster.activity?.keyspaces.map(({ name, total }) => [name, total]));
   return (
     <Card title="Keyspaces" aside={keyspaces.length}>
@@ -56,6 +56,12 @@ function Keyspaces({ keyspaces, cluster }: ClusterViewProps): VNode {
             <th>Name</th>
             <th>Kind</th>
             <th class="number">Copies</th>
+            <th class="number" title="Estimated. Expired keys count until they are removed.">
+              Keys ≈
+            </th>
+            <th class="number optional" title="Estimated bytes of one copy in storage">
+              Size ≈
+            </th>
             <th class="number optional">Time to live</th>
             <th class="number">Ops/s</th>
             <th class="number optional">p99</th>
@@ -65,6 +71,7 @@ function Keyspaces({ keyspaces, cluster }: ClusterViewProps): VNode {
           {keyspaces.map((keyspace) => {
             const { name, replicas, ttlMs } = keyspace;
             const { perSecond, p99Ms } = traffic.get(name) ?? {};
+            const size = status.estimatedSizes?.find((each) => each.keyspace === name);
             return (
               <tr key={name}>
                 <th scope="row">
@@ -72,6 +79,8 @@ function Keyspaces({ keyspaces, cluster }: ClusterViewProps): VNode {
                 </th>
                 <td>{kindOf(keyspace)}</td>
                 <td class="number">{replicas}</td>
+                <td class="number">{size === undefined ? '–' : formatCount(size.keys)}</td>
+                <td class="number optional">{size === undefined ? '–' : formatBytes(size.bytes)}</td>
                 <td class="number optional">{ttlMs === undefined ? '–' : formatDuration(ttlMs)}</td>
                 <td class="number">{perSecond === undefined ? '–' : formatRate(perSecond)}</td>
                 <td class="number optional">{p99Ms === undefined ? '–' : formatLatency(p99Ms)}</td>

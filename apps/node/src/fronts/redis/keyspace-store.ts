@@ -106,6 +106,11 @@ export class KeyspaceStore implements Store<Version> {
     throw new ReplyError('the number was added, but the key does not remember the sum; do not repeat it', 'UNKNOWN');
   }
 
+  estimate(): { readonly keys: number; readonly bytes: number } | undefined {
+    if (!this.#member.entrance.knows(this.keyspace)) return undefined;
+    return this.#member.status().estimatedSizes?.find(({ keyspace }) => keyspace === this.keyspace);
+  }
+
   async scan(
     prefix: Uint8Array,
     from: ScanPosition | undefined,

@@ -41,6 +41,16 @@ describe('three nodes', () => {
     ]);
   });
 
+  it('show the estimated size of a database in INFO, in the status and in the metrics', async () => {
+    using client = open();
+    await client.run('SELECT 9', 'MSET a 1 b 2 c 3', 'SET a 4', 'DEL b');
+    await eventually(async () => String(await client.send('INFO', 'keyspace')).includes('\ndb9:keys=2,expires=0,'));
+    expect(await client.send('INFO')).toMatch(/^keyspace_is_estimated:1\r\n[^]*^estimated_bytes_db9:[1-9]/m);
+    const get = async (path: string) => (await send({ port: cluster.ports[0]!, method: 'GET', path })).body.toString();
+    expect(await get('/v1/cluster/status')).toContain('{"keyspace":"redis-9","keys":2,"bytes":');
+    expect(await get('/metrics')).toContain('kv_keyspace_estimated_keys{keyspace="redis-9"} 2\n');
+  });
+
   it('count every HINCRBY of one hash once, and share the hash with the SDK', async () => {
     const clients = Array.from({ length: 21 }, (_, index) => open(index % 3));
     const sums = await Promise.all(
@@ -218,9 +228,11 @@ it('a node with a certificate asks for a token, and checks its rights for each k
     '$1',
   ]);
   expect(await codes('MULTI', 'SET other 1', 'EXEC')).toEqual(['+OK', '+QUEUED', '-NOPERM']);
+  using certified = new RespClient(cluster.redisPorts[0]!, { ...administrator, ...anyName });
+  await eventually(async () => String(await certified.send('INFO')).includes('db0:keys=1,'));
+  expect(await client.send('INFO')).not.toContain('db0');
   await administer('DELETE', `/${id}`);
   expect(await codes('GET app:1')).toEqual(['-NOAUTH']);
-  using certified = new RespClient(cluster.redisPorts[0]!, { ...administrator, ...anyName });
   expect(await certified.run('DEL app:1', 'SENTINEL get-master-addr-by-name any')).toEqual([
     ':1',
     ['$127.0.0.1', `$${cluster.redisPorts[0]}`],

@@ -39,6 +39,8 @@ export interface RangeRecords {
    * tree.
    */
   readonly versionIn: (meta: Uint8Array) => Uint8Array | undefined;
+  /** True if the record is a value, also an expired one. A register with an intent counts as one. */
+  readonly hasValue: (meta: Uint8Array) => boolean;
   /** True if these bytes from another member are a valid meta for this kind of record. */
   readonly isMeta: (meta: Uint8Array) => boolean;
   /** Returns a positive number if `a` is the newer record, and zero if both are the same. */
@@ -68,6 +70,7 @@ export const versionedRecords: RangeRecords = {
   storageKey: ({ partition, keyspaceId }, key) => encodeDataKey(partition, keyspaceId, key),
   keyIn: (storageKey) => decodeDataKey(storageKey).key,
   versionIn: versionBytesOfMeta,
+  hasValue: (meta) => !isDeletion(meta),
   isMeta: isRecordMeta,
   compare: compareMetas,
   isPurgeable: (meta, watermark) => {
@@ -93,6 +96,7 @@ export const registers: RangeRecords = {
   storageKey: ({ partition, keyspaceId }, key) => encodeAcceptorKey(partition, keyspaceId, key),
   keyIn: (storageKey) => decodeAcceptorKey(storageKey).key,
   versionIn: acceptedBytesIn,
+  hasValue: (meta) => acceptedKindIn(meta) === 'value',
   isMeta: isRegisterMeta,
   compare: (a, b) => compareKeys(acceptedBytesIn(a) ?? noBytes, acceptedBytesIn(b) ?? noBytes),
   isPurgeable: (meta, watermark) => {

@@ -6,6 +6,9 @@ import { RangeTree } from './range-tree.ts';
 const keys = ['a', 'aa', 'b', 'c', 'd'] as const;
 const bytesOf = (text: string): Uint8Array => Uint8Array.from(text, (character) => character.charCodeAt(0));
 
+/** Every third version is a deletion. */
+const isValue = (version: number | undefined): boolean => version !== undefined && version % 3 > 0;
+
 const step = fc.oneof(
   {
     weight: 4,
@@ -48,7 +51,11 @@ class Model {
   decide(key: string, removes: boolean): void {
     const before = this.#decided.get(key);
     this.#versions += 1;
-    const note = this.tree.writing(bytesOf(key), before === undefined ? undefined : Uint8Array.of(before));
+    const note = this.tree.writing(
+      bytesOf(key),
+      before === undefined ? undefined : Uint8Array.of(before),
+      isValue(before),
+    );
     const version = removes ? undefined : this.#versions;
     set(this.#decided, key, version);
     this.#unseen.push({ key, version });
@@ -76,6 +83,8 @@ class Model {
     const change = {
       before: before === undefined ? undefined : Uint8Array.of(before),
       after: version === undefined ? undefined : Uint8Array.of(version),
+      hadValue: isValue(before),
+      hasValue: isValue(version),
     };
     this.tree.written(bytesOf(key), change, note);
   }
@@ -91,7 +100,7 @@ class Model {
     const left = [...this.#visible].filter(([key]) => scanned === undefined || key > scanned).sort();
     const found = left
       .slice(0, entries)
-      .map(([key, version]) => ({ key: bytesOf(key), version: Uint8Array.of(version) }));
+      .map(([key, version]) => ({ key: bytesOf(key), version: Uint8Array.of(version), hasValue: isValue(version) }));
     const { tree: hashes } = this.tree;
     this.tree.beginReading();
     this.#count = () => {
@@ -111,6 +120,10 @@ class Model {
     while (this.#unseen.length > 0) this.sync();
     while (this.#untold.length > 0) this.tell();
     for (this.count(); !this.tree.complete; this.count()) this.scan(2);
+  }
+
+  get values(): number {
+    return [...this.#visible.values()].filter(isValue).length;
   }
 
   expected(): HashTree {
@@ -140,6 +153,7 @@ describe('the tree of a range', () => {
         const [tree, expected] = [model.tree.tree, model.expected()];
         expect(tree.differing(1, nodes, expected.hashesOf(1, nodes))).toEqual([]);
         expect(tree.entries).toBe(expected.entries);
+        expect(model.tree.keys).toBe(model.values);
       }),
       { numRuns: 1000 },
     );

@@ -12,6 +12,15 @@ import { copyBytes } from '@kv/wire';
 export interface VersionChange {
   readonly before: Uint8Array | undefined;
   readonly after: Uint8Array | undefined;
+  /** True if the key had a value before the write, and not a deletion. Default: false. */
+  readonly hadValue?: boolean;
+  readonly hasValue?: boolean;
+}
+
+interface CountedEntry {
+  readonly key: Uint8Array;
+  readonly version: Uint8Array | undefined;
+  readonly hasValue?: boolean;
 }
 
 /** A key that is written while the tree is being built. */
@@ -19,6 +28,7 @@ interface WrittenKey {
   readonly key: Uint8Array;
   /** The version after the last finished write. The scan uses this version instead of the one that it has read. */
   version: Uint8Array | undefined;
+  hasValue: boolean;
   /** The number of writes that are decided but not finished. */
   writes: number;
 }
@@ -29,6 +39,8 @@ export type WriteNote = boolean;
 export class RangeTree {
   /** Replaced by each {@link RangeTree.restart}. */
   tree: HashTree;
+  /** The keys in the tree that have a value, also an expired one. */
+  keys = 0;
   /** True if the tree covers all stored keys. */
   complete = false;
   /** The last key that the scan has added, after which it continues; `undefined` before the scan begins. */
@@ -53,8 +65,9 @@ export class RangeTree {
   }
 
   /** Adopts a complete tree instead of building one. Call it before the first write. */
-  load(tree: HashTree): void {
+  load(tree: HashTree, keys = 0): void {
     this.tree = tree;
+    this.keys = keys;
     this.complete = true;
   }
 
@@ -64,17 +77,18 @@ export class RangeTree {
    */
   restart(): void {
     this.tree = new HashTree({ levels: this.#levels });
+    this.keys = 0;
     this.complete = false;
     this.scanned = undefined;
   }
 
   /** Call it when a write is decided. Then pass the result to {@link written} or {@link notWritten}. */
-  writing(key: Uint8Array, before: Uint8Array | undefined): WriteNote {
+  writing(key: Uint8Array, before: Uint8Array | undefined, hasValue = false): WriteNote {
     this.#pendingWrites += 1;
     if (this.complete) return false;
     const name = nameOf(key);
     const known = this.#written.get(name);
-    if (known === undefined) this.#written.set(name, { key: copyBytes(key), version: before, writes: 1 });
+    if (known === undefined) this.#written.set(name, { key: copyBytes(key), version: before, hasValue, writes: 1 });
     else known.writes += 1;
     return true;
   }
@@ -82,10 +96,16 @@ export class RangeTree {
   /**
    * Call it when a write is durable. The writes of one key must be reported in the order in which they were decided.
    */
-  written(key: Uint8Array, { before, after }: VersionChange, note: WriteNote): void {
+  written(
+    key: Uint8Array,
+    { before, after, hadValue = false, hasValue = false }: VersionChange,
+    note: WriteNote,
+  ): void {
     this.#pendingWrites -= 1;
-    if (note) this.#endNoted(key).version = after;
-    if (this.#covers(key)) this.tree.replace(key, before, after);
+    if (note) Object.assign(this.#endNoted(key), { version: after, hasValue });
+    if (!this.#covers(key)) return;
+    this.tree.replace(key, before, after);
+    this.keys += Number(hasValue) - Number(hadValue);
   }
 
   /**
@@ -111,11 +131,11 @@ export class RangeTree {
   }
 
   /** Adds the scan's next entries, which must be in key order. Entries without a version are skipped. */
-  count(entries: readonly { readonly key: Uint8Array; readonly version: Uint8Array | undefined }[]): void {
+  count(entries: readonly CountedEntry[]): void {
     const last = entries.at(-1)?.key;
     if (last === undefined) return;
-    for (const { key, version } of entries) {
-      if (this.#written.size === 0 || !this.#written.has(nameOf(key))) this.tree.replace(key, undefined, version);
+    for (const entry of entries) {
+      if (this.#written.size === 0 || !this.#written.has(nameOf(entry.key))) this.#add(entry);
     }
     this.#addWrittenKeys(last);
     this.scanned = last;
@@ -132,10 +152,16 @@ export class RangeTree {
    * range.
    */
   #addWrittenKeys(through: Uint8Array | undefined): void {
-    for (const { key, version: counted } of this.#written.values()) {
+    for (const written of this.#written.values()) {
+      const { key } = written;
       const isPassed = !this.#covers(key) && (through === undefined || compareKeys(key, through) <= 0);
-      if (isPassed) this.tree.replace(key, undefined, counted);
+      if (isPassed) this.#add(written);
     }
+  }
+
+  #add({ key, version, hasValue = false }: CountedEntry): void {
+    this.tree.replace(key, undefined, version);
+    if (hasValue) this.keys += 1;
   }
 
   #covers(key: Uint8Array): boolean {

@@ -66,11 +66,11 @@ export class RangeTrees {
     for (const each of saved) this.#load(each);
   }
 
-  #load({ range, tree, hasDeletions }: SavedTree): void {
+  #load({ range, tree, hasDeletions, keys }: SavedTree): void {
     const { deletions, options } = this.#parts;
     const tracked = this.#trees.get(numberOfRange(range));
-    if (tracked === undefined || tree.levels !== options.repairTreeLevels) return;
-    tracked.tree.load(tree);
+    if (tracked === undefined || keys === undefined || tree.levels !== options.repairTreeLevels) return;
+    tracked.tree.load(tree, keys);
     this.#unbuilt.delete(tracked);
     if (hasDeletions) deletions.note(range);
   }
@@ -83,7 +83,7 @@ export class RangeTrees {
       ({ range, tree }) => tree.isSettled && !ranges.has(numberOfRange(range)),
     );
     const needsSweep = (range: Range): boolean => deletions.has(range) || deletions.hasBarePromises(range);
-    return settled.map(({ range, tree: { tree } }) => ({ range, tree, hasDeletions: needsSweep(range) }));
+    return settled.map(({ range, tree: { tree, keys } }) => ({ range, tree, keys, hasDeletions: needsSweep(range) }));
   }
 
   /**
@@ -164,7 +164,9 @@ export class RangeTrees {
       const found = await this.#read(tracked, tree.scanned, pieceEntries);
       // A rebuild has begun meanwhile, so the entries may be gone.
       if (tree.tree !== hashes) return;
-      tree.count(found.map(({ key, meta }) => ({ key, version: records.versionIn(meta) })));
+      tree.count(
+        found.map(({ key, meta }) => ({ key, version: records.versionIn(meta), hasValue: records.hasValue(meta) })),
+      );
       const isKept = this.of(range) === tree;
       if (isKept && found.some(({ meta }) => records.mayBecomePurgeable(meta))) this.#parts.deletions.note(range);
       for (const { key, meta } of found) if (hasIntentIn(meta)) this.#parts.storedIntents.note({ ...range, key });

@@ -19,6 +19,8 @@ export interface SavedTree {
   readonly tree: HashTree;
   /** The range may hold records that can be purged. */
   readonly hasDeletions: boolean;
+  /** The keys that have a value. Undefined in a file of release 0.3.0. */
+  readonly keys: number | undefined;
 }
 
 export interface TreesFile {
@@ -37,12 +39,12 @@ export async function writeTreesFile(fileSystem: FileSystem, { origin, trees }: 
     const header = encodeTreesHeader({ origin, trees: trees.length });
     let records = [header];
     let [start, end] = [0, header.length];
-    for (const { range, tree, hasDeletions } of trees) {
+    for (const { range, tree, hasDeletions, keys } of trees) {
       if (end - start >= writeBytes) {
         await file.write(start, records);
         [records, start] = [[], end];
       }
-      const record = encodeTreeRecord({ ...range, hasDeletions, hashes: tree.toBytes() });
+      const record = encodeTreeRecord({ ...range, hasDeletions, hashes: tree.toBytes(), keys });
       records.push(record);
       end += record.length;
     }
@@ -61,8 +63,8 @@ export async function readTreesFile(fileSystem: FileSystem): Promise<TreesFile |
     const { origin, trees: count } = decodeTreesHeader(await next());
     const trees: SavedTree[] = [];
     while (trees.length < count) {
-      const { partition, keyspaceId, hasDeletions, hashes } = decodeTreeRecord(await next());
-      trees.push({ range: { partition, keyspaceId }, tree: HashTree.fromBytes(hashes), hasDeletions });
+      const { partition, keyspaceId, hasDeletions, hashes, keys } = decodeTreeRecord(await next());
+      trees.push({ range: { partition, keyspaceId }, tree: HashTree.fromBytes(hashes), hasDeletions, keys });
     }
     return { origin, trees };
   });

@@ -288,7 +288,8 @@ export class RangeCopy {
       throw error;
     }
     entries.forEach(({ key, meta }, at) => {
-      tree?.written(key, { before: undefined, after: records.versionIn(meta) }, notes[at] ?? false);
+      const change = { before: undefined, after: records.versionIn(meta), hasValue: records.hasValue(meta) };
+      tree?.written(key, change, notes[at] ?? false);
     });
     if (!this.#isOver() && entries.some(({ meta }) => records.mayBecomePurgeable(meta))) deletions.note(range);
     this.#noteIntents(entries);

@@ -178,6 +178,14 @@ export const statusSchema = z.object({
     })
     .meta({ description: 'How many more members may be lost, whichever they are.' }),
   keyspaces: z.array(keyspaceSchema),
+  estimatedSizes: z
+    .array(z.object({ keyspace: z.string(), keys: count, bytes: count }))
+    .readonly()
+    .optional()
+    .meta({
+      description:
+        'The keys of each keyspace and the stored bytes of one copy, estimated from the ranges of this node.',
+    }),
   storage: storageSchema,
   cutOffForMs: z
     .number()

@@ -26,6 +26,7 @@ beforeAll(async () => {
   const eventful = {
     ...status,
     storage: { ...status.storage, diskReadMs: 1500, syncMs: 20, stalledMs: 3000 },
+    estimatedSizes: [{ keyspace: 'default', keys: 1, bytes: 1 }],
     hints: [{ owner: id, count: 1, bytes: 1, oldestAgeMs: 1, replayed: 1, dropped: 1 }],
     repairDebt: { ...range, peer: id },
     purgeDebt: { ...range, member: id, reason: 'MEMBER_AWAY' },

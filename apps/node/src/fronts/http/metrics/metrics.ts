@@ -11,6 +11,7 @@ import {
   type MeasuredGate,
 } from './collectors.ts';
 import { addHealthMetrics } from './health-metrics.ts';
+import { addSizeMetrics } from './size-metrics.ts';
 
 interface MetricName {
   readonly name: string;
@@ -99,6 +100,7 @@ export class NodeMetrics {
   readonly #registry = new Registry();
   readonly #metrics = new Map<string, Counter<'outcome'> | Gauge<'outcome'>>();
   readonly #recordHealth = addHealthMetrics(this.#registry);
+  readonly #recordSizes = addSizeMetrics(this.#registry);
   readonly #connections: Gauge;
   readonly #ready: Gauge;
   readonly #members: Gauge<'state'>;
@@ -239,6 +241,7 @@ export class NodeMetrics {
     const { counters, storage, members, repairDebt, purgeDebt, diskFullForMs, hints } = status;
     this.#recordClocks(status);
     this.#recordHealth(status);
+    this.#recordSizes(status);
     this.#requestBytes.set(status.requestBytes);
     this.#watchBytes.set(status.watchBytes ?? 0);
     this.#watchedKeys.set(status.watches?.keys ?? 0);
