@@ -108,6 +108,10 @@ export class AtomicModel implements Registers {
     return Promise.resolve(this.#newVersion());
   }
 
+  withNewDeadline(): Registers {
+    return this;
+  }
+
   inBackground(work: (registers: Registers) => Promise<unknown>): void {
     void work(this);
   }

@@ -162,28 +162,6 @@ describe('three nodes', () => {
     for (const client of clients) client.socket.destroy();
   });
 
-  it('write 1,000 keys with 4 MiB in one transaction, and read them in another', {
-    tags: 'thorough',
-    timeout: 120_000,
-  }, async () => {
-    using client = open();
-    const keys = Array.from({ length: 1000 }, (_, index) => `bulk:${index}`);
-    const value = 'x'.repeat(4195);
-    const mset = `MSET ${keys.map((key) => `${key} ${value}`).join(' ')}`;
-    const written = await client.run('MULTI', mset, ...keys.map((key) => `EXPIRE ${key} 1000`), 'EXEC');
-    expect(written.at(-1)).toEqual(['+OK', ...keys.map(() => ':1')]);
-    const read = await client.run('MULTI', ...keys.map((key) => `STRLEN ${key}`), 'EXEC');
-    expect(read.at(-1)).toEqual(keys.map(() => ':4195'));
-  });
-
-  it('rename a value of 1 MiB, and write more than 128 keys at once', async () => {
-    using client = open();
-    const pairs = Array.from({ length: 130 }, (_, index) => `some:${index} 1`);
-    expect(
-      await client.run('SETRANGE full 1048575 x', 'RENAME full moved:full', `MSET ${pairs.join(' ')}`, 'GET some:129'),
-    ).toEqual([':1048576', '+OK', '+OK', '$1']);
-  });
-
   it('refuse more keys than an atomic change has, and write none of them', async () => {
     using client = open();
     const pairs = Array.from({ length: 1025 }, (_, index) => `many:${index} 1`);

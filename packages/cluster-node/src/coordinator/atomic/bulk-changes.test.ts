@@ -1,4 +1,5 @@
 /** Atomic changes beyond the limits of clients, on real members in virtual time. */
+import { randomBytes } from 'node:crypto';
 import { features } from '@kv/wire';
 import { afterEach, expect, it } from 'vitest';
 import {
@@ -37,6 +38,23 @@ it('refuses more than 1,024 keys, 1 MiB of keys, or 5 MiB', async () => {
   }
 });
 
+it('stores the largest register: a primary key with a value of 1 MiB that names 1 MiB of keys', { tags: 'thorough' }, async () => {
+  await start();
+  const value = randomBytes(768 * 1024).toString('base64');
+  const [primary, last] = ['0'.repeat(4096), '255'.padStart(4096, '0')];
+  const parts = [set(primary, value), ...sets(256, 'small', 4096).slice(1)];
+  expect((await change(first, parts, bulk)).outcome).toBe('applied');
+  expect([await get(second, last), (await get(second, primary)) === value]).toEqual(['small', true]);
+});
+
+it('writes none of its keys if a check in the last wave fails', { tags: 'thorough' }, async () => {
+  await start();
+  await change(first, [set('taken', 'old')]);
+  const parts = [...sets(200), { ...set('taken', 'new'), condition: { type: 'absent' } as const }];
+  expect(await change(first, parts, bulk)).toMatchObject({ outcome: 'conflict', failed: [200] });
+  for (const key of ['0000', '0001', '0199']) expect(await get(second, key)).toBe('absent');
+});
+
 it('needs release 0.4.0 on every member only for more than 128 keys, and then shuts out earlier ones', async () => {
   await start();
   await change(first, sets(2), bulk);
@@ -48,6 +66,24 @@ it('needs release 0.4.0 on every member only for more than 128 keys, and then sh
   first.node!.checkHello(second.node!.hello('node'));
   expect((await change(first, sets(129), bulk)).outcome).toBe('applied');
   expect(() => first.node!.checkHello(helloOfRelease3())).toThrow('install the version that the other members run');
+});
+
+it('holds 128 keys at a time, and frees all keys although that takes longer than one request may', {
+  tags: 'thorough',
+}, async () => {
+  await start({ options: { requestTimeoutMs: 300 } });
+  await change(first, sets(2));
+  hooks.hopMs = 25;
+  const held = new Set<string>();
+  hooks.onStep = ({ key, action }) => void (action.kind === 'hold' && held.add(String(key)));
+  const begun = beginChange(first, sets(700), { ...bulk, timeoutMs: 60_000 });
+  await until(() => held.size >= 128);
+  expect(held.size).toBe(128);
+  await until(() => begun.result !== undefined);
+  expect(begun.result?.outcome).toBe('applied');
+  const endAt = cluster.time.monotonicMs() + 4000;
+  await until(() => cluster.time.monotonicMs() > endAt);
+  expect(total('intentsAbandoned')).toBe(0);
 });
 
 it('is completed by the owners if its coordinator dies after the commit', { tags: 'thorough' }, async () => {

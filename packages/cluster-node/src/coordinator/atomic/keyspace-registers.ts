@@ -78,11 +78,13 @@ export class KeyspaceRegisters implements Registers {
   }
 
   inBackground(work: (registers: Registers) => Promise<unknown>): void {
+    const working = ignoringRefusal(work(this.withNewDeadline()));
+    void this.#scope.run?.during(working);
+  }
+
+  withNewDeadline(): Registers {
     const { keyspaceId, traceparent, tenant, isHere, run } = this.#scope;
-    const working = ignoringRefusal(
-      work(new KeyspaceRegisters(this.#shared, { keyspaceId, traceparent, tenant, isHere, run })),
-    );
-    void run?.during(working);
+    return new KeyspaceRegisters(this.#shared, { keyspaceId, traceparent, tenant, isHere, run });
   }
 
   /** Every step waits while a backup begins. So a backup that has a step also has the steps that it depends on. */

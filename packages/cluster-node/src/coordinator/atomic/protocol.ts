@@ -16,6 +16,7 @@ import {
   type AtomicStep,
   type Intent,
   isTombstoneMeta,
+  maxAtomicKeys,
   type PendingIntent,
   type StepOutcome,
   versionOfMeta,
@@ -39,7 +40,12 @@ export interface Registers {
   newAttempt(): Promise<Version>;
   /** Starts work that no client waits for, with a deadline of its own. */
   inBackground(work: (registers: Registers) => Promise<unknown>): void;
+  /** Returns the same registers with a deadline that begins now. */
+  withNewDeadline(): Registers;
 }
+
+/** A larger change takes its steps in waves, so that other requests do not queue behind all of them. */
+const maxStepsAtOnce = maxAtomicKeys;
 
 /** Returns the index of the primary key. Every try of an operation must choose the same one: it remembers the outcome. */
 export function primaryIndexOf(keys: readonly Uint8Array[]): number {
@@ -137,6 +143,7 @@ async function attemptChange(
   }
 }
 
+/** After a wave in which a step has failed, the other keys are left alone, and count as unavailable. */
 function holdAll(
   registers: Registers,
   { attempt, operation, primary }: Pick<PendingIntent, 'attempt' | 'operation' | 'primary'>,
@@ -144,7 +151,15 @@ function holdAll(
 ): Promise<StepAnswer[]> {
   const hold = ({ key, condition, to }: AtomicPart): Promise<StepAnswer> =>
     registers.step({ type: 'atomic-step', key, attempt, action: { kind: 'hold', operation, condition, to, primary } });
-  return Promise.all(parts.map(hold));
+  const wave = Promise.all(parts.slice(0, maxStepsAtOnce).map(hold));
+  if (parts.length <= maxStepsAtOnce) return wave;
+  const later = parts.slice(maxStepsAtOnce);
+  return wave.then(async (answers) => {
+    const failure = answers.find((answer) => 'reason' in answer);
+    if (failure !== undefined)
+      return [...answers, ...later.map(() => ({ ...failure, outcome: 'unavailable' }) as const)];
+    return [...answers, ...(await holdAll(registers, { attempt, operation, primary }, later))];
+  });
 }
 
 /** True if the attempt can go on to its primary key after this answer to a `hold`. */
@@ -186,8 +201,12 @@ async function releaseAll(
   version?: Version,
 ): Promise<boolean> {
   const action = { kind: 'release', version } as const;
-  const answers = await Promise.all(keys.map((key) => registers.step({ type: 'atomic-step', key, attempt, action })));
-  return answers.every(({ outcome }) => outcome === 'released');
+  const wave = keys.slice(0, maxStepsAtOnce);
+  const answers = await Promise.all(wave.map((key) => registers.step({ type: 'atomic-step', key, attempt, action })));
+  const isReleased = answers.every(({ outcome }) => outcome === 'released');
+  if (keys.length === wave.length) return isReleased;
+  // With one deadline for all waves, a slow cluster might never reach the last one.
+  return (await releaseAll(registers.withNewDeadline(), attempt, keys.slice(wave.length), version)) && isReleased;
 }
 
 /** The committed intent goes last: without it, a pending intent looks aborted. */
@@ -197,7 +216,8 @@ async function complete(
   { attempt, others, version }: Pick<Extract<Intent, { state: 'committed' }>, 'attempt' | 'others' | 'version'>,
 ): Promise<void> {
   if (others.length === 0) return;
-  if (await releaseAll(registers, attempt, others, version)) await releaseAll(registers, attempt, [primary]);
+  if (!(await releaseAll(registers, attempt, others, version))) return;
+  await releaseAll(others.length > maxStepsAtOnce ? registers.withNewDeadline() : registers, attempt, [primary]);
 }
 
 /** Ends an attempt at its primary key. Returns undefined if that key cannot be reached. */

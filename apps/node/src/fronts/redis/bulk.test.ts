@@ -1,0 +1,32 @@
+/** Atomic commands beyond the limits of the SDK. */
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { RespClient } from '../../testing/resp-client.ts';
+import { TestCluster } from '../../testing/test-cluster.ts';
+
+let cluster: TestCluster;
+beforeAll(async () => {
+  cluster = await TestCluster.start({ nodes: 1, redisDatabases: '0=redis' });
+});
+afterAll(() => cluster.close());
+
+it('RENAME moves a value of 1 MiB, and MSET writes more than 128 keys', async () => {
+  using client = new RespClient(cluster.redisPorts[0]!);
+  const pairs = Array.from({ length: 130 }, (_, index) => `some:${index} 1`);
+  const replies = await client.run(
+    'SETRANGE full 1048575 x',
+    'RENAME full moved',
+    `MSET ${pairs.join(' ')}`,
+    'GET some:129',
+  );
+  expect(replies).toEqual([':1048576', '+OK', '+OK', '$1']);
+});
+
+it('EXEC writes and reads 1,000 keys with 4 MiB', { tags: 'thorough', timeout: 120_000 }, async () => {
+  using client = new RespClient(cluster.redisPorts[0]!);
+  const keys = Array.from({ length: 1000 }, (_, index) => `bulk:${index}`);
+  const mset = `MSET ${keys.map((key) => `${key} ${'x'.repeat(4195)}`).join(' ')}`;
+  const written = await client.run('MULTI', mset, ...keys.map((key) => `EXPIRE ${key} 1000`), 'EXEC');
+  expect(written.at(-1)).toEqual(['+OK', ...keys.map(() => ':1')]);
+  const read = await client.run('MULTI', ...keys.map((key) => `STRLEN ${key}`), 'EXEC');
+  expect(read.at(-1)).toEqual(keys.map(() => ':4195'));
+});
