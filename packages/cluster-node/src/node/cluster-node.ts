@@ -27,6 +27,7 @@ import type { AtomicChangeRequest, AtomicReadRequest, AtomicReadResult } from '.
 import type { AtomicChangeResult } from '../coordinator/atomic/protocol.ts';
 import type { Refused } from '../coordinator/request/request-driver.ts';
 import type { ScanRequest, ScanResult } from '../coordinator/scan/scan-request.ts';
+import type { KeyspaceSizes } from '../replica/trees/keyspace-sizes.ts';
 import { saveTrees } from '../replica/trees/saved-trees.ts';
 import type { AccessControl, Caller } from '../services/access/access-control.ts';
 import type { ActivityReports } from '../services/activity/activity-reports.ts';
@@ -59,6 +60,7 @@ export class ClusterNode {
   readonly durations: Durations;
   readonly traffic: Pick<TrafficMeter, 'totals'>;
   readonly activity: Pick<ActivityReports, 'collect'>;
+  readonly sizes: Pick<KeyspaceSizes, 'estimate'>;
   readonly access: AccessControl;
   /** The memory budget of requests. `serve` admits its frames. Admit a request yourself before you call another method for it. */
   readonly admission: Admission;
@@ -89,6 +91,7 @@ export class ClusterNode {
     this.durations = parts.durations;
     this.traffic = parts.traffic;
     this.activity = parts.activity;
+    this.sizes = parts.sizes;
     this.access = parts.access;
     this.copies = parts.backupBarrier;
     this.plans = parts.plans;

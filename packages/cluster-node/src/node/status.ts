@@ -45,7 +45,7 @@ export interface NodeStatus {
   readonly members: readonly MemberStatus[];
   readonly canLose: CanLose;
   readonly keyspaces: readonly KeyspaceView[];
-  /** Absent unless the option `sizeIntervalMs` is finite. */
+  /** Absent unless the option `sizeIntervalMs` is finite. It lacks the keyspaces of which this member has counted no range. */
   readonly estimatedSizes?: readonly KeyspaceSize[];
   readonly storage: StorageStats;
   /** Milliseconds since this member heard from a majority of the voters; absent while it does. */
@@ -108,7 +108,6 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
   const disk = parts.failures.freeSpace.space;
   const repairDebt = repairer.debt();
   const purgeDebt = parts.purger.debt();
-  const estimatedSizes = parts.sizes.estimate();
   const waitingForRoom = parts.room.waiting()?.names;
   const ready = parts.ready() && !health.hasSteppedBack;
   const topology = parts.topology();
@@ -132,7 +131,7 @@ export function statusOf(parts: Parts, { heldBytes, watchBytes }: Admission): No
     members: members.map((member) => memberStatus(member, parts, keyspace)),
     canLose: canLose(parts),
     keyspaces: keyspaces.map((each) => viewKeyspace(topology.state, each)),
-    ...(estimatedSizes !== undefined && { estimatedSizes }),
+    ...(parts.sizes.isOn && { estimatedSizes: keyspaces.flatMap(({ name }) => parts.sizes.estimate(name) ?? []) }),
     storage: parts.engine.stats(),
     ...(cutOffForMs !== undefined && { cutOffForMs }),
     ...(diskFullForMs !== undefined && { diskFullForMs }),

@@ -3,25 +3,45 @@ import { RangeTree, type SavedTree, type Topology } from '@kv/cluster-node';
 import type { StorageEngine } from '@kv/lsm-storage/core';
 import {
   acceptedBytesIn,
+  acceptedKindIn,
   acceptorRange,
   dataRange,
   decodeAcceptorKey,
   decodeDataKey,
+  isEmptySetMeta,
+  isTombstoneMeta,
   versionBytesOfMeta,
 } from '@kv/wire';
 
-const plain = { rangeOf: dataRange, decodeKey: decodeDataKey, versionIn: versionBytesOfMeta };
-const strong = { rangeOf: acceptorRange, decodeKey: decodeAcceptorKey, versionIn: acceptedBytesIn };
+const plain = {
+  rangeOf: dataRange,
+  decodeKey: decodeDataKey,
+  versionIn: versionBytesOfMeta,
+  hasValue: (meta: Uint8Array) => !isTombstoneMeta(meta) && !isEmptySetMeta(meta),
+};
+const strong = {
+  rangeOf: acceptorRange,
+  decodeKey: decodeAcceptorKey,
+  versionIn: acceptedBytesIn,
+  hasValue: (meta: Uint8Array) => acceptedKindIn(meta) === 'value',
+};
 
-/** Returns the ranges, as `partition/keyspace id`, whose saved tree is not the tree of their records. */
+/** Returns the ranges, as `partition/keyspace id`, whose saved tree or count of keys does not match their records. */
 export function findWrongTrees(trees: readonly SavedTree[], engine: StorageEngine, topology: Topology): string[] {
-  const isWrong = ({ range: { partition, keyspaceId }, tree: saved }: SavedTree): boolean => {
+  const isWrong = ({ range: { partition, keyspaceId }, tree: saved, keys }: SavedTree): boolean => {
     const keyspace = topology.keyspaceById(keyspaceId);
     if (keyspace === undefined) return false;
-    const { rangeOf, decodeKey, versionIn } = keyspace.mode === 'strong' ? strong : plain;
+    const { rangeOf, decodeKey, versionIn, hasValue } = keyspace.mode === 'strong' ? strong : plain;
     const stored = engine.scanMeta({ ...rangeOf(partition, keyspaceId), tombstones: true });
     const counted = new RangeTree(saved.levels);
-    counted.count(Array.from(stored, ({ key, meta }) => ({ key: decodeKey(key).key, version: versionIn(meta) })));
+    counted.count(
+      Array.from(stored, ({ key, meta }) => ({
+        key: decodeKey(key).key,
+        version: versionIn(meta),
+        hasValue: hasValue(meta),
+      })),
+    );
+    if (keys !== undefined && keys !== counted.keys) return true;
     return counted.tree.entries !== saved.entries || saved.differing(0, [0], counted.tree.hashesOf(0, [0])).length > 0;
   };
   return trees.filter(isWrong).map(({ range }) => `${range.partition}/${range.keyspaceId}`);

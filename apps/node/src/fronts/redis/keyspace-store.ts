@@ -34,7 +34,10 @@ import { openKeyspace } from './open-keyspace.ts';
 import { refuse, unavailable, unknownOutcome } from './refusals.ts';
 import { ask, changeOnce, retry, tryTimeoutMs as timeoutMs } from './retries.ts';
 
-export type RedisMember = Pick<ClusterNode, 'entrance' | 'health' | 'refusal' | 'issueVersion' | 'wallMs' | 'status'>;
+export type RedisMember = Pick<
+  ClusterNode,
+  'entrance' | 'health' | 'refusal' | 'issueVersion' | 'wallMs' | 'status' | 'sizes'
+>;
 
 const msForEachKey = 10;
 
@@ -107,8 +110,7 @@ export class KeyspaceStore implements Store<Version> {
   }
 
   estimate(): { readonly keys: number; readonly bytes: number } | undefined {
-    if (!this.#member.entrance.knows(this.keyspace)) return undefined;
-    return this.#member.status().estimatedSizes?.find(({ keyspace }) => keyspace === this.keyspace);
+    return this.#member.sizes.estimate(this.keyspace);
   }
 
   async scan(

@@ -38,7 +38,9 @@ it('refuses more than 1,024 keys, 1 MiB of keys, or 5 MiB', async () => {
   }
 });
 
-it('stores the largest register: a primary key with a value of 1 MiB that names 1 MiB of keys', { tags: 'thorough' }, async () => {
+it('stores the largest register: a primary key with a value of 1 MiB that names 1 MiB of keys', {
+  tags: 'thorough',
+}, async () => {
   await start();
   const value = randomBytes(768 * 1024).toString('base64');
   const [primary, last] = ['0'.repeat(4096), '255'.padStart(4096, '0')];

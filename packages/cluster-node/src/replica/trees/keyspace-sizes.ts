@@ -29,51 +29,48 @@ type CountedRange = Range & { readonly keys: number };
 
 /** The most ranges of a keyspace that are measured. Higher: more exact if sizes vary. Lower: fewer reads of indexes. */
 const sampledRanges = 32;
-/** Stands for all keyspaces: what the engine has replayed from its log may belong to any. */
-const anyKeyspace = 0;
 
 export class KeyspaceSizes implements Service {
   readonly #parts: SizeParts;
-  /** The bytes of this member's ranges in sorted runs and value files, by the id of the keyspace. */
-  #flushed = new Map<number, number>();
-  /** The bytes of the keys that were created since. */
-  readonly #unflushed = new Map<number, number>();
+  /** The last measurement of each keyspace, by its id, scaled to all partitions. */
+  #measuredBytes = new Map<number, number>();
+  /** The bytes of new keys that the engine had not flushed at that measurement, or that came later, by keyspace id. */
+  readonly #newBytes = new Map<number, number>();
+  /** The unflushed bytes that the engine replayed from its log. Their keyspaces are unknown. */
+  #replayedBytes: number;
   /** Describes the files and the ranges that were measured last. */
-  #measured = '';
+  #measuredState = '';
   /** In monotonic milliseconds. Infinite during a measurement. */
   #dueAt = 0;
 
   constructor(parts: SizeParts) {
     this.#parts = parts;
-    this.#unflushed.set(anyKeyspace, parts.engine.stats().memtableBytes);
+    this.#replayedBytes = parts.engine.stats().memtableBytes;
+  }
+
+  get isOn(): boolean {
+    return Number.isFinite(this.#parts.options.sizeIntervalMs);
   }
 
   /** Call it when a key without a value gets one. */
   created({ keyspaceId, key }: RecordKey, meta: Uint8Array, value: Uint8Array | undefined): void {
     const bytes = key.length + meta.length + (value?.length ?? 0);
-    this.#unflushed.set(keyspaceId, (this.#unflushed.get(keyspaceId) ?? 0) + bytes);
+    this.#newBytes.set(keyspaceId, (this.#newBytes.get(keyspaceId) ?? 0) + bytes);
   }
 
-  /** Leaves out a keyspace of which this member has counted no range. Returns undefined if estimates are turned off. */
-  estimate(): KeyspaceSize[] | undefined {
-    const { options, topology } = this.#parts;
-    if (!Number.isFinite(options.sizeIntervalMs)) return undefined;
-    const { keyspaces, partitions } = topology().state;
-    const counted = keyspaces.map((keyspace) => ({ keyspace, ranges: this.#countedRanges(keyspace) }));
-    const allKeys = counted.reduce((sum, { ranges }) => sum + keysIn(ranges), 0);
-    return counted.flatMap(({ keyspace: { id, name }, ranges }) => {
-      if (ranges.length === 0) return [];
-      const keys = keysIn(ranges);
-      const replayed = ((this.#unflushed.get(anyKeyspace) ?? 0) * keys) / allKeys;
-      const bytes = keys === 0 ? 0 : (this.#flushed.get(id) ?? 0) + (this.#unflushed.get(id) ?? 0) + replayed;
-      const scale = partitions / ranges.length;
-      return { keyspace: name, keys: Math.round(keys * scale), bytes: Math.round(bytes * scale) };
-    });
+  /** Returns undefined if estimates are turned off, or if this member has counted no range of the keyspace. */
+  estimate(name: string): KeyspaceSize | undefined {
+    const keyspace = this.isOn ? this.#parts.topology().keyspace(name) : undefined;
+    const ranges = keyspace === undefined ? [] : this.#countedRanges(keyspace);
+    if (keyspace === undefined || ranges.length === 0) return undefined;
+    const keys = this.#scaled(keysIn(ranges), ranges);
+    const newBytes = this.#scaled(this.#newBytes.get(keyspace.id) ?? 0, ranges);
+    return { keyspace: name, keys, bytes: keys === 0 ? 0 : (this.#measuredBytes.get(keyspace.id) ?? 0) + newBytes };
   }
 
   tick(): void {
     const { clock, failures, options, ready } = this.#parts;
-    if (!Number.isFinite(options.sizeIntervalMs) || clock.monotonicMs() < this.#dueAt) return;
+    if (!this.isOn || clock.monotonicMs() < this.#dueAt) return;
     this.#dueAt = Number.POSITIVE_INFINITY;
     void this.#measure()
       .catch((error: unknown) => ready() && failures.readFailed(error))
@@ -85,25 +82,30 @@ export class KeyspaceSizes implements Service {
     const { runBytes, valueBytes, memtableBytes } = engine.stats();
     const counted = topology().state.keyspaces.map((keyspace) => ({ keyspace, ranges: this.#countedRanges(keyspace) }));
     const state = [runBytes, valueBytes, ...counted.map(({ ranges }) => ranges.length)].join();
-    if (state === this.#measured) return;
-    const before = [...this.#unflushed];
-    const flushed = new Map<number, number>();
-    for (const { keyspace, ranges } of counted) flushed.set(keyspace.id, await this.#flushedBytes(keyspace, ranges));
-    this.#flushed = flushed;
-    this.#measured = state;
-    // Of the new keys, only as much is still unflushed as the memtables hold.
-    const keptShare = Math.min(
-      1,
-      memtableBytes /
-        Math.max(
-          1,
-          before.reduce((sum, [, bytes]) => sum + bytes, 0),
-        ),
-    );
-    for (const [id, bytes] of before) {
-      if (id !== anyKeyspace && topology().keyspaceById(id) === undefined) this.#unflushed.delete(id);
-      else this.#unflushed.set(id, (this.#unflushed.get(id) ?? 0) - bytes * (1 - keptShare));
+    if (state === this.#measuredState) return;
+
+    // What the memtables no longer hold was flushed, and is part of this measurement.
+    const newBefore = [...this.#newBytes];
+    const unflushed = newBefore.reduce((sum, [, bytes]) => sum + bytes, this.#replayedBytes);
+    const keptShare = unflushed > memtableBytes ? memtableBytes / unflushed : 1;
+    const replayedBytes = this.#replayedBytes * keptShare;
+    const replayedPerKey = replayedBytes / Math.max(1, keysIn(counted.flatMap(({ ranges }) => ranges)));
+    const measured = new Map<number, number>();
+    for (const { keyspace, ranges } of counted.filter((each) => each.ranges.length > 0)) {
+      const bytes = (await this.#flushedBytes(keyspace, ranges)) + replayedPerKey * keysIn(ranges);
+      measured.set(keyspace.id, this.#scaled(bytes, ranges));
     }
+
+    [this.#measuredBytes, this.#measuredState, this.#replayedBytes] = [measured, state, replayedBytes];
+    for (const [id, bytes] of newBefore) {
+      if (topology().keyspaceById(id) === undefined) this.#newBytes.delete(id);
+      else this.#newBytes.set(id, (this.#newBytes.get(id) ?? 0) - bytes * (1 - keptShare));
+    }
+  }
+
+  /** Scales an amount in these ranges to all partitions. */
+  #scaled(amount: number, ranges: readonly Range[]): number {
+    return Math.round((amount * this.#parts.topology().state.partitions) / ranges.length);
   }
 
   async #flushedBytes(keyspace: TopologyKeyspace, ranges: readonly CountedRange[]): Promise<number> {

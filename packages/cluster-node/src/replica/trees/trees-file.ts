@@ -20,7 +20,7 @@ export interface SavedTree {
   /** The range may hold records that can be purged. */
   readonly hasDeletions: boolean;
   /** The keys that have a value. Undefined in a file of release 0.3.0. */
-  readonly keys: number | undefined;
+  readonly keys?: number | undefined;
 }
 
 export interface TreesFile {
