@@ -150,7 +150,7 @@ describe('three nodes', () => {
   it('finish a scan whose every page asks another node', { tags: 'thorough' }, async () => {
     const clients = [0, 1, 2].map(open);
     const keys = Array.from({ length: 250 }, (_, index) => `scan:{one}${index}`);
-    await clients[0]!.run(...keys.map((key) => `SET ${key} 1`));
+    expect(await clients[0]!.run(...keys.map((key) => `SET ${key} 1`))).toEqual(keys.map(() => '+OK'));
     const found = new Set<string>();
     let [cursor, page] = ['0', 0];
     do {
