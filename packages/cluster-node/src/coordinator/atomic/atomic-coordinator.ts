@@ -185,7 +185,9 @@ export class AtomicCoordinator implements Intents, Settler {
   ): Promise<AtomicChangeResult> {
     if (parts.every(({ to }) => to === undefined)) return this.#check(registers, parts, operation);
     await (parts.length > maxAtomicKeys ? this.#bulkRequirement : this.#requirement).ensure();
-    return this.#slowStart.run(parts.length, registers.deadline, (hasWaited) => {
+    // A larger change works on one wave of keys at a time.
+    const busyKeys = Math.min(parts.length, maxAtomicKeys);
+    return this.#slowStart.run(busyKeys, registers.deadline, (hasWaited) => {
       const mayBeRepeated = operation !== undefined && (hasWaited || parts.length > maxQuickKeys);
       return this.#write(registers, parts, operation, mayBeRepeated);
     });

@@ -11,6 +11,7 @@ import {
   hooks,
   second,
   set,
+  stall,
   start,
   total,
   until,
@@ -86,6 +87,17 @@ it('holds 128 keys at a time, and frees all keys although that takes longer than
   const endAt = cluster.time.monotonicMs() + 4000;
   await until(() => cluster.time.monotonicMs() > endAt);
   expect(total('intentsAbandoned')).toBe(0);
+});
+
+it('counts as one wave towards the keys that may change at once', { tags: 'thorough' }, async () => {
+  await start();
+  await stall('commit', [set('a', '1'), set('held', '1')], second);
+  let holds = 0;
+  hooks.onStep = ({ action }) => void (holds += Number(action.kind === 'hold'));
+  const stuck = beginChange(first, [set('held', '2'), ...sets(1000)], { ...bulk, timeoutMs: 60_000 });
+  await until(() => holds > 0);
+  expect((await change(first, sets(10, '1', 8), { timeoutMs: 1500 })).outcome).toBe('applied');
+  expect(stuck).toEqual({});
 });
 
 it('is completed by the owners if its coordinator dies after the commit', { tags: 'thorough' }, async () => {

@@ -156,9 +156,8 @@ function holdAll(
   const later = parts.slice(maxStepsAtOnce);
   return wave.then(async (answers) => {
     const failure = answers.find((answer) => 'reason' in answer);
-    if (failure !== undefined)
-      return [...answers, ...later.map(() => ({ ...failure, outcome: 'unavailable' }) as const)];
-    return [...answers, ...(await holdAll(registers, { attempt, operation, primary }, later))];
+    if (failure === undefined) return answers.concat(await holdAll(registers, { attempt, operation, primary }, later));
+    return answers.concat(later.map(() => ({ ...failure, outcome: 'unavailable' })));
   });
 }
 
