@@ -9,8 +9,9 @@ import { wholeBytes } from '../block-file/block.ts';
 import { BlockCache } from '../cache/block-cache.ts';
 import { disposed } from '../compaction/purge.ts';
 import { coversKey, mergeRanges } from '../entries/key-ranges.ts';
-import type { KeyRange, RunEntry } from '../entries/versioned-entry.ts';
+import type { KeyRange, RunEntry, ValuePointer } from '../entries/versioned-entry.ts';
 import { runFileName, valueFileName } from '../io/file-names.ts';
+import type { ReadAhead } from '../io/read-ahead.ts';
 import type { CompactionJob } from '../ports/job.ts';
 import type { AddedRun } from '../ports/manifest.ts';
 import { RunScanner } from '../sorted-run/run-scanner.ts';
@@ -32,12 +33,18 @@ export async function mergeRuns(job: CompactionJob, ports: JobPorts): Promise<Ad
 /** After this many bytes, the merge checks for cancellation, reports progress and applies the rate limit. */
 const PACE_BYTES = 256 * 1024;
 
+interface RelocatedFile {
+  readonly file: ValueFile;
+  /** `undefined` for a damaged file, in which a larger read could meet an unreadable sector. */
+  readonly window: ReadAhead | undefined;
+}
+
 class RunMerge {
   readonly #job: CompactionJob;
   readonly #ports: JobPorts;
   /** Newest first. */
   readonly #inputs: RunScanner[] = [];
-  readonly #relocated: Map<number, ValueFile> = new Map();
+  readonly #relocated: Map<number, RelocatedFile> = new Map();
   /** The lost key ranges. Range tombstones replace their entries. */
   readonly #lost: readonly KeyRange[];
   #bytesRead = 0;
@@ -57,25 +64,28 @@ class RunMerge {
         cut === undefined ? RunScanner.open(uncached, run.number, run) : RunScanner.openDamaged(uncached, run, cut);
       this.#inputs.push(await readingOf(runFileName(run.number), open));
     }
-    for (const file of this.#job.relocated) {
+    for (const description of this.#job.relocated) {
       const open = (): Promise<ValueFile> =>
-        cut === undefined ? ValueFile.open(uncached, file) : ValueFile.openDamaged(uncached, file);
-      this.#relocated.set(file.number, await readingOf(valueFileName(file.number), open));
+        cut === undefined ? ValueFile.open(uncached, description) : ValueFile.openDamaged(uncached, description);
+      const file = await readingOf(valueFileName(description.number), open);
+      this.#relocated.set(description.number, { file, window: cut === undefined ? file.readAhead() : undefined });
     }
   }
 
   async close(): Promise<void> {
     for (const input of this.#inputs) await input.close();
-    for (const file of this.#relocated.values()) await file.close();
+    for (const { file } of this.#relocated.values()) await file.close();
   }
 
   async writeTo(writer: RunWriter): Promise<void> {
-    for (const input of this.#inputs) await this.#supply(input);
+    await this.#supply();
     for (let first = this.#first(); first >= 0; first = this.#first()) {
       const entry = (this.#inputs[first] as RunScanner).current as RunEntry;
       const kept = this.#isDropped(entry.key, first) ? undefined : disposed(entry, this.#job.disposal);
-      if (kept !== undefined) await this.#write(writer, kept);
-      await this.#advancePast(entry.key, first);
+      // Most entries need no `await`, which would cost as much as the rest of their work.
+      const relocating = kept && this.#write(writer, kept);
+      if (relocating !== undefined) await relocating;
+      if (this.#advancePast(entry.key, first)) await this.#supply();
       if (writer.full) await writer.drain();
       // Count the bytes read too, because dropped entries also take time.
       if (this.#bytesRead + writer.bytes - this.#paced >= PACE_BYTES) await this.#pause(writer);
@@ -104,34 +114,43 @@ class RunMerge {
     return false;
   }
 
-  /** Advances every input that is at this key. */
-  async #advancePast(key: Uint8Array, first: number): Promise<void> {
+  /** Advances every input that is at this key. Returns true if one of them needs its next block. */
+  #advancePast(key: Uint8Array, first: number): boolean {
+    let needsData = false;
     for (let i = first; i < this.#inputs.length; i++) {
       const input = this.#inputs[i] as RunScanner;
       if (input.current === undefined || (i > first && compareBytes(input.current.key, key) !== 0)) continue;
       input.advance();
-      if (input.needsData) await this.#supply(input);
+      needsData ||= input.needsData;
+    }
+    return needsData;
+  }
+
+  async #supply(): Promise<void> {
+    for (const input of this.#inputs) {
+      if (input.needsData) this.#bytesRead += await readingOf(input.file.path, () => input.supply());
     }
   }
 
-  async #supply(input: RunScanner): Promise<void> {
-    this.#bytesRead += await readingOf(input.file.path, () => input.supply());
+  /** Returns a promise only if the value must be relocated. */
+  #write(writer: RunWriter, entry: RunEntry): Promise<void> | undefined {
+    const { value } = entry;
+    const from = value === undefined || value instanceof Uint8Array ? undefined : this.#relocated.get(value.file);
+    if (from !== undefined) return this.#relocate(writer, entry, from);
+    writer.add(entry);
+    return undefined;
   }
 
-  async #write(writer: RunWriter, entry: RunEntry): Promise<void> {
-    const { value } = entry;
-    const file = value === undefined || value instanceof Uint8Array ? undefined : this.#relocated.get(value.file);
-    if (file === undefined || value === undefined || value instanceof Uint8Array) return writer.add(entry);
-    const stored = await readingOf(valueFileName(value.file), () => file.readStored(value));
-    this.#bytesRead += wholeBytes(value);
+  async #relocate(writer: RunWriter, entry: RunEntry, { file, window }: RelocatedFile): Promise<void> {
+    const pointer = entry.value as ValuePointer;
+    const stored = await readingOf(file.file.path, () => file.readStored(pointer, window));
+    this.#bytesRead += wholeBytes(pointer);
     writer.add(entry, stored);
   }
 
   async #pause(writer: RunWriter): Promise<void> {
     const { control, pace } = this.#ports;
-    if (control.cancelled()) {
-      throw new StorageError('CLOSED', 'the compaction was given up because the engine closes');
-    }
+    if (control.cancelled()) throw new StorageError('CLOSED', 'the compaction was cancelled');
     const done = this.#bytesRead + writer.bytes;
     const bytes = done - this.#paced;
     this.#paced = done;

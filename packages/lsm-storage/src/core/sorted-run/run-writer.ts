@@ -88,7 +88,7 @@ export class RunWriter {
    * overrides the entry's own.
    */
   add(entry: VersionedEntry, value: VersionedEntry['value'] = entry.value): void {
-    const placed: RunEntry = { ...entry, value: this.#placed(value) };
+    const placed: RunEntry = { key: entry.key, meta: entry.meta, deadline: entry.deadline, value: this.#placed(value) };
     this.#summary.add(placed);
     this.#pagesWriter.addKey(placed.key);
     this.#block.add(placed);

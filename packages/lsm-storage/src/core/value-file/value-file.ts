@@ -23,8 +23,10 @@ import {
 import type { BlockCache, CacheSpace } from '../cache/block-cache.ts';
 import type { BlockMemory } from '../cache/block-memory.ts';
 import { PackedValue, type ValuePointer } from '../entries/versioned-entry.ts';
+import { FILE_HEADER_BYTES } from '../io/file-header.ts';
 import { valueFileName } from '../io/file-names.ts';
 import type { Pace } from '../io/pacer.ts';
+import { ReadAhead } from '../io/read-ahead.ts';
 import type { DiskReader, ReadFrom } from '../io/read-queue.ts';
 import type { Codec } from '../ports/codec.ts';
 import type { FileSystem } from '../ports/file-system.ts';
@@ -35,6 +37,9 @@ import type { FilePorts } from '../ports/storage-ports.ts';
 const MAX_SYNC_BYTES = 1024 * 1024;
 /** The bytes that this thread's scans have read synchronously since then. */
 let syncBytes = 0;
+
+/** Small, because a compaction may relocate hundreds of files at once. */
+const READ_AHEAD_BYTES = 64 * 1024;
 
 /** The block file of values. */
 export function valueFile(number: number): BlockFileName {
@@ -147,9 +152,16 @@ export class ValueFile {
     return cached === undefined ? undefined : this.#open(pointer, cached);
   }
 
-  /** Reads and checks a value in its stored form, for relocation. */
-  async readStored(pointer: ValuePointer): Promise<PackedValue> {
-    const { bytes, codec } = storedBytesOf(await this.#file.read('value', pointer));
+  /** Returns a window for reading the values of this file in their order. */
+  readAhead(): ReadAhead {
+    const { file, end } = this.#file;
+    return new ReadAhead(file, FILE_HEADER_BYTES, end, { maxBytes: READ_AHEAD_BYTES, reusesMemory: true });
+  }
+
+  /** Reads and checks a value in its stored form, for relocation. It is valid until the next read through `window`. */
+  async readStored(pointer: ValuePointer, window?: ReadAhead): Promise<PackedValue> {
+    const block = await (window ?? this.#file.file).read(pointer.position, this.#file.bytesOf(pointer));
+    const { bytes, codec } = storedBytesOf(this.#file.check('value', pointer, block));
     return new PackedValue(bytes, codec, pointer.rawLength);
   }
 
