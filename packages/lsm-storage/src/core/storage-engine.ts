@@ -364,7 +364,7 @@ export class StorageEngine extends StoreReads {
       () => (this.#commits.poison === undefined ? this.#store.ended(this.#log.nextSegment) : undefined),
       () => this.#log.close(),
       () => this.#ports.jobs.stop(),
-      () => this.#store.close(),
+      () => this.#store.close().finally(() => this.#cache.memory.clear()),
       () => this.#ports.manifest.close(),
       () => this.#lock?.release(),
     ]);

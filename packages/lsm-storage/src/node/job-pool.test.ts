@@ -49,7 +49,8 @@ describe('the threads that all stores share', () => {
         .catch((cause: unknown) => cause);
       return (error as Error).message.split(' ').at(-1);
     };
-    const threads = await Promise.all([confess('flush'), confess('compaction')]);
+    const threads = [await confess('flush'), await confess('compaction')];
+    expect(threads[0]).not.toBe(threads[1]);
     expect([await confess('flush'), await confess('compaction')]).toEqual(threads);
   });
 

@@ -93,14 +93,16 @@ export class JobPool {
   }
 
   /**
-   * Prefers a thread whose last job was of this kind, because it has compiled that code. Returns `undefined` if no
-   * thread is idle and none can be started.
+   * A thread keeps to one kind of job, unless no other can be started. It has compiled that code, and every thread that
+   * has done a flush keeps the memory of a memtable. Returns `undefined` if no thread is idle and none can be started.
    */
   #take(kind: Job['kind']): JobThread | undefined {
-    // Without a match the index is -1, which selects the last thread.
     const at = this.#idle.findLastIndex((each) => each.kind === kind);
+    const started = at < 0 ? this.#start() : undefined;
+    if (started !== undefined) return started;
+    // Without a match the index is -1, which selects the last thread.
     const [idle] = this.#idle.splice(at, 1);
-    if (idle === undefined) return this.#start();
+    if (idle === undefined) return undefined;
     clearTimeout(idle.end);
     return idle.thread.lost ? this.#take(kind) : idle.thread;
   }

@@ -29,7 +29,7 @@ export class BlockCache {
 
   /** The cache never exceeds `capacityBytes`, counting {@link SLOT_BYTES} for each item. 0 disables it. */
   constructor(capacityBytes: number) {
-    this.memory = new BlockMemory(Math.min(capacityBytes / 16, MAX_SPARE_BYTES));
+    this.memory = new BlockMemory(Math.min(capacityBytes / 16, MAX_SPARE_BYTES), () => capacityBytes - this.bytes);
     this.#policy = new S3Fifo(capacityBytes);
   }
 

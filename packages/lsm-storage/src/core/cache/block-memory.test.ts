@@ -1,9 +1,32 @@
 import { describe, expect, it } from 'vitest';
 import { CrashableFileSystem, seededRandom } from '../../contract/index.ts';
 import { bytes, openOn, turns } from '../../testing/store.ts';
+import { BlockCache } from './block-cache.ts';
 import { BlockMemory } from './block-memory.ts';
 
 describe('memory of blocks', () => {
+  it('stays within the size of the cache while compactions replace its files', () => {
+    const [cache, random] = [new BlockCache(8 * 1024 * 1024), seededRandom(1)];
+    const cached = new Set<Uint8Array>();
+    const newFile = () =>
+      cache.space<Uint8Array>((block) => {
+        cached.delete(block);
+        cache.memory.give(block);
+      });
+    const files = Array.from({ length: 20 }, newFile);
+    const anyFile = (): number => Math.floor(random() * files.length);
+    for (let compaction = 0, position = 0; compaction < 20; compaction++) {
+      while (cache.hasRoom(2048)) {
+        const block = cache.memory.take(2000);
+        cached.add(block);
+        files[anyFile()]?.put(position++, block, block.length);
+      }
+      for (let removed = 0; removed < 5; removed++) files.splice(anyFile(), 1, newFile())[0]?.clear();
+    }
+    const pieces = [...new Set([...cached].map(({ buffer }) => buffer))];
+    expect(pieces.reduce((sum, { byteLength }) => sum + byteLength, 0) / 2 ** 20).toBeLessThan(8.5);
+  });
+
   it('is large enough, and at most an eighth larger', () => {
     const memory = new BlockMemory(0);
     for (let length = 512; length <= 65_536; length += 17) {

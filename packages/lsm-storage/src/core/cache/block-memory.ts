@@ -30,13 +30,18 @@ interface Spare {
 export class BlockMemory {
   readonly #spares: Map<number, Spare> = new Map();
   readonly #maxSpareBytes: number;
+  readonly #unusedBytes: () => number;
   readonly #pieceBytes: number;
   #spareBytes = 0;
   #taken = 0;
 
-  /** Keeps at most `maxSpareBytes` of free memory, preferring recently used size classes. */
-  constructor(maxSpareBytes: number) {
+  /**
+   * Keeps `maxSpareBytes` of free memory, preferring recently used size classes, plus the `unusedBytes` of the cache.
+   * A compaction removes many blocks at once. Dropping those would free nothing, because their pieces are still in use.
+   */
+  constructor(maxSpareBytes: number, unusedBytes: () => number = () => 0) {
     this.#maxSpareBytes = maxSpareBytes;
+    this.#unusedBytes = unusedBytes;
     this.#pieceBytes = Math.min(PIECE_BYTES, maxSpareBytes / PIECES_KEPT);
   }
 
@@ -46,7 +51,10 @@ export class BlockMemory {
     const size = sizeFor(length);
     const spare = this.#spareOf(size);
     spare.takenAt = ++this.#taken;
-    if (spare.blocks.length === 0) this.#cutPiece(spare);
+    if (spare.blocks.length === 0) {
+      if (this.#spareBytes > this.#limit()) this.#freeOlderThan(spare);
+      this.#cutPiece(spare);
+    }
     this.#spareBytes -= size;
     return spare.blocks.pop() as Uint8Array;
   }
@@ -56,10 +64,21 @@ export class BlockMemory {
     const size = memory.length;
     if (size > MAX_BYTES) return;
     const spare = this.#spareOf(size);
-    if (this.#spareBytes + size > this.#maxSpareBytes) this.#freeOlderThan(spare);
-    if (this.#spareBytes + size > this.#maxSpareBytes) return;
+    const maxBytes = this.#limit();
+    if (this.#spareBytes + size > maxBytes) this.#freeOlderThan(spare);
+    if (this.#spareBytes + size > maxBytes) return;
     spare.blocks.push(memory);
     this.#spareBytes += size;
+  }
+
+  /** Leaves all free memory to the garbage collector. */
+  clear(): void {
+    this.#spares.clear();
+    this.#spareBytes = 0;
+  }
+
+  #limit(): number {
+    return this.#maxSpareBytes + this.#unusedBytes();
   }
 
   /** Frees the least recently used size class, if it is older than this one. */
