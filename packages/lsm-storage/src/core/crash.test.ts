@@ -70,6 +70,19 @@ describe('power loss at every call', { timeout: soak.timeout }, () => {
     },
   );
 
+  it('leaves whole groups while merges reveal and collect overwritten values', async () => {
+    const reasons: string[] = [];
+    const { violations } = await new CrashEnumeration({
+      seed: 6,
+      operations: 120,
+      longestValue: 30_000,
+      ...sparsest,
+      options: { memtableBytes: 60_000, scaling: 8, onCompaction: ({ reason }) => void reasons.push(reason) },
+    }).run();
+    expect(violations).toEqual([]);
+    expect(reasons).toContain('garbage');
+  });
+
   it('leaves a log that is kept for others without a gap', async () => {
     const plan = { seed: 5, operations: 300, keepsLog: true, ...sparser };
     const { stats, violations } = await new CrashEnumeration(plan).run();

@@ -5,6 +5,7 @@ import type { BlockCache } from './cache/block-cache.ts';
 import type { CommitLog } from './commit-log/commit-log.ts';
 import type { GroupCommit } from './commit-log/group-commit.ts';
 import type { GroupLog } from './commit-log/group-log.ts';
+import { referencedBytes } from './compaction/compaction-plan.ts';
 import { tierShape, tiersOf } from './compaction/tiers.ts';
 import type { ReadQueue } from './io/read-queue.ts';
 import type { Maintenance } from './maintenance/maintenance.ts';
@@ -27,8 +28,11 @@ export interface StorageStats {
   /** The number of runs in each tier, smallest tier first. See the option `scaling`. */
   readonly runsPerTier: readonly number[];
   readonly valueFiles: number;
-  /** The bytes of value files, and the part of them that no run points to. */
   readonly valueBytes: number;
+  /**
+   * The bytes of value files that hold overwritten or deleted values. Those to which an older run still points are
+   * estimated from samples, shortly after the flush that overwrote them.
+   */
   readonly garbageBytes: number;
   readonly segments: number;
   readonly segmentBytes: number;
@@ -110,7 +114,8 @@ export function statsOf(sources: StatsSources): StorageStats {
   const { memtables } = store.current;
   const { runs, valueFiles } = store;
   const valueBytes = sum(valueFiles.map((file) => file.bytes));
-  const referenced = sum(runs.flatMap((run) => run.references.map(({ bytes }) => bytes)));
+  const { overwrittenBytes, rangeDeletedBytes } = compactor.estimates;
+  const liveBytes = Math.max(0, sum(runs.map(referencedBytes)) - overwrittenBytes - rangeDeletedBytes);
   return {
     state,
     pendingEntries: commits.pendingEntries,
@@ -123,7 +128,7 @@ export function statsOf(sources: StatsSources): StorageStats {
     runsPerTier: runsPerTier(runs, sources.scaling),
     valueFiles: valueFiles.length,
     valueBytes,
-    garbageBytes: Math.max(0, valueBytes - referenced),
+    garbageBytes: Math.max(0, valueBytes - liveBytes),
     segments: log.segments,
     segmentBytes: log.bytes,
     durableSequence: commits.acknowledged,
@@ -161,7 +166,7 @@ function runsPerTier(runs: readonly RunDescription[], scaling: number): number[]
 
 function spaceAmplification(runs: readonly RunDescription[], valueBytes: number): number {
   if (runs.length === 0) return 1;
-  const largest = Math.max(...runs.map((run) => run.bytes + sum(run.references.map(({ bytes }) => bytes))));
+  const largest = Math.max(...runs.map((run) => run.bytes + referencedBytes(run)));
   return (sum(runs.map((run) => run.bytes)) + valueBytes) / largest;
 }
 

@@ -17,6 +17,7 @@ import { codecOf, type Compression } from './compression.ts';
 import { NodeFileSystem } from './node-file-system.ts';
 import { openForReading } from './open-for-reading.ts';
 import { openManifestFile } from './sqlite/manifest-file.ts';
+import { diskSpaceOf } from './system/disk-space.ts';
 import { makeDirectory } from './system/make-directory.ts';
 import { pause } from './system/timers.ts';
 import { allocateValue } from './value-memory.ts';
@@ -61,10 +62,8 @@ export async function openStorage(path: string, options: OpenStorageOptions = {}
   const ports = { clock, ...compressionOf(directory, options) };
   if (options.readOnly === true) return openForReading(directory, ports, engineOptions);
   await makeDirectory(directory);
-  return StorageEngine.open(
-    { ...ports, fileSystem: new NodeFileSystem(directory), manifest: openManifestFile(directory) },
-    engineOptions,
-  );
+  const disk = { fileSystem: new NodeFileSystem(directory), freeBytes: () => diskSpaceOf(directory).free };
+  return StorageEngine.open({ ...ports, ...disk, manifest: openManifestFile(directory) }, engineOptions);
 }
 
 function compressionOf(

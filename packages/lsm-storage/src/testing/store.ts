@@ -19,6 +19,7 @@ export interface StoreOverrides {
   /** Default: one of the store's own. */
   readonly clock?: StorageClock;
   readonly jobs?: Jobs;
+  readonly freeBytes?: () => number;
   readonly wrapFileSystem?: (fileSystem: FileSystem) => FileSystem;
   readonly wrapManifest?: (manifest: Manifest) => Manifest;
 }
@@ -37,6 +38,7 @@ export async function openOn(
       jobs: overrides.jobs ?? inlineJobs,
       codec: overrides.codec ?? noCodec,
       clock: overrides.clock ?? new ManualClock(),
+      freeBytes: overrides.freeBytes,
     },
     options,
   );

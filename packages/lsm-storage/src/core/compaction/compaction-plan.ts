@@ -51,6 +51,14 @@ export interface CompactionTerms {
   readonly rangeDeleted?: readonly (RangeDeleted | undefined)[];
   /** True if the store is idle or the disk is full, which lowers the thresholds. Default false. */
   readonly idle?: boolean;
+  /** True if the store is idle and gets almost no writes, or the disk is full. Default false. */
+  readonly quiet?: boolean;
+  /** The estimated bytes of values to which a run still points, although a newer run overwrites them. Default 0. */
+  readonly hiddenBytes?: number;
+  /** The free space of the disk. Default: plenty. */
+  readonly freeBytes?: number;
+  /** Limits the bytes that one step of idle work relocates, unless a single file has more. Default: no limit. */
+  readonly maxIdleStepBytes?: number;
   /** Limits the output of the compaction when disk space is short. Default: no limit. */
   readonly maxBytes?: number;
 }
@@ -64,6 +72,11 @@ export function outputBytes({ inputs, relocate }: CompactionPlan, runs: readonly
     for (const reference of run.references) if (relocate.includes(reference.file)) bytes += reference.bytes;
   }
   return bytes;
+}
+
+/** The bytes of the values that a run points to. */
+export function referencedBytes({ references }: RunDescription): number {
+  return references.reduce((sum, reference) => sum + reference.bytes, 0);
 }
 
 /** A plan for the runs from `start` to before `end`. */

@@ -114,6 +114,58 @@ describe('compaction for garbage', () => {
   });
 });
 
+describe('compaction for hidden garbage', () => {
+  /** 2,000 kB of values. Of file 7, 400 kB are known to be garbage. */
+  const files = [file(7, 10_000), file(8, 10_000)];
+  const list = runs(
+    { bytes: 50 * KIB, references: [uses(8, 10_000)] },
+    { bytes: 50 * KIB, references: [uses(7, 6000)] },
+    { bytes: 9000 * KIB },
+  );
+  const pick = (terms: Partial<CompactionTerms>) =>
+    pickCompaction(list, files, { ...TERMS, garbageRatio: 0.3, ...terms });
+
+  it('merges the runs that point to values, and relocates the files with known garbage in the same pass', () => {
+    expect(pick({ hiddenBytes: 150_000 })).toBeUndefined();
+    expect(pick({ hiddenBytes: 250_000 })).toEqual({ inputs: [3, 2], relocate: [7], oldest: false, reason: 'garbage' });
+  });
+
+  it('merges for less if the store is quiet', () => {
+    expect(pick({ hiddenBytes: 150_000, idle: true })).toMatchObject({ inputs: [2] });
+    expect(pick({ hiddenBytes: 150_000, idle: true, quiet: true })).toMatchObject({ inputs: [3, 2] });
+  });
+
+  it('only merges if the disk has no room to relocate', () => {
+    expect(pick({ hiddenBytes: 250_000, maxBytes: 200 * KIB })).toMatchObject({ inputs: [3, 2], relocate: [] });
+  });
+});
+
+describe('compaction for garbage in large stores', () => {
+  const MIB = KIB * KIB;
+  /** 128 files of 32 MiB. A quarter of each is garbage, as after a fourth node joined, so 24 MiB of each must be relocated. */
+  const files = Array.from({ length: 128 }, (_, i) => ({ ...file(100 + i, 16_000), bytes: 32 * MIB }));
+  const references = files.map(({ number }) => ({ file: number, values: 12_000, bytes: 24 * MIB }));
+  const relocated = (terms: Partial<CompactionTerms>): number | undefined =>
+    pickCompaction(runs({ bytes: 48 * MIB, references }), files, { ...TERMS, ...terms })?.relocate.length;
+
+  it('waits until the store is idle, and then takes four steps', () => {
+    expect([relocated({}), relocated({ idle: true })]).toEqual([undefined, 32]);
+  });
+
+  it('relocates at most a third of the free space', () => {
+    expect(relocated({ idle: true, freeBytes: 750 * MIB })).toBe(10);
+  });
+
+  it('has the same limits in a busy store whose garbage exceeds its share', () => {
+    expect(relocated({ garbageRatio: 0.1 })).toBe(32);
+    expect(relocated({ garbageRatio: 0.1, freeBytes: 750 * MIB })).toBe(10);
+  });
+
+  it('takes smaller steps after one had to give way', () => {
+    expect(relocated({ idle: true, maxIdleStepBytes: 240 * MIB })).toBe(10);
+  });
+});
+
 describe('compaction for tombstones', () => {
   const pick = (list: readonly RunDescription[], terms: Partial<CompactionTerms> = {}) =>
     pickCompaction(list, [], { ...TERMS, scaling: 8, ...terms });

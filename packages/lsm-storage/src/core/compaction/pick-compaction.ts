@@ -5,8 +5,7 @@
  * - The value files hold too much garbage.
  * - A run holds tombstones or expired entries that no other merge would reach.
  *
- * The choice uses only the descriptions of files. Each plan reduces the runs, the garbage or the tombstones, so
- * repeated calls terminate.
+ * The choice reads no file. Each plan reduces the runs, the garbage or the tombstones, so repeated calls terminate.
  */
 
 import { compareBytes } from '../base/bytes.ts';
@@ -58,7 +57,8 @@ export function planRange(runs: readonly RunDescription[], range: KeyRange): Com
   return planSpan(runs, runs.findIndex(touches), runs.findLastIndex(touches) + 1);
 }
 
-function planTier(runs: readonly RunDescription[], scaling: number): CompactionPlan | undefined {
+/** Plans to merge the lowest tier that has too many runs. */
+export function planTier(runs: readonly RunDescription[], scaling: number): CompactionPlan | undefined {
   const { growth, threshold } = tierShape(scaling);
   const tiers = tiersOf(runs, growth);
   for (let start = 0; start < runs.length; ) {

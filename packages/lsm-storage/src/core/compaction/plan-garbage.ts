@@ -1,10 +1,12 @@
 /**
  * Plans garbage collection of value files. The live values of the emptiest files move to a new file, which reclaims the
  * most space for the least copying.
+ *
+ * An overwritten value is hidden garbage while an older run still points to it. A merge of both runs reveals it.
  */
 
 import type { RunDescription, ValueFileDescription } from '../ports/manifest.ts';
-import { type CompactionPlan, type CompactionTerms, planOf } from './compaction-plan.ts';
+import { type CompactionPlan, type CompactionTerms, outputBytes, planOf } from './compaction-plan.ts';
 
 /** Collects down to this fraction of the ratio, so that a little new garbage does not trigger it again. */
 const MARGIN = 0.8;
@@ -12,8 +14,22 @@ const MARGIN = 0.8;
 /** An idle store relocates the live values of a file with more than this share of garbage. */
 const WORTH_MOVING_IDLY = 0.2;
 
-/** The bytes relocated in one idle step, so that urgent work does not wait long. */
-const IDLE_STEP_BYTES = 64 * 1024 * 1024;
+/** Less hidden garbage is left to tier merges. */
+export const MIN_HIDDEN_BYTES: number = 64 * 1024;
+/** A quiet store merges its runs once this share of the value files is hidden garbage. */
+const WORTH_REVEALING = 0.05;
+/** That merge may rewrite this many bytes of runs for each byte that it reveals. */
+const BYTES_PER_REVEALED = 8;
+
+/**
+ * One step relocates at most this share of the live values, within the bounds below. Each step rewrites all entries, so
+ * steps must be few. But a step needs space for its output, and no tier is merged while it runs.
+ */
+const STEP_SHARE = 1 / 4;
+const MIN_STEP_BYTES = 64 * 1024 * 1024;
+const MAX_STEP_BYTES = 4 * 1024 * 1024 * 1024;
+/** Relocated values may fill this share of the free space. The rest is for the merged run, and for new writes. */
+const FREE_SHARE = 1 / 3;
 
 /** The bytes of a value file that no run refers to. */
 export interface FileGarbage {
@@ -43,41 +59,87 @@ export function shareOf({ bytes, garbage }: FileGarbage): number {
   return garbage / bytes;
 }
 
-/** `runs` must be newest first. Returns `undefined` unless the share of garbage exceeds `garbageRatio`. */
+/**
+ * `runs` must be newest first. Returns `undefined` unless the share of garbage exceeds `garbageRatio`. Hidden garbage
+ * counts too, once it is larger than the runs that must be merged to reveal it.
+ */
 export function planGarbage(
   runs: readonly RunDescription[],
   valueFiles: readonly ValueFileDescription[],
-  { garbageRatio, maxBytes = Infinity }: CompactionTerms,
+  terms: CompactionTerms,
 ): CompactionPlan | undefined {
+  const { garbageRatio, hiddenBytes = 0 } = terms;
   const files = garbageOf(runs, valueFiles);
-  let bytes = 0;
-  let garbage = 0;
-  for (const file of files) {
-    bytes += file.bytes;
-    garbage += file.garbage;
-  }
+  const reveals = hiddenBytes >= Math.max(MIN_HIDDEN_BYTES, runBytes(downToValues(runs)));
+  let { bytes, garbage } = totalOf(files);
+  if (reveals) garbage += hiddenBytes;
   if (garbage <= garbageRatio * bytes) return undefined;
+  const goal = MARGIN * garbageRatio;
   const emptiest: FileGarbage[] = [];
   for (const file of files) {
-    if (garbage <= MARGIN * garbageRatio * bytes) break;
+    if (garbage <= goal * bytes || shareOf(file) <= goal) break;
     emptiest.push(file);
     garbage -= file.garbage;
     bytes -= file.garbage;
   }
-  return planMove(runs, upTo(maxBytes - runBytes(runs), emptiest));
+  const moved = upTo(stepBytes(runs, files, terms), emptiest);
+  return (reveals ? planReveal(runs, moved, terms) : undefined) ?? planMove(runs, moved);
 }
 
-/** Plans one step of garbage collection for an idle store or a full disk. */
+/**
+ * Plans one step of garbage collection for an idle store or a full disk. Hidden garbage waits until the store is quiet:
+ * under steady overwrites, collecting it so early would double the writes.
+ */
 export function planLeftGarbage(
   runs: readonly RunDescription[],
   valueFiles: readonly ValueFileDescription[],
+  terms: CompactionTerms,
+): CompactionPlan | undefined {
+  const { quiet = false, hiddenBytes = 0, maxIdleStepBytes = Infinity } = terms;
+  const files = garbageOf(runs, valueFiles);
+  const worthMoving = files.filter((file) => shareOf(file) > WORTH_MOVING_IDLY);
+  const moved = upTo(Math.min(maxIdleStepBytes, stepBytes(runs, files, terms)), worthMoving);
+  const reveals =
+    quiet &&
+    hiddenBytes >= Math.max(MIN_HIDDEN_BYTES, WORTH_REVEALING * totalOf(files).bytes) &&
+    BYTES_PER_REVEALED * hiddenBytes >= runBytes(downToValues(runs));
+  const plan = (reveals ? planReveal(runs, moved, terms) : undefined) ?? planMove(runs, moved);
+  return plan && { ...plan, unhurried: true };
+}
+
+/** Returns the live bytes that one step may relocate. `files` are all value files. */
+function stepBytes(
+  runs: readonly RunDescription[],
+  files: readonly FileGarbage[],
+  { maxBytes = Infinity, freeBytes = Infinity }: CompactionTerms,
+): number {
+  const { bytes, garbage } = totalOf(files);
+  const wanted = Math.max(MIN_STEP_BYTES, runBytes(runs), Math.min(MAX_STEP_BYTES, STEP_SHARE * (bytes - garbage)));
+  return Math.min(wanted, FREE_SHARE * freeBytes, maxBytes - runBytes(runs));
+}
+
+/**
+ * Plans the merge that reveals hidden garbage, so that the next plan knows which files have it. The same merge relocates
+ * `files` if there is room. Returns `undefined` if even the merge alone is too large.
+ */
+function planReveal(
+  runs: readonly RunDescription[],
+  files: readonly FileGarbage[],
   { maxBytes = Infinity }: CompactionTerms,
 ): CompactionPlan | undefined {
-  const files = garbageOf(runs, valueFiles).filter((file) => shareOf(file) > WORTH_MOVING_IDLY);
-  // Each step rewrites the runs too, so it should move at least as many bytes.
-  const step = Math.max(IDLE_STEP_BYTES, runBytes(runs));
-  const plan = planMove(runs, upTo(Math.min(step, maxBytes - runBytes(runs)), files));
-  return plan && { ...plan, unhurried: true };
+  const merge = planOf(runs, 0, downToValues(runs).length, 'garbage');
+  const relocate = files.map(({ file }) => file);
+  return [{ ...merge, relocate }, merge].find((plan) => outputBytes(plan, runs) <= maxBytes);
+}
+
+/** Returns the runs from the newest to the oldest one that points to a value file. */
+function downToValues(runs: readonly RunDescription[]): readonly RunDescription[] {
+  return runs.slice(0, runs.findLastIndex((run) => run.references.length > 0) + 1);
+}
+
+function totalOf(files: readonly FileGarbage[]): Omit<FileGarbage, 'file'> {
+  const sum = (name: keyof FileGarbage): number => files.reduce((total, file) => total + file[name], 0);
+  return { bytes: sum('bytes'), garbage: sum('garbage') };
 }
 
 function planMove(runs: readonly RunDescription[], files: readonly FileGarbage[]): CompactionPlan | undefined {

@@ -5,7 +5,7 @@
  */
 
 import type { RunDescription } from '../ports/manifest.ts';
-import { type CompactionPlan, type CompactionTerms, planOf } from './compaction-plan.ts';
+import { type CompactionPlan, type CompactionTerms, planOf, referencedBytes } from './compaction-plan.ts';
 
 /** A merge may rewrite this many entries for each tombstone that it moves down. */
 const ENTRIES_PER_TOMBSTONE = 8;
@@ -111,8 +111,8 @@ function bytesFreed(run: RunDescription, tombstones: number): number {
 }
 
 /** The bytes of a run, and of the values that it points to. */
-function storedBytes({ bytes, references }: RunDescription): number {
-  return references.reduce((sum, reference) => sum + reference.bytes, bytes);
+function storedBytes(run: RunDescription): number {
+  return run.bytes + referencedBytes(run);
 }
 
 /** Rewrites the oldest run with long-expired entries, on its own. Expired entries become ordinary tombstones. */

@@ -4,9 +4,9 @@ import { isDiskFull, StorageError } from '../base/errors.ts';
 import type { GroupCommit } from '../commit-log/group-commit.ts';
 import { type CompactionPlan, outputBytes, planOf } from '../compaction/compaction-plan.ts';
 import { Expiry } from '../compaction/expiry.ts';
-import { pickCompaction, planFull, planRange } from '../compaction/pick-compaction.ts';
+import { pickCompaction, planFull, planRange, planTier } from '../compaction/pick-compaction.ts';
 import { isMostlyTombstones } from '../compaction/plan-tombstones.ts';
-import { type RangeDeleted, rangeDeletedOf, whollyDeleted } from '../compaction/range-deleted.ts';
+import { whollyDeleted } from '../compaction/range-deleted.ts';
 import type { KeyRange } from '../entries/versioned-entry.ts';
 import type { DiskReader } from '../io/read-queue.ts';
 import type { CompactionProgress } from '../options/compaction-progress.ts';
@@ -15,11 +15,16 @@ import type { StorageClock } from '../ports/clock.ts';
 import type { CompactionJob } from '../ports/job.ts';
 import type { JobProgress } from '../ports/jobs.ts';
 import type { AddedRun } from '../ports/manifest.ts';
+import type { StoragePorts } from '../ports/storage-ports.ts';
 import type { SortedRun } from '../sorted-run/sorted-run.ts';
 import type { Store } from '../store/store.ts';
+import { Estimates } from './estimates.ts';
 import type { JobRunner } from './job-runner.ts';
 
-export interface CompactorDependencies {
+/** `idle`: no flush for some seconds. `quiet`: also almost no writes. */
+export type Activity = 'busy' | 'idle' | 'quiet';
+
+export interface CompactorDependencies extends Pick<StoragePorts, 'freeBytes'> {
   readonly store: Store;
   readonly jobs: JobRunner;
   readonly clock: StorageClock;
@@ -27,13 +32,14 @@ export interface CompactorDependencies {
   readonly commits: () => GroupCommit;
   /** Tries to free this many bytes on a full disk. Returns true if the compaction may be retried. Never fails. */
   readonly findRoom: (bytes: number) => Promise<boolean>;
-  /** Called after runs were merged or dropped. */
+  /** Called after runs were merged or dropped, or the estimates changed. */
   readonly done: () => void;
 }
 
 export class Compactor {
   /** Counters for the statistics, under the same names. */
   readonly counts: { compactions: number; compactedBytes: number } = { compactions: 0, compactedBytes: 0 };
+  readonly estimates: Estimates;
   readonly #use: CompactorDependencies;
   readonly #options: ResolvedOptions;
   /** Never rejects: errors go to `#failure`. */
@@ -45,14 +51,18 @@ export class Compactor {
   #stopped = false;
   /** Limits the output of compactions after a larger one ran out of space. */
   #maxBytes = Infinity;
+  /** Limits the steps of idle work after a larger one had to give way, until the store is quiet. */
+  #maxIdleStepBytes = Infinity;
+  /** Set while idle work runs. It gives way before it slows writes down. */
+  #step: 'running' | 'giving way' | undefined;
   readonly #expiry: Expiry = new Expiry();
-  #rangeDeleted: { readonly runs: readonly SortedRun[]; readonly deleted: (RangeDeleted | undefined)[] } | undefined;
   /** Oldest runs that keep their tombstones because no purge rule releases them. */
   readonly #heldTombstones: Set<number> = new Set();
 
   constructor(dependencies: CompactorDependencies, options: ResolvedOptions) {
     this.#use = dependencies;
     this.#options = options;
+    this.estimates = new Estimates(dependencies.store, dependencies.reader);
   }
 
   /** The progress of the running compaction. */
@@ -77,14 +87,15 @@ export class Compactor {
     return this.#expiry.nextAt(this.#use.store.current.runs);
   }
 
-  /** Starts compacting if the runs require it. `idle` includes the compactions that a busy store defers. */
-  keepUp(idle = false): void {
+  /** Starts compacting if the runs require it. */
+  keepUp(activity: Activity = 'busy'): void {
+    if (this.#step === 'running' && this.#delaysWrites()) this.#step = 'giving way';
     if (this.#stopped || this.#use.store.isBroken || this.#running !== undefined) return;
     this.#maxBytes = Infinity;
-    const mayExpire = idle && this.expiresAt <= this.#use.clock.now();
-    if (!mayExpire && !this.#lacksEstimate() && this.#deletedRuns().length === 0 && this.#pick(idle) === undefined)
-      return;
-    void this.#start(() => this.#compactWhileNeeded(idle));
+    if (activity === 'quiet') this.#maxIdleStepBytes = Infinity;
+    const mayExpire = activity !== 'busy' && this.expiresAt <= this.#use.clock.now();
+    const mayHaveWork = mayExpire || this.estimates.areStale || this.#deletedRuns().length > 0;
+    if (mayHaveWork || this.#pick(activity) !== undefined) void this.#start(() => this.#compactWhileNeeded(activity));
   }
 
   /** Merges all runs into one, and relocates the live values of files with garbage. */
@@ -136,7 +147,7 @@ export class Compactor {
   }
 
   cancelled(): boolean {
-    return this.#stopped;
+    return this.#stopped || this.#step === 'giving way';
   }
 
   progressed(progress: JobProgress): void {
@@ -163,19 +174,27 @@ export class Compactor {
     return this.#running;
   }
 
-  /** True if range tombstones hide older runs and there is no estimate for the current runs yet. */
-  #lacksEstimate(): boolean {
-    const { runs } = this.#use.store.current;
-    return this.#rangeDeleted?.runs !== runs && runs.slice(0, -1).some((run) => run.ranges.length > 0);
+  /** True if a tier must be merged, and the disk is not known to be too full for that. */
+  #isTierDue(): boolean {
+    const { runs } = this.#use.store;
+    const plan = planTier(runs, this.#options.scaling);
+    return plan !== undefined && outputBytes(plan, runs) <= this.#maxBytes;
   }
 
-  /**
-   * A flush may change the runs meanwhile. The next plan then goes without the estimate, so that compactions keep up.
-   */
+  /** Tier merges come first: they need no estimate, and replace the runs that it would read. */
+  #isEstimateDue(): boolean {
+    return this.estimates.areStale && !this.#isTierDue();
+  }
+
   async #estimate(): Promise<void> {
-    const version = this.#use.store.current;
-    const { runs } = version;
-    this.#rangeDeleted = { runs, deleted: await version.heldDuring(rangeDeletedOf(runs, this.#use.reader)) };
+    await this.estimates.update(() => this.#stopped || this.#delaysWrites());
+    // The store may have become idle meanwhile, and have work now.
+    if (!this.#stopped) this.#use.done();
+  }
+
+  /** True if the next flush slows writes down, unless a tier is merged first. */
+  #delaysWrites(): boolean {
+    return this.#use.store.current.runs.length >= this.#options.slowdownRuns && this.#isTierDue();
   }
 
   /** Returns the runs that range tombstones cover entirely, which can be dropped unread. */
@@ -183,7 +202,7 @@ export class Compactor {
     return whollyDeleted(this.#use.store.current.runs);
   }
 
-  #pick(idle: boolean): CompactionPlan | undefined {
+  #pick(activity: Activity): CompactionPlan | undefined {
     const { store, clock, jobs } = this.#use;
     if (jobs.purgeRulesChanged()) this.#heldTombstones.clear();
     const { scaling, garbageRatio } = this.#options;
@@ -192,21 +211,39 @@ export class Compactor {
       garbageRatio,
       now: clock.now(),
       heldTombstones: this.#heldTombstones,
-      rangeDeleted: this.#rangeDeleted?.runs === store.current.runs ? this.#rangeDeleted.deleted : [],
-      idle,
+      rangeDeleted: this.estimates.rangeDeleted,
+      hiddenBytes: this.estimates.overwrittenBytes,
+      idle: activity !== 'busy',
+      quiet: activity === 'quiet',
+      freeBytes: store.current.valueFiles.size === 0 ? Infinity : this.#freeBytes(),
+      maxIdleStepBytes: this.#maxIdleStepBytes,
       maxBytes: this.#maxBytes,
     });
   }
 
-  async #compactWhileNeeded(idle: boolean): Promise<void> {
+  #freeBytes(): number {
+    try {
+      return this.#use.freeBytes?.() ?? Infinity;
+    } catch {
+      // The next write reports a disk that is broken.
+      return Infinity;
+    }
+  }
+
+  async #compactWhileNeeded(initially: Activity): Promise<void> {
+    const { store } = this.#use;
+    const { flushedSequence } = store.position;
     // Wait one microtask, so that the caller stores this promise before it can settle.
     await Promise.resolve();
     while (!this.#stopped) {
       if (!(await this.#dropDeleted())) return;
-      if (this.#lacksEstimate()) await this.#estimate();
+      // After a flush during the update, the next plan goes with stale estimates, so that compactions keep up.
+      if (this.#isEstimateDue()) await this.#estimate();
       if (this.#stopped) return;
-      const plan = this.#pick(idle) ?? (idle ? await this.#planExpired() : undefined);
-      if (plan === undefined && this.#lacksEstimate()) continue;
+      // Writes may have begun again. The reclaimer starts the rest of the idle work when they pause.
+      const activity = store.position.flushedSequence === flushedSequence ? initially : 'busy';
+      const plan = this.#pick(activity) ?? (activity === 'busy' ? undefined : await this.#planExpired());
+      if (plan === undefined && this.#isEstimateDue()) continue;
       if (plan === undefined) return;
       if (!(await this.#attempt(plan)) && !(await this.#prepareRetry(plan))) return;
     }
@@ -251,10 +288,14 @@ export class Compactor {
     }
   }
 
-  /** Returns false on failure. The store is then unchanged, unless a manifest edit failed halfway. */
+  /**
+   * Returns false on failure. The store is then unchanged, unless a manifest edit failed halfway. A step that gave way
+   * has changed nothing either, but does not count as a failure.
+   */
   async #attempt(plan: CompactionPlan): Promise<boolean> {
     const { store, jobs } = this.#use;
     const inputs = store.current.runs.filter((run) => plan.inputs.includes(run.description.number));
+    if (plan.unhurried === true) this.#step = 'running';
     try {
       const job = jobs.planCompaction(plan, inputs);
       this.#listenerFailure = undefined;
@@ -270,9 +311,13 @@ export class Compactor {
       this.#failure = undefined;
       return true;
     } catch (error) {
-      if (!this.#stopped) this.#failure = error instanceof Error ? error : new Error(String(error));
+      const gaveWay = this.#step === 'giving way' && error instanceof StorageError && error.code === 'CLOSED';
+      if (gaveWay) this.#maxIdleStepBytes = outputBytes(plan, store.runs) / 2;
+      else if (!this.#stopped) this.#failure = error instanceof Error ? error : new Error(String(error));
       if (this.#underWay !== undefined) this.#report({ ...this.#underWay, stage: 'failed' });
-      return false;
+      return gaveWay;
+    } finally {
+      this.#step = undefined;
     }
   }
 

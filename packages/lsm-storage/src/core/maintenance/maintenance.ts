@@ -40,7 +40,7 @@ export class Maintenance {
   #jobsDone = 0;
 
   constructor(dependencies: MaintenanceDependencies, options: ResolvedOptions, reserve: Reserve) {
-    const { store, log, clock, commits, reader } = dependencies;
+    const { store, log, clock, commits, reader, freeBytes } = dependencies;
     this.#use = dependencies;
     this.reserve = reserve;
     const jobs = new JobRunner(dependencies, options);
@@ -54,7 +54,7 @@ export class Maintenance {
       },
     });
     const done = (): void => this.#changed();
-    this.compactor = new Compactor({ store, jobs, clock, commits, reader, findRoom, done }, options);
+    this.compactor = new Compactor({ store, jobs, clock, commits, reader, freeBytes, findRoom, done }, options);
     const { flusher, compactor } = this;
     this.pressure = new BackPressure({ store, clock, flusher, compactor }, options);
     const switchMemtable = (): void => {

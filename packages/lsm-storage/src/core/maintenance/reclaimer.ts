@@ -1,6 +1,6 @@
 /**
- * Frees the space of deleted data when writes have stopped. It flushes a memtable whose deletions free much, and starts
- * the compactions that a busy store defers.
+ * Frees the space of deleted and overwritten data when writes have stopped. It flushes a memtable whose deletions free
+ * much, and starts the compactions that a busy store defers.
  */
 
 import { bytesWithin } from '../compaction/range-deleted.ts';
@@ -8,7 +8,7 @@ import type { DiskReader } from '../io/read-queue.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { StorageClock } from '../ports/clock.ts';
 import type { Store } from '../store/store.ts';
-import type { Compactor } from './compactor.ts';
+import type { Activity, Compactor } from './compactor.ts';
 import type { Flusher } from './flusher.ts';
 import type { Reserve } from './reserve.ts';
 
@@ -29,6 +29,8 @@ const DELETIONS_MS = 1000;
 const MAX_DELAYS = 9;
 /** After this long without a flush, the store counts as idle and runs the deferred compactions. */
 const IDLE_MS = 5000;
+/** An idle store counts as quiet if it gets fewer bytes than this between two checks. */
+const QUIET_BYTES = 512 * 1024;
 /** The longest delay that a timer accepts. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
@@ -50,8 +52,9 @@ export class Reclaimer {
   #deletedAt = -Infinity;
   /** How often the reclaimer has waited for further deletions. */
   #delays = 0;
-  /** The flush count at the last check. */
+  /** The flush count and the size of the active memtable at the last check. */
   #flushes = 0;
+  #memtableBytes = 0;
   /** Settles when the pending estimates of range deletions are done. */
   #estimating: Promise<unknown> = Promise.resolve();
 
@@ -116,14 +119,22 @@ export class Reclaimer {
   #reclaim(pause: number, rangeBytes: number): void {
     const { store, flusher, compactor, reserve, switchMemtable } = this.#use;
     if (this.#freesMuch(store.current.active, rangeBytes)) switchMemtable();
-    const idle = reserve.isReleased || (pause >= IDLE_MS && flusher.counts.flushes === this.#flushes);
+    const activity = this.#activityDuring(pause);
     this.#flushes = flusher.counts.flushes;
-    compactor.keepUp(idle);
+    this.#memtableBytes = store.current.active.bytes;
+    compactor.keepUp(activity);
     if (!flusher.isRunning && compactor.running === undefined) void reserve.keepUp();
-    // Check once more for work deferred while the store was busy. After that, only a change can create work.
+    // Check again for work deferred while the store was busy. After that, only a change can create work.
     if (reserve.isReleased) this.#scheduleCheck(DELETIONS_MS);
-    else if (this.#changed && !idle) this.#scheduleCheck(IDLE_MS);
+    else if (this.#changed && activity !== 'quiet') this.#scheduleCheck(IDLE_MS);
     else this.#sleep();
+  }
+
+  #activityDuring(pause: number): Activity {
+    const { store, flusher, reserve } = this.#use;
+    if (reserve.isReleased) return 'quiet';
+    if (pause < IDLE_MS || flusher.counts.flushes !== this.#flushes) return 'busy';
+    return store.current.active.bytes - this.#memtableBytes < QUIET_BYTES ? 'quiet' : 'idle';
   }
 
   /** Sleeps until something changes or expires. */

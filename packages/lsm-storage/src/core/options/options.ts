@@ -68,7 +68,7 @@ export interface StorageOptions {
    * `w < 0` is leveled: each level is `2 - w` times the previous one, with the opposite trade-off.
    */
   readonly scaling?: number;
-  /** The share of garbage in value files that triggers the relocation of live values; default 0.5. */
+  /** The share of garbage in value files that triggers the relocation of live values; default 0.25. */
   readonly garbageRatio?: number;
   /** Bytes per second that compactions may read and write; default 0: no limit. */
   readonly compactionBytesPerSecond?: number;
@@ -116,7 +116,7 @@ export function resolveOptions(options: StorageOptions): ResolvedOptions {
     blockBytes: integer('blockBytes', options.blockBytes ?? 8 * 1024, 64, MIB),
     separateBytes: integer('separateBytes', options.separateBytes ?? 4 * 1024, 1, 64 * MIB),
     scaling: integer('scaling', options.scaling ?? 2, -8, 8),
-    garbageRatio: between('garbageRatio', options.garbageRatio ?? 0.5, 0.05, 0.95),
+    garbageRatio: between('garbageRatio', options.garbageRatio ?? 0.25, 0.05, 0.95),
     compactionBytesPerSecond: integer('compactionBytesPerSecond', options.compactionBytesPerSecond ?? 0, 0, GIB * 64),
     slowdownRuns,
     stopRuns: integer('stopRuns', options.stopRuns ?? Math.max(48, 2 * slowdownRuns), slowdownRuns, 100_000),

@@ -14,6 +14,11 @@ export interface StoragePorts {
   readonly jobs: Jobs;
   readonly codec: Codec;
   readonly clock: StorageClock;
+  /**
+   * Returns the free space of the disk. A step of garbage collection relocates at most a third of it. Without this
+   * function, or if it throws, the engine takes smaller steps only after one has filled the disk.
+   */
+  readonly freeBytes?: (() => number) | undefined;
 }
 
 /** The ports needed to read and write runs and value files. */

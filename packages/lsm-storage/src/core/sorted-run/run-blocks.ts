@@ -200,8 +200,8 @@ export class RunBlocks {
   }
 
   /** Reads a block from disk, bypassing the cache. */
-  async fromDisk(pointer: BlockPointer): Promise<EntriesBlock> {
-    return this.open(pointer, await this.#file.read('entries', pointer));
+  async fromDisk(pointer: BlockPointer, reader?: DiskReader): Promise<EntriesBlock> {
+    return this.open(pointer, await this.#file.read('entries', pointer, undefined, reader));
   }
 
   /** Returns a cached block for a cursor. A compressed block is opened in `buffers`. */

@@ -23,6 +23,7 @@ import { runFile, runFooterOf } from './run-footer.ts';
 import { findLoss } from './run-loss.ts';
 import type { OpenPage } from './run-pages.ts';
 import { RunScanner } from './run-scanner.ts';
+import { type SampledKey, sampleKeys } from './sample-keys.ts';
 
 /** After this many consecutive positive answers, the filter counts as useless for now and is skipped. */
 const PASSES_BEFORE_SKIPPING = 1024;
@@ -138,6 +139,11 @@ export class SortedRun {
       }
     }
     return seen === 0 ? 0 : expired / seen;
+  }
+
+  /** The run must have entries. */
+  sampleKeys(count: number, reader: DiskReader): AsyncIterable<SampledKey> {
+    return sampleKeys(this.#blocks, count, reader);
   }
 
   cursor(start: CursorStart): RunCursor {

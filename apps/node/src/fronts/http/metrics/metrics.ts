@@ -44,7 +44,10 @@ const storageMetrics: Readonly<Record<NumericField<NodeStatus['storage']>, Metri
   memtables: { name: 'kv_storage_memtables', help: 'Memtables, those being flushed included.' },
   valueFiles: { name: 'kv_storage_value_files', help: 'Files of values kept apart from their entries.' },
   valueBytes: { name: 'kv_storage_value_bytes', help: 'Bytes of those files.' },
-  garbageBytes: { name: 'kv_storage_garbage_bytes', help: 'Bytes of those files that nothing points to any more.' },
+  garbageBytes: {
+    name: 'kv_storage_garbage_bytes',
+    help: 'Estimated bytes of overwritten and deleted values in those files.',
+  },
   reserveBytes: {
     name: 'kv_storage_reserve_bytes',
     help: 'Bytes reserved on the disk, so that a full disk accepts deletions.',

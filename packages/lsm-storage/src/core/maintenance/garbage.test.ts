@@ -1,0 +1,249 @@
+import { describe, expect, it } from 'vitest';
+import { CrashableFileSystem, seededRandom } from '../../contract/index.ts';
+import { HeldReads } from '../../testing/held-reads.ts';
+import { ManualClock } from '../../testing/manual-clock.ts';
+import { bytes, isSettled, openOn, type StoreOverrides } from '../../testing/store.ts';
+import type { CompactionProgress } from '../options/compaction-progress.ts';
+import type { StorageOptions } from '../options/options.ts';
+import { inlineJobs, type Jobs } from '../ports/jobs.ts';
+import type { StorageEngine } from '../storage-engine.ts';
+
+const MIB = 1024 * 1024;
+const COUNT = 2000;
+/** The size of a compressed document. */
+const VALUE_BYTES = 2000;
+const LIVE_BYTES = COUNT * VALUE_BYTES;
+const OPTIONS: StorageOptions = { memtableBytes: 128 * 1024, separateBytes: 512, durability: 'none' };
+
+/** Consecutive numbers lie far apart in key order. */
+const key = (number: number): Uint8Array => bytes(`key${String((number * 7919) % 100_000).padStart(5, '0')}`);
+const range = (count: number, from = 0): number[] => Array.from({ length: count }, (_, i) => from + i);
+
+async function wait(clock: ManualClock, seconds: number): Promise<void> {
+  for (let second = 0; second < seconds; second++) {
+    clock.advance(1000);
+    await isSettled(new Promise(() => undefined));
+  }
+}
+
+/** A store of `COUNT` values. The first byte of a value counts the writes of its key. */
+async function loaded(options: StorageOptions = {}, overrides: StoreOverrides = {}) {
+  const [disk, clock] = [new CrashableFileSystem(), new ManualClock()];
+  const reports: CompactionProgress[] = [];
+  const onCompaction = (progress: CompactionProgress): void => void reports.push(progress);
+  const engine = await openOn(disk, { ...OPTIONS, onCompaction, ...options }, { clock, ...overrides });
+  const writes: number[] = [];
+  const write = async (numbers: readonly number[]): Promise<void> => {
+    for (let at = 0; at < numbers.length; at += 20) {
+      const puts = numbers.slice(at, at + 20).map((number) => {
+        writes[number] = (writes[number] ?? 0) + 1;
+        return engine.put(key(number), new Uint8Array(VALUE_BYTES).fill(writes[number]));
+      });
+      await clock.until(Promise.all(puts));
+    }
+  };
+  const settle = (): Promise<void> => clock.until(engine.flush().then(() => engine.settled()));
+  const isWhole = (store: StorageEngine): boolean =>
+    writes.every((count, number) => store.getSync(key(number))?.[0] === count);
+  const collections = (stage = 'ended'): number =>
+    reports.filter((report) => report.reason === 'garbage' && report.stage === stage).length;
+  await write(range(COUNT));
+  await settle();
+  return { disk, clock, engine, write, settle, isWhole, collections };
+}
+
+/** A quarter of the keys, written again. No merge has met the old values yet. */
+async function overwritten(options: StorageOptions = {}, overrides: StoreOverrides = {}) {
+  const store = await loaded(options, overrides);
+  await store.clock.until(store.engine.compact());
+  await store.write(range(COUNT / 4).map((i) => 4 * i));
+  await store.settle();
+  return store;
+}
+
+/** Cuts the power of a copy of the disk before each change that `work` makes, and opens the copies. All writes must be flushed. */
+async function cutPowerDuring({ disk, isWhole }: Awaited<ReturnType<typeof loaded>>, work: () => Promise<void>) {
+  const random = seededRandom(2);
+  const images: CrashableFileSystem[] = [];
+  disk.observe(({ operation }) => {
+    if (!['read', 'open', 'close'].includes(operation)) images.push(disk.afterPowerLoss(random));
+    return undefined;
+  });
+  await work();
+  disk.observe(undefined);
+  expect(images.length).toBeGreaterThan(10);
+  for (const image of images) {
+    const engine = await openOn(image, OPTIONS);
+    expect(isWhole(engine)).toBe(true);
+    await engine.close();
+  }
+}
+
+/** Without the reserve, whose smallest size is an eighth of so small a store. */
+function filesPerLive(engine: StorageEngine): number {
+  const { runBytes, valueBytes, segmentBytes, compactionUnderWay } = engine.stats();
+  return (runBytes + valueBytes + segmentBytes + (compactionUnderWay?.bytesWritten ?? 0)) / LIVE_BYTES;
+}
+
+describe('a store that only grows', () => {
+  it('writes each value twice, and finds no garbage', async () => {
+    const { engine, clock, collections } = await loaded();
+    await wait(clock, 20);
+    const { loggedBytes, flushedBytes, compactedBytes, garbageBytes } = engine.stats();
+    expect((loggedBytes + flushedBytes + compactedBytes) / LIVE_BYTES).toBeLessThan(2.2);
+    expect(garbageBytes).toBeLessThan(LIVE_BYTES / 100);
+    expect(collections()).toBe(0);
+    await engine.close();
+  });
+});
+
+describe('overwritten values', () => {
+  it('count as garbage before a merge meets them, also after the store opens again', async () => {
+    const { disk, engine, collections } = await overwritten();
+    expect(collections()).toBe(0);
+    expect(engine.stats().garbageBytes / LIVE_BYTES).toBeCloseTo(0.25, 1);
+    await engine.close();
+    const again = await openOn(disk, OPTIONS);
+    await again.settled();
+    expect(again.stats().garbageBytes / LIVE_BYTES).toBeCloseTo(0.25, 1);
+    await again.close();
+  });
+
+  it('are told from new keys in the same runs', async () => {
+    const { engine, clock, write, settle } = await loaded();
+    await clock.until(engine.compact());
+    await write(range(COUNT / 2).map((i) => (i % 4 === 0 ? i : COUNT + i)));
+    await settle();
+    expect(engine.stats().garbageBytes / LIVE_BYTES).toBeCloseTo(0.125, 1);
+    await engine.close();
+  });
+
+  it('take at most as much room as the live data, and 0.6 of it on average', { tags: 'thorough' }, async () => {
+    const shares: number[] = [];
+    let measure = (): void => undefined;
+    const { engine, write, isWhole } = await loaded({ onCompaction: () => measure() });
+    measure = () => void shares.push(filesPerLive(engine));
+    const random = seededRandom(1);
+    let sum = 0;
+    for (let step = 0; step < 200; step++) {
+      await write(range(COUNT / 50).map(() => Math.floor(random() * COUNT)));
+      measure();
+      sum += filesPerLive(engine);
+    }
+    expect(sum / 200).toBeLessThan(1.6);
+    expect(Math.max(...shares)).toBeLessThan(2);
+    expect(engine.stats().writeAmplification).toBeLessThan(3.5);
+    expect(isWhole(engine)).toBe(true);
+    await engine.close();
+  });
+
+  it('stay while writes go on, and leave the disk when the store is quiet', async () => {
+    const { engine, clock, write, isWhole, collections } = await overwritten({ memtableBytes: 8 * MIB });
+    for (let second = 0; second < 12; second++) {
+      await write(range(100, COUNT + 100 * second));
+      await wait(clock, 1);
+    }
+    expect(collections()).toBe(0);
+    await wait(clock, 30);
+    expect(engine.stats().valueBytes / LIVE_BYTES).toBeLessThan(1.02);
+    expect(isWhole(engine)).toBe(true);
+    await engine.close();
+  });
+
+  it('leave the disk of a quiet store even if the samples took long', async () => {
+    const { disk, engine } = await overwritten({ memtableBytes: 8 * MIB });
+    await engine.close();
+    const [clock, reads] = [new ManualClock(), new HeldReads()];
+    const again = await openOn(disk, OPTIONS, { clock, wrapFileSystem: (files) => reads.wrap(files) });
+    reads.hold();
+    await wait(clock, 30);
+    expect(reads.held).toBe(1);
+    reads.release();
+    await wait(clock, 30);
+    expect(again.stats().valueBytes / LIVE_BYTES).toBeLessThan(1.02);
+    await again.close();
+  });
+
+  it('are collected in steps that fit the free space', async () => {
+    const written: number[] = [];
+    const { engine, clock, write, settle, isWhole } = await loaded(
+      { onCompaction: ({ reason, bytesWritten }) => void (reason === 'garbage' && written.push(bytesWritten)) },
+      { freeBytes: () => LIVE_BYTES / 2 },
+    );
+    await write(range(COUNT / 4).map((i) => 4 * i));
+    await settle();
+    await wait(clock, 30);
+    expect(Math.max(...written) / LIVE_BYTES).toBeLessThanOrEqual(0.25);
+    expect(engine.stats().valueBytes / LIVE_BYTES).toBeLessThan(1.2);
+    expect(isWhole(engine)).toBe(true);
+    await engine.close();
+  });
+
+  it('are collected without a loss, wherever the power fails', { tags: 'thorough' }, async () => {
+    const store = await overwritten({ memtableBytes: 8 * MIB });
+    await cutPowerDuring(store, () => wait(store.clock, 30));
+    // One merge reveals the garbage, and the next one relocates the live values.
+    expect(store.collections()).toBe(2);
+    await store.engine.close();
+  });
+});
+
+describe('values in the runs of a store that had a higher `separateBytes`', () => {
+  it('move to value files without a loss, wherever the power fails', { tags: 'thorough' }, async () => {
+    const store = await overwritten({ separateBytes: 4096, memtableBytes: 8 * MIB });
+    expect(store.engine.stats().valueBytes).toBe(0);
+    await store.engine.close();
+    const engine = await openOn(store.disk, OPTIONS);
+    await cutPowerDuring(store, () => engine.compact());
+    expect(engine.stats().valueBytes / LIVE_BYTES).toBeCloseTo(1, 1);
+    expect(store.isWhole(engine)).toBe(true);
+    await engine.close();
+  });
+});
+
+describe('values under a range tombstone', () => {
+  it('count as garbage before a merge meets them', async () => {
+    const { engine, clock, settle } = await loaded();
+    await clock.until(engine.deleteRange(bytes('key0'), bytes('key1')));
+    await settle();
+    expect(engine.stats().garbageBytes / LIVE_BYTES).toBeCloseTo(0.1, 1);
+    await engine.close();
+  });
+});
+
+describe('a step of idle work', () => {
+  it('gives way before writes slow down, and is done later, wherever the power fails', {
+    tags: 'thorough',
+  }, async () => {
+    let holds = true;
+    let release = (): void => undefined;
+    const jobs: Jobs = {
+      ...inlineJobs,
+      async run(job, _control, here) {
+        if (holds && job.kind === 'compaction' && job.bytesPerSecond > 0 && job.relocated.length > 0) {
+          await new Promise<void>((resolve) => (release = resolve));
+        }
+        return here();
+      },
+    };
+    const store = await overwritten({ memtableBytes: 8 * MIB, slowdownRuns: 6 }, { jobs });
+    const { engine } = store;
+    await wait(store.clock, 20);
+    for (let flush = 0; flush < 5; flush++) {
+      await store.write([COUNT + flush]);
+      await engine.flush();
+    }
+    holds = false;
+    await cutPowerDuring(store, () => {
+      release();
+      return store.settle();
+    });
+    expect(store.collections('failed')).toBe(1);
+    expect(engine.stats()).toMatchObject({ slowdowns: 0, compactionFailure: undefined });
+    expect(engine.stats().runs).toBeLessThan(4);
+    await wait(store.clock, 30);
+    expect(engine.stats().valueBytes / LIVE_BYTES).toBeLessThan(1.02);
+    expect(store.isWhole(engine)).toBe(true);
+    await engine.close();
+  });
+});
