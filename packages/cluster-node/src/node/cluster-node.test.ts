@@ -26,6 +26,16 @@ beforeEach(async () => {
 afterEach(() => cluster.close());
 
 describe('a put and a get', () => {
+  it('keeps a value of the size of a compressed document in a value file', async () => {
+    await cluster.close();
+    cluster = await TestCluster.start({ turn, options: { storage: { memtableBytes: 8192 } } });
+    const [member] = cluster.members as [TestMember];
+    await cluster.elapse(100);
+    for (let number = 0; number < 20; number++) await cluster.put(member, `key-${number}`, 'x'.repeat(1500), { w: 3 });
+    await cluster.elapse(100);
+    expect(member.node?.status().storage.valueBytes).toBeGreaterThan(15_000);
+  });
+
   it('goes in through one member and comes back through every other, with its content type', async () => {
     const put = await cluster.put(a, 'key', 'value');
     expect(put).toMatchObject({ outcome: 'applied', certain: true, receipt: { mode: 'strict', epoch: 1, needed: 2 } });

@@ -17,6 +17,12 @@ import { readDotActor } from '../replica/dot-actor.ts';
 import { loadTrees } from '../replica/trees/saved-trees.ts';
 import type { SavedTree } from '../replica/trees/trees-file.ts';
 
+/**
+ * Members store values compressed, and a JSON document of 10 kB then has 1 to 3 kB. With the engine's default such values
+ * would stay in the sorted runs, and every compaction would rewrite them.
+ */
+const separateBytes = 512;
+
 export interface ClusterNodeConfig {
   /** The founding configuration of the cluster. A member that joined later passes the topology that admitted it. */
   readonly topology: TopologyConfig | TopologyState;
@@ -83,11 +89,12 @@ export async function openParts<Member>(
   const disk = new DiskWatch(ports);
   const { fileSystem, openManifest } = disk.watch(ports);
   const previous = await readIdentity(fileSystem, expected);
-  const { jobs, codec } = ports;
+  const { jobs, codec, diskSpace } = ports;
+  const freeBytes = diskSpace && ((): number => diskSpace().free);
   const clock = storageClock(ports, options);
   const engine = await StorageEngine.open(
-    { fileSystem, manifest: await openManifest(), jobs, codec, clock },
-    options.storage,
+    { fileSystem, manifest: await openManifest(), jobs, codec, clock, freeBytes },
+    { separateBytes, ...options.storage },
   );
   try {
     const savedTrees = previous === undefined ? [] : await loadTrees(ports, engine, previous);

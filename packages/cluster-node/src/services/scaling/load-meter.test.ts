@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { diskLoadBetween } from './load-meter.ts';
+import { diskLoadBetween, diskShareOf } from './load-meter.ts';
 
 const idle = { diskReadMs: 0, syncs: 0, syncMs: 0, slowdowns: 0, stops: 0 };
 
@@ -13,4 +13,14 @@ it.each([
   ['is behind with its compactions', { slowdowns: 1 }, 1],
 ])('the load of a disk that %s', (_, counts, load) => {
   expect(diskLoadBetween(idle, { ...idle, ...counts }, 1000, 32)).toBeCloseTo(load);
+});
+
+it.each([
+  ['without garbage', {}, 0.8],
+  ['with the garbage that the engine keeps', { garbageBytes: 140 }, 0.8],
+  ['with garbage that the engine will free', { garbageBytes: 400 }, 0.5],
+  ['with garbage, while compactions fail', { garbageBytes: 400, compactionFailure: new Error('damage') }, 0.8],
+])('the share of a disk %s', (_, bytes, share) => {
+  const stored = { runBytes: 60, valueBytes: 700, garbageBytes: 0, segmentBytes: 40, compactionFailure: undefined };
+  expect(diskShareOf({ ...stored, ...bytes }, 200)).toBeCloseTo(share);
 });

@@ -23,7 +23,10 @@ interface Reading {
 
 type DiskCounts = Pick<StorageStats, 'diskReadMs' | 'syncs' | 'syncMs' | 'slowdowns' | 'stops'>;
 
-/** The engine's default for its option `readsInFlight`. */
+type DiskBytes = Pick<StorageStats, 'runBytes' | 'valueBytes' | 'garbageBytes' | 'segmentBytes' | 'compactionFailure'>;
+
+/** The engine's defaults for its options `garbageRatio` and `readsInFlight`. */
+const defaultGarbageRatio = 0.25;
 const defaultReadsInFlight = 32;
 /** A sync takes this long only if the disk has more to write than it can take. */
 const overloadedSyncMs = 50;
@@ -44,14 +47,12 @@ export class LoadMeter {
     this.#last = now;
     const ms = Math.max(1, now.at - before.at);
     const [answered, refused] = [now.answered - before.answered, now.refused - before.refused];
-    const own = now.storage.runBytes + now.storage.valueBytes + now.storage.segmentBytes;
     const others = topology().state.members.filter(({ id }) => id !== self);
     const known = others.flatMap(({ id }) => latencies.percentileMs(id) ?? []).sort((a, b) => a - b);
     const hotSpot = traffic.hotSpot();
     return {
       operations: (answered * 1000) / ms,
-      // Only the space that this member could use counts: more members would not shrink the files of other programs.
-      disk: diskSpace === undefined ? 0 : own / Math.max(1, own + diskSpace().free),
+      disk: diskSpace === undefined ? 0 : diskShareOf(now.storage, diskSpace().free, options.storage.garbageRatio),
       // The median over the other members: one slow member is no sign of overload.
       latencyMs: answered === 0 ? 0 : (known[Math.floor(known.length / 2)] ?? 0),
       diskLoad: diskLoadBetween(before.storage, now.storage, ms, options.storage.readsInFlight ?? defaultReadsInFlight),
@@ -66,6 +67,18 @@ export class LoadMeter {
     const answered = (Object.keys(durations) as RequestCounter[]).reduce((sum, name) => sum + counters[name], 0);
     return { at: clock.monotonicMs(), answered, refused: counters.busyRefusals + storage.droppedReads, storage };
   }
+}
+
+/**
+ * Returns the share of the disk that the data needs, from 0 to 1. Garbage above `garbageRatio` does not count, because the
+ * engine is about to free it. Nor do the files of other programs, because more members would not shrink them.
+ */
+export function diskShareOf(storage: DiskBytes, freeBytes: number, garbageRatio: number = defaultGarbageRatio): number {
+  const { runBytes, valueBytes, garbageBytes, segmentBytes, compactionFailure } = storage;
+  const own = runBytes + valueBytes + segmentBytes;
+  const keptBytes = (valueBytes - garbageBytes) / (1 - garbageRatio);
+  const freeable = compactionFailure === undefined ? Math.max(0, valueBytes - keptBytes) : 0;
+  return (own - freeable) / Math.max(1, own + freeBytes);
 }
 
 /**
