@@ -8,13 +8,17 @@ import { growthSuite } from './growth/growth-suite.ts';
 import { joinSuite } from './elastic/join-suite.ts';
 import { overloadSuite } from './overload/overload-suite.ts';
 import { scrubSuite } from './scrub/scrub-suite.ts';
+import { spaceSuite } from './space/space-suite.ts';
 import { storageSuite } from './storage/storage-suite.ts';
 import { runSuite } from './suite.ts';
+import { sustainedSuite } from './sustained/sustained-suite.ts';
 
 const suites = new Map([
   ['storage', { usage: storageSuite.usage, run: (argv: readonly string[]) => runSuite(storageSuite, argv) }],
   ['cluster', { usage: clusterSuite.usage, run: (argv: readonly string[]) => runSuite(clusterSuite, argv) }],
   ['growth', { usage: growthSuite.usage, run: (argv: readonly string[]) => runSuite(growthSuite, argv) }],
+  ['sustained', { usage: sustainedSuite.usage, run: (argv: readonly string[]) => runSuite(sustainedSuite, argv) }],
+  ['space', { usage: spaceSuite.usage, run: (argv: readonly string[]) => runSuite(spaceSuite, argv) }],
   ['elastic', { usage: elasticSuite.usage, run: (argv: readonly string[]) => runSuite(elasticSuite, argv) }],
   ['join', { usage: joinSuite.usage, run: (argv: readonly string[]) => runSuite(joinSuite, argv) }],
   ['scrub', { usage: scrubSuite.usage, run: (argv: readonly string[]) => runSuite(scrubSuite, argv) }],

@@ -6,7 +6,13 @@ import { engineNames } from './engines.ts';
 describe('the command line', () => {
   it('measures everything when nothing is said', () => {
     const args = parseClusterArguments([]);
-    expect(args).toMatchObject({ json: false, quick: false, valueBytes: [100, 10_000], rounds: 3, namedEngines: [] });
+    expect(args).toMatchObject({
+      json: false,
+      quick: false,
+      valueBytes: [100, 10_240, 10_000],
+      rounds: 3,
+      namedEngines: [],
+    });
     expect(args?.engines).toEqual(engineNames);
     expect(args?.workloads.map(({ name }) => name)).toEqual([
       'put',
@@ -34,6 +40,10 @@ describe('the command line', () => {
       'resp-set',
       'resp-get',
       'resp-get-one',
+      'resp-set-wide',
+      'compare-and-set-wide',
+      'strong-put-wide',
+      'strong-put-few',
       'scan-tagged',
       'scan-ordered',
       'put-tls',

@@ -10,6 +10,7 @@ import {
   UsageError,
   wrap,
 } from '../command-line.ts';
+import { documentBytes } from '../measurement/documents.ts';
 import { type EngineName, engineNames } from './engines.ts';
 import { type CampaignRequest, coldBudgets } from './run/campaign.ts';
 import { planTables } from './run/plan.ts';
@@ -25,17 +26,17 @@ export interface ClusterArguments extends CampaignRequest {
 }
 
 const names = workloads.map(({ name }) => name);
-const valueSizes = [100, 10_000];
+const valueSizes = '100,documents,10000';
 const longestSeconds = 600;
 const mostRounds = 99;
 
 export const usage: string = `npm run bench -- cluster [options]
 
   --json               print the report as JSON, and the tables to standard error
-  --quick              one short round, without TLS and cold data unless --workload names them
+  --quick              one short round, without TLS, wide and cold data unless --workload names them
   --engine NAMES       ${engineNames.join(', ')} (default all)
   --workload NAMES     ${wrap(names)} (default all)
-  --value-bytes SIZES  bytes of a value (default ${valueSizes.join(',')})
+  --value-bytes SIZES  bytes of a value, or documents for JSON of 10 kB (default ${valueSizes})
   --seconds N          how long each workload is measured in each round (default 5)
   --rounds N           how often everything is measured (default 3)
   --memory-budget MIB  of each of our nodes, and the cache of MongoDB; cold data is ${coldBudgets} times as large
@@ -55,10 +56,11 @@ export function parseClusterArguments(argv: readonly string[]): ClusterArguments
   const quick = values.quick === true;
   const { seconds = quick ? undefined : '5', rounds = quick ? '1' : '3' } = values;
   const namedEngines = readNames('--engine', values.engine, engineNames) ?? [];
-  const usual = workloads.filter(({ tls, cold }) => !quick || !(tls ?? cold)).map(({ name }) => name);
+  const usual = workloads.filter(({ tls, cold, wide }) => !quick || !(tls ?? cold ?? wide)).map(({ name }) => name);
   const namedWorkloads = readNames('--workload', values.workload, names) ?? [];
   const chosen = namedWorkloads.length === 0 ? usual : namedWorkloads;
-  const valueBytes = readValueSizes(values['value-bytes']) ?? valueSizes;
+  const valueBytes =
+    readValueSizes((values['value-bytes'] ?? valueSizes).replace('documents', `${documentBytes}`)) ?? [];
   const args = {
     json: values.json === true,
     quick,
@@ -72,6 +74,7 @@ export function parseClusterArguments(argv: readonly string[]): ClusterArguments
       seconds: seconds === undefined ? 0.6 : readInteger('--seconds', seconds, longestSeconds),
       asideSeconds: seconds === undefined ? 0.1 : undefined,
       warmUpSeconds: quick ? 0.1 : 1,
+      maxWarmUps: quick ? 1 : 15,
       runInSeconds: 8,
       records: quick ? 1000 : 10_000,
     },

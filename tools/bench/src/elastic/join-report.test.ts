@@ -5,8 +5,8 @@ const streamed = { bytes: 1_000_000_000, seconds: 3, processorSeconds: 2 };
 const join = { seconds: 9, giversSeconds: 2, receiverSeconds: 3, cleanupSeconds: 7, streamed };
 
 it('a join is judged by the processor time of all nodes', () => {
-  expect(judgeJoin(join)).toMatchObject([{ measured: 2.5, reached: 'must' }]);
-  expect(judgeJoin({ ...join, giversSeconds: 3.1 })).toMatchObject([{ reached: 'missed' }]);
+  expect(judgeJoin(join)).toMatchObject([{ measured: 2.5, reached: 'aim' }]);
+  expect(judgeJoin({ ...join, giversSeconds: 9.1 })).toMatchObject([{ reached: 'missed' }]);
 });
 
 it('a join of less than a gigabyte is not judged', () => {

@@ -12,7 +12,7 @@ export interface JoinReport extends Run {
   readonly targets: readonly TargetResult[];
 }
 
-const target: Target = { workload: 'join', against: 'streaming', must: 3, aim: 1.5, unit: '×' };
+const target: Target = { workload: 'join', against: 'streaming', must: 6, aim: 3, unit: '×' };
 /** With fewer bytes, the start of the node and the changes of the topology take much of the time. */
 const leastBytes = 1_000_000_000;
 

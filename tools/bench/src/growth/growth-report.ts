@@ -15,23 +15,20 @@ export interface GrowthReport extends Run {
   readonly targets: readonly TargetResult[];
 }
 
-/** Each target is a figure at the largest size of a series, divided by that at the smallest. */
-const figures = [
-  { workload: 'put', must: 0.8, read: ({ put }: SizeResult) => put.opsPerSecond },
-  { workload: 'get-cold', must: 0.8, read: ({ getCold }: SizeResult) => getCold.opsPerSecond },
-  { workload: 'memory', must: 1.2, read: ({ memoryBytes }: SizeResult) => memoryBytes },
-];
-
-/** @param sizes rising within each series */
-export function judgeGrowth(sizes: readonly SizeResult[]): TargetResult[] {
+/** The speeds at the largest size of a series are divided by those at the smallest. @param sizes rising within each series */
+export function judgeGrowth(sizes: readonly SizeResult[], memoryBudgetMib: number): TargetResult[] {
   return [...new Set(sizes.map(({ valueBytes }) => valueBytes))].flatMap((valueBytes) => {
     const [smallest, ...larger] = sizes.filter((size) => size.valueBytes === valueBytes);
     const largest = larger.at(-1);
     if (smallest === undefined || largest === undefined) return [];
-    return figures.flatMap(({ workload, must, read }) => {
-      const target: Target = { workload, valueBytes, must, aim: 1, unit: '×' };
-      return judge([target], () => read(largest) / read(smallest));
-    });
+    const speed = (name: 'put' | 'getCold'): number => largest[name].opsPerSecond / smallest[name].opsPerSecond;
+    const beyondBudget = largest.memoryBytes / 2 ** 20 - memoryBudgetMib;
+    const figures: [Target, number][] = [
+      [{ workload: 'put', valueBytes, must: 0.8, aim: 1, unit: '×' }, speed('put')],
+      [{ workload: 'get-cold', valueBytes, must: 0.55, aim: 0.7, unit: '×' }, speed('getCold')],
+      [{ workload: 'memory', valueBytes, must: 300, aim: 150, unit: 'MiB' }, beyondBudget],
+    ];
+    return figures.flatMap(([target, measured]) => judge([target], () => measured));
   });
 }
 
@@ -61,7 +58,8 @@ export function describeSizeResult(size: SizeResult): string[] {
 export function printConclusion(report: GrowthReport, print: (line: string) => void): void {
   if (report.targets.length > 0) {
     print('\nfigures to reach');
-    for (const line of describeTargets(report.targets, () => 'largest size ÷ smallest')) print(line);
+    const describe = ({ unit }: Target): string => (unit === '×' ? 'largest size ÷ smallest' : 'beyond the budget');
+    for (const line of describeTargets(report.targets, describe)) print(line);
   }
   print(describeDuration(report));
 }

@@ -3,7 +3,8 @@ import { join } from 'node:path';
 import { type LaunchedNode, LocalCluster } from '@kv/local-cluster';
 import { OurClient } from '../cluster/clients/ours.ts';
 import { type Cost, measuredFigures, type Speed } from '../cluster/run/job.ts';
-import { measure, runWork } from '../cluster/run/measure.ts';
+import { measure } from '../cluster/run/measure.ts';
+import { warmUp } from '../cluster/run/warm-up.ts';
 import { keyOf, Records } from '../cluster/workloads/records.ts';
 import { storeRecords } from '../cluster/workloads/store-records.ts';
 import { manyCallers } from '../cluster/workloads/workload.ts';
@@ -52,6 +53,9 @@ export interface SizeResult {
   readonly memoryBytes: number;
   readonly restarts: readonly Restart[];
 }
+
+/** Gigabytes take long to fill a cache through a slow disk. */
+const maxWarmUpRounds = 40;
 
 /** However it ends, the nodes and their data are gone before this resolves or rejects. */
 export function runGrowth(
@@ -151,13 +155,15 @@ class GrowingCluster {
     const { seconds, rounds } = this.#request;
     const work = { operate: (caller: number) => operate(caller, keyOf(this.#random.below(this.#keys))) };
     const servers = { pids: this.#pids, disks: this.#disks };
-    // One round is not measured: it fills the caches, and the code is compiled.
-    await runWork(work, manyCallers, seconds);
+    const runRound = (): Promise<Speed & Cost> => {
+      this.#signal.throwIfAborted();
+      return measure(servers, work, manyCallers, seconds);
+    };
+    await warmUp(runRound, maxWarmUpRounds);
     const measured: (Speed & Cost)[] = [];
     let memoryBytes = 0;
     while (measured.length < rounds) {
-      this.#signal.throwIfAborted();
-      measured.push(await measure(servers, work, manyCallers, seconds));
+      measured.push(await runRound());
       memoryBytes = Math.max(memoryBytes, ...servers.pids.map((pid) => readMemory(pid) ?? 0));
     }
     return { operations: medians(measured, measuredFigures), memoryBytes };

@@ -125,6 +125,6 @@ async function measure(args: GrowthArguments, progress: Progress, signal: AbortS
     readDelayMs,
     series,
     sizes,
-    targets: judgeGrowth(sizes),
+    targets: judgeGrowth(sizes, memoryBudgetMib),
   };
 }

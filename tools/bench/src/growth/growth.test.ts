@@ -52,17 +52,17 @@ describe('the targets', () => {
     return { valueBytes: 100, keys, memoryBytes, ...speeds } as SizeResult;
   }
 
-  it('compare the largest size with the smallest', () => {
-    const targets = judgeGrowth([size(1, 100, 100, 100), size(5, 1, 1, 1), size(10, 90, 100, 130)]);
+  it('compare the largest size with the smallest, and its memory with the budget', () => {
+    const targets = judgeGrowth([size(1, 100, 100, 100), size(5, 1, 1, 1), size(10, 90, 100, 600 * 2 ** 20)], 256);
     expect(targets.map(({ workload, measured, reached }) => [workload, measured, reached])).toEqual([
       ['put', 0.9, 'must'],
       ['get-cold', 1, 'aim'],
-      ['memory', 1.3, 'missed'],
+      ['memory', 344, 'missed'],
     ]);
   });
 
   it('need two sizes', () => {
-    expect(judgeGrowth([size(1, 100, 100, 100)])).toEqual([]);
+    expect(judgeGrowth([size(1, 100, 100, 100)], 256)).toEqual([]);
   });
 });
 

@@ -1,4 +1,5 @@
 /** Numbers and tables as people read them. */
+import { documentBytes } from '../measurement/documents.ts';
 
 /** `178,000`, `6,700`, `12.3`, `0.52`: three digits that matter. */
 export function formatNumber(value: number): string {
@@ -7,8 +8,9 @@ export function formatNumber(value: number): string {
   return size >= 10 ? value.toFixed(1) : value.toFixed(2);
 }
 
-/** `100 B`, `1 kB`, `10 kB`. */
+/** `100 B`, `1 kB`, `10 kB`, `10 kB JSON`. */
 export function formatSize(bytes: number): string {
+  if (bytes === documentBytes) return '10 kB JSON';
   return bytes < 1000 ? `${bytes} B` : `${formatPlain(bytes / 1000)} kB`;
 }
 

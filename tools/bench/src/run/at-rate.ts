@@ -7,6 +7,8 @@ export interface Rate {
   readonly seconds: number;
   /** What is due while so many are under way is left out: a process that began it too would run out of memory, or of time. */
   readonly mostUnderWay: number;
+  /** Makes the run reject. */
+  readonly signal?: AbortSignal;
 }
 
 export interface RateOutcome {
@@ -22,8 +24,8 @@ export interface RateOutcome {
  * @returns when all have ended
  */
 export async function runAtRate(
-  { perSecond, seconds, mostUnderWay }: Rate,
-  latency: Histogram,
+  { perSecond, seconds, mostUnderWay, signal }: Rate,
+  latency: Pick<Histogram, 'record'>,
   operate: () => Promise<unknown>,
 ): Promise<RateOutcome> {
   const started = performance.now();
@@ -39,6 +41,7 @@ export async function runAtRate(
   let [elapsed, next, leftOut] = [0, 0, 0];
   while (elapsed < seconds) {
     await setTimeout(1);
+    signal?.throwIfAborted();
     elapsed = (performance.now() - started) / 1000;
     for (const due = Math.min(elapsed, seconds) * perSecond; next < due; next++) {
       if (underWay.size < mostUnderWay) begin(started + (next / perSecond) * 1000);

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { documentBytes } from '../../measurement/documents.ts';
 import type { Platform } from '../../measurement/platform.ts';
 import type { EngineName } from '../engines.ts';
 import type { Sample } from '../run/campaign.ts';
@@ -74,8 +75,17 @@ describe('a report', () => {
 });
 
 describe('the figures to reach', () => {
+  it('compare the processor time of many keys with that of a few', () => {
+    const costing = (workload: string, nodesCpuUs: number): Sample => {
+      const one = sample(workload, 'ours', 100);
+      return { ...one, valueBytes: documentBytes, measurement: { ...one.measurement, nodesCpuUs } };
+    };
+    const samples = [costing('strong-put-wide', 600), costing('strong-put-few', 400)];
+    expect(makeReport(facts, { samples, failures: [] }).targets).toMatchObject([{ measured: 1.5, reached: 'must' }]);
+  });
+
   it('are aimed higher than they must be, or lower where less is better', () => {
     for (const { figure, must, aim } of targets)
-      expect(aim < must).toBe(['p99', 'time', 'memory'].includes(figure ?? ''));
+      expect(aim < must).toBe(['p99', 'time', 'cpu', 'memory'].includes(figure ?? ''));
   });
 });

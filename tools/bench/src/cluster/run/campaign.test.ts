@@ -56,10 +56,10 @@ describe('the plan of a run', () => {
   });
 
   it('leaves out what has no figure to reach, for all values but the first, where it must be quick', () => {
-    const steps = planSteps(request(['put', 'get-quorum', 'ycsb-a'], { valueBytes: [100, 10_000], quick: true }));
+    const steps = planSteps(request(['put', 'get-quorum', 'ycsb-a'], { valueBytes: [100, 10_240], quick: true }));
     expect(steps.map(({ valueBytes, workloads }) => `${valueBytes} ${workloads.join('+')}`)).toEqual([
       '100 put+get-quorum+ycsb-a',
-      '10000 put',
+      '10240 put',
     ]);
   });
 

@@ -12,7 +12,8 @@ import { Records } from '../workloads/records.ts';
 import { storeRecords } from '../workloads/store-records.ts';
 import type { Work, Workload, WorkloadContext } from '../workloads/workload.ts';
 import type { Job, JobMessage, System, Turn } from './job.ts';
-import { measure, runWork } from './measure.ts';
+import { measure } from './measure.ts';
+import { warmUp } from './warm-up.ts';
 
 interface DrivenSystem extends System {
   readonly context: WorkloadContext;
@@ -20,6 +21,9 @@ interface DrivenSystem extends System {
 
 /** Shorter: caches are cold for more of a turn. Longer: other work on the machine disturbs one system and not the other. */
 const turnSeconds = 1;
+
+/** Wide workloads have this many times the keys of the others. */
+const wideFactor = 20;
 
 let isDone = false;
 process.once('message', (job: Job) => void runJob(job));
@@ -77,6 +81,7 @@ async function makeContext({ valueBytes, effort }: Job, system: System): Promise
     redisAddresses: system.redisAddresses,
     client,
     records,
+    wideKeys: wideFactor * records.count,
     runInSeconds,
     store,
     load: () => (loaded ??= load()),
@@ -90,7 +95,7 @@ async function makeContext({ valueBytes, effort }: Job, system: System): Promise
 type Operate = (number: number, caller: number) => Promise<unknown>;
 
 async function runWorkload(job: Job, workload: Workload, systems: readonly DrivenSystem[]): Promise<Turn[]> {
-  const { asideSeconds, warmUpSeconds, seconds: usually } = job.effort;
+  const { asideSeconds, warmUpSeconds, maxWarmUps = 0, seconds: usually } = job.effort;
   const isAside = asideSeconds !== undefined && !hasTarget(workload.name, job.valueBytes);
   const seconds = isAside ? asideSeconds : usually;
   const prepared: (DrivenSystem & { readonly work: Work })[] = [];
@@ -98,7 +103,11 @@ async function runWorkload(job: Job, workload: Workload, systems: readonly Drive
   const { callers } = workload;
   // The data is loaded at the full speed of the disk.
   for (const { disk } of prepared) if (disk !== undefined) delayReads(disk, readDelayMs);
-  for (const { work } of prepared) if ('operate' in work) await runWork(work, callers, warmUpSeconds);
+  for (const { work, pids, disk } of prepared) {
+    const runStretch = () => measure({ pids, disks: disk ? [disk] : [] }, work, callers, warmUpSeconds);
+    // Work that another program does warms itself up.
+    if ('operate' in work) await warmUp(runStretch, maxWarmUps);
+  }
   const turnsOfRound = systems.length === 1 ? 1 : Math.ceil(seconds / turnSeconds);
   const turns: Turn[] = [];
   for (let turn = 0; turn < turnsOfRound * job.rounds; turn += 1) {

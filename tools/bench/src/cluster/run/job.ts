@@ -31,8 +31,10 @@ export interface Effort {
   readonly seconds: number;
   /** … those without a figure to reach only for so long, if that is given … */
   readonly asideSeconds?: number | undefined;
-  /** … after it has run for so long unmeasured. */
+  /** … after unmeasured stretches of this length, until it is warm … */
   readonly warmUpSeconds: number;
+  /** … but at most so many. Default: none. */
+  readonly maxWarmUps?: number;
   /** New nodes are read from and written to for so long before anything is measured: their code has to be compiled. */
   readonly runInSeconds: number;
   /** How many keys there are. */

@@ -4,12 +4,13 @@ import { diskEngines, type EngineName, securedEngines } from '../engines.ts';
 import { httpGet, httpPut } from './http.ts';
 import { atomicHot } from './atomic-hot.ts';
 import { incrementHot } from './increment-hot.ts';
-import { respWorkloads } from './resp.ts';
+import { respSetWide, respWorkloads } from './resp.ts';
 import { orderedScans } from './scan-ordered.ts';
 import { scanPage } from './scan-page.ts';
 import { compareAndSet, strongPut } from './strong.ts';
 import { transfers } from './transfers.ts';
 import { watches } from './watches.ts';
+import { wideWorkloads } from './wide.ts';
 import { manyCallers, type Workload, type WorkloadContext } from './workload.ts';
 
 /** The workload with many callers, and with one, which shows how long an operation takes when nobody is in its way. */
@@ -118,6 +119,8 @@ export const workloads: readonly Workload[] = [
   httpPut,
   ...respWorkloads,
   // Last on their nodes, which then hold far more data.
+  respSetWide,
+  ...wideWorkloads,
   ...orderedScans,
   overTls(put),
   overTls(get('get-one', 'one', differentEngines)),

@@ -1,4 +1,5 @@
 /** The keys and values of all workloads: the same for every system. */
+import { documentBytes, makeDocument } from '../../measurement/documents.ts';
 import { Random } from '../../measurement/random.ts';
 import { fillValue } from '../../measurement/value-pool.ts';
 import { Zipf } from './zipf.ts';
@@ -24,6 +25,7 @@ export class Records {
     this.#random = new Random(seed);
     this.#keys = Array.from({ length: count }, (_, number) => keyOf(number));
     this.#values = Array.from({ length: distinctValues }, () => {
+      if (valueBytes === documentBytes) return makeDocument(this.#random);
       const value = Buffer.alloc(valueBytes);
       fillValue(value, this.#random);
       return value;

@@ -4,6 +4,7 @@ import { Histogram } from '../../measurement/histogram.ts';
 import { type Effort, runCallers } from '../../run/effort.ts';
 import type { Client } from '../clients/client.ts';
 import { RedisClient } from '../clients/redis.ts';
+import { Records } from './records.ts';
 import { storeRecords } from './store-records.ts';
 import { manyCallers, type Workload, type WorkloadContext } from './workload.ts';
 
@@ -51,8 +52,24 @@ function overResp(name: string, command: 'set' | 'get', database = 0): Workload 
   };
 }
 
+const respSet = overResp('resp-set', 'set');
+
+export const respSetWide: Workload = {
+  ...respSet,
+  name: 'resp-set-wide',
+  wide: true,
+  prepare(context) {
+    const records = new Records(context.wideKeys, context.records.valueBytes);
+    return respSet.prepare({
+      ...context,
+      records,
+      store: () => storeRecords(context.client, records, 0, records.count),
+    });
+  },
+};
+
 export const respWorkloads: readonly Workload[] = [
-  overResp('resp-set', 'set'),
+  respSet,
   overResp('resp-get', 'get'),
   overResp('resp-get-one', 'get', 1),
 ];

@@ -16,6 +16,8 @@ export interface Workload {
   readonly tls?: true;
   /** The data is several times larger than the memory budget, and each read of the disk is delayed. */
   readonly cold?: true;
+  /** It has far more keys than a node remembers, and their load takes minutes. */
+  readonly wide?: true;
   /** A program that must be installed. */
   readonly program?: 'cc' | 'wrk';
   /** The one size of values that it is measured with; default all. */
@@ -50,6 +52,8 @@ export interface WorkloadContext {
   /** One for all callers. */
   readonly client: Client;
   readonly records: Records;
+  /** The number of keys of a wide workload. */
+  readonly wideKeys: number;
   /** How long new nodes must work until their code is compiled. */
   readonly runInSeconds: number;
   /** Resolves when every record is stored. */
