@@ -9,7 +9,7 @@ function speedsOf(workload: string) {
     .split('\n')
     .map((line) => line.split('|').map((cell) => cell.trim()));
   const titles = rows.find((cells) => cells.includes('ours') && cells.includes('etcd'))!;
-  const row = rows.find((cells) => cells[1] === `\`${workload}\`` && cells[2] === '10 kB')!;
+  const row = rows.find((cells) => cells[1] === `\`${workload}\`` && cells[2]?.startsWith('10 kB'))!;
   return { ours: row[titles.indexOf('ours')], etcd: row[titles.indexOf('etcd')] };
 }
 

@@ -2,11 +2,11 @@ import { expect, it } from 'vitest';
 import { judgeJoin } from './join-report.ts';
 
 const streamed = { bytes: 1_000_000_000, seconds: 3, processorSeconds: 2 };
-const join = { seconds: 9, giversSeconds: 2, receiverSeconds: 3, cleanupSeconds: 7, streamed };
+const join = { seconds: 9, giversSeconds: 2, receiverSeconds: 3, cleanupSeconds: 7, emptySeconds: 1, streamed };
 
-it('a join is judged by the processor time of all nodes', () => {
-  expect(judgeJoin(join)).toMatchObject([{ measured: 2.5, reached: 'aim' }]);
-  expect(judgeJoin({ ...join, giversSeconds: 9.1 })).toMatchObject([{ reached: 'missed' }]);
+it('a join is judged by the processor time of all nodes, less that of an empty join', () => {
+  expect(judgeJoin(join)).toMatchObject([{ measured: 2, reached: 'aim' }]);
+  expect(judgeJoin({ ...join, giversSeconds: 10.1 })).toMatchObject([{ reached: 'missed' }]);
 });
 
 it('a join of less than a gigabyte is not judged', () => {

@@ -13,20 +13,20 @@ export interface JoinReport extends Run {
 }
 
 const target: Target = { workload: 'join', against: 'streaming', must: 6, aim: 3, unit: '×' };
-/** With fewer bytes, the start of the node and the changes of the topology take much of the time. */
+/** With fewer bytes, V8's compiler takes much of the time. */
 const leastBytes = 1_000_000_000;
 
 export function judgeJoin(join: Join): TargetResult[] {
   return judge([target], () => (join.streamed.bytes < leastBytes ? undefined : timesStreaming(join)));
 }
 
-function timesStreaming({ giversSeconds, receiverSeconds, streamed }: Join): number {
-  return (giversSeconds + receiverSeconds) / streamed.processorSeconds;
+function timesStreaming({ giversSeconds, receiverSeconds, emptySeconds, streamed }: Join): number {
+  return (giversSeconds + receiverSeconds - emptySeconds) / streamed.processorSeconds;
 }
 
 export function printJoinReport(report: JoinReport, print: (line: string) => void): void {
   const { values, valueBytes, join, targets } = report;
-  const { seconds, giversSeconds, receiverSeconds, cleanupSeconds, streamed } = join;
+  const { seconds, giversSeconds, receiverSeconds, cleanupSeconds, emptySeconds, streamed } = join;
   for (const line of describeRun(report)) print(line);
   print(
     `\n${formatNumber(values)} values of ${formatSize(valueBytes)}; the new node got ${formatMiB(streamed.bytes)}\n`,
@@ -36,11 +36,14 @@ export function printJoinReport(report: JoinReport, print: (line: string) => voi
     ['the join', seconds.toFixed(1), (giversSeconds + receiverSeconds).toFixed(2)],
     ['  the three old nodes', '', giversSeconds.toFixed(2)],
     ['  the new node', '', receiverSeconds.toFixed(2)],
+    ['a join without data', '', emptySeconds.toFixed(2)],
     ['bare streaming of the same files', streamed.seconds.toFixed(1), streamed.processorSeconds.toFixed(2)],
     ['afterwards the old nodes free their room', '', cleanupSeconds.toFixed(2)],
   ];
   for (const line of alignColumns(rows, 1)) print(line);
   print('');
   if (targets.length === 0) print(`${formatNumber(timesStreaming(join))} × bare streaming; not judged below 1 GB`);
-  else for (const line of describeTargets(targets, () => 'processor time, over that of bare streaming')) print(line);
+  else
+    for (const line of describeTargets(targets, () => 'processor time, less an empty join ÷ bare streaming'))
+      print(line);
 }

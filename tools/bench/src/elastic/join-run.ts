@@ -21,15 +21,20 @@ export interface JoinOptions {
 }
 
 /** Processor time is in seconds, over all threads and with the kernel's work for them. */
-export interface Join {
+interface JoinCost {
   /** From the start of the new node until no copy moves any more. */
   readonly seconds: number;
   /** Processor time of the three old nodes in that time. */
   readonly giversSeconds: number;
   /** Processor time of the new node, with its start, and with the flushes and compactions that follow the join. */
   readonly receiverSeconds: number;
-  /** Processor time of the old nodes after the join: they compact their files to free the room of the copies that they gave. */
+  /** Processor time in which the old nodes then free the room of the copies that they gave, less that of idle nodes. */
   readonly cleanupSeconds: number;
+}
+
+export interface Join extends JoinCost {
+  /** Processor time of all four nodes for a join without data. */
+  readonly emptySeconds: number;
   /** The run of the bare program with the median processor time. */
   readonly streamed: Streamed;
 }
@@ -41,12 +46,23 @@ const quietShare = 0.08;
 const quietSeconds = 7;
 const dataFile = /\.(run|values|log)$/;
 
-export async function runJoin({ values, valueBytes, data, say, signal }: JoinOptions): Promise<Join> {
+export async function runJoin(options: JoinOptions): Promise<Join> {
+  const { data, say, signal } = options;
+  const empty = await joinOnce({ ...options, values: 0, data: join(data, 'empty') });
+  const { cost, files } = await joinOnce({ ...options, data: join(data, 'cluster') });
+  say('streaming the files of the fourth node');
+  const streamed = await streamSeveralTimes(files, join(data, 'streamed'), signal);
+  return { ...cost, emptySeconds: empty.cost.giversSeconds + empty.cost.receiverSeconds, streamed };
+}
+
+/** `files` are the data files of the new node. */
+async function joinOnce(options: JoinOptions): Promise<{ readonly cost: JoinCost; readonly files: string[] }> {
+  const { values, valueBytes, data, say, signal } = options;
   const environment = { KV_MEMORY_BUDGET: String(usualMemoryBudgetMib) };
   await using cluster = await LocalCluster.start({
     nodes: 3,
     port: 'free',
-    data: join(data, 'cluster'),
+    data,
     environment,
     signal,
   });
@@ -69,15 +85,14 @@ export async function runJoin({ values, valueBytes, data, say, signal }: JoinOpt
   say('waiting for compactions');
   await untilQuiet([receiver], signal);
   const receiverSeconds = processorSeconds([receiver]);
-  await untilQuiet(givers, signal);
-  const cleanupSeconds = processorSeconds(givers) - after;
+  const idleShare = await untilQuiet(givers, signal);
+  const idleSeconds = (idleShare * (performance.now() - endedAt)) / 1000;
+  const cleanupSeconds = Math.max(0, processorSeconds(givers) - after - idleSeconds);
   await cluster.stop();
 
-  say('streaming the files of the fourth node');
   const files = listFiles(join(cluster.data, receiver.name)).filter((path) => dataFile.test(path));
-  const streamed = await streamSeveralTimes(files, join(data, 'streamed'), signal);
   const seconds = (endedAt - startedAt) / 1000;
-  return { seconds, giversSeconds: after - before, receiverSeconds, cleanupSeconds, streamed };
+  return { cost: { seconds, giversSeconds: after - before, receiverSeconds, cleanupSeconds }, files };
 }
 
 async function streamSeveralTimes(files: readonly string[], to: string, signal: AbortSignal): Promise<Streamed> {
@@ -89,11 +104,13 @@ async function streamSeveralTimes(files: readonly string[], to: string, signal: 
   return runs.sort((a, b) => a.processorSeconds - b.processorSeconds)[(streamRuns - 1) / 2] as Streamed;
 }
 
-async function untilQuiet(nodes: readonly LocalNode[], signal: AbortSignal): Promise<void> {
-  for (let used = Infinity; used >= quietShare * quietSeconds * nodes.length; ) {
+/** Resolves to the share of a processor that the quiet nodes use together. */
+async function untilQuiet(nodes: readonly LocalNode[], signal: AbortSignal): Promise<number> {
+  for (;;) {
     const before = processorSeconds(nodes);
     await delay(quietSeconds * 1000, undefined, { signal });
-    used = processorSeconds(nodes) - before;
+    const share = (processorSeconds(nodes) - before) / quietSeconds;
+    if (share < quietShare * nodes.length) return share;
   }
 }
 

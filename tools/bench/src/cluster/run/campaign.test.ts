@@ -71,6 +71,15 @@ describe('the plan of a run', () => {
     ]);
   });
 
+  it('loads wide data only once, on nodes of its own', () => {
+    const steps = planSteps(request(['resp-set', 'resp-set-wide'], { engines: ['ours'], rounds: 2 }));
+    expect(steps.map(({ rounds, workloads }) => `${rounds} ${workloads.join('+')}`)).toEqual([
+      '1 resp-set',
+      '1 resp-set',
+      '2 resp-set-wide',
+    ]);
+  });
+
   it('starts no system that has nothing to do', () => {
     const steps = planSteps(request(['increment-hot'], { engines: ['ours', 'ceiling'], valueBytes: [100, 10_000] }));
     expect(steps.map(({ engines, valueBytes }) => `${engines.join('+')} ${valueBytes}`)).toEqual(['ours 100']);

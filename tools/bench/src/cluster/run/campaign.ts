@@ -61,7 +61,7 @@ interface Surroundings {
 }
 
 async function runStep(step: Step & Table, { request, campaign, say, signal }: Surroundings): Promise<void> {
-  const { engines, valueBytes, round, tls, cold } = step;
+  const { engines, valueBytes, round, rounds, tls, cold } = step;
   const left = new Set(step.workloads);
   const fail = (workload: string, message: string): void => {
     campaign.failures.push(...engines.map((engine) => ({ workload, engine, valueBytes, message })));
@@ -87,7 +87,7 @@ async function runStep(step: Step & Table, { request, campaign, say, signal }: S
   const profiled = isOurs && profiles ? ['--cpu-prof', `--cpu-prof-dir=${profiles}/client`] : [];
   const drive = ([engine, ...others]: readonly EngineName[], systems: readonly System[]): Promise<string> => {
     if (engine === undefined) {
-      const job: Job = { systems, valueBytes, workloads: step.workloads, effort, rounds: cold ? request.rounds : 1 };
+      const job: Job = { systems, valueBytes, workloads: step.workloads, effort, rounds };
       return runChild(clientProcess, job, hear, signal, profiled);
     }
     const isSecured = tls && engine === 'ours';

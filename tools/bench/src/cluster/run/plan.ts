@@ -21,6 +21,8 @@ export interface Table {
 /** One start of nodes. */
 export interface Step {
   readonly round: number;
+  /** How many rounds are measured on these nodes. */
+  readonly rounds: number;
   /** The nodes of these systems run at the same time. */
   readonly engines: readonly EngineName[];
   /** Ours has TLS. */
@@ -47,14 +49,28 @@ function planSteps(request: PlanRequest, { valueBytes, cold }: Table): Step[] {
   const suited = request.workloads.filter(
     (one) => (one.valueBytes ?? valueBytes) === valueBytes && (one.cold === true) === cold && isAsked(one),
   );
-  // Cold data takes minutes to load, so all its rounds use the same nodes.
-  const starts = cold ? 1 : request.rounds;
+  // Cold and wide data take minutes to load, so all their rounds use the same nodes.
+  const loadsLong = (one: Workload): boolean => cold || one.wide === true;
+  const others = suited.filter((one) => !loadsLong(one));
+  return [
+    ...planStarts(engines, others, request.rounds, 1),
+    ...planStarts(engines, suited.filter(loadsLong), 1, request.rounds),
+  ];
+}
+
+/** Starts the nodes of each system `starts` times, each time for `rounds` rounds. */
+function planStarts(
+  engines: readonly EngineName[],
+  suited: readonly Workload[],
+  starts: number,
+  rounds: number,
+): Step[] {
   return Array.from({ length: starts }, (_, index) => {
     const first = index % engines.length;
     const order = [...engines.slice(first), ...engines.slice(0, first)];
     const stepFor = (together: readonly EngineName[], tls: boolean): Step => {
       const fitting = suited.filter((one) => (one.tls === true) === tls && together.some(isIn(one.engines)));
-      return { round: index + 1, engines: together, tls, workloads: fitting.map(({ name }) => name) };
+      return { round: index + 1, rounds, engines: together, tls, workloads: fitting.map(({ name }) => name) };
     };
     return [...order.map((engine) => stepFor([engine], false)), stepFor(order.filter(isIn(securedEngines)), true)];
   }).flat();

@@ -118,7 +118,6 @@ export const workloads: readonly Workload[] = [
   httpGet,
   httpPut,
   ...respWorkloads,
-  // Last on their nodes, which then hold far more data.
   respSetWide,
   ...wideWorkloads,
   ...orderedScans,
