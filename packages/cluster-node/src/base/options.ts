@@ -96,7 +96,7 @@ export class ClusterNodeOptions {
    */
   readonly purgeAfterMs: number = 3_600_000;
   /**
-   * The owners of a range with tombstones run one purge round in this interval. Shorter: earlier purges, more messages.
+   * A range with old tombstones gets at most one purge round in this interval. Shorter: earlier purges, more messages.
    */
   readonly purgeIntervalMs: number = 600_000;
   /**

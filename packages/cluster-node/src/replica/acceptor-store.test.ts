@@ -238,7 +238,7 @@ describe('a stored acceptor', () => {
     expect(await rootOf(before)).toBe(await rootOf(now));
   });
 
-  it('notes a deletion again when it is durable, because a concurrent sweep has not seen it', async () => {
+  it('notes a deletion when it is durable, because a concurrent sweep has not seen it', async () => {
     const { store, engine, deletions } = await open(new CrashableFileSystem(), new MemoryManifest());
     await prepare(store, 1);
     const accepted = accept(store, 1, deletedAt(5));

@@ -66,7 +66,7 @@ export function writeRecord(
   const tree = trees.of(recordKey);
   let change: VersionChange | undefined;
   let note: WriteNote = false;
-  let isDeletion = false;
+  let dueMs: number | undefined;
   let addedPromises = 0;
   const journal = journals?.of(recordKey);
   /** The position of the write's entry in the journal, or 0. */
@@ -87,15 +87,14 @@ export function writeRecord(
     // A bare promise does not count as a deletion, although it can be purged too. Otherwise every new key would cause a
     // purge round.
     addedPromises = Number(next.length > 0 && after === undefined) - Number(!!current?.length && before === undefined);
-    isDeletion = after !== undefined && records.mayBecomePurgeable(next);
-    if (isDeletion) deletions.note(recordKey);
+    dueMs = after === undefined ? undefined : records.dueMs(next);
     return decision;
   };
   const applied = ({ meta }: { readonly meta: Uint8Array }): void => {
     failures.freeSpace.checkRecovery();
     if (change !== undefined) tree?.written(recordKey.key, change, note);
-    // Note it again: a sweep that ran meanwhile did not see the record, and may have cleared the first note.
-    if (isDeletion) deletions.note(recordKey);
+    // Not earlier: a sweep that begins before this moment clears the notes of the range, and may not see the record.
+    if (dueMs !== undefined) deletions.note(recordKey, dueMs);
     if (addedPromises !== 0) deletions.countBarePromises(recordKey, addedPromises);
     if (position > 0) journal?.written(position);
     if (change?.after !== undefined) keySignals?.written(recordKey, records, meta);

@@ -190,15 +190,19 @@ it('if all clocks were set back meanwhile, earlier writers are not refused, and 
   expect(compareVersions((await cluster.put(c, 'key', 'newer')).version, before.version)).toBeGreaterThan(0);
 });
 
-it('the clocks cause no disk writes, except once a second while stored data may expire', async () => {
+it('the clocks cause no disk writes, except once a second from shortly before a stored value expires', async () => {
   const groups = () => cluster.members.map(({ node }) => node!.status().storage.groups);
   await cluster.elapse(5000);
   const before = groups();
   b.clockAheadMs = 27_000;
   await cluster.elapse(10_000);
   expect(groups()).toEqual(before);
-  await cluster.put(a, 'key', 'value', { ttlMs: minute, w: 3 });
+  await cluster.put(a, 'key', 'value', { ttlMs: 8000, w: 3 });
+  // Each member stores its write mark a moment after a write.
+  await cluster.elapse(3000);
   const withIt = groups();
+  await cluster.elapse(2500);
+  expect(groups()).toEqual(withIt);
   await cluster.elapse(10_000);
   for (const [index, count] of groups().entries()) {
     expect(count - withIt[index]!).toBeGreaterThanOrEqual(7);

@@ -23,10 +23,13 @@ interface MemberClocksParts
   > {
   readonly disk: DiskWatch;
   readonly health: { readonly own: { readonly slow?: true }; readonly hasSteppedBack: boolean };
-  readonly deletions: { readonly hasAny: boolean };
+  readonly deletions: { isAnyDueBy(ms: number): boolean };
   readonly strategies: { readonly clockOffsets: Factory<typeof ClockOffsets> };
   readonly topology: () => PlacedTopology;
 }
+
+/** The certain time is stored from this long before a deadline, so that the stored time is recent when the value expires. */
+const expiryLeadMs = 2000;
 
 export class MemberClocks {
   readonly stamps: StampSource;
@@ -72,7 +75,8 @@ export class MemberClocks {
     const { keyspaces, members } = topology().state;
     const reads = counters.readsFound + counters.readsAbsent + counters.scanPages + counters.watchReads;
     const mayHaveSeenExpiry = keyspaces.some(ownersOnly) && (members.length > 1 || reads !== this.#readsAtStore);
-    if ((deletions.hasAny || mayHaveSeenExpiry) && this.certain.persistIfDue()) this.#readsAtStore = reads;
+    const isNeeded = mayHaveSeenExpiry || deletions.isAnyDueBy(this.certain.nowMs() + expiryLeadMs);
+    if (isNeeded && this.certain.persistIfDue()) this.#readsAtStore = reads;
   }
 
   /** Stops issuing stamps, and stores the clocks so that the next incarnation continues from here. */

@@ -19,3 +19,12 @@ it('Deletions keeps one object for each range, without a key, until the range is
   deletions.forget(one);
   expect(deletions.ranges).toEqual([other]);
 });
+
+it.each([2, 3, 8, 10])('Deletions estimates how many records are due if one in %i is', (period) => {
+  const deletions = new Deletions();
+  const range = { partition: 1, keyspaceId: 2 };
+  for (let record = 1; record <= 100_000; record += 1) deletions.note(range, record % period === 0 ? 10 : 20);
+  expect([9, 20].map((ms) => deletions.countDueBy(range, ms))).toEqual([0, 100_000]);
+  expect(Math.abs(deletions.countDueBy(range, 10) - 100_000 / period)).toBeLessThan(10_000);
+  expect([deletions.earliestMs(range), deletions.isAnyDueBy(9), deletions.isAnyDueBy(10)]).toEqual([10, false, true]);
+});

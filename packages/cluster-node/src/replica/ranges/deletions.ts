@@ -1,27 +1,75 @@
-/** Tracks the ranges that may hold tombstones. Only these need purge rounds and sweeps. */
+/**
+ * Tracks which ranges may hold tombstones or values that expire, and when these are due. A record is due from the time that the purge
+ * watermark must reach before the record can be removed. All times are in milliseconds since 1970.
+ *
+ * A record that is overwritten stays noted until the next sweep of its range.
+ */
 import { numberOfRange, type Range, rangeNumbered } from '../../base/range.ts';
+import type { RangeRecords } from './range-records.ts';
+
+interface Noted {
+  readonly range: Range;
+  earliestMs: number;
+  count: number;
+  /** The due times of some records, chosen evenly from all that were noted (reservoir sampling). */
+  readonly sample: number[];
+}
+
+const sampleSize = 128;
+/** The fractions of its multiples spread evenly and have no period, so they can stand in for random numbers. */
+const goldenRatio = (1 + Math.sqrt(5)) / 2;
 
 export class Deletions {
-  /** By range number. The ranges are kept as objects, because the purger iterates over all of them in every tick. */
-  readonly #ranges = new Map<number, Range>();
+  /** By range number. */
+  readonly #ranges = new Map<number, Noted>();
   /** By range number: how many keys have a promise but no value, as far as this incarnation wrote them. */
   readonly #barePromises = new Map<number, number>();
 
-  get hasAny(): boolean {
-    return this.#ranges.size > 0;
-  }
-
   get ranges(): Range[] {
-    return [...this.#ranges.values()];
+    return Array.from(this.#ranges.values(), ({ range }) => range);
   }
 
   has(range: Range): boolean {
     return this.#ranges.has(numberOfRange(range));
   }
 
-  note(range: Range): void {
+  /** No record of the range is due before this time. Infinity if it has none. */
+  earliestMs(range: Range): number {
+    return this.#ranges.get(numberOfRange(range))?.earliestMs ?? Infinity;
+  }
+
+  isAnyDueBy(ms: number): boolean {
+    for (const { earliestMs } of this.#ranges.values()) if (earliestMs <= ms) return true;
+    return false;
+  }
+
+  /** Estimates how many records of the range are due by this time. */
+  countDueBy(range: Range, ms: number): number {
+    const noted = this.#ranges.get(numberOfRange(range));
+    if (noted === undefined) return 0;
+    return (noted.count * noted.sample.filter((dueMs) => dueMs <= ms).length) / noted.sample.length;
+  }
+
+  /** Notes one record. Without `dueMs`, the range may hold any records, and the next sweep must find out. */
+  note(range: Range, dueMs = 0): void {
     const number = numberOfRange(range);
-    if (!this.#ranges.has(number)) this.#ranges.set(number, rangeNumbered(number));
+    let noted = this.#ranges.get(number);
+    if (noted === undefined) {
+      noted = { range: rangeNumbered(number), earliestMs: dueMs, count: 0, sample: [] };
+      this.#ranges.set(number, noted);
+    }
+    noted.earliestMs = Math.min(noted.earliestMs, dueMs);
+    const count = (noted.count += 1);
+    const slot = count <= sampleSize ? count - 1 : Math.floor(((count * goldenRatio) % 1) * count);
+    if (slot < sampleSize) noted.sample[slot] = dueMs;
+  }
+
+  /** Notes those of these stored records that can be purged some day. */
+  noteAll(range: Range, records: RangeRecords, entries: readonly { readonly meta: Uint8Array }[]): void {
+    for (const { meta } of entries) {
+      const dueMs = records.dueMs(meta);
+      if (dueMs !== undefined) this.note(range, dueMs);
+    }
   }
 
   /** Bare promises start no purge round, because every new key has one for a moment. The next incarnation purges those that stay. */

@@ -51,8 +51,11 @@ export interface RangeRecords {
    * has passed its deadline.
    */
   readonly isPurgeable: (meta: Uint8Array, watermark: Stamp) => boolean;
-  /** True if the record is purgeable, or can become so without another write. */
-  readonly mayBecomePurgeable: (meta: Uint8Array) => boolean;
+  /**
+   * The record cannot be erased before the watermark has reached this time, in milliseconds since 1970. `undefined` if it stays until
+   * another write replaces it.
+   */
+  readonly dueMs: (meta: Uint8Array) => number | undefined;
   /**
    * True if the record can be removed from the disk, because the seal of its range refuses every write that the record
    * would refuse.
@@ -78,10 +81,11 @@ export const versionedRecords: RangeRecords = {
     const deadline = deadlineOfMeta(meta);
     return isDeletion(meta) || (deadline !== undefined && deadline <= watermark.ms);
   },
-  mayBecomePurgeable: mayBecomePurgeable,
+  dueMs: (meta) => (isDeletion(meta) ? versionOfMeta(meta).ms : deadlineOfMeta(meta)),
   canErase: (meta, watermark) => versionedRecords.isPurgeable(meta, watermark),
 };
 
+/** True if a record of an eventual keyspace is purgeable, or can become so without another write. */
 export function mayBecomePurgeable(meta: Uint8Array): boolean {
   return isDeletion(meta) || deadlineOfMeta(meta) !== undefined;
 }
@@ -105,7 +109,11 @@ export const registers: RangeRecords = {
     const isBelow = compareBallots(accepted, sealedBallot(watermark)) < 0;
     return deleted && isBelow && compareStamps(version, watermark) <= 0;
   },
-  mayBecomePurgeable: (meta) => acceptedKindIn(meta) !== 'value',
+  dueMs: (meta) => {
+    if (acceptedKindIn(meta) === 'value') return undefined;
+    const { promised, accepted } = decodeRegisterMeta(meta);
+    return Math.floor(Math.max(promised?.counter ?? 0, accepted?.counter ?? 0) / ballotsPerMs);
+  },
   // An acceptor also refuses ballots below its promise, and operations that its value remembers.
   canErase: (meta, watermark, valueOf) => {
     const { promised, accepted } = decodeRegisterMeta(meta);

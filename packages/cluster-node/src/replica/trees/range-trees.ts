@@ -167,8 +167,7 @@ export class RangeTrees {
       tree.count(
         found.map(({ key, meta }) => ({ key, version: records.versionIn(meta), hasValue: records.hasValue(meta) })),
       );
-      const isKept = this.of(range) === tree;
-      if (isKept && found.some(({ meta }) => records.mayBecomePurgeable(meta))) this.#parts.deletions.note(range);
+      if (this.of(range) === tree) this.#parts.deletions.noteAll(range, records, found);
       for (const { key, meta } of found) if (hasIntentIn(meta)) this.#parts.storedIntents.note({ ...range, key });
       if (found.length === pieceEntries) return;
       tree.finish();
@@ -210,8 +209,8 @@ export class RangeTrees {
   }
 
   /**
-   * Returns the next purgeable keys of a range, and the last key examined. If other entries may become purgeable later,
-   * it notes that the range holds deletions.
+   * Returns the next purgeable keys of a range, and the last key examined. It notes the entries that can be purged
+   * later.
    */
   async purgeableIn(range: Range, after: Uint8Array | undefined, limit: number): Promise<PurgeablePiece> {
     const tracked = this.#trees.get(numberOfRange(range));
@@ -219,11 +218,13 @@ export class RangeTrees {
     const { deletions, watermarks } = this.#parts;
     const { watermark } = watermarks.of(range);
     const { records } = tracked;
-    const isPurgeable = ({ meta }: ScannedEntry): boolean => records.isPurgeable(meta, watermark);
+    const isPurgeable = ({ meta }: ScannedEntry): boolean =>
+      (records.dueMs(meta) ?? Infinity) <= watermark.ms && records.isPurgeable(meta, watermark);
     try {
       const found = await this.#read(tracked, after, limit);
       if (this.of(range) !== tracked.tree) return { purgeable: [], through: undefined };
-      if (found.some((entry) => !isPurgeable(entry) && records.mayBecomePurgeable(entry.meta))) deletions.note(range);
+      const kept = found.filter((entry) => !isPurgeable(entry));
+      deletions.noteAll(range, records, kept);
       const through = found.length < limit ? undefined : found.at(-1)?.key;
       return { purgeable: found.filter(isPurgeable).map(({ key }) => key), through };
     } catch (error) {

@@ -1,8 +1,16 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
+import type { Range } from '../../base/range.ts';
 import type { Parts } from '../../node/parts.ts';
+import { Deletions } from '../../replica/ranges/deletions.ts';
 import type { PurgeRoundDependencies } from './purge-round.ts';
 import { Purger } from './purger.ts';
+
+function deletionsIn(range: Range): Deletions {
+  const deletions = new Deletions();
+  deletions.note(range);
+  return deletions;
+}
 
 it('tombstones are not purged after the owners have changed, because a new one may lack them', () => {
   const range = { partition: 1, keyspaceId: 1 };
@@ -13,7 +21,7 @@ it('tombstones are not purged after the owners have changed, because a new one m
     clock: { monotonicMs: () => 0 },
     clocks: { offsets: { agreedMs: () => 9 } },
     backupBarrier: { areHeld: false },
-    deletions: { ranges: [range], has: () => true },
+    deletions: deletionsIn(range),
     options: { purgeAfterMs: 1, purgeIntervalMs: 0 },
     repairer: { compare: (_: unknown, __: unknown, done: (confirmed: boolean) => void) => done(true) },
     strategies: {
@@ -41,7 +49,7 @@ it('a sweep gets more and more time until it ends, so that it keeps up with new 
     clock: { monotonicMs: () => now },
     clocks: { offsets: { agreedMs: () => 0 } },
     backupBarrier: { areHeld: false },
-    deletions: { ranges: [range], has: () => true, forget: () => undefined },
+    deletions: deletionsIn(range),
     options: { purgeAfterMs: 1, purgeIntervalMs: 0 },
     ready: () => true,
     slices: { do: async (step: () => unknown) => step() },

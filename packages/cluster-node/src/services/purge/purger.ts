@@ -2,6 +2,8 @@
  * Purges tombstones once that is safe. It raises the watermarks of the ranges whose first owner this member is, one
  * range at a time, and sweeps all ranges that it owns. An absent member holds a watermark back for as long as it is
  * away, so deleted data never reappears. Cassandra's `gc_grace_seconds`, in contrast, purges by age alone.
+ *
+ * A sweep reads all keys of its range. So a range gets a round only when enough of its records are due to pay for that.
  */
 import { compareStamps, maxStampCounter, type Stamp, zeroStamp } from '@kv/quorum';
 import type { Factory, Uses } from '../../base/basics.ts';
@@ -44,6 +46,9 @@ export interface PurgeDebt extends Range, HeldBack {
 
 /** The purge state of one range. */
 interface Purging {
+  readonly range: Range;
+  /** True if another owner has asked for a round. */
+  isWanted: boolean;
   /** When its next round is due, in monotonic milliseconds. */
   dueAt: number;
   /** The member that holds its watermark back, and since when. */
@@ -63,6 +68,10 @@ const firstSweepMs = 5;
 const moreSweepMs = 0.05;
 /** The number of entries that a sweep examines in one batch. */
 const sweptAtOnce = 256;
+/** Beyond its first batch, a sweep may read this many entries for each one that is due. Higher: earlier purges; lower: fewer reads. */
+const readsPerDueRecord = 32;
+/** Records that are too few to pay for a sweep wait for at most this many purge intervals: one day by default. */
+const maxWaitIntervals = 144;
 
 export class Purger {
   readonly #parts: PurgerParts;
@@ -89,6 +98,11 @@ export class Purger {
     else void this.#sweepAll();
   }
 
+  /** Schedules a round for another owner, which may hold tombstones that this member lacks. */
+  want(range: Range): void {
+    this.#of(range).isWanted = true;
+  }
+
   /** The rest of an interrupted sweep may hold deletions, and the saved hash trees must say so. */
   stop(): void {
     if (this.#sweptRange !== undefined) this.#parts.deletions.note(this.#sweptRange);
@@ -97,7 +111,7 @@ export class Purger {
   /** The range that has been held back longest, as far as this member knows, or undefined if there is none. */
   debt(): PurgeDebt | undefined {
     const now = this.#parts.clock.monotonicMs();
-    const debts = Array.from(this.#ranges, ([number, { debt }]) => debt && { ...rangeNumbered(number), ...debt });
+    const debts = Array.from(this.#ranges.values(), ({ range, debt }) => debt && { ...range, ...debt });
     const [first] = debts.filter((debt) => debt !== undefined).sort((a, b) => a.sinceMs - b.sinceMs);
     if (first === undefined) return undefined;
     const { sinceMs, ...debt } = first;
@@ -105,10 +119,11 @@ export class Purger {
   }
 
   #beginRound(): void {
-    const range = this.#round === undefined ? this.#nextRange() : undefined;
+    if (this.#round !== undefined) return;
     const { counters, topology, clocks, options, purges: server, repairer, strategies } = this.#parts;
     const upTo = { ms: Math.trunc(clocks.offsets.agreedMs() - options.purgeAfterMs), counter: maxStampCounter };
-    if (range === undefined || upTo.ms <= 0) return;
+    const range = upTo.ms > 0 ? this.#nextRange(upTo.ms) : undefined;
+    if (range === undefined) return;
     const owners = ownersIn(topology(), range);
     // A member that has become an owner since was not asked, and may lack a tombstone that the others would purge.
     const hasSameOwners = (): boolean => isSameSet(ownersIn(topology(), range), owners);
@@ -136,25 +151,38 @@ export class Purger {
   }
 
   /**
-   * Returns the most overdue range that has tombstones and whose first owner is this member. For other due ranges it
+   * Returns the most overdue range that needs a round and whose first owner is this member. For other such ranges it
    * asks their first owner.
+   * @param upToMs the time to which a round would raise the watermark
    */
-  #nextRange(): Range | undefined {
+  #nextRange(upToMs: number): Range | undefined {
     const { clock, deletions, self, topology } = this.#parts;
     const now = clock.monotonicMs();
-    let next: { readonly range: Range; readonly dueAt: number } | undefined;
-    for (const range of deletions.ranges) {
-      const [first] = ownersIn(topology(), range);
-      if (first === undefined) continue;
-      const { dueAt } = this.#of(range);
-      if (dueAt > now) continue;
-      if (first !== self) this.#requestRound(first, range);
-      else if (next === undefined || dueAt < next.dueAt) next = { range, dueAt };
-    }
-    for (const [number, purging] of this.#ranges) {
-      if (purging.debt !== undefined && !deletions.has(rangeNumbered(number))) purging.debt = undefined;
+    let next: Purging | undefined;
+    for (const range of deletions.ranges) this.#of(range);
+    for (const purging of this.#ranges.values()) {
+      const { range, dueAt, isWanted } = purging;
+      if (!isWanted && !deletions.has(range)) purging.debt = undefined;
+      else if (dueAt <= now) {
+        const [first] = ownersIn(topology(), range);
+        const needsRound = (isWanted && first === self) || this.#isWorthSweeping(range, upToMs);
+        if (first === undefined || !needsRound) this.#ended(range, undefined);
+        else if (first !== self) this.#requestRound(first, range);
+        else if (next === undefined || dueAt < next.dueAt) next = purging;
+      }
     }
     return next?.range;
+  }
+
+  #isWorthSweeping(range: Range, upToMs: number): boolean {
+    const { deletions, options, trees, watermarks } = this.#parts;
+    const earliestMs = deletions.earliestMs(range);
+    if (earliestMs > upToMs) return false;
+    // Other owners may have removed this record already. Then the hash trees differ, and every comparison reads keys.
+    if (earliestMs <= watermarks.of(range).watermark.ms) return true;
+    if (upToMs - earliestMs >= maxWaitIntervals * options.purgeIntervalMs) return true;
+    const entries = trees.of(range)?.tree.entries ?? 0;
+    return entries <= sweptAtOnce + readsPerDueRecord * deletions.countDueBy(range, upToMs);
   }
 
   #of(range: Range): Purging {
@@ -162,7 +190,7 @@ export class Purger {
     const known = this.#ranges.get(number);
     if (known !== undefined) return known;
     const dueAt = this.#parts.clock.monotonicMs() + this.#parts.options.purgeIntervalMs;
-    const purging = { dueAt, debt: undefined, swept: zeroStamp };
+    const purging = { range: rangeNumbered(number), isWanted: false, dueAt, debt: undefined, swept: zeroStamp };
     this.#ranges.set(number, purging);
     return purging;
   }
@@ -190,13 +218,14 @@ export class Purger {
       const isLogged = [...this.#ranges.values()].some(({ debt }) => debt?.member === member && debt.reason === reason);
       if (!isLogged) log.warn('purge-held-back', { ...heldBack, ...range });
     }
+    if (heldBack === undefined) purging.isWanted = false;
     purging.debt = heldBack && { ...heldBack, sinceMs: purging.debt?.sinceMs ?? now };
     purging.dueAt = now + Math.min(heldBack ? retryMs : Infinity, options.purgeIntervalMs);
   }
 
   /**
-   * Removes old deletions from all ranges whose watermark has risen since their last sweep. Each deletion is removed by a write of its own,
-   * so that hash trees and concurrent reads are always right.
+   * Removes old deletions from all ranges whose watermark has risen past one since their last sweep. Each deletion is removed by a write
+   * of its own, so that hash trees and concurrent reads are always right.
    */
   async #sweepAll(): Promise<void> {
     const { deletions, topology, trees, watermarks } = this.#parts;
@@ -204,7 +233,7 @@ export class Purger {
     for (const range of deletions.ranges) {
       const { watermark } = watermarks.of(range);
       const purging = this.#of(range);
-      if (compareStamps(watermark, purging.swept) === 0) continue;
+      if (watermark.ms < deletions.earliestMs(range) || compareStamps(watermark, purging.swept) === 0) continue;
       purging.swept = watermark;
       deletions.forget(range);
       const keyspace = topology().keyspaceById(range.keyspaceId);

@@ -2,17 +2,15 @@
 import type { PurgeHints, PurgeRaise, PurgeSeal } from '@kv/wire';
 import { atAnyMember, atOwner, type Handler } from '../../cluster/calls/handler.ts';
 import type { Service } from '../../cluster/service.ts';
-import type { Deletions } from '../../replica/ranges/deletions.ts';
 import type { PurgeServer } from './purge-round.ts';
 import type { Purger } from './purger.ts';
 
 interface PurgeParts {
-  readonly deletions: Deletions;
   readonly purger: Purger;
   readonly purges: PurgeServer;
 }
 
-export function purgeService({ deletions, purger, purges }: PurgeParts): Service {
+export function purgeService({ purger, purges }: PurgeParts): Service {
   const step: Handler<PurgeHints | PurgeSeal | PurgeRaise> = {
     requires: atAnyMember,
     serve: (message, range, reply) => purges.take(range, message, reply),
@@ -22,7 +20,7 @@ export function purgeService({ deletions, purger, purges }: PurgeParts): Service
       'purge-hints': step,
       'purge-seal': step,
       'purge-raise': step,
-      'purge-wanted': { requires: atOwner, serve: (_, range) => deletions.note(range) },
+      'purge-wanted': { requires: atOwner, serve: (_, range) => purger.want(range) },
     },
     tick: () => purger.tick(),
     onTopology: (topology) => purger.follow(topology),

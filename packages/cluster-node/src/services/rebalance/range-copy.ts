@@ -291,7 +291,7 @@ export class RangeCopy {
       const change = { before: undefined, after: records.versionIn(meta), hasValue: records.hasValue(meta) };
       tree?.written(key, change, notes[at] ?? false);
     });
-    if (!this.#isOver() && entries.some(({ meta }) => records.mayBecomePurgeable(meta))) deletions.note(range);
+    if (!this.#isOver()) deletions.noteAll(range, records, entries);
     this.#noteIntents(entries);
   }
 

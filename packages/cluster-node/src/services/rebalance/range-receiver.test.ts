@@ -8,6 +8,7 @@ import { createCounters } from '../../base/counters.ts';
 import type { Range } from '../../base/range.ts';
 import { TimeSlices } from '../../base/time-slices.ts';
 import { rangesIn } from '../../cluster/topology/ranges.ts';
+import { Deletions } from '../../replica/ranges/deletions.ts';
 import { recordsIn } from '../../replica/ranges/range-records.ts';
 import { RangeTree } from '../../replica/trees/range-tree.ts';
 import { RangeTrees } from '../../replica/trees/range-trees.ts';
@@ -33,6 +34,7 @@ function receiverFrom(
 ): RangeReceiver {
   const dependencies = {
     counters: createCounters(),
+    deletions: new Deletions(),
     throttle: { giveWay: (work: () => Promise<unknown>) => work() },
     engine: { iterator: () => [], batch: () => Promise.resolve() },
     clock: { monotonicMs: () => 0 },
@@ -124,7 +126,8 @@ async function partsWithDisk(partitions = 2) {
     owners: () => ['self'],
   };
   const strategies = { rangeTree: (levels: number) => new RangeTree(levels) };
-  const parts = { self: 'self', engine, strategies, topology: () => topology, options: { repairTreeLevels: 2 } };
+  const options = { repairTreeLevels: 2 };
+  const parts = { self: 'self', deletions: new Deletions(), engine, strategies, topology: () => topology, options };
   const trees = new RangeTrees({ ...parts, ...unsliced } as unknown as ConstructorParameters<typeof RangeTrees>[0]);
   let record: IncomingRangeRecord = { since: 5, state: 'copying' };
   const note = (_: Range, next: IncomingRangeRecord): Promise<void> => {
