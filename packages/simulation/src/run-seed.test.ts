@@ -73,6 +73,7 @@ const knownSeeds: Record<string, readonly [seed: number, check: string]> = {
   'overwrites-entries': [16, 'unique-values'],
   'positions-after-listing': [135, 'watch-complete'],
   'purges-by-age': [678, 'convergence'],
+  'purges-promises': [33, 'acceptor-memory'],
   'reads-beside-intents': [135, 'whole-changes'],
   'reads-one-replica': [6, 'monotone-reads'],
   'refusal-is-absent': [77, 'read-after-write'],

@@ -48,6 +48,7 @@ import type { IncomingRanges } from '../replica/ranges/incoming-ranges.ts';
 import type { Losses } from '../replica/ranges/losses.ts';
 import type { RangeOwnership } from '../replica/ranges/range-ownership.ts';
 import type { Watermarks } from '../replica/ranges/watermarks.ts';
+import { Promises } from '../replica/promises.ts';
 import { replicaService } from '../replica/replica-service.ts';
 import { Replica } from '../replica/replica.ts';
 import { StoredIntents } from '../replica/ranges/stored-intents.ts';
@@ -166,6 +167,7 @@ export class Parts extends PartsBase implements Basics {
   readonly addresses: AddressBook = new AddressBook(this, this.inputs.opened.addresses);
   readonly health: Health = new Health(this);
   readonly membership: Membership = new Membership(this);
+  readonly promises: Promises = new Promises(this);
   readonly acceptors: AcceptorStore = this.strategies.acceptorStore(this);
   readonly ballots: BallotSource = new BallotSource(this);
   readonly strong: StrongCoordinator = new StrongCoordinator(this);

@@ -1,9 +1,10 @@
 import { setImmediate } from 'node:timers/promises';
 import { CrashableFileSystem, MemoryManifest, seededRandom } from '@kv/lsm-storage/contract';
-import { inlineJobs, noCodec, StorageEngine } from '@kv/lsm-storage/core';
+import { inlineJobs, noCodec, StorageEngine, StorageError } from '@kv/lsm-storage/core';
 import { type Ballot, HybridLogicalClock, noOperations } from '@kv/quorum';
 import {
   type Accept,
+  decodeRegisterMeta,
   encodeRecordMeta,
   encodeRegisterValue,
   longEntry,
@@ -22,12 +23,14 @@ import { RingTopology } from '../cluster/topology/ring-topology.ts';
 import { defaultStrategies } from '../node/strategies.ts';
 import { unsliced } from '../testing/virtual-time.ts';
 import { AcceptorStore } from './acceptor-store.ts';
+import { Promises } from './promises.ts';
 import { Deletions } from './ranges/deletions.ts';
 import { RangeOwnership } from './ranges/range-ownership.ts';
-import { recordsIn } from './ranges/range-records.ts';
+import { recordsIn, registers, sealedBallot } from './ranges/range-records.ts';
 import { Watermarks } from './ranges/watermarks.ts';
 import { StoredIntents } from './ranges/stored-intents.ts';
 import { RangeTrees } from './trees/range-trees.ts';
+import { purgeRecord } from './write-record.ts';
 
 const self = '00000000-0000-4000-8000-000000000001';
 const topology = new RingTopology(
@@ -76,10 +79,12 @@ function treesOf(engine: StorageEngine, watermarks: Watermarks, deletions: Delet
   });
 }
 
+/** @param promiseBytes the memory for promises. Without it, they are stored with their records */
 async function open(
   fileSystem: CrashableFileSystem,
   manifest: MemoryManifest,
   current: () => RingTopology = () => topology,
+  promiseBytes?: number,
 ): Promise<Opened> {
   const engine = await StorageEngine.open({ fileSystem, manifest, jobs: inlineJobs, codec: noCodec, clock }, {});
   const counters = createCounters();
@@ -88,7 +93,10 @@ async function open(
   const deletions = new Deletions();
   const trees = treesOf(engine, watermarks, deletions);
   const hlc = new HybridLogicalClock();
+  const parts = { failures, hlc, topology: current, watermarks };
+  const promises = promiseBytes === undefined ? undefined : new Promises(parts, promiseBytes);
   const store = new AcceptorStore({
+    promises,
     storedIntents: new StoredIntents(),
     engine,
     counters,
@@ -103,6 +111,9 @@ async function open(
   });
   return { engine, store, trees, watermarks, deletions };
 }
+
+const openHolding = (disk = new CrashableFileSystem(), manifest = new MemoryManifest(), promiseBytes = 1e6) =>
+  open(disk, manifest, undefined, promiseBytes);
 
 function refuse(error: unknown): never {
   throw error instanceof Error ? error : new Error(String(error));
@@ -262,14 +273,18 @@ describe('a stored acceptor', () => {
     await engine.close();
   });
 
-  it('never forgets what it answered, whenever the power fails', async () => {
+  it.each([
+    ['stored with the record', undefined],
+    ['kept in memory', 1e6],
+    ['sealed because the memory is full', 200],
+  ])('never forgets what it answered, whenever the power fails, if promises are %s', async (_, promiseBytes) => {
     const step = fc.record({ type: fc.constantFrom('prepare', 'accept'), counter: fc.integer({ min: 1, max: 12 }) });
     let answered = 0;
     await fc.assert(
       fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 12 }), fc.nat({ max: 40 }), async (steps, turns) => {
         const disk = new CrashableFileSystem();
         const manifest = new MemoryManifest();
-        const { store, engine } = await open(disk, manifest);
+        const { store, engine } = await open(disk, manifest, undefined, promiseBytes);
         let [promised, accepted] = [0, 0];
         for (const { type, counter } of steps) {
           const take = ({ outcome }: { outcome: string }): void => {
@@ -283,6 +298,7 @@ describe('a stored acceptor', () => {
         for (let turn = 0; turn < turns; turn += 1) await (turn % 4 === 3 ? setImmediate() : Promise.resolve());
         const kept = { promised, accepted };
         const survived = disk.afterPowerLoss(seededRandom(turns));
+        // Like an earlier release, this acceptor knows only records and seals.
         const after = await open(survived, manifest);
         const found = after.store.query(place, 'ballot');
         expect(found.promised?.counter ?? 0).toBeGreaterThanOrEqual(kept.promised);
@@ -294,5 +310,113 @@ describe('a stored acceptor', () => {
       { numRuns: 60 },
     );
     expect(answered).toBeGreaterThan(60);
+  });
+});
+
+describe('a promise in memory', () => {
+  const outbid = { outcome: 'outbid' };
+  const early = { ms: 10, counter: 0 };
+  const promiseFor = (store: AcceptorStore, key: number, counter: number) =>
+    new Promise((resolve) => store.serve({ ...place, key: Uint8Array.of(key) }, toPrepare(counter), resolve, refuse));
+
+  it('writes no record, binds the acceptor, and is reported', async () => {
+    const { store, engine } = await openHolding();
+    await prepare(store, 3);
+    expect(engine.getMeta(registers.storageKey(place, place.key))).toBeUndefined();
+    expect(store.query(place, 'ballot').promised).toEqual(ballot(3));
+    for (const lower of [accept, prepare]) expect(await lower(store, 2)).toMatchObject({ promised: ballot(3) });
+    await engine.close();
+  });
+
+  it('outlasts an accept that was decided before it, and became durable after it', async () => {
+    const { store, engine } = await openHolding();
+    await prepare(store, 3);
+    await Promise.all([accept(store, 3), prepare(store, 5)]);
+    expect(await accept(store, 4)).toMatchObject({ ...outbid, promised: ballot(5) });
+    await engine.close();
+  });
+
+  it('comes without the value only if the proposer knows the accepted ballot', async () => {
+    const { store, engine } = await openHolding();
+    await accept(store, 3);
+    const knowing = (counter: number, known: number) =>
+      new Promise((resolve) => store.serve(place, { ...toPrepare(counter), known: ballot(known) }, resolve, refuse));
+    expect(await knowing(4, 3)).toEqual({ type: 'prepare-reply', outcome: 'promised', hasKnown: true });
+    expect(await knowing(5, 2)).toMatchObject({ outcome: 'promised', accepted: { ballot: ballot(3) } });
+    expect(await knowing(4, 3)).toMatchObject(outbid);
+    await engine.close();
+  });
+
+  it('outlasts the purge of its record', async () => {
+    const opened = await openHolding();
+    const { store, engine, watermarks } = opened;
+    await accept(store, 3, deletedAt(3));
+    await prepare(store, 1e6);
+    await new Promise((done) => watermarks.raise(place, early, done));
+    const parts = { ...opened, counters: createCounters(), failures: failuresOf(engine) };
+    expect(await purgeRecord(parts, registers, place)).toBe(true);
+    expect(await accept(store, 1e6 - 1, valued(20))).toMatchObject(outbid);
+    await engine.close();
+  });
+
+  it('gives way to a seal if the memory is full, and the newer promises stay', async () => {
+    const { store, engine, watermarks } = await openHolding(undefined, undefined, 2000);
+    for (let key = 1; key <= 100; key += 1) await promiseFor(store, key, 10_000 * key);
+    expect(watermarks.of(place).sealed.ms).toBeGreaterThan(0);
+    expect([...engine.scanMeta({ ...registers.rangeOf(place), tombstones: true })]).toEqual([]);
+    for (let key = 1; key <= 100; key += 1)
+      expect(await promiseFor(store, key, 10_000 * key - 1)).toMatchObject(outbid);
+    expect(await promiseFor(store, 100, 1e6)).toMatchObject({ outcome: 'promised' });
+    await engine.close();
+  });
+
+  it.each<[string, (opened: Opened) => Promise<unknown>]>([
+    ['nothing else happens', () => Promise.resolve()],
+    ['a purge stores a lower seal', ({ watermarks }) => new Promise((done) => watermarks.raise(place, early, done))],
+    ['healing stores the seals again', ({ engine, watermarks }) => engine.batch(watermarks.ownRecords())],
+  ])('binds an earlier release after a power cut, if before that %s', async (_, meanwhile) => {
+    const [disk, manifest] = [new CrashableFileSystem(), new MemoryManifest()];
+    const before = await openHolding(disk, manifest);
+    await prepare(before.store, 1);
+    await prepare(before.store, 1e9);
+    await meanwhile(before);
+    const { store, engine } = await open(disk.afterPowerLoss(seededRandom(1)), manifest);
+    expect(await accept(store, 1e9 - 1, valued(20))).toMatchObject(outbid);
+    expect(await prepare(store, 1e9 + 4096)).toMatchObject({ outcome: 'promised' });
+    await Promise.all([before.engine.close(), engine.close()]);
+  });
+
+  it('shares one stored seal with the next promises of its range, and that seal refuses none of them', async () => {
+    const { store, engine } = await openHolding();
+    await promiseFor(store, 0, 2000);
+    const { loggedBytes } = engine.stats();
+    for (let key = 1; key <= 100; key += 1)
+      expect(await promiseFor(store, key, 1000)).toMatchObject({ outcome: 'promised' });
+    expect(engine.stats().loggedBytes).toBe(loggedBytes);
+    await engine.close();
+  });
+
+  it('does not push the ballots far ahead of the clock in many quick restarts', async () => {
+    const [disk, manifest] = [new CrashableFileSystem(), new MemoryManifest()];
+    let sealedMs = 0;
+    for (let start = 0; start < 10; start += 1) {
+      const { store, engine, watermarks } = await openHolding(disk, manifest);
+      const { sealed } = watermarks.of(place);
+      sealedMs = sealed.ms;
+      expect(await prepare(store, sealedBallot(sealed).counter + 1)).toMatchObject({ outcome: 'promised' });
+      await engine.close();
+    }
+    expect(sealedMs).toBeLessThan(3100);
+  });
+
+  it('is stored with its record if the seal cannot be stored', async () => {
+    const { store, engine } = await openHolding();
+    await accept(store, 1);
+    vi.spyOn(engine, 'put').mockRejectedValue(new StorageError('DISK_FULL', 'no room'));
+    expect(await prepare(store, 3)).toMatchObject({ outcome: 'promised', accepted: { ballot: ballot(1) } });
+    const stored = engine.getMeta(registers.storageKey(place, place.key))!;
+    expect(decodeRegisterMeta(stored.meta).promised).toEqual(ballot(3));
+    expect(store.query(place, 'value').accepted?.value?.value).toEqual(valued(1).value);
+    await engine.close();
   });
 });

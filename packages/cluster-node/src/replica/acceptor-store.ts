@@ -1,7 +1,7 @@
 /**
  * This member's CASPaxos acceptors: one for each key that it owns in a strong keyspace. An acceptor's state is one
- * entry in the storage engine, and changes atomically there. No reply is sent before the state is durable, because a
- * promise must survive a crash.
+ * entry in the storage engine, and changes atomically there. A promise that no accept has followed yet is usually kept
+ * in promises.ts instead. A reply is sent only when a crash can no longer undo it.
  */
 import {
   andThen,
@@ -16,6 +16,8 @@ import {
   accept,
   type AcceptorReply,
   type AcceptorState,
+  type Ballot,
+  compareBallots,
   higherBallot,
   prepare,
   type Stamp,
@@ -48,6 +50,7 @@ import { noVersion, tombstoneRecord } from '../base/record.ts';
 import type { WriteFailure } from '../base/storage-failures.ts';
 import type { BallotCeiling } from '../cluster/clocks/ballot-ceiling.ts';
 import type { PlacedTopology } from '../cluster/topology/topology.ts';
+import type { Promises } from './promises.ts';
 import type { Deletions } from './ranges/deletions.ts';
 import type { RangeOwnership } from './ranges/range-ownership.ts';
 import { promiseUnder, registers } from './ranges/range-records.ts';
@@ -76,6 +79,8 @@ interface AcceptorStoreDependencies extends Uses<'counters' | 'failures' | 'hlc'
   readonly ceiling: BallotCeiling;
   readonly deletions: Deletions;
   readonly ownership: RangeOwnership;
+  /** If absent, every promise is stored with its record. */
+  readonly promises?: Pick<Promises, 'cover' | 'of' | 'answeredFor' | 'hold' | 'answering'> | undefined;
   readonly storedIntents: StoredIntents;
   readonly topology: () => PlacedTopology;
   readonly trees: RangeTrees;
@@ -106,6 +111,7 @@ interface Stored {
 
 const noBytes = new Uint8Array(0);
 const noValue: Stored = { version: noVersion, deleted: false, bytes: () => noBytes };
+const promisedKnown: PrepareReply = { type: 'prepare-reply', outcome: 'promised', hasKnown: true };
 
 export class AcceptorStore {
   readonly #dependencies: AcceptorStoreDependencies;
@@ -118,8 +124,9 @@ export class AcceptorStore {
 
   /**
    * Calls `done` when the acceptor's state is durable, or `failed`. On a full disk a deletion may use the storage
-   * engine's reserve. So may the promise for a deletion: it takes as much space as the present value, and the deletion
-   * frees that space again. The same holds for the steps that end an atomic change, whose keys would stay blocked.
+   * engine's reserve. So may the promise for a deletion, which is then stored: it takes as much space as the present
+   * value, and the deletion frees that space again. The same holds for the steps that end an atomic change, whose keys
+   * would stay blocked.
    */
   serve(
     recordKey: RequestedKey,
@@ -146,24 +153,36 @@ export class AcceptorStore {
     done: (reply: Reply) => void,
     failed: (failure: AcceptorFailure) => void,
   ): void {
-    const { ceiling, counters, failures, hlc, storedIntents, watermarks } = this.#dependencies;
+    const { ceiling, counters, failures, hlc, promises, storedIntents, watermarks } = this.#dependencies;
     const { ballot } = request;
+    const known = request.type === 'prepare' ? request.known : undefined;
     const offered = request.type === 'accept' ? storedAs(request.value) : undefined;
     const makesRoom = offered?.makesRoom ?? ('deletes' in request && request.deletes === true);
-    let reply!: Reply;
-    let hadIntent = false;
+    /** Undefined if the reply needs a value that was not read. */
+    let reply: Reply | undefined;
+    let promised: Ballot | undefined;
+    let [hadIntent, isHeld, isStored, readsValue] = [false, false, false, false];
     const decide: Decide = (current, _, currentValue) => {
+      const meta = current && decodeRegisterMeta(current);
+      const isKnown = known !== undefined && meta?.accepted !== undefined && compareBallots(known, meta.accepted) === 0;
+      if (offered === undefined && !readsValue && !isKnown && meta?.accepted !== undefined) return 'keep';
       if (offered === undefined) counters.acceptorPrepares += 1;
       else counters.acceptorAccepts += 1;
-      hadIntent = current !== undefined && hasIntentIn(current);
+      hadIntent = meta?.hasIntent === true;
       const { watermark, sealed } = watermarks.of(recordKey);
-      const state = stateOf(current && decodeRegisterMeta(current), sealed, currentValue);
+      const state = stateOf(meta, promiseUnder(sealed, promises?.of(recordKey)), currentValue);
       const step = offered === undefined ? rules.prepare(state, ballot) : rules.accept(state, ballot, offered);
-      reply = replyTo(request, step.reply, watermark);
+      const { accepted } = step.state;
+      promised = step.state.promised;
+      reply = isKnown && step.reply.type === 'promised' ? promisedKnown : replyTo(request, step.reply, watermark);
       // The stamp of the frame must not be below a version inside it.
       if (reply.outcome === 'promised' && reply.accepted) hlc.merge(versionOfMeta(reply.accepted.value.meta));
       if (step.state === state) return 'keep';
-      const { promised, accepted } = step.state;
+      if (isHeld) {
+        promises?.hold(recordKey, ballot);
+        return 'keep';
+      }
+      isStored = true;
       const { version, deleted, hasIntent, bytes } = accepted?.value ?? noValue;
       const lowSpace = makesRoom || accepted === state.accepted ? undefined : failures.freeSpace.lowSpaceError;
       if (lowSpace !== undefined) throw lowSpace;
@@ -176,9 +195,10 @@ export class AcceptorStore {
       const gone = this.#failureAfterWait(recordKey);
       if (gone !== undefined) return failed(gone);
       const offer = { meta: noBytes, value: undefined, deadline: undefined, makesRoom };
-      // A promise is stored together with the present value, and its reply carries this value.
+      // A prepare needs the present value to send it, or to store it again with the promise.
+      readsValue ||= offered === undefined && (known === undefined || !isHeld);
       const read = {
-        needs: offered === undefined ? 'value' : 'meta',
+        needs: readsValue ? 'value' : 'meta',
         deadlineMs: recordKey.deadlineMs,
         flow: recordKey.flow,
         background: recordKey.background,
@@ -188,6 +208,11 @@ export class AcceptorStore {
         decide,
         read,
         written: (meta) => {
+          if (reply === undefined) {
+            readsValue = true;
+            return serve();
+          }
+          promises?.answering(recordKey, promised, isStored);
           if (hasIntentIn(meta)) storedIntents.note(recordKey);
           else if (hadIntent) storedIntents.forget(recordKey);
           done(reply);
@@ -195,18 +220,26 @@ export class AcceptorStore {
         failed,
       });
     };
-    ceiling.cover(ballot, serve, failed, makesRoom);
+    const covered = (): void => {
+      if (offered !== undefined || promises === undefined) return serve();
+      promises.cover(recordKey, ballot, (mayHold) => {
+        isHeld = mayHold;
+        serve();
+      });
+    };
+    ceiling.cover(ballot, covered, failed, makesRoom);
   }
 
   /** Returns the durable state. Without `options` the read is synchronous. Fails with a StorageError. */
   query(recordKey: RecordKey, want: RegisterWant): RegisterQueryReply;
   query(recordKey: RecordKey, want: RegisterWant, options: LookupOptions): MaybePromise<RegisterQueryReply>;
   query(recordKey: RecordKey, want: RegisterWant, options?: LookupOptions): MaybePromise<RegisterQueryReply> {
-    const { counters, hlc, watermarks } = this.#dependencies;
+    const { counters, hlc, promises, watermarks } = this.#dependencies;
     counters.acceptorQueries += 1;
     return andThen(this.#read(recordKey, want, options), (entry): RegisterQueryReply => {
       const meta = entry && decodeRegisterMeta(entry.meta);
-      const promised = promiseUnder(watermarks.settled(recordKey), meta?.promised);
+      const own = higherBallot(meta?.promised, promises?.answeredFor(recordKey));
+      const promised = promiseUnder(watermarks.settled(recordKey), own);
       if (meta !== undefined) hlc.merge(meta.version);
       if (meta?.accepted === undefined) return { type: 'register-query-reply', promised, accepted: undefined };
       const stored = entry && 'value' in entry ? entry.value : undefined;
@@ -238,13 +271,16 @@ export class AcceptorStore {
   }
 }
 
-/** The bytes of `currentValue` belong to the engine, so they are copied. */
+/**
+ * The bytes of `currentValue` belong to the engine, so they are copied.
+ * @param elsewhere the highest promise outside the record
+ */
 function stateOf(
   meta: RegisterMeta | undefined,
-  sealed: Stamp,
+  elsewhere: Ballot | undefined,
   currentValue: () => Uint8Array | undefined,
 ): AcceptorState<Stored> {
-  const promised = promiseUnder(sealed, meta?.promised);
+  const promised = higherBallot(meta?.promised, elsewhere);
   if (meta?.accepted === undefined) return { promised, accepted: undefined };
   const { version, deleted, hasIntent } = meta;
   let copy: Uint8Array | undefined;

@@ -142,6 +142,7 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
     (drawn) => drawn.options.cluster.hintMaxAgeMs <= 3000 && !repairs(drawn),
     keyspace('eventual', ({ deleteShare, keys, replicas }) => deleteShare > 0 && keys > 5 && replicas > 1),
   ],
+  'purges-promises': [purges, keyspace('strong', ({ deleteShare }) => deleteShare > 0), ownersMissWrites],
   'removes-at-once': [hasSpareNodes(3, 1), incident('death', () => true)],
   'removes-many': [
     hasSpareNodes(5, 2),

@@ -1,74 +1,59 @@
 /** Bugs that show in strong keyspaces. */
 import { Watermarks } from '@kv/cluster-node';
-import type { Decide, StorageEngine } from '@kv/lsm-storage/core';
 import {
   accept,
   type AcceptorState,
   type AcceptorStep,
   type Ballot,
-  compareBallots,
+  compareStamps,
   noOperations,
   prepare,
   RegisterRead,
+  type Stamp,
   Voters,
   zeroStamp,
 } from '@kv/quorum';
-import { decodeRegisterMeta } from '@kv/wire';
 import type { PlantedBug } from '../scenario/planted-bug.ts';
 
-/** An acceptor keeps its promises only in memory. */
+/** An acceptor keeps promises in memory, and stores no seal above them. */
 export const forgetsPromises: PlantedBug = {
   name: 'forgets-promises',
-  wrong: 'keeps the promises of a strong keyspace in memory only',
-  strategies: (defaults) => ({
-    ...defaults,
-    acceptorStore: (dependencies, rules) =>
-      defaults.acceptorStore({ ...dependencies, engine: forgetful(dependencies.engine) }, rules),
-  }),
+  wrong: 'forgets the promises of a strong keyspace in a restart',
+  strategies: (defaults) => ({ ...defaults, watermarks: (dependencies) => new NoNextSeal(dependencies) }),
 };
 
-type AcceptorEngine = Pick<StorageEngine, 'apply' | 'getMeta' | 'getEntrySync'>;
+class NoNextSeal extends Watermarks {
+  override sealAtNextStart(...[, , done]: Parameters<Watermarks['sealAtNextStart']>): void {
+    done(true);
+  }
+}
 
-/** An engine that stores accepted values, and keeps promises in memory until the process ends. */
-function forgetful(engine: AcceptorEngine): AcceptorEngine {
-  const promised = new Map<string, Uint8Array>();
-  return {
-    getMeta: (key) => {
-      const meta = promised.get(key.join());
-      const stored = engine.getMeta(key);
-      return meta === undefined ? stored : { deadline: 0, tombstone: false, ...stored, meta };
-    },
-    getEntrySync: (key) => {
-      const meta = promised.get(key.join());
-      const stored = engine.getEntrySync(key);
-      return meta === undefined ? stored : { deadline: 0, value: new Uint8Array(0), ...stored, meta };
-    },
-    apply: async (key, offered, decide) => {
-      const name = key.join();
-      const before = promised.get(name);
-      let isAccept = false;
-      const judge: Decide = (current, incoming, currentValue) => {
-        const kept = promised.get(name);
-        const decision = decide(kept && sameAccepted(current, kept) ? kept : current, incoming, currentValue);
-        if (typeof decision === 'string') return decision;
-        isAccept = !sameAccepted(current, decision.meta);
-        if (isAccept) return decision;
-        promised.set(name, decision.meta);
-        return 'keep';
+/** A purge drops the promises that are in memory, even those above its seal. */
+export const purgesPromises: PlantedBug = {
+  name: 'purges-promises',
+  wrong: 'forgets the promises of a range of a strong keyspace when it purges the range',
+  strategies: (defaults) => ({
+    ...defaults,
+    acceptorStore: (dependencies, rules) => {
+      const { promises: real, watermarks } = dependencies;
+      if (real === undefined) throw new Error('the node keeps no promises in memory');
+      const sealsAtPromise = new Map<string, Stamp>();
+      const isKept = (at: Parameters<typeof real.of>[0]): boolean =>
+        compareStamps(sealsAtPromise.get(at.key.join()) ?? zeroStamp, watermarks.of(at).sealed) === 0;
+      const promises: typeof real = {
+        cover: (...given) => real.cover(...given),
+        of: (at) => (isKept(at) ? real.of(at) : undefined),
+        answeredFor: (at) => (isKept(at) ? real.answeredFor(at) : undefined),
+        hold: (at, ballot) => {
+          sealsAtPromise.set(at.key.join(), watermarks.of(at).sealed);
+          real.hold(at, ballot);
+        },
+        answering: (...given) => real.answering(...given),
       };
-      const applied = await engine.apply(key, offered, judge);
-      if (isAccept && promised.get(name) === before) promised.delete(name);
-      return applied;
+      return defaults.acceptorStore({ ...dependencies, promises }, rules);
     },
-  };
-}
-
-function sameAccepted(current: Uint8Array | undefined, next: Uint8Array): boolean {
-  const before = current === undefined ? undefined : decodeRegisterMeta(current).accepted;
-  const { accepted } = decodeRegisterMeta(next);
-  if (before === undefined || accepted === undefined) return before === accepted;
-  return compareBallots(before, accepted) === 0;
-}
+  }),
+};
 
 /** An acceptor ignores its promise when it is asked to accept. */
 export const acceptsAnything: PlantedBug = {

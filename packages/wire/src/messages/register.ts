@@ -41,10 +41,21 @@ export interface Prepare {
    * True for a deletion, which an acceptor with a full disk still takes. Only to nodes with the feature `increments`.
    */
   readonly deletes?: boolean;
+  /**
+   * The proposer has the value that was accepted under this ballot, so the reply need not carry it. It requires
+   * `deletes` to be set. Only to nodes with the feature `release4`.
+   */
+  readonly known?: Ballot;
 }
 
 export type PrepareReply =
-  | { readonly type: 'prepare-reply'; readonly outcome: 'promised'; readonly accepted?: AcceptedRegister }
+  | {
+      readonly type: 'prepare-reply';
+      readonly outcome: 'promised';
+      readonly accepted?: AcceptedRegister;
+      /** True in place of `accepted` if the last accepted ballot is the request's `known`. */
+      readonly hasKnown?: boolean;
+    }
   | { readonly type: 'prepare-reply'; readonly outcome: 'outbid'; readonly promised: Ballot };
 
 export interface Accept {
@@ -214,7 +225,7 @@ const accepted = struct<AcceptedRegister>({ ballot, value: repliedRegister });
 const prepareReplyType = constant('prepare-reply');
 
 const prepareReply = oneOf<PrepareReply, 'outcome'>('outcome', {
-  promised: [1, { type: prepareReplyType, accepted: optional(accepted) }],
+  promised: [1, { type: prepareReplyType, accepted: optional(accepted), hasKnown: trailing(boolean) }],
   outbid: [2, { type: prepareReplyType, promised: ballot }],
 });
 
@@ -338,7 +349,7 @@ const confirmReply = oneOf<RegisterConfirmReply, 'outcome'>('outcome', {
 });
 
 export const registerMessages: MessageLayouts<RegisterMessage> = {
-  prepare: [50, { partition: u16, key, ballot, deletes: trailing(boolean) }],
+  prepare: [50, { partition: u16, key, ballot, deletes: trailing(boolean), known: trailing(ballot) }],
   'prepare-reply': [51, prepareReply],
   accept: [52, accept],
   'accept-reply': [53, acceptReply],

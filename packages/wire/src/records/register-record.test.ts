@@ -244,7 +244,12 @@ describe('the frozen bytes', () => {
   it.each<[Message, string]>([
     [{ type: 'prepare', ...place, ballot: promised }, placeHex + promisedHex],
     [{ type: 'prepare', ...place, ballot: promised, deletes: true }, placeHex + promisedHex + '01'],
+    [
+      { type: 'prepare', ...place, ballot: promised, deletes: false, known: accepted },
+      placeHex + promisedHex + '00' + acceptedHex,
+    ],
     [{ type: 'prepare-reply', outcome: 'promised' }, '01' + '00'],
+    [{ type: 'prepare-reply', outcome: 'promised', hasKnown: true }, '01' + '00' + '01'],
     [
       { type: 'prepare-reply', outcome: 'promised', accepted: { ballot: accepted, value } },
       '01' + '01' + acceptedHex + valueHex,

@@ -41,6 +41,7 @@ export class BallotCeiling extends DurableCeiling {
   }
 }
 
-function sealAbove(counter: number): Stamp {
+/** Returns a seal that refuses all ballots up to this counter. */
+export function sealAbove(counter: number): Stamp {
   return { ms: Math.ceil(counter / ballotsPerMs), counter: maxStampCounter };
 }

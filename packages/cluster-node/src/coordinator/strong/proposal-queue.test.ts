@@ -23,7 +23,7 @@ function start() {
     return time.set(ms, run);
   };
   const dependencies = {
-    self: 'a',
+    self: 'd',
     clock: time,
     alarm: new Alarm({ clock: time, timers: time }),
     timers: { set },

@@ -3,6 +3,7 @@
  * changes that arrive during a round are batched into the next one. The queues of all keys share a limit of bytes.
  */
 import {
+  type Ballot,
   type Change,
   primary,
   reachableServers,
@@ -29,6 +30,7 @@ import { isStalePlan, planAgain } from '../request/plan-again.ts';
 import type { RequestPlan } from '../request/request-plan.ts';
 import type { ProposalFailure, StrongDependencies, StrongRequest } from './dependencies.ts';
 import { type LastRound, LastRounds } from './last-rounds.ts';
+import { OwnCopy } from './own-copy.ts';
 
 export interface Proposal {
   readonly request: StrongRequest;
@@ -90,6 +92,8 @@ class Round {
   isOutbid = false;
   /** The ballot and the value that the voters are asked to accept. */
   offered: LastRound | undefined;
+  /** Undefined if this member remembers the key, or does not own it. */
+  ownCopy: OwnCopy | undefined;
   /** True if a voter refused the round because it was planned before the last change of the keyspace. */
   isFenced = false;
   /** Ends the round. Call it when the deadline of its last change has passed. */
@@ -211,12 +215,16 @@ export class ProposalQueue {
 
   #begin(key: string, waiting: readonly Waiting[]): void {
     if (waiting.length === 0) return void this.#rounds.delete(key);
-    const { ballots, clock, random, timers } = this.#dependencies;
+    const { ballots, clock, random, self, timers } = this.#dependencies;
     const round = new Round(waiting, clock.monotonicMs());
     const { batch, plan } = round;
     for (const { job } of batch) this.#waitingBytes -= job.bytes + overheadBytes;
     this.#rounds.set(key, round);
     const last = this.#lastRounds.take(key, plan.epoch);
+    if (last === undefined && plan.replicas.includes(self)) {
+      const { request } = (batch[0] as Waiting).job;
+      round.ownCopy = new OwnCopy(this.#dependencies, request, this.#roundTimer.roundMs);
+    }
     const { proposer, above } = ballots.next();
     const options = { random, pauseMs: 2 * this.#roundTimer.roundMs, last, proposer, above };
     const operation = new RegisterOperation(new Voters(plan.replicas), (current) => round.change(current), options);
@@ -229,8 +237,8 @@ export class ProposalQueue {
   }
 
   #ask(round: Round, request: RegisterRequest<RegisterValue>): AskVoter<RegisterValue> {
-    const { clock, counters, handshake, peers } = this.#dependencies;
-    const { batch, plan, startedAt } = round;
+    const { clock, counters, peers } = this.#dependencies;
+    const { batch, ownCopy, plan, startedAt } = round;
     const { epoch, recordKey, needed } = plan;
     const { partition, keyspaceId, key } = recordKey;
     const { ballot } = request;
@@ -252,11 +260,10 @@ export class ProposalQueue {
     let agreed = 0;
     const receipt = (): Receipt => ledger.receipt({ mode: 'strict', got: agreed });
     round.receipt = receipt;
-    return (to, answered, failed) => {
+    const ask: AskVoter<RegisterValue> = (to, answered, failed) => {
       const voter = primary(to);
       ledger.asked(voter);
-      // On a full disk a member promises only for deletions. So the request says that it is for one.
-      const marksDeletion = deletes && handshake.knowsFeature(to, features.increments, false);
+      const own = ownCopy?.accepted;
       // The fields are listed by name: an object spread takes ten times as long.
       peers.ask<Prepare | Accept>({
         to,
@@ -265,7 +272,7 @@ export class ProposalQueue {
         deadline,
         traceparent,
         tenant: batch[0]?.job.request.tenant,
-        message: marksDeletion && message.type === 'prepare' ? { ...message, deletes } : message,
+        message: message.type === 'prepare' ? this.#prepareFor(to, message, deletes, own?.ballot) : message,
         answered: (reply) => {
           const now = clock.monotonicMs();
           if (reply.outcome === 'outbid') {
@@ -278,10 +285,11 @@ export class ProposalQueue {
           if (agreed === needed && round.receipt === receipt) this.#roundTimer.record(now - askedAt);
           const isPromise = reply.outcome === 'promised';
           const answer = isPromise ? 'held' : 'applied';
-          const value = isPromise ? reply.accepted?.value : proposed;
+          const accepted = isPromise ? (reply.hasKnown === true ? own : reply.accepted) : undefined;
+          const value = isPromise ? accepted?.value : proposed;
           if (value === undefined) ledger.answered(voter, { answer: 'absent' }, now);
           else ledger.answered(voter, { answer, version: versionOfMeta(value.meta) }, now);
-          answered(isPromise ? { type: 'promised', accepted: reply.accepted } : { type: 'accepted' });
+          answered(isPromise ? { type: 'promised', accepted } : { type: 'accepted' });
         },
         failed: (answer, reason) => {
           round.isFenced ||= isStalePlan(reason);
@@ -290,6 +298,20 @@ export class ProposalQueue {
         },
       });
     };
+    if (ownCopy === undefined) return ask;
+    return (to, answered, failed) => ownCopy.whenRead(() => ask(to, answered, failed));
+  }
+
+  /**
+   * Adds the fields that the voter understands.
+   * @param deletes true for a deletion. On a full disk a member promises only for these
+   */
+  #prepareFor(to: string, prepare: Prepare, deletes: boolean, known: Ballot | undefined): Prepare {
+    const { handshake } = this.#dependencies;
+    const { type, partition, key, ballot } = prepare;
+    const knows = (feature: number): boolean => handshake.knowsFeature(to, feature, false);
+    if (known !== undefined && knows(features.release4)) return { type, partition, key, ballot, deletes, known };
+    return deletes && knows(features.increments) ? { type, partition, key, ballot, deletes } : prepare;
   }
 
   #ended(key: string, round: Round, failure: RegisterFailure | undefined): void {

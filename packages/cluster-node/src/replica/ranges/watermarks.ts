@@ -11,7 +11,7 @@
  * to the stamp have nothing left to hide.
  */
 import type { BatchOperation } from '@kv/lsm-storage/core';
-import { compareStamps, type Stamp, zeroStamp } from '@kv/quorum';
+import { compareStamps, maxStampCounter, type Stamp, zeroStamp } from '@kv/quorum';
 import {
   decodePurgeKey,
   decodePurgeRecord,
@@ -38,7 +38,17 @@ interface Marks {
   written: PurgeRecord;
   /** The highest seal for which all writes decided before it are durable. */
   settled: Stamp;
+  nextSeal: NextSeal;
 }
+
+/** The seal that is stored for the next start, in milliseconds since 1970. */
+interface NextSeal {
+  readonly durableMs: number;
+  /** Of the latest write, which may not be durable yet. */
+  readonly writtenMs: number;
+}
+
+const noNextSeal: NextSeal = { durableMs: 0, writtenMs: 0 };
 
 export class Watermarks {
   readonly #dependencies: WatermarksDependencies;
@@ -50,7 +60,7 @@ export class Watermarks {
     for (const { key, value } of dependencies.engine.scan(purgeRecords)) {
       if (value === undefined) continue;
       const record = decodePurgeRecord(value);
-      const marks = { durable: record, written: record, settled: record.sealed };
+      const marks = { durable: record, written: record, settled: record.sealed, nextSeal: noNextSeal };
       this.#ranges.set(numberOfRange(decodePurgeKey(key)), marks);
     }
   }
@@ -77,6 +87,28 @@ export class Watermarks {
     void this.#seal(range, { ...untouched, sealed: upTo, hintsSealed: upTo }, done);
   }
 
+  /** See {@link sealAtNextStart}. */
+  nextSeal(range: Range): NextSeal {
+    return this.#ranges.get(numberOfRange(range))?.nextSeal ?? noNextSeal;
+  }
+
+  /**
+   * Stores a seal that this incarnation does not apply. The next one does, whichever release it runs. Use it only for strong ranges: their
+   * seal may be in the future, because proposers can outbid it.
+   */
+  sealAtNextStart(range: Range, ms: number, done: (durable: boolean) => void): void {
+    const marks = this.#marksOf(range);
+    if (marks === undefined) return done(false);
+    marks.nextSeal = { ...marks.nextSeal, writtenMs: Math.max(marks.nextSeal.writtenMs, ms) };
+    const stored = (): void => {
+      marks.nextSeal = { ...marks.nextSeal, durableMs: Math.max(marks.nextSeal.durableMs, ms) };
+      done(true);
+    };
+    const { engine, failures } = this.#dependencies;
+    const key = encodePurgeKey(range.partition, range.keyspaceId);
+    failures.trackWrite(engine.put(key, recordToStore(marks)), stored, () => done(false));
+  }
+
   /**
    * Adopts a watermark from another owner; a watermark of one owner is valid for all. It takes effect when it is
    * durable.
@@ -93,9 +125,9 @@ export class Watermarks {
 
   /** Returns the writes that store all records again. See `Service.ownRecords`. */
   ownRecords(): BatchOperation[] {
-    return Array.from(this.#ranges, ([number, { written }]) => {
+    return Array.from(this.#ranges, ([number, marks]) => {
       const { partition, keyspaceId } = rangeNumbered(number);
-      return { type: 'put', key: encodePurgeKey(partition, keyspaceId), value: encodePurgeRecord(written) };
+      return { type: 'put', key: encodePurgeKey(partition, keyspaceId), value: recordToStore(marks) };
     });
   }
 
@@ -132,21 +164,34 @@ export class Watermarks {
 
   /** Resolves to false if the keyspace was dropped. */
   async #change(range: Range, raised: PurgeRecord): Promise<boolean> {
-    const { engine, failures, topology } = this.#dependencies;
+    const { engine, failures } = this.#dependencies;
     const { partition, keyspaceId } = range;
-    if (topology().keyspaceById(keyspaceId) === undefined) return false;
-    const known = this.#ranges.get(numberOfRange(range));
-    const marks = known ?? { durable: untouched, written: untouched, settled: zeroStamp };
+    const marks = this.#marksOf(range);
+    if (marks === undefined) return false;
     const next = highest(marks.written, raised);
-    this.#ranges.set(numberOfRange(range), marks);
     marks.written = next;
     // This write may use the reserve of a full disk, because the purge that it allows frees space.
     const makesRoom = failures.freeSpace.fullForMs !== undefined;
-    await engine.put(encodePurgeKey(partition, keyspaceId), encodePurgeRecord(next), { makesRoom });
+    await engine.put(encodePurgeKey(partition, keyspaceId), recordToStore(marks), { makesRoom });
     failures.freeSpace.checkRecovery();
     marks.durable = highest(marks.durable, next);
     return true;
   }
+
+  /** Returns undefined if the keyspace was dropped. */
+  #marksOf(range: Range): Marks | undefined {
+    if (this.#dependencies.topology().keyspaceById(range.keyspaceId) === undefined) return undefined;
+    const known = this.#ranges.get(numberOfRange(range));
+    const marks = known ?? { durable: untouched, written: untouched, settled: zeroStamp, nextSeal: noNextSeal };
+    this.#ranges.set(numberOfRange(range), marks);
+    return marks;
+  }
+}
+
+/** Every write of the record must go through this function, or it would lower the seal for the next start. */
+function recordToStore({ written, nextSeal: { writtenMs } }: Marks): Uint8Array {
+  const sealed = writtenMs === 0 ? zeroStamp : { ms: writtenMs, counter: maxStampCounter };
+  return encodePurgeRecord(highest(written, { ...untouched, sealed, hintsSealed: sealed }));
 }
 
 /**
