@@ -31,6 +31,7 @@ const engine = 'packages/lsm-storage/src/node';
 const folderEntries = {
   'kv-folder-host': 'packages/embedded/src/folder-host.ts',
   'node/job-worker': `${engine}/job-worker.ts`,
+  'node/log-worker': `${engine}/log-worker.ts`,
   'node/manifest-worker': `${engine}/manifest-worker.ts`,
 };
 /** The storage engine looks for the code of its worker threads beside this module, in a folder of this name. */

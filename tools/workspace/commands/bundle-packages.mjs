@@ -53,6 +53,7 @@ async function bundleCommand() {
       kv: 'apps/cli/src/kv.ts',
       node: 'apps/node/src/main.ts',
       'node/job-worker': `${engine}/job-worker.ts`,
+      'node/log-worker': `${engine}/log-worker.ts`,
       'node/manifest-worker': `${engine}/manifest-worker.ts`,
     },
   });

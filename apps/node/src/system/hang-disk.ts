@@ -11,6 +11,8 @@ export function hangSyncsWhile(switchFile: string, fileSystem: FileSystem): void
   fileSystem.open = async (path, mode) => {
     const file = await open(path, mode);
     const sync = file.sync.bind(file);
+    const tryWriteAndSync = file.tryWriteAndSync?.bind(file);
+    file.tryWriteAndSync = (...write) => (existsSync(switchFile) ? undefined : tryWriteAndSync?.(...write));
     file.sync = async () => {
       while (existsSync(switchFile)) await delay(pollMs);
       return sync();

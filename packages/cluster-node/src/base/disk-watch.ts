@@ -93,6 +93,10 @@ export class DiskWatch {
       write: (position, chunks) => this.#time('write', path, file.write(position, chunks)),
       truncate: (size) => this.#time('write', path, file.truncate(size)),
       sync: () => this.#time('sync', path, file.sync(), this.#syncs),
+      tryWriteAndSync: (position, chunks) => {
+        const call = file.tryWriteAndSync?.(position, chunks);
+        return call && this.#time('sync', path, call, this.#syncs);
+      },
       close: () => file.close(),
     };
   }

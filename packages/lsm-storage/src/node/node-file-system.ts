@@ -6,6 +6,7 @@ import { accelerateCrc32 } from '../core/base/checksum.ts';
 import { StorageError } from '../core/base/errors.ts';
 import type { FileLock, FileSystem, OpenMode, StorageFile } from '../core/index.ts';
 import { acquireLockFile, type HeldLock } from './lock-file.ts';
+import { LogThread } from './log-thread.ts';
 import { blockingCalls, type FileCalls, pooledCalls } from './system/file-calls.ts';
 import { errnoOf, fileError, ignoreUnsupported } from './system/file-errors.ts';
 import { linkOrCopy } from './system/link-or-copy.ts';
@@ -38,6 +39,8 @@ export class NodeFileSystem implements FileSystem {
   readonly #openFiles: OpenFiles;
   readonly #alwaysPooled: boolean;
   #lock: HeldLock | undefined;
+  /** Exists while the lock is held, and only with `alwaysPooled`: otherwise a small write needs no trip of its own. */
+  #logThread: LogThread | undefined;
 
   /** `root` must be an existing directory. */
   constructor(
@@ -59,7 +62,7 @@ export class NodeFileSystem implements FileSystem {
       if (mode === 'read') return this.#openFiles.open(resolved, this.#calls);
       return new KeptDescriptor(await this.#open(resolved, FLAGS[mode]), this.#calls);
     });
-    return new NodeFile(path, descriptor, mode !== 'read', this.#calls, this.#alwaysPooled);
+    return new NodeFile(path, descriptor, mode !== 'read', this.#calls, this.#alwaysPooled, this.#logThread);
   }
 
   async list(directory: string): Promise<readonly string[]> {
@@ -117,8 +120,14 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async lock(path: string): Promise<FileLock> {
-    this.#lock = await acquireLockFile(this.#resolve(path));
-    return this.#lock;
+    const lock = (this.#lock = await acquireLockFile(this.#resolve(path)));
+    const thread = (this.#logThread = this.#alwaysPooled ? new LogThread() : undefined);
+    return {
+      release: async () => {
+        await thread?.stop();
+        await lock.release();
+      },
+    };
   }
 
   async assertLocked(): Promise<void> {

@@ -172,9 +172,10 @@ export class CommitLog {
     const bytes = finishGroup(group.parts, place);
     const end = active.bytes + bytes;
     await this.#makeRoom(active, end);
-    await active.file.write(active.bytes, group.parts);
+    const synced = this.#syncsEachGroup ? active.file.tryWriteAndSync?.(active.bytes, group.parts) : undefined;
+    await (synced ?? active.file.write(active.bytes, group.parts));
     active.bytes = end;
-    this.#unsyncedBytes += bytes;
+    if (synced === undefined) this.#unsyncedBytes += bytes;
     this.#bytesWritten += bytes;
   }
 

@@ -47,16 +47,18 @@ export class GroupLog {
   }
 
   async #append(group: ClosedGroup): Promise<void> {
-    const { log } = this.#use;
+    const { log, clock } = this.#use;
     const { memtable, firstSequence } = group;
     if (this.#ending !== undefined) await this.#ending.catch(() => undefined);
     if (this.#logged !== memtable) {
       memtable.segments.push(await log.beginSegment(firstSequence));
       this.#logged = memtable;
     }
+    // The append may include the sync.
+    const begunAt = monotonicMsOf(clock);
     await log.append(group);
     this.#nextSequence = firstSequence + group.entries;
-    if (this.#options.durability === 'group') await this.#sync();
+    if (this.#options.durability === 'group') await this.#sync(log.unsyncedBytes === 0 ? begunAt : undefined);
     else if (this.#options.durability === 'periodic') this.#syncing ??= this.#syncLater();
     else if (log.unsyncedBytes >= SYNC_AHEAD_BYTES) this.#syncing ??= this.#syncAhead();
   }
@@ -81,9 +83,8 @@ export class GroupLog {
    * A failed sync poisons the engine, because it is unknown what is durable. This holds for a full disk too: the kernel
    * may have dropped the pages that it could not write.
    */
-  async #sync(): Promise<void> {
+  async #sync(begunAt: number = monotonicMsOf(this.#use.clock)): Promise<void> {
     const { log, clock } = this.#use;
-    const begunAt = monotonicMsOf(clock);
     try {
       await log.sync();
       this.counts.syncs++;

@@ -66,6 +66,12 @@ export interface StorageFile {
   truncate(size: number): Promise<void>;
   /** Makes bytes and size durable (fdatasync). After a failure nothing may be assumed about unsynced writes. */
   sync(): Promise<void>;
+  /**
+   * Does `write` and then `sync`, for a disk that can do both at less cost than each alone. A failed write rejects as
+   * `write` does, and a failed sync always with `IO_ERROR`. If the method is missing or returns undefined, nothing was
+   * done, and the engine makes the two calls.
+   */
+  tryWriteAndSync?(position: number, chunks: readonly Uint8Array[]): Promise<void> | undefined;
   close(): Promise<void>;
 }
 

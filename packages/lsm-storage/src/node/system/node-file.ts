@@ -19,20 +19,39 @@ const quickReads = new QuickReads(() => performance.now());
 /** True if {@link NodeFile.isQuick} approved the next read. Only such reads are timed. */
 let isTried = false;
 
+/** Does the work of {@link StorageFile.tryWriteAndSync}. */
+export interface SyncedWrites {
+  tryWrite(
+    path: string,
+    descriptor: number,
+    position: number,
+    chunks: readonly Uint8Array[],
+  ): Promise<void> | undefined;
+}
+
 export class NodeFile implements StorageFile {
   readonly path: string;
   readonly #descriptor: Descriptor;
   readonly #writable: boolean;
   readonly #calls: FileCalls;
   readonly #alwaysPooled: boolean;
+  readonly #syncedWrites: SyncedWrites | undefined;
   #closed = false;
 
-  constructor(path: string, descriptor: Descriptor, writable: boolean, calls: FileCalls, alwaysPooled = false) {
+  constructor(
+    path: string,
+    descriptor: Descriptor,
+    writable: boolean,
+    calls: FileCalls,
+    alwaysPooled = false,
+    syncedWrites?: SyncedWrites,
+  ) {
     this.path = path;
     this.#descriptor = descriptor;
     this.#writable = writable;
     this.#calls = calls;
     this.#alwaysPooled = alwaysPooled;
+    this.#syncedWrites = syncedWrites;
   }
 
   async size(): Promise<number> {
@@ -100,6 +119,11 @@ export class NodeFile implements StorageFile {
 
   async sync(): Promise<void> {
     await this.#call('syncing', (descriptor) => this.#calls.syncData(descriptor));
+  }
+
+  tryWriteAndSync(position: number, chunks: readonly Uint8Array[]): Promise<void> | undefined {
+    if (this.#closed || !this.#writable) return undefined;
+    return this.#syncedWrites?.tryWrite(this.path, this.#descriptor.now, position, chunks);
   }
 
   async close(): Promise<void> {
