@@ -67,6 +67,7 @@ import { DirtyRanges, openHints } from '../services/handoff/hinted-handoff.ts';
 import { handoffService } from '../services/handoff/service.ts';
 import { Healer } from '../services/healing/healer.ts';
 import { LostMembers } from '../services/lost-members/lost-members.ts';
+import { ExpirySweeper } from '../services/purge/expiry-sweeper.ts';
 import { PurgeServer } from '../services/purge/purge-round.ts';
 import { Purger } from '../services/purge/purger.ts';
 import { purgeService } from '../services/purge/service.ts';
@@ -137,6 +138,8 @@ export class Parts extends PartsBase implements Basics {
   readonly backupBarrier: BackupBarrier = new BackupBarrier(this);
   readonly failures: StorageFailures = new StorageFailures(this);
   readonly deletions: Deletions = new Deletions();
+  /** The deadlines of the values in strong keyspaces. These are due at their deadline, whatever the watermark. */
+  readonly expiries: Deletions = new Deletions();
   readonly storedIntents: StoredIntents = new StoredIntents();
   readonly hlc: HybridLogicalClock = this.strategies.clock(readCeiling(this.engine));
   readonly clocks: MemberClocks = new MemberClocks(this);
@@ -205,6 +208,7 @@ export class Parts extends PartsBase implements Basics {
     antiEntropyService(this),
     handoffService(this),
     purgeService(this),
+    new ExpirySweeper(this),
     this.keySignals,
     this.watches,
     this.healer,

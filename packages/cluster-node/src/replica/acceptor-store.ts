@@ -29,6 +29,7 @@ import {
   type AcceptReply,
   atomicStateIn,
   copyBytes,
+  deadlineOfMeta,
   decodeRegisterMeta,
   decodeRegisterValue,
   encodeAcceptorKey,
@@ -78,6 +79,8 @@ const ignoringPromises: AcceptorRules = {
 interface AcceptorStoreDependencies extends Uses<'counters' | 'failures' | 'hlc'> {
   readonly ceiling: BallotCeiling;
   readonly deletions: Deletions;
+  /** Gets the deadline of each value that is accepted. */
+  readonly expiries?: Deletions | undefined;
   readonly ownership: RangeOwnership;
   /** If absent, every promise is stored with its record. */
   readonly promises?: Pick<Promises, 'cover' | 'of' | 'answeredFor' | 'hold' | 'answering'> | undefined;
@@ -103,6 +106,8 @@ interface Stored {
   readonly version: Version;
   readonly deleted: boolean;
   readonly hasIntent?: boolean | undefined;
+  /** In milliseconds since 1970. Only an offered value has it. */
+  readonly deadline?: number | undefined;
   /** True for a value that may use the reserve of a full disk. */
   readonly makesRoom?: boolean;
   /** Reads the value from storage. Call it only if the value is needed. */
@@ -153,7 +158,7 @@ export class AcceptorStore {
     done: (reply: Reply) => void,
     failed: (failure: AcceptorFailure) => void,
   ): void {
-    const { ceiling, counters, failures, hlc, promises, storedIntents, watermarks } = this.#dependencies;
+    const { ceiling, counters, expiries, failures, hlc, promises, storedIntents, watermarks } = this.#dependencies;
     const { ballot } = request;
     const known = request.type === 'prepare' ? request.known : undefined;
     const offered = request.type === 'accept' ? storedAs(request.value) : undefined;
@@ -213,6 +218,7 @@ export class AcceptorStore {
             return serve();
           }
           promises?.answering(recordKey, promised, isStored);
+          if (isStored && offered?.deadline !== undefined) expiries?.note(recordKey, offered.deadline);
           if (hasIntentIn(meta)) storedIntents.note(recordKey);
           else if (hadIntent) storedIntents.forget(recordKey);
           done(reply);
@@ -295,7 +301,8 @@ function storedAs(value: Accept['value']): Stored {
   const hasIntent = atomic?.intent !== undefined;
   const deleted = !hasIntent && isTombstoneMeta(meta);
   const makesRoom = deleted || atomic?.frees === true;
-  return { version: versionOfMeta(meta), deleted, hasIntent, makesRoom, bytes: () => bytes };
+  const deadline = deadlineOfMeta(meta);
+  return { version: versionOfMeta(meta), deleted, hasIntent, deadline, makesRoom, bytes: () => bytes };
 }
 
 /**

@@ -179,6 +179,12 @@ export class StrongCoordinator {
     this.#confirm({ request, nowMs, unheard: [], done });
   }
 
+  /** Deletes the value of the key if it has expired. This member proposes the round, which a full disk does not refuse. */
+  expire(request: StrongRequest, done: Proposal['done']): void {
+    const nowMs = this.#dependencies.clocks.certainMs();
+    this.#queue.run({ request, change: (current) => withoutExpired(current, nowMs), bytes: 0, deletes: true, done });
+  }
+
   /** Runs a round that another member has forwarded to this one, the first owner of the key. */
   serveConfirm(inbound: InboundRequest, { partition, key, nowMs }: RegisterConfirm, reply: Reply): void {
     const { clock, topology } = this.#dependencies;

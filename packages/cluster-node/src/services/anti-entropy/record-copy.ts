@@ -117,7 +117,16 @@ export class RecordCopy {
   }
 
   /** Runs a round that changes nothing, to get past a promise that its proposer may never use. True if a majority agreed. */
-  async confirm(recordKey: PlannedKey): Promise<boolean> {
+  confirm(recordKey: PlannedKey): Promise<boolean> {
+    return this.#round(recordKey, 'confirm');
+  }
+
+  /** Runs a round that deletes the value if it has expired. True if a majority agreed. */
+  expire(recordKey: RecordKey): Promise<boolean> {
+    return this.#round(recordKey, 'expire');
+  }
+
+  async #round(recordKey: RecordKey, kind: 'confirm' | 'expire'): Promise<boolean> {
     const { topology, strong, clock, deadlineClock, options } = this.#parts;
     const { keyspaceId } = recordKey;
     if (topology().keyspaceById(keyspaceId) === undefined) return false;
@@ -125,7 +134,7 @@ export class RecordCopy {
     const startedAt = clock.monotonicMs();
     const times = { startedAt, deadline: startedAt + options.requestTimeoutMs, nowMs: deadlineClock() };
     const request = { keyspaceId, plan: planAgain(), planAgain, ...times };
-    return new Promise((done) => strong.confirm(request, (failure) => done(failure === undefined)));
+    return new Promise((done) => strong[kind](request, (failure) => done(failure === undefined)));
   }
 
   #ask<Asking extends Question>(to: string, at: PlannedKey, message: Asking): Promise<AnswerTo<Asking> | Refusal> {

@@ -71,7 +71,7 @@ const sweptAtOnce = 256;
 /** Beyond its first batch, a sweep may read this many entries for each one that is due. Higher: earlier purges; lower: fewer reads. */
 const readsPerDueRecord = 32;
 /** Records that are too few to pay for a sweep wait for at most this many purge intervals: one day by default. */
-const maxWaitIntervals = 144;
+export const maxWaitIntervals = 144;
 
 export class Purger {
   readonly #parts: PurgerParts;

@@ -1,0 +1,153 @@
+/**
+ * Deletes the expired values of strong keyspaces that nobody uses again. The owners must agree on each deletion, so it takes a round, as
+ * it does in a get. The purger then removes the tombstone.
+ *
+ * The deadline of a register is in its value, so a sweep reads all values of its range. Only the first live owner sweeps, and only when
+ * enough values are due to pay for that.
+ */
+import type { KeyedEntry } from '@kv/lsm-storage/core';
+import { acceptedKindIn, deadlineOfMeta, decodeRegisterValue } from '@kv/wire';
+import type { Uses } from '../../base/basics.ts';
+import type { Range } from '../../base/range.ts';
+import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
+import type { Service } from '../../cluster/service.ts';
+import { ownersIn, rangesIn } from '../../cluster/topology/ranges.ts';
+import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import type { Deletions } from '../../replica/ranges/deletions.ts';
+import type { RangeOwnership } from '../../replica/ranges/range-ownership.ts';
+import { registers } from '../../replica/ranges/range-records.ts';
+import type { RangeTree } from '../../replica/trees/range-tree.ts';
+import type { RangeTrees } from '../../replica/trees/range-trees.ts';
+import type { RecordCopy } from '../anti-entropy/record-copy.ts';
+import { maxWaitIntervals } from './purger.ts';
+
+interface ExpirySweeperParts extends Uses<'clock' | 'engine' | 'failures' | 'options' | 'ready' | 'self' | 'slices'> {
+  readonly clocks: MemberClocks;
+  readonly expiries: Deletions;
+  readonly ownership: RangeOwnership;
+  readonly records: RecordCopy;
+  readonly stateOf: (member: string) => string;
+  readonly topology: () => PlacedTopology;
+  readonly trees: RangeTrees;
+}
+
+const batch = { entries: 256, bytes: 1024 * 1024 };
+/** A sweep may read this many entries for each value that is due. Higher: expired values take less room; lower: fewer reads. */
+const readsPerDueValue = 8;
+/** A pass runs this many rounds at once, and as many more for each minute that it has lasted. So it keeps up with any writers. */
+const roundsAtOnce = 8;
+
+export class ExpirySweeper implements Service {
+  readonly #parts: ExpirySweeperParts;
+  /**
+   * The copies that were swept once, so that `expiries` has all their deadlines. A copy that this member receives again has a new tree,
+   * and is not in here.
+   */
+  readonly #swept = new WeakSet<RangeTree>();
+  /** When the present or last pass began. This and the next time are monotonic milliseconds. */
+  #passAt: number;
+  /** When a pass last looked at all ranges, and not only at those with known deadlines. */
+  #wholePassAt: number;
+  #isPassing = false;
+
+  constructor(parts: ExpirySweeperParts) {
+    this.#parts = parts;
+    this.#passAt = this.#wholePassAt = parts.clock.monotonicMs();
+  }
+
+  tick(): void {
+    const { clock, options } = this.#parts;
+    if (this.#isPassing || clock.monotonicMs() < this.#passAt + options.purgeIntervalMs) return;
+    this.#passAt = clock.monotonicMs();
+    this.#isPassing = true;
+    void this.#pass().then(() => (this.#isPassing = false));
+  }
+
+  async #pass(): Promise<void> {
+    const { expiries, options, ready, topology, trees } = this.#parts;
+    expiries.retain((range) => trees.of(range) !== undefined);
+    // A range that gets no more writes may still have deadlines from before this member started.
+    const isWhole = this.#passAt >= this.#wholePassAt + maxWaitIntervals * options.purgeIntervalMs;
+    if (isWhole) this.#wholePassAt = this.#passAt;
+    for (const range of isWhole ? rangesIn(topology(), ({ mode }) => mode === 'strong') : expiries.ranges) {
+      const tree = ready() && this.#leads(range) ? trees.of(range) : undefined;
+      if (tree === undefined || (this.#swept.has(tree) && !this.#isWorthSweeping(range, tree))) continue;
+      expiries.forget(range);
+      if (await this.#sweep(range)) this.#swept.add(tree);
+      else {
+        this.#swept.delete(tree);
+        expiries.note(range);
+      }
+    }
+  }
+
+  #leads(range: Range): boolean {
+    const { ownership, self, stateOf, topology } = this.#parts;
+    const first = ownersIn(topology(), range).find((owner) => stateOf(owner) === 'alive');
+    return first === self && ownership.answersFor(range);
+  }
+
+  #isWorthSweeping(range: Range, { tree }: RangeTree): boolean {
+    const { clocks, expiries, options } = this.#parts;
+    const nowMs = clocks.certainMs();
+    const overdueMs = nowMs - expiries.earliestMs(range);
+    if (overdueMs < 0) return false;
+    if (overdueMs >= maxWaitIntervals * options.purgeIntervalMs) return true;
+    return tree.entries <= readsPerDueValue * Math.max(1, expiries.countDueBy(range, nowMs));
+  }
+
+  /** Deletes the values that have expired, and notes the deadlines of the others. Resolves to false if it could not finish. */
+  async #sweep(range: Range): Promise<boolean> {
+    const { clocks, expiries } = this.#parts;
+    let after: Uint8Array | undefined;
+    for (;;) {
+      const entries = await this.#read(range, after);
+      if (entries === undefined || !this.#leads(range)) return false;
+      if (entries.length === 0) return true;
+      const nowMs = clocks.certainMs();
+      const expired: Uint8Array[] = [];
+      for (const { key, meta, value } of entries) {
+        if (value === undefined || acceptedKindIn(meta) !== 'value') continue;
+        const deadline = deadlineOfMeta(decodeRegisterValue(value).meta);
+        if (deadline === undefined) continue;
+        if (deadline <= nowMs) expired.push(registers.keyIn(key));
+        else expiries.note(range, deadline);
+      }
+      if (!(await this.#delete(range, expired))) return false;
+      after = entries.at(-1)?.key;
+    }
+  }
+
+  /** Reads the entries that follow this storage key. Resolves to undefined if that fails. */
+  async #read(range: Range, after: Uint8Array | undefined): Promise<KeyedEntry[] | undefined> {
+    const { engine, failures, ready, slices } = this.#parts;
+    const { gte, lt } = registers.rangeOf(range);
+    const take = async (): Promise<KeyedEntry[]> => {
+      // An iterator that stayed open during the rounds would keep replaced files on the disk.
+      const iterator = engine.iterator({ ...(after === undefined ? { gte } : { gt: after }), lt, background: true });
+      try {
+        return await iterator.takeMany(batch.entries, batch.bytes);
+      } finally {
+        iterator.close();
+      }
+    };
+    try {
+      return await slices.do(take);
+    } catch (error) {
+      if (ready()) failures.readFailed(error);
+      return undefined;
+    }
+  }
+
+  /** A value that was renewed meanwhile, or that an atomic change holds, stays. The acceptor then notes its deadline again. */
+  async #delete(range: Range, keys: Uint8Array[]): Promise<boolean> {
+    const { clock, ready, records } = this.#parts;
+    while (keys.length > 0) {
+      if (!ready()) return false;
+      const minutes = Math.floor((clock.monotonicMs() - this.#passAt) / 60_000);
+      const rounds = keys.splice(0, roundsAtOnce * (1 + minutes)).map((key) => records.expire({ ...range, key }));
+      if ((await Promise.all(rounds)).includes(false)) return false;
+    }
+    return true;
+  }
+}
