@@ -73,7 +73,7 @@ const layersOf = {
   'packages/gossip': ['messages', 'api', 'detection', 'members'],
   'packages/hash-ring': ['ring', 'allocation'],
   'packages/quorum': ['base', 'versions', 'operations', 'register', 'siblings'],
-  'packages/resp': ['protocol', 'store', 'values', 'execution', 'commands', 'session'],
+  'packages/resp': ['protocol', 'store', 'values', 'execution', 'commands', 'scripts', 'session'],
   'packages/simulation': [
     'world',
     'options',

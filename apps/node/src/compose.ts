@@ -124,7 +124,7 @@ class Node implements RunningNode {
   constructor(
     log: Log,
     origin: Origin,
-    { cors, starter, insecure, data, connectionsPerAddress, redisDatabases }: Config,
+    { cors, starter, insecure, data, connectionsPerAddress, redisDatabases, redisScripts }: Config,
     credentials: Credentials | undefined,
   ) {
     const names = new Map(origin.members.map(({ id, name }) => [id, name]));
@@ -172,7 +172,12 @@ class Node implements RunningNode {
       faults,
       limiter,
     });
-    this.#redis = new RedisServer({ databases: redisDatabasesOf(redisDatabases), limiter, gate });
+    this.#redis = new RedisServer({
+      databases: redisDatabasesOf(redisDatabases),
+      runsScripts: redisScripts !== 'off',
+      limiter,
+      gate,
+    });
     const copy = (this.#copy = new StorageCopy(data, () => this.#serving().copies));
     const keptLog = (this.#keptLog = new KeptLog(data, () => this.#serving()));
     const { maxValueBytes } = defaultOptions;

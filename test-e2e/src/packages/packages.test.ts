@@ -5,7 +5,9 @@
 // @module-tag thorough
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { connect } from 'node:net';
 import { join } from 'node:path';
+import { text as readText } from 'node:stream/consumers';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { findFreePorts } from '@kv/local-cluster';
@@ -253,10 +255,11 @@ it('kv from git has no file that fails when a command loads it', { timeout: 900_
 it('kv from git starts a cluster and has the client', { timeout: 900_000 }, async () => {
   const home = await installedKv;
   await writeFile(join(home, 'application.js'), application('kv'));
-  const [port = 0] = await findFreePorts(3);
+  const [port = 0, , , redisPort = 0] = await findFreePorts(6);
   const address = `127.0.0.1:${port}`;
   const command = join(home, 'node_modules/.bin/kv');
-  const cluster = spawn(command, ['start', '--port', String(port)], { cwd: home, env: packed.environment });
+  const options = ['--port', String(port), '--redis', String(redisPort)];
+  const cluster = spawn(command, ['start', ...options], { cwd: home, env: packed.environment });
   try {
     await untilPrinted(cluster, 'cluster ready');
     const { stdout: members } = await run(command, ['status', address]);
@@ -265,6 +268,8 @@ it('kv from git starts a cluster and has the client', { timeout: 900_000 }, asyn
     expect((await fetch(`http://${address}/ui/${script}`)).headers.get('content-type')).toContain('javascript');
     const { stdout } = await run(process.execPath, ['application.js', `kv://${address}`], { cwd: home });
     expect(stdout.trim()).toBe('applied 36');
+    // The bundler does not see the files of the Lua interpreter, so they are copied by name.
+    expect(await readText(connect(redisPort, '127.0.0.1').end('EVAL "return 6 * 7" 0\r\n'))).toBe(':42\r\n');
     // Without the flag, Node would load ES modules here too.
     const required =
       "require('kv'); require('kv/collections'); require('kv/embedded'); require('kv/keyv'); require('kv/unstorage')";

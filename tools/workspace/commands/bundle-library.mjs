@@ -34,6 +34,8 @@ const folderEntries = {
   'node/log-worker': `${engine}/log-worker.ts`,
   'node/manifest-worker': `${engine}/manifest-worker.ts`,
 };
+/** The thread for Lua scripts. Its file must lie beside the code that starts it. */
+export const scriptWorker = { 'script-worker': 'packages/resp/src/scripts/script-worker.ts' };
 /** The storage engine looks for the code of its worker threads beside this module, in a folder of this name. */
 const engineFinder = { name: 'node/package-files', test: new RegExp(`/${engine}/package-files`) };
 
@@ -114,7 +116,7 @@ async function writeCode(name, target, bundled) {
       plugins: hasEngine ? [withInstalledFolderHost] : [withoutMemberMessages],
       input: { ...entries, ...more },
     });
-  const code = await build({});
+  const code = await build(name === 'resp' ? scriptWorker : {});
   await code.write({ dir: target });
   const { output: written } = await (hasEngine ? await build(folderEntries) : code).write({
     ...(hasEngine && { chunkFileNames: '[name].js', codeSplitting: { groups: [engineFinder] } }),

@@ -2,18 +2,27 @@
  * Bundles what people install, from source, into `dist`: the command `kv` with the program of a node and its dashboard, and the client SDK as a
  * package of its own. Our packages are bundled, those of others stay dependencies.
  */
-import { copyFileSync, cpSync, rmSync } from 'node:fs';
+import { copyFileSync, cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { buildDashboard } from '../dashboard.mjs';
 import { listProjects, root } from '../places.mjs';
 import { buildIfChanged } from '../sources.mjs';
-import { bundledLibraries, bundleLibrary, isHelper, oldestNode, smallLibraries } from './bundle-library.mjs';
+import {
+  bundledLibraries,
+  bundleLibrary,
+  isHelper,
+  oldestNode,
+  scriptWorker,
+  smallLibraries,
+} from './bundle-library.mjs';
 
 const engine = 'packages/lsm-storage/src/node';
+/** Lua for Redis clients. It is bundled because it declares Node 22: on Node 20, where it works, Yarn would refuse to install `kv`. */
+const interpreter = 'lua-redis-wasm';
 
 /** @type {import('rolldown').InputOptions} */
 const shared = {
-  external: (id) => !/^(@kv\/|[./])/.test(id) && !isHelper(id),
+  external: (id) => !/^(@kv\/|[./])/.test(id) && !isHelper(id) && id !== interpreter,
   transform: oldestNode,
   resolve: { conditionNames: ['@kv/source', 'node', 'import', 'default'] },
   platform: 'node',
@@ -52,6 +61,7 @@ async function bundleCommand() {
     input: {
       kv: 'apps/cli/src/kv.ts',
       node: 'apps/node/src/main.ts',
+      ...scriptWorker,
       'node/job-worker': `${engine}/job-worker.ts`,
       'node/log-worker': `${engine}/log-worker.ts`,
       'node/manifest-worker': `${engine}/manifest-worker.ts`,
@@ -65,4 +75,15 @@ async function bundleCommand() {
     codeSplitting: { groups: [finder] },
   });
   copyFileSync(join(root, 'apps/cli/src/kv.cjs'), join(root, 'dist/cli/kv.cjs'));
+  copyInterpreter();
+}
+
+/** The interpreter loads these files from the folder of its bundle. */
+function copyInterpreter() {
+  const from = join(root, 'node_modules', interpreter);
+  const to = join(root, 'dist/cli');
+  for (const file of ['redis_lua.mjs', 'redis_lua.wasm']) copyFileSync(join(from, 'dist', file), join(to, file));
+  const notices = ['LICENSE', 'THIRD_PARTY_NOTICES.md'].map((file) => readFileSync(join(from, file), 'utf8'));
+  const title = `# ${interpreter}\n\nIt contains Lua 5.1: Copyright (C) 1994-2012 Lua.org, PUC-Rio, also under the MIT License.\n`;
+  writeFileSync(join(to, 'redis_lua.LICENSE.md'), [title, ...notices].join('\n'));
 }

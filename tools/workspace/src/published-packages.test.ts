@@ -154,6 +154,28 @@ describe('kv', () => {
   });
 });
 
+describe('the thread for Lua scripts', () => {
+  it('has all its files in the package kv', () => {
+    const files = ['script-worker.js', 'redis_lua.mjs', 'redis_lua.wasm', 'redis_lua.LICENSE.md'];
+    const paths = packed.get('kv')?.files.map(({ path }) => path);
+    expect(paths).toEqual(expect.arrayContaining(files.map((file) => `dist/cli/${file}`)));
+  });
+
+  it.each(['index.js', 'cjs/index.js'])('starts from %s of @kv/resp', async (file) => {
+    const program = `
+      import { connect, createServer } from 'node:net';
+      const { MemoryStore, Scripts, Session } = await import(process.argv[1]);
+      const host = { databases: new Map([[0, new MemoryStore()]]), scripts: new Scripts() };
+      const server = createServer((socket) => new Session(socket, host)).listen(0, '127.0.0.1', () => {
+        const client = connect(server.address().port, '127.0.0.1').on('close', () => server.close());
+        client.on('data', (reply) => client.end() && console.log(String(reply))).write('EVAL "return 6 * 7" 0\\r\\n');
+      });`;
+    const entry = join(root, publishedFolder('resp'), file);
+    const { stdout } = await run(process.execPath, ['--input-type=module', '--eval', program, entry]);
+    expect(stdout.trim()).toBe(':42');
+  });
+});
+
 describe.each(packages)('@kv/%s', (name) => {
   it('is called like its folder and is not private', () => {
     expect(readPackageJson(name)).toMatchObject({ name: `@kv/${name}` });

@@ -273,6 +273,7 @@ describe('the configuration', () => {
       'rack',
       'redis',
       'redisDatabases',
+      'redisScripts',
       'refuseWhenCutOff',
       'replace',
       'requestBudget',

@@ -6,7 +6,11 @@ import { addressForm, isAddress } from '../base/address-forms.ts';
 const isPair = (item: string): boolean => keyspaceNameForm.test(/^(?:0|[1-9]\d{0,3})=(.*)$/.exec(item)?.[1] ?? '');
 const pairsOf = (text: string): string[] => text.split(',').map((item) => item.trim());
 
-export const redisOptions: Record<'redis' | 'redisDatabases', z.ZodOptional<z.ZodString>> = {
+type RedisOptions = Record<'redis' | 'redisDatabases', z.ZodOptional<z.ZodString>> & {
+  redisScripts: z.ZodOptional<z.ZodEnum<{ on: 'on'; off: 'off' }>>;
+};
+
+export const redisOptions: RedisOptions = {
   redis: z
     .string({ error: addressForm })
     .refine(isAddress, { error: ({ input }) => `${addressForm}, got ${JSON.stringify(input)}` })
@@ -23,6 +27,10 @@ export const redisOptions: Record<'redis' | 'redisDatabases', z.ZodOptional<z.Zo
       description:
         'the keyspaces that Redis clients choose with `SELECT`; by default 0 is `redis`, and 1 to 15 are `redis-1` to `redis-15`',
     }),
+  redisScripts: z
+    .enum(['on', 'off'], { error: 'must be on or off' })
+    .optional()
+    .meta({ value: 'on|off', description: 'whether Redis clients may run Lua scripts; if not given: on' }),
 };
 
 /** The keyspaces of the databases 0 to 15, unless the option names others. A node creates only these by itself. */

@@ -41,6 +41,8 @@ export interface Job {
   readonly isBarrier: boolean;
   /** True if `run` at once puts all its work into the executor's queues for single keys, which keep the order. */
   readonly keepsKeyOrder?: boolean;
+  /** True if it needs nothing of the store, and so also works while the store cannot be opened. */
+  readonly isLocal?: boolean;
   readonly needs: readonly { readonly keys: readonly string[]; readonly rights: readonly Right[] }[];
   readonly run: (reservation: Reservation) => Promise<Reply>;
 }
@@ -57,7 +59,7 @@ export type Command = {
       /** The positions of the first key and the last (-1: the last word), and the step. Default: one key, at 1. */
       readonly keys?: readonly [first: number, last: number, step: number];
       readonly writes: boolean;
-      readonly plan: (args: Arguments) => Plan;
+      readonly plan: (args: Arguments, client: Client) => Plan;
       /** If set, the command runs once for each key outside a transaction, and this combines the replies. */
       readonly combine?: (replies: Reply[]) => Reply;
     }

@@ -81,7 +81,7 @@ function queuedPlan(name: string, command: Command, args: Arguments, client: Cli
   if (!('plan' in command)) throw new ReplyError(`${quoted(name)} is unsupported inside MULTI`);
   let plan: Plan;
   try {
-    plan = command.plan(args);
+    plan = command.plan(args, client);
   } catch (error) {
     // Redis reports invalid arguments in the reply of EXEC, and runs the other commands.
     const reply = asReply(error);
@@ -91,8 +91,9 @@ function queuedPlan(name: string, command: Command, args: Arguments, client: Cli
   return plan;
 }
 
-function keyJob({ plan: planOf, combine }: KeyCommand, args: Arguments, { store }: Client): Job {
-  const plan = planOf(args);
+function keyJob({ plan: planOf, combine }: KeyCommand, args: Arguments, client: Client): Job {
+  const { store } = client;
+  const plan = planOf(args, client);
   checkSizes(store, plan.keys, args);
   const job = jobOf(store, plan, sizeOf(args));
   if (combine === undefined || args.length === 1) return job;
@@ -100,7 +101,7 @@ function keyJob({ plan: planOf, combine }: KeyCommand, args: Arguments, { store 
     ...job,
     demand: { ...job.demand, keys: Math.min(args.length, parallelKeys) },
     keepsKeyOrder: args.length <= parallelKeys,
-    run: (reservation) => runKeyByKey(store, args, (key) => planOf([key]), reservation).then(combine),
+    run: (reservation) => runKeyByKey(store, args, (key) => planOf([key], client), reservation).then(combine),
   };
 }
 

@@ -72,7 +72,7 @@ function randomFields([count, ...options]: Arguments): (hash: Hash) => Reply {
   return (hash) => {
     const pairs = draw(hash.pairs(), wanted);
     if (options.length === 0) return pairs.map(([field]) => field);
-    return new Fixed(encodeReply(pairs.flat(), 2), encodeReply(pairs, 3));
+    return new Fixed(encodeReply(pairs.flat(), 2), encodeReply(pairs, 3), pairs.flat());
   };
 }
 

@@ -7,6 +7,7 @@ import { expiryCommands } from './expiry.ts';
 import { hashCommands } from './hashes.ts';
 import { keyCommands } from './keys.ts';
 import { scanCommands } from './scans.ts';
+import { scriptCommands } from './scripts.ts';
 import { sentinelCommands } from './sentinel.ts';
 import { serverCommands } from './server.ts';
 import { setCommands } from './set.ts';
@@ -23,6 +24,7 @@ export const commands: ReadonlyMap<string, Command> = new Map(
     ...keyCommands,
     ...scanCommands,
     ...transactionCommands,
+    ...scriptCommands,
     ...connectionCommands,
     ...sentinelCommands,
     ...serverCommands,

@@ -1,10 +1,11 @@
 /** `MULTI` collects plans, and `EXEC` runs them as one plan, whose first step checks the watched keys. */
 import type { Draft } from '../execution/draft.ts';
 import { needsLinearizable } from '../execution/executor.ts';
-import { type Plan, replyOf } from '../execution/plan.ts';
+import { needsThread, type Plan, repliesOf, replyOf } from '../execution/plan.ts';
 import { requestOptions } from '../execution/transact.ts';
 import { parserLimits } from '../protocol/parser.ts';
 import {
+  asReply,
   bytesOf,
   maxReplyBytes,
   nullArray,
@@ -60,24 +61,38 @@ function exec(_: Arguments, client: Client): Job {
   const { plans, bytes } = transaction;
   const check: Plan = { keys: watched.map(([key]) => key), effect: 'read', rights: ['get'], run: () => null };
   const parts = [check, ...plans];
-  const run = (draft: Draft): Reply => {
-    if (!watched.every(([key, { state }]) => draft.isUnchanged(key, state))) return nullArray;
-    return draft.allOrNothing(() => runAll(plans, draft));
-  };
+  const holds = (draft: Draft): boolean => watched.every(([key, { state }]) => draft.isUnchanged(key, state));
+  const run = (draft: Draft): Reply => (holds(draft) ? draft.allOrNothing(() => runAll(plans, draft)) : nullArray);
+  const runTogether: Plan['runTogether'] = plans.some(needsThread)
+    ? async (_, draft) => [holds(draft) ? await runWithScripts(plans, draft) : nullArray]
+    : undefined;
   const keys = [...new Set(parts.flatMap((part) => part.keys))];
   const effect = plans.every((plan) => plan.effect === 'read') ? 'read' : 'update';
-  return jobOf(store, { keys, effect, rights: [], parts, run }, bytes);
+  return jobOf(store, { keys, effect, rights: [], parts, run, runTogether }, bytes);
 }
 
 /** The size of the replies is checked here, because they cannot be dropped once the writes are made. */
 function runAll(plans: readonly Plan[], draft: Draft): Reply {
+  const check = replyLimit();
+  return plans.map((plan) => check(replyOf(plan, draft)));
+}
+
+function runWithScripts(plans: readonly Plan[], draft: Draft): Promise<Reply> {
+  const undo = draft.checkpoint();
+  return repliesOf(plans, draft, replyLimit()).catch((error: unknown) => {
+    undo();
+    return asReply(error);
+  });
+}
+
+/** Returns a function that adds up the replies of one transaction, and throws when they are too large. */
+function replyLimit(): (reply: Reply) => Reply {
   let bytes = 0;
-  return plans.map((plan) => {
-    const reply = replyOf(plan, draft);
+  return (reply) => {
     bytes += valueBytesOf(reply);
     if (bytes <= maxReplyBytes) return reply;
     throw new ReplyError(`the replies of a transaction have at most ${maxReplyBytes} bytes`, 'EXECABORT');
-  });
+  };
 }
 
 function watch(args: Arguments, client: Client): Job {

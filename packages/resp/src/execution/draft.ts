@@ -63,13 +63,19 @@ export class Draft {
 
   /** Takes back the writes of `work` if it throws. */
   allOrNothing<Result>(work: () => Result): Result {
-    const before = new Map(this.#written);
+    const undo = this.checkpoint();
     try {
       return work();
     } catch (error) {
-      this.#written = before;
+      undo();
       throw error;
     }
+  }
+
+  /** Returns a function that takes back all later writes. */
+  checkpoint(): () => void {
+    const before = new Map(this.#written);
+    return () => void (this.#written = before);
   }
 
   get maxValueBytes(): number {

@@ -6,7 +6,7 @@
 import { bytesOf, type Reply, ReplyError } from '../protocol/reply.ts';
 import type { Reservation } from '../store/host.ts';
 import type { Store } from '../store/store.ts';
-import type { Plan } from './plan.ts';
+import { needsThread, type Plan } from './plan.ts';
 import { giveUpAfterMs, requestOptions, transact } from './transact.ts';
 import { Turns } from './turns.ts';
 
@@ -36,6 +36,8 @@ export class Executor {
   readonly #queues = new Map<string, Waiting[]>();
   /** For each key, the end of the last plan for several keys that uses it: true if the store was unavailable. */
   readonly #lastOfSeveral = new Map<string, Promise<boolean>>();
+  /** By their effect and keys, the scripts for several keys that wait for earlier plans. */
+  readonly #waitingScripts = new Map<string, { readonly plans: Plan[]; readonly replies: Promise<Reply[]> }>();
   readonly #turns = new Turns(maxRunning);
   readonly #largeTurns = new Turns(maxRunningLarge);
 
@@ -66,30 +68,49 @@ export class Executor {
     });
   }
 
-  /** Plans that share keys would abort each other in the store, so each waits for those that came before it. */
+  /**
+   * Plans that share keys would abort each other in the store, so each waits for those that came before it. Scripts for
+   * the same keys that wait together share one commit, as the commands for one key do.
+   */
   #runInOrder(plan: Plan, reservation: Reservation): Promise<Reply> {
+    const name = needsThread(plan) && plan.parts === undefined ? JSON.stringify([plan.effect, plan.keys]) : undefined;
+    let batch = name === undefined ? undefined : this.#waitingScripts.get(name);
+    if (batch === undefined || batch.plans.length >= maxBatch) {
+      const plans: Plan[] = [];
+      const close = (): void => void (name !== undefined && this.#waitingScripts.delete(name));
+      batch = { plans, replies: this.#enqueue(plan.keys, plans, close, reservation) };
+      if (name !== undefined) this.#waitingScripts.set(name, batch);
+    }
+    const index = batch.plans.push(plan) - 1;
+    return batch.replies.then((replies) => replies[index] ?? null);
+  }
+
+  /** @param close is called when the wait is over. Until then, `plans` may grow */
+  #enqueue(
+    keys: readonly string[],
+    plans: readonly Plan[],
+    close: () => void,
+    reservation: Reservation,
+  ): Promise<Reply[]> {
     const last = this.#lastOfSeveral;
-    const reply = this.#runAfter(
-      plan.keys.flatMap((key) => last.get(key) ?? []),
-      plan,
-      reservation,
-    );
+    const earlier = Promise.all(keys.flatMap((key) => last.get(key) ?? [])).finally(close);
+    const reply = this.#runAfter(earlier, plans, reservation);
     const ended = reply.then(() => false, isUnavailable);
-    for (const key of plan.keys) last.set(key, ended);
-    void ended.then(() => plan.keys.forEach((key) => last.get(key) === ended && last.delete(key)));
+    for (const key of keys) last.set(key, ended);
+    void ended.then(() => keys.forEach((key) => last.get(key) === ended && last.delete(key)));
     return reply;
   }
 
-  async #runAfter(earlier: readonly Promise<boolean>[], plan: Plan, reservation: Reservation): Promise<Reply> {
+  async #runAfter(earlier: Promise<boolean[]>, plans: readonly Plan[], reservation: Reservation): Promise<Reply[]> {
     const startedAt = performance.now();
     // While the store is unavailable, the timeouts of a whole queue must not add up.
-    if ((await Promise.all(earlier)).includes(true) && performance.now() - startedAt > giveUpAfterMs) {
+    if ((await earlier).includes(true) && performance.now() - startedAt > giveUpAfterMs) {
       throw new ReplyError('earlier commands for these keys could not be served; nothing was changed', 'TRYAGAIN');
     }
-    const turns = plan.keys.length > largeKeys ? this.#largeTurns : this.#turns;
+    const turns = plans.some(({ keys }) => keys.length > largeKeys) ? this.#largeTurns : this.#turns;
     await turns.begin(reservation.tenant);
     try {
-      return (await transact(this.#store, [plan], reservation))[0] ?? null;
+      return await transact(this.#store, plans, reservation);
     } finally {
       turns.end();
     }

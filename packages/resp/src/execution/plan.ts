@@ -20,6 +20,27 @@ export interface Plan {
   readonly parts?: readonly Plan[];
   /** @throws ReplyError, but only before its first write */
   run(draft: Draft): Reply;
+  /**
+   * Replaces `run` for a plan that needs another thread. It gets this plan and the next ones that have the same function,
+   * because each trip to the thread waits for the event loop. It returns the replies of the first plans, at least one.
+   */
+  readonly runTogether?: ((plans: readonly Plan[], draft: Draft) => Promise<Reply[]>) | undefined;
+}
+
+export const needsThread = (plan: Plan): boolean => plan.runTogether !== undefined;
+
+/** Runs plans of any kind in their order. `check` sees each reply, and throws to stop. */
+export async function repliesOf(plans: readonly Plan[], draft: Draft, check: (reply: Reply) => void): Promise<Reply[]> {
+  const replies: Reply[] = [];
+  for (let plan = plans[0]; plan !== undefined; plan = plans[replies.length]) {
+    const { runTogether } = plan;
+    let end = replies.length + 1;
+    while (runTogether !== undefined && plans[end]?.runTogether === runTogether) end += 1;
+    const next = runTogether ? await runTogether(plans.slice(replies.length, end), draft) : [replyOf(plan, draft)];
+    next.forEach(check);
+    replies.push(...next);
+  }
+  return replies;
 }
 
 export function replyOf(plan: Plan, draft: Draft): Reply {

@@ -1,10 +1,10 @@
 /** The one routine behind all commands on keys: read, compute, compare-and-set, and repeat after a conflict. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { bytesOf, type Reply, ReplyError } from '../protocol/reply.ts';
+import { bytesOf, Fixed, type Reply, ReplyError } from '../protocol/reply.ts';
 import type { Reservation } from '../store/host.ts';
 import type { RequestOptions, Store } from '../store/store.ts';
 import { Draft } from './draft.ts';
-import { keysToRead, type Plan, replyOf } from './plan.ts';
+import { keysToRead, needsThread, type Plan, repliesOf, replyOf } from './plan.ts';
 
 /** No further attempt starts after this time, whether the last one had a conflict or the store failed. */
 export const giveUpAfterMs = 5000;
@@ -25,7 +25,9 @@ export async function transact(store: Store, plans: readonly Plan[], reservation
   let reserved = smallBytes;
   for (let attempt = 0; ; attempt++) {
     const draft = new Draft(store, keys, keys.length === 0 ? [] : await store.read(keys.map(bytesOf), options));
-    const replies = plans.map((plan) => replyOf(plan, draft));
+    const replies = plans.some(needsThread)
+      ? await repliesOf(plans, draft, (reply) => reserveBuilt(reply, reservation))
+      : plans.map((plan) => replyOf(plan, draft));
     if (draft.isIncomplete) {
       keys = [...new Set(plans.flatMap((plan) => plan.keys))];
       continue;
@@ -46,4 +48,9 @@ export async function transact(store: Store, plans: readonly Plan[], reservation
     // Random, so that two servers do not keep defeating each other.
     if (attempt > 0 && !wantsTurn) await sleep(Math.random() * Math.min(maxPauseMs, 2 ** attempt));
   }
+}
+
+/** The reply of a script is no view of a value that was read, so it needs memory of its own. */
+function reserveBuilt(reply: Reply, reservation: Reservation): void {
+  if (reply instanceof Fixed && reply[2].length > smallBytes) reservation.grow(reply[2].length);
 }

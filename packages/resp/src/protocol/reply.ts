@@ -21,8 +21,11 @@ export type Reply =
 export class Fixed {
   readonly 2: string;
   readonly 3: string;
+  /** The items of an array, for scripts. */
+  readonly items: readonly Reply[] | undefined;
 
-  constructor(resp2: string, resp3: string = resp2) {
+  constructor(resp2: string, resp3: string = resp2, items?: readonly Reply[]) {
+    this.items = items;
     this[2] = resp2;
     this[3] = resp3;
   }

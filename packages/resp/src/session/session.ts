@@ -222,7 +222,7 @@ export class Session {
     const { protocol } = this.#client;
     const slot: Slot = { encoded: undefined };
     this.#slots.push(slot);
-    const opening = store.open?.(demand.kind);
+    const opening = job.isLocal ? undefined : store.open?.(demand.kind);
     const blocks = isBarrier || opening !== undefined;
     this.#isBehindBarrier = blocks;
     let encoded: string;

@@ -1,4 +1,5 @@
 /** What a connection needs from the program that serves it. Only `databases` is required. */
+import type { ScriptRunner } from './script-runner.ts';
 import type { Store, Tenant } from './store.ts';
 
 export interface Host {
@@ -8,6 +9,8 @@ export interface Host {
   readonly guard?: Guard | undefined;
   /** Default: only the limits of each connection apply. */
   readonly budget?: Budget | undefined;
+  /** One `Scripts` for all connections. Default: `EVAL` and its relatives are refused. */
+  readonly scripts?: ScriptRunner | undefined;
   /** Returns why the server cannot serve keys now, or undefined if it can. `PING` then fails, so that health checks notice. */
   whyDown?(): string | undefined;
   /** Returns where this client can reach this server. Clients of Sentinel ask for it. Default: `SENTINEL` is refused. */

@@ -1,9 +1,11 @@
 /** Sends the same random commands to a real Redis and to a cluster, and compares the replies. */
 // @module-tag thorough
 import { spawn, spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { luaSamples } from '../../testing/lua-samples.ts';
 import { type RawReply, RespClient } from '../../testing/resp-client.ts';
 import { eventually, freePorts, TestCluster } from '../../testing/test-cluster.ts';
 
@@ -18,7 +20,8 @@ const line = (...words: Word[]): fc.Arbitrary<string[]> =>
 const some = (part: fc.Arbitrary<string | string[]>, minLength: number, maxLength: number) =>
   fc.array(part, { minLength, maxLength }).map((all) => all.flat());
 
-const key = of('a', 'b', 'ab', '{t}\xff\r\n');
+const keys = ['a', 'b', 'ab', '{t}\xff\r\n'];
+const key = of(...keys);
 const notInteger = of(
   '',
   ' 1',
@@ -145,11 +148,27 @@ const hasOneCondition = (words: string[]) =>
   !words.some((word) => /^if(eq|ne)$/i.test(word)) ||
   words.filter((word) => /^(nx|xx|ifeq|ifne)$/i.test(word)).length === 1;
 const isRandom = (words: string[]) => words[0] === 'HRANDFIELD' && words.length === 2;
-const command = fc
+const direct = fc
   .oneof({ weight: 9, arbitrary: onKeys }, odd)
   .filter((words) => hasOneCondition(words) && !isRandom(words));
 // Redis checks a name only up to its first zero byte, and so accepts control characters. We refuse them.
 const clientName = value.map((name) => name.replace('\0', ''));
+/** A script hides its command from the comparison, which then cannot allow for times and for the order of fields. */
+const suitsScript = (words: string[]) =>
+  hasOneCondition(words) && !/TTL|EXPIRETIME|UNWATCH|HGETALL|HKEYS|HVALS|HRANDFIELD|HSCAN/.test(words[0] ?? '');
+const scripted = line(
+  of('EVAL', 'EVAL', 'EVAL', 'EVAL_RO'),
+  of(
+    'return redis.call(unpack(ARGV))',
+    'return {redis.pcall(unpack(ARGV))}',
+    'redis.setresp(3) return redis.call(unpack(ARGV))',
+  ),
+  onKeys.filter(suitsScript).map((words) => {
+    const declared = words.filter((word) => [...keys, 'h', 'ah'].includes(word));
+    return [String(declared.length), ...declared, ...words];
+  }),
+);
+const command = fc.oneof({ weight: 5, arbitrary: direct }, scripted);
 // No AUTH names an unknown user: within a pipeline Redis 8.8 sends no reply to that.
 const outside = fc.oneof(
   line('WATCH', some(key, 1, 2)),
@@ -194,6 +213,10 @@ function groupSize([name = '', ...args]: readonly string[], list: readonly RawRe
 
 /** Keeps what must be equal: the code and the first words of an error, and keys and fields in any order. */
 function comparable(reply: RawReply, words: readonly string[], queued: readonly string[][] = []): RawReply {
+  const isScript = words[0]?.startsWith('EVAL') === true;
+  if (isScript && Array.isArray(reply)) return reply.map((item) => comparable(item, words));
+  // Lua rounds the largest integers up to 2^63. Redis then returns whatever its processor makes of the overflow.
+  if (isScript && reply === ':9223372036854775807') return ':-9223372036854775808';
   if (typeof reply === 'string') return reply.startsWith('-') ? reply.split(' ').slice(0, 3).join(' ') : reply;
   if (words[0] === 'EXEC') return reply.map((item, at) => comparable(item, queued[at] ?? []));
   if (words[0]?.endsWith('SCAN') && Array.isArray(reply[1])) return [reply[0]!, comparable(reply[1], words)];
@@ -235,6 +258,35 @@ describe.skipIf(!hasRedis)('beside a real Redis (needs redis-server 8.4 or later
   afterAll(async () => {
     redis.kill('SIGKILL');
     await Promise.all([once(redis, 'exit'), cluster.close()]);
+  });
+
+  it.each(['2', '3'])('scripts get the same replies in RESP%s', async (protocol) => {
+    const ask = async (port: number) => {
+      using client = new RespClient(port);
+      await client.run(`HELLO ${protocol}`, 'SCRIPT FLUSH');
+      const replies: [string, RawReply][] = [];
+      const record = async (...words: string[]) =>
+        replies.push([words.join(' '), comparable(await client.send(...words), [])]);
+      for (const source of luaSamples) {
+        const sha = createHash('sha1').update(source).digest('hex');
+        await record('SCRIPT', 'LOAD', source);
+        await client.run('DEL a b');
+        replies.push([source, comparable(await client.send('EVALSHA', sha, '2', 'a', 'b', '7', 'x\xff'), [])]);
+      }
+      const wrong = [
+        'EVAL return -1',
+        'EVAL return 1',
+        'EVAL return x',
+        'EVAL return',
+        'EVALSHA x 0',
+        'EVALSHA_RO x 0',
+      ];
+      for (const words of [...wrong, 'SCRIPT EXISTS x', 'SCRIPT FLUSH x', 'SCRIPT KILL'])
+        await record(...words.split(' '));
+      return replies;
+    };
+    const [ours, theirs] = await Promise.all([ask(cluster.redisPorts[0]!), ask(redisPort)]);
+    expect(Object.fromEntries(ours)).toEqual(Object.fromEntries(theirs));
   });
 
   it.each(['2', '3'])(

@@ -1,7 +1,7 @@
 /** The port for Redis clients. `@kv/resp` has the protocol and the commands. */
 import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
-import { type Address, Session, type Store } from '@kv/resp';
+import { type Address, Scripts, Session, type Store } from '@kv/resp';
 import { isCutOff } from '../../base/cut-off.ts';
 import { splitAddress } from '../../config/listen-address.ts';
 import type { ConnectionLimiter } from '../../network/connection-limiter.ts';
@@ -14,6 +14,7 @@ import { KeyspaceStore, type RedisMember } from './keyspace-store.ts';
 export interface RedisServerDependencies {
   /** The keyspace of each database number. */
   readonly databases: ReadonlyMap<number, string>;
+  readonly runsScripts?: boolean;
   readonly limiter: Pick<ConnectionLimiter, 'admit' | 'replace' | 'begin' | 'end' | 'countClosing'>;
   /** The server then speaks TLS only, and asks for a token or a certificate. */
   readonly gate: Gate | undefined;
@@ -37,6 +38,7 @@ export class RedisServer {
   readonly server: Server;
   readonly #dependencies: RedisServerDependencies;
   readonly #served = new Map<Socket, Served>();
+  readonly #scripts: Scripts | undefined;
   readonly #checkTimer: NodeJS.Timeout;
   /** True if this node has named itself to a client of Sentinel since it was last down. */
   #isAnnounced = false;
@@ -45,6 +47,7 @@ export class RedisServer {
 
   constructor(dependencies: RedisServerDependencies) {
     this.#dependencies = dependencies;
+    this.#scripts = dependencies.runsScripts ? new Scripts() : undefined;
     const { gate, limiter } = dependencies;
     const options = { noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveMs };
     if (gate === undefined) {
@@ -89,6 +92,7 @@ export class RedisServer {
 
   close(): void {
     clearInterval(this.#checkTimer);
+    this.#scripts?.close();
     for (const [socket, { session }] of this.#served) {
       socket.destroy();
       session.stop();
@@ -120,6 +124,7 @@ export class RedisServer {
       databases,
       guard: gate && host,
       budget: host,
+      scripts: this.#scripts,
       onBusy,
       whyDown: () => whyDown(member),
       announce,

@@ -1,0 +1,18 @@
+import { load } from 'lua-redis-wasm';
+import { expect, it } from 'vitest';
+import { LuaMemory } from './lua-memory.ts';
+
+it('keeps no byte of a script after a reset', async () => {
+  const engine = (await load()).createStandalone();
+  const { HEAPU8 } = Reflect.get(engine, 'exports') as { HEAPU8: Uint8Array };
+  const [bytes, memory] = [Buffer.from(HEAPU8.buffer), new LuaMemory(HEAPU8)];
+  const before = Buffer.from(bytes);
+  engine.eval("local s = 'secret' for i = 1, 18 do s = s .. s end");
+  expect(bytes.includes('secretsecret', 2 ** 20)).toBe(true);
+  memory.reset();
+  expect(bytes.equals(before)).toBe(true);
+});
+
+it('refuses a memory with another layout', () => {
+  expect(() => new LuaMemory(new Uint8Array(2 ** 17))).toThrow('not the version');
+});
