@@ -38,6 +38,7 @@ describe('the command line', () => {
       'http-get',
       'http-put',
       'resp-set',
+      'resp-script',
       'resp-get',
       'resp-get-one',
       'resp-set-wide',

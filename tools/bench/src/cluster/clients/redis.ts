@@ -4,6 +4,13 @@ import type { Caller, Client } from './client.ts';
 
 const waitMs = 10_000;
 
+/** A limiter with a fixed window, as the common libraries have it. It returns the calls so far, and the time that is left. */
+const limiter = `
+  local calls = redis.call('INCR', KEYS[1])
+  if calls == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end
+  return {calls, redis.call('PTTL', KEYS[1])}`;
+const limiterWindowMs = 60_000;
+
 export class RedisClient implements Client {
   readonly options: string;
   readonly #addresses: readonly string[];
@@ -29,6 +36,14 @@ export class RedisClient implements Client {
 
   async get(caller: Caller, key: string): Promise<Uint8Array | undefined> {
     return (await this.#connection(caller).getBuffer(key)) ?? undefined;
+  }
+
+  /** Counts a call by the limiter's script, which ioredis sends as `EVALSHA`. Only for our nodes: it does not `WAIT`. */
+  async limit(caller: Caller, key: string): Promise<void> {
+    const connection = this.#connection(caller) as Redis & { limit?(key: string, windowMs: number): Promise<number[]> };
+    if (connection.limit === undefined) connection.defineCommand('limit', { numberOfKeys: 1, lua: limiter });
+    const [calls = 0, leftMs = -1] = (await connection.limit?.(key, limiterWindowMs)) ?? [];
+    if (calls < 1 || leftMs < 0) throw new Error(`the limiter answered ${calls} calls and ${leftMs} ms`);
   }
 
   async close(): Promise<void> {

@@ -37,6 +37,7 @@ export const targets: readonly ClusterTarget[] = [
   { workload: 'http-get', valueBytes: 100, against: 'hono', must: 0.6, aim: 0.85, unit: '×' },
   { workload: 'resp-set', valueBytes: 100, against: 'redis', must: 0.25, aim: 0.5, unit: '×' },
   { workload: 'resp-set-wide', valueBytes: 100, against: 'redis', must: 0.25, aim: 0.5, unit: '×' },
+  { workload: 'resp-script', valueBytes: 100, against: 'resp-set', figure: 'speed', must: 0.7, aim: 1, unit: '×' },
   { workload: 'resp-get', valueBytes: 100, against: 'redis', must: 0.25, aim: 0.5, unit: '×' },
   { workload: 'resp-get-one', valueBytes: 100, against: 'redis', must: 0.6, aim: 1, unit: '×' },
   { workload: 'strong-put', valueBytes: 100, against: 'etcd', must: 2, aim: 4, unit: '×' },

@@ -1,4 +1,4 @@
-/** SET and GET by the same Redis client on both sides, with a connection for each caller. */
+/** SET, GET and a script by the same Redis client on both sides, with a connection for each caller. */
 import { connect } from '@kv/client-sdk';
 import { Histogram } from '../../measurement/histogram.ts';
 import { type Effort, runCallers } from '../../run/effort.ts';
@@ -26,11 +26,11 @@ async function openOurs(
   return client;
 }
 
-function overResp(name: string, command: 'set' | 'get', database = 0): Workload {
+function overResp(name: string, command: 'set' | 'get' | 'script', database = 0): Workload {
   return {
     name,
     callers: manyCallers,
-    engines: ['ours', 'redis'],
+    engines: command === 'script' ? ['ours'] : ['ours', 'redis'],
     valueBytes: 100,
     async prepare(context) {
       const { records, runInSeconds: seconds } = context;
@@ -39,6 +39,7 @@ function overResp(name: string, command: 'set' | 'get', database = 0): Workload 
       const client = isOurs ? await openOurs(context, database) : context.client;
       const operate = async (caller: number): Promise<unknown> => {
         if (command === 'set') return client.put(caller, records.anyKey(), records.anyValue());
+        if (command === 'script') return (client as RedisClient).limit(caller, `limit:${records.anyKey()}`);
         const value = await client.get(caller, records.anyKey(), 'one');
         if (value?.length !== records.valueBytes) throw new Error(`a key had ${value?.length ?? 'no'} bytes`);
         return value;
@@ -70,6 +71,7 @@ export const respSetWide: Workload = {
 
 export const respWorkloads: readonly Workload[] = [
   respSet,
+  overResp('resp-script', 'script'),
   overResp('resp-get', 'get'),
   overResp('resp-get-one', 'get', 1),
 ];
