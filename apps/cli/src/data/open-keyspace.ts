@@ -22,11 +22,13 @@ export interface OpenKeyspace {
 
 /**
  * Connects to the cluster that the options name, for the time of `work`.
+ * @param prepare runs before the keyspace is looked up, and may create it
  * @throws CommandError with an exit code for each error of the client
  */
 export async function withKeyspace<Result>(
   options: KeyspaceOptions,
   work: (open: OpenKeyspace) => Promise<Result>,
+  prepare?: (client: KvClient) => Promise<unknown>,
 ): Promise<Result> {
   const { addresses: nodes, tls, token } = findEndpoint(options.ca);
   const timeoutMs = options.timeout === undefined ? undefined : readDuration('timeout', options.timeout);
@@ -34,6 +36,7 @@ export async function withKeyspace<Result>(
   let client: KvClient | undefined;
   try {
     client = await connect({ nodes, tls, token, timeoutMs });
+    await prepare?.(client);
     const info = infoOf(options.keyspace, client);
     return await work({ keyspace: client.keyspace(info.name, { raw: true }), info, client });
   } catch (error) {

@@ -235,7 +235,7 @@ export const data: Section = {
     }),
     define({
       name: 'import',
-      summary: 'store the records of CSV or JSON files, of dumps, or of an export',
+      summary: 'store the records of CSV or JSON files, of dumps, of an export, or of a Redis',
       about: [
         'With --key it reads CSV, JSON Lines or a JSON array, and stores each record whole as JSON. Fields of CSV stay text, and numbers in JSON keep their digits. The header of CSV is the first row that has the field. Without --key it reads what kv export wrote. A file in gzip is decompressed.',
         `Formats:
@@ -248,14 +248,18 @@ export const data: Section = {
   consul      consul kv export
   workers-kv  the file of wrangler kv bulk put`,
         'A record replaces what its key has, siblings too, so it is safe to run an import again. The import stops at the first bad line, names it, and says what it has written. It counts all lines that it skips.',
+        'With a URL it copies the strings and hashes of one database of a running Redis, with their expiry. It names every other key, goes on, and ends with 1. The password is in the URL or in REDISCLI_AUTH.',
       ],
-      forms: ['FILE…|- [--key FIELD]'],
+      forms: ['FILE…|- [--key FIELD]', 'redis://HOST[:PORT][/DATABASE]'],
       options: {
         key: list('FIELD', 'the column or member that is the key, or a part of it; user.id names a member of a member'),
         'key-separator': textOr(':', 'TEXT', 'put this between the parts of a key'),
         columns: text('NAMES', 'the columns of a table without a header, such as id,name'),
         expires: text('FIELD', 'the field that has the deadline: seconds since 1970, or a time with its zone'),
-        keyspace,
+        keyspace: {
+          ...text('NAME', 'the keyspace (default: default; for a Redis, that of the same database)'),
+          short: 'k',
+        },
         prefix: text('PREFIX', 'put this before each key'),
         ttl: text(
           'TIME',
@@ -280,6 +284,7 @@ export const data: Section = {
         ['data/*.json.gz --format dynamodb --key pk --key sk --expires ttl', 'store an export of DynamoDB'],
         ['users.txt --format psql --columns id,name --key id', 'store a table of PostgreSQL'],
         ['data.jsonl --keyspace copy', 'store an export in another keyspace'],
+        ['redis://127.0.0.1:6379/1', 'copy database 1 of a Redis'],
       ],
       synonyms: ['load'],
       load: () => import('../commands/keys/import.ts'),

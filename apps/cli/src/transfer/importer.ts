@@ -141,5 +141,5 @@ function atLine(line: number, error: unknown): unknown {
   const failure = failureOf(error);
   if (!(failure instanceof CommandError)) return failure;
   const { message, code, exitCode } = failure;
-  return new CommandError(`line ${line}: ${message}`, code, { exitCode, details: { line } });
+  return new CommandError(`line ${line}: ${message}`, code, { exitCode, details: { line }, cause: failure });
 }

@@ -1,4 +1,4 @@
-/** `kv import`: stores the records of files. */
+/** `kv import`: stores the records of files. import-redis.ts copies from a Redis. */
 import { createReadStream, fstatSync, statSync } from 'node:fs';
 import { addAbortSignal, type Readable } from 'node:stream';
 import type { Invocation, Report } from '../../command-line/command.ts';
@@ -15,7 +15,8 @@ import { readInputOptions, type TypedInputOptions } from '../../transfer/input-o
 import { describeNote, Notes } from '../../transfer/entries/notes.ts';
 import { readEntries } from '../../transfer/read-entries.ts';
 
-interface Options extends KeyspaceOptions, LevelOptions, TypedInputOptions {
+export interface Options extends Omit<KeyspaceOptions, 'keyspace'>, LevelOptions, TypedInputOptions {
+  readonly keyspace?: string;
   readonly prefix?: string;
   readonly ttl?: string;
   readonly 'dry-run': boolean;
@@ -37,15 +38,17 @@ interface Ended extends ImportResult {
   readonly input: Input;
 }
 
-export async function run({ options, args: files, json }: Invocation<Options>): Promise<Report> {
-  const { 'dry-run': isDryRun, keyspace: name } = options;
+export async function run(invocation: Invocation<Options>): Promise<Report> {
+  const { options, args: files, json } = invocation;
+  if (files.some((file) => /^rediss?:\/\//i.test(file))) return (await import('./import-redis.ts')).run(invocation);
+  const { 'dry-run': isDryRun, keyspace: name = 'default' } = options;
   const reading = readInputOptions(options);
   // An exported value without a deadline lives for ever, whatever the default of the keyspace is.
   const isExport = reading.keys.length === 0 && (reading.format ?? 'json') === 'json';
   const ttlMs = readTtl(options.ttl) ?? (isExport ? 0 : undefined);
   const prefix = Buffer.from(intact(options.prefix ?? '', 'a prefix must be text'));
   const inputs = findInputs(files);
-  const result = await withKeyspace(options, ({ keyspace, info }) => {
+  const result = await withKeyspace({ ...options, keyspace: name }, ({ keyspace, info }) => {
     const importer = new Importer({ keyspace, info, options: { ...levelsOf(options, info), ttlMs }, prefix, isDryRun });
     return eachInput(inputs, importer, ({ file, label, notes }, source, stopped) => {
       const onBadLine = isDryRun || options['keep-going'] ? ({ message }: Error) => warn(label + message) : undefined;

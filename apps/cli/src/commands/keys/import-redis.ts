@@ -1,0 +1,95 @@
+/** `kv import redis://…`: copies the strings and hashes of one database of a running Redis. */
+import { isUtf8 } from 'node:buffer';
+import type { KvClient } from '@kv/client-sdk';
+import { redisKeyspaces } from '@kv/node/redis';
+import type { Invocation, Report } from '../../command-line/command.ts';
+import { levelsOf, readTtl } from '../../data/call-options.ts';
+import { failureAfter } from '../../data/failures.ts';
+import { counted, intact, showKey } from '../../data/keys.ts';
+import { withKeyspace } from '../../data/open-keyspace.ts';
+import { CommandError, usageError } from '../../terminal/command-error.ts';
+import { withProgress } from '../../terminal/progress.ts';
+import { warn } from '../../terminal/say.ts';
+import { untilStopped } from '../../terminal/until-stopped.ts';
+import { BadLine } from '../../transfer/entries/bad-line.ts';
+import type { ImportEntry } from '../../transfer/entries/import-entry.ts';
+import { Notes } from '../../transfer/entries/notes.ts';
+import { Importer, type ImportResult, type ImportTarget } from '../../transfer/importer.ts';
+import { type RedisKey, RedisSource, readRedisAddress } from '../../transfer/redis-source.ts';
+import type { Options } from './import.ts';
+
+export async function run({ options, args: [url = '', ...others] }: Invocation<Options>): Promise<Report> {
+  if (others.length > 0) throw usageError('import one database of a Redis at a time, and no file with it');
+  if (
+    options.key.length > 0 ||
+    (options.expires ?? options.columns ?? options.format ?? options.charset) !== undefined
+  ) {
+    throw usageError('--key, --expires, --columns, --format and --charset are for files, not for a Redis');
+  }
+  const address = readRedisAddress(url);
+  const { 'dry-run': isDryRun, keyspace: name = redisKeyspaces[address.database] } = options;
+  if (name === undefined) throw usageError(`database ${address.database} has no keyspace by default: add --keyspace`);
+  // As in Redis, a key without an expiry lives for ever, whatever the default of the keyspace is.
+  const ttlMs = readTtl(options.ttl) ?? 0;
+  const prefix = Buffer.from(intact(options.prefix ?? '', 'a prefix must be text'));
+  using source = new RedisSource(address);
+  const { keys, warnings } = await source.open();
+  for (const warning of warnings) warn(warning);
+  const result = isDryRun
+    ? await copy(source, keys, { ...nowhere, info: { name, conflict: 'last-write-wins' }, prefix, isDryRun })
+    : await withKeyspace(
+        { ...options, keyspace: name },
+        ({ keyspace, info }) =>
+          copy(source, keys, { keyspace, info, options: { ...levelsOf(options, info), ttlMs }, prefix, isDryRun }),
+        (client) => createForRedis(client, name),
+      );
+  const { written, unknown, bad, error } = result;
+  const report = { keyspace: name, ...(isDryRun ? { wouldWrite: written } : { written, unknown }), bad };
+  const done = `${isDryRun ? 'would import' : 'imported'} ${counted(written, 'key')} into keyspace ${name}`;
+  if (error !== undefined) {
+    // The importer counts lines, which a Redis does not have.
+    const cause = error instanceof CommandError && error.cause instanceof CommandError ? error.cause : error;
+    throw failureAfter(cause, `${done}. It is safe to run the import again`, report);
+  }
+  if (bad > 0)
+    throw new CommandError(`${done}, and left out ${counted(bad, 'key')}`, 'KEYS_LEFT_OUT', { details: report });
+  return { text: done, json: report };
+}
+
+/** A dry run asks no cluster, because the keyspace may not exist yet. */
+const nowhere = { keyspace: {} as ImportTarget['keyspace'], options: {} };
+
+/** A node would create such a keyspace at its first command. */
+async function createForRedis(client: KvClient, name: string): Promise<void> {
+  const exists = client.cluster.keyspaces.some((keyspace) => keyspace.name === name);
+  if (!exists && redisKeyspaces.includes(name)) await client.keyspaces.ensure(name, { mode: 'strong' });
+}
+
+/** @param total the number of keys that the Redis had at the start */
+function copy(source: RedisSource, total: number, target: ImportTarget): Promise<ImportResult> {
+  const importer = new Importer(target);
+  return untilStopped((stopped) =>
+    withProgress((show) => {
+      let page: readonly RedisKey[] = [];
+      let before = 0;
+      async function* groups(): AsyncGenerator<(ImportEntry | BadLine)[]> {
+        for await (page of source.pages()) {
+          show({ text: counted(importer.written, 'key'), fraction: Math.min(1, before / Math.max(1, total)) });
+          yield page.map((found, index) => entryOf(found, before + index));
+          before += page.length;
+        }
+      }
+      const onBadLine = ({ line, reason }: BadLine): void => {
+        const key = page[line - before]?.key ?? Buffer.alloc(0);
+        warn(`left out ${key.length === 0 ? '""' : showKey(isUtf8(key) ? key.toString() : key)}: ${reason}`);
+      };
+      return importer.run({ groups: groups(), notes: new Notes(), onBadLine }, stopped);
+    }),
+  );
+}
+
+function entryOf(found: RedisKey, line: number): ImportEntry | BadLine {
+  if ('refusal' in found) return new BadLine({ line }, found.refusal);
+  const { value: bytes, contentType, deadline: expiresAt } = found.entry;
+  return { line, key: found.key, values: [{ bytes, contentType, expiresAt }] };
+}

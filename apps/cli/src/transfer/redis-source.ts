@@ -1,0 +1,166 @@
+/** Reads the strings and hashes of a running Redis. It sends only commands that read, and none that blocks the server for long. */
+import { isIP } from 'node:net';
+import { unescape } from 'node:querystring';
+import { type Entry, hashEntry, stringEntry } from '@kv/node/redis';
+import { Redis, type RedisOptions } from 'ioredis';
+import { maxValueBytes } from '../data/values.ts';
+import { CommandError, usageError } from '../terminal/command-error.ts';
+
+export interface RedisAddress {
+  readonly connection: Pick<RedisOptions, 'host' | 'port' | 'username' | 'password' | 'tls'>;
+  readonly database: number;
+  /** Without the password. */
+  readonly shown: string;
+}
+
+/** A key with its value, or with the reason why it cannot be copied. */
+export type RedisKey = { readonly key: Buffer } & ({ readonly entry: Entry } | { readonly refusal: string });
+
+/** The keys that are read at the same time. Each may have a value of 1 MiB. */
+const pageKeys = 128;
+const timeoutMs = 30_000;
+const typeNames: Readonly<Record<string, string>> = { zset: 'sorted set' };
+
+/** @throws CommandError, whose message does not quote the URL, because that may have a password */
+export function readRedisAddress(text: string): RedisAddress {
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  const digits = /^\/?(\d{0,4})$/.exec(url?.pathname ?? '?')?.[1];
+  if (url === undefined || url.host === '' || url.search !== '' || url.hash !== '' || digits === undefined) {
+    throw usageError('the URL of a Redis is redis://[USER:PASSWORD@]HOST[:PORT][/DATABASE], or rediss://… with TLS');
+  }
+  const host = url.hostname.replace(/^\[(.*)\]$/, '$1');
+  const connection = {
+    host,
+    port: Number(url.port || 6379),
+    username: unescape(url.username),
+    password: unescape(url.password) || (process.env['REDISCLI_AUTH'] ?? ''),
+    // Hosted services choose the certificate by the name, which Node does not send by itself.
+    ...(url.protocol === 'rediss:' && { tls: isIP(host) ? {} : { servername: host } }),
+  };
+  const database = Number(digits);
+  return { connection, database, shown: `${url.protocol}//${url.host}/${database}` };
+}
+
+export class RedisSource implements Disposable {
+  readonly #address: RedisAddress;
+  readonly #redis: Redis;
+  /** The reason of a failed connection, which the client's rejections do not name. */
+  #cause: Error | undefined;
+
+  constructor(address: RedisAddress) {
+    this.#address = address;
+    this.#redis = new Redis({
+      ...address.connection,
+      lazyConnect: true,
+      retryStrategy: null,
+      enableReadyCheck: false,
+      commandTimeout: timeoutMs,
+    }).on('error', (error: Error) => (this.#cause ??= error));
+  }
+
+  /** Connects, and returns the number of keys and warnings about keys that the import will not see. @throws CommandError */
+  async open(): Promise<{ keys: number; warnings: string[] }> {
+    const { database } = this.#address;
+    try {
+      await this.#redis.connect();
+      // Sent here: the client would stay in database 0 if its own SELECT were refused.
+      if (database !== 0) await this.#redis.select(database);
+      const keys = await this.#redis.dbsize();
+      const info = await this.#redis.info().catch(unlessRefused(''));
+      const others = [...info.matchAll(/^db(\d+):keys=[1-9]/gm)]
+        .map(([, number]) => Number(number))
+        .filter((number) => number !== database);
+      const warnings = others.map((number) => `database ${number} has keys too: import it with /${number} in the URL`);
+      if (/^cluster_enabled:1/m.test(info)) warnings.push('this is one node of a Redis Cluster: import each primary');
+      return { keys, warnings };
+    } catch (error) {
+      throw this.#failure(error);
+    }
+  }
+
+  /** A key that exists all the time is yielded at least once. @throws CommandError */
+  async *pages(): AsyncGenerator<RedisKey[]> {
+    let cursor = '0';
+    try {
+      do {
+        const [next, keys] = await this.#redis.scanBuffer(cursor, 'COUNT', pageKeys);
+        yield (await Promise.all(keys.map((key) => this.#read(key)))).flatMap((found) => found ?? []);
+        cursor = next.toString();
+      } while (cursor !== '0');
+    } catch (error) {
+      throw this.#failure(error);
+    }
+  }
+
+  [Symbol.dispose](): void {
+    if (this.#redis.status !== 'end') this.#redis.disconnect();
+  }
+
+  /** Returns undefined if the key is gone. */
+  async #read(key: Buffer): Promise<RedisKey | undefined> {
+    try {
+      const type = await this.#redis.type(key);
+      if (type === 'none') return undefined;
+      if (type !== 'string' && type !== 'hash') return { key, refusal: `it is a ${typeNames[type] ?? type}` };
+      const value = await (type === 'string' ? this.#readString(key) : this.#readHash(key));
+      if (typeof value === 'string') return { key, refusal: value };
+      // The time to live counts from this machine's clock, so that the clock of the Redis does not matter.
+      const ttlMs = await this.#redis.pttl(key);
+      if (value === undefined || ttlMs === -2) return undefined;
+      return { key, entry: { ...value, deadline: ttlMs < 0 ? undefined : Date.now() + ttlMs } };
+    } catch (error) {
+      if (!/^(WRONGTYPE|NOPERM) /.test((error as Error).message)) throw error;
+      return { key, refusal: `Redis answered ${(error as Error).message}` };
+    }
+  }
+
+  /** Returns a text if the value cannot be copied. */
+  async #readString(key: Buffer): Promise<Entry | string | undefined> {
+    const bytes = await this.#redis.strlen(key);
+    if (bytes > maxValueBytes) return `a value has at most ${maxValueBytes} bytes, got ${bytes}`;
+    const value = await this.#redis.getBuffer(key);
+    return value === null ? undefined : stringEntry(value.toString('latin1'));
+  }
+
+  /** Returns a text if the value cannot be copied. */
+  async #readHash(key: Buffer): Promise<Entry | string | undefined> {
+    const fields = new Map<string, string>();
+    let [cursor, bytes] = ['0', 0];
+    do {
+      const [next, items] = await this.#redis.hscanBuffer(key, cursor, 'COUNT', 1000);
+      const names = items.filter((_, index) => index % 2 === 0);
+      if (await this.#hasExpiringField(key, names)) return 'a field of the hash has an expiry of its own';
+      for (const [index, name] of names.entries()) {
+        const [field, value] = [name.toString('latin1'), items[2 * index + 1]?.toString('latin1') ?? ''];
+        if (!fields.has(field)) bytes += field.length + value.length;
+        fields.set(field, value);
+      }
+      if (bytes > maxValueBytes) return `a hash has at most ${maxValueBytes} bytes`;
+      cursor = next.toString();
+    } while (cursor !== '0');
+    return fields.size === 0 ? undefined : hashEntry(fields);
+  }
+
+  /** A Redis before 7.4 has no such fields, and does not know the command. */
+  async #hasExpiringField(key: Buffer, names: readonly Buffer[]): Promise<boolean> {
+    if (names.length === 0) return false;
+    const times = await this.#redis.call('HPTTL', [key, 'FIELDS', names.length, ...names]).catch((error: Error) => {
+      if (error.message.startsWith('ERR unknown command')) return [];
+      throw error;
+    });
+    return (times as number[]).some((ms) => ms >= 0);
+  }
+
+  #failure(error: unknown): CommandError {
+    const { message } = this.#cause ?? (error as Error);
+    return new CommandError(`cannot read ${this.#address.shown}: ${message}`, 'SOURCE_FAILED', { cause: error });
+  }
+}
+
+/** Hosted services often forbid commands about the server. */
+function unlessRefused<Value>(fallback: Value): (error: Error) => Value {
+  return (error) => {
+    if (error.name === 'ReplyError') return fallback;
+    throw error;
+  };
+}
