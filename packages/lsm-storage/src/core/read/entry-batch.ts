@@ -1,6 +1,6 @@
 /**
  * The batch of entries that one step of an iterator returns. The step finds the entries first, then reads the uncached
- * values concurrently. Adjacent values in a file share one read.
+ * values concurrently. Values that lie close together in a file share one read.
  */
 
 import { copyBytes } from '../base/bytes.ts';
@@ -14,8 +14,10 @@ import type { ValueFile } from '../value-file/value-file.ts';
 import { readValue, valueFileOf } from './read-value.ts';
 
 const READS_AT_ONCE = 32;
+/** Overwritten values leave gaps between the live ones. Reading a gap of this size costs less than another read. */
+const MAX_GAP_BYTES = 16 * 1024;
 
-/** Adjacent values from `start` to `end` of a value file, and their entries. */
+/** Values between `start` and `end` of a value file, and their entries. */
 interface MissingValues {
   readonly file: ValueFile;
   start: number;
@@ -103,9 +105,9 @@ export class EntryBatch {
   /** Extends the last read of the file by these bytes, or plans another one. */
   #readFor(file: ValueFile, start: number, end: number): MissingValues {
     const last = (this.#lastMissing ??= new Map<ValueFile, MissingValues>()).get(file);
-    if (last !== undefined && last.end - last.start + end - start <= MAX_BLOCK_BYTES) {
-      if (last.end === start) return Object.assign(last, { end });
-      if (last.start === end) return Object.assign(last, { start });
+    if (last !== undefined && Math.max(start - last.end, last.start - end) <= MAX_GAP_BYTES) {
+      const both = { start: Math.min(start, last.start), end: Math.max(end, last.end) };
+      if (both.end - both.start <= MAX_BLOCK_BYTES) return Object.assign(last, both);
     }
     const next = { file, start, end, pointers: [], entries: [] };
     this.#lastMissing.set(file, next);

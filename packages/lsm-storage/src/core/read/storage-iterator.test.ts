@@ -156,7 +156,7 @@ describe('an iterator that steps asynchronously', () => {
     expect(most).toBeLessThan(1_100_000);
   });
 
-  it.each([false, true])('reads values that lie next to each other in one read (reverse: %s)', async (reverse) => {
+  it.each([false, true])('reads values that lie close together in one read (reverse: %s)', async (reverse) => {
     const disk = new CrashableFileSystem();
     const engine = await openOn(disk, { cacheBytes: 0, separateBytes: 100, scaling: 8 });
     opened.push(engine);
@@ -170,7 +170,7 @@ describe('an iterator that steps asynchronously', () => {
     let reads = 0;
     disk.observe(({ operation, path }) => void (operation === 'read' && path.endsWith('.values') && reads++));
     expect(shown(await engine.iterator({ reverse }).takeMany(COUNT))).toEqual(expected);
-    expect(reads).toBe(3);
+    expect(reads).toBe(2);
   });
 
   it('answers what is in memory synchronously', async () => {

@@ -121,20 +121,23 @@ export class ValueFile {
   }
 
   /**
-   * Reads adjacent values in one call, without filling the cache. It reads off the calling thread, or only occasionally
-   * so while synchronous reads are quick.
+   * Reads values and the gaps between them in one call, without filling the cache. It reads off the calling thread, or
+   * only occasionally so while synchronous reads are quick.
    */
   async loadForScan(pointers: readonly ValuePointer[], reader: DiskReader): Promise<Uint8Array[]> {
     const blocks = this.#file;
     let start = Infinity;
-    let length = 0;
+    let end = 0;
+    let rawBytes = 0;
     for (const pointer of pointers) {
       start = Math.min(start, pointer.position);
-      length += blocks.bytesOf(pointer);
+      end = Math.max(end, pointer.position + blocks.bytesOf(pointer));
+      rawBytes += pointer.rawLength;
     }
+    const length = end - start;
     let bytes: Uint8Array;
     if (syncBytes < MAX_SYNC_BYTES && blocks.isQuick) {
-      for (const { rawLength } of pointers) syncBytes += rawLength;
+      syncBytes += Math.max(length, rawBytes);
       bytes = blocks.file.readSync(start, length, blockScratch(length));
     } else {
       bytes = await reader.read(blocks.file, start, length);
