@@ -7,10 +7,10 @@ import { writePrintable } from './printable.ts';
 import { writeUtf8 } from './utf8.ts';
 
 /**
- * The size of the buffer that is kept for the next result. One page of a range transfer fits into it. The operating
- * system allocates only the part that was ever written.
+ * The size of the buffer that is kept for the next result. A page of 1 MiB fits into it, even if it ends with a value
+ * of 1 MiB. The operating system allocates only the part that was ever written.
  */
-const keptBytes = 1280 * 1024;
+const keptBytes = 2304 * 1024;
 /** Extra room after a long field, so that the following fields do not make the buffer grow again. */
 const slackBytes = 4 * 1024;
 /** Up to this length, a loop is faster than a call of `set`. */

@@ -1,14 +1,11 @@
 /**
  * Splits a stream into frames, wherever its chunks begin and end. It reads only their lengths. Only a frame that spans
- * chunks is buffered, and the buffer grows with the bytes that have arrived, never with the announced length.
+ * chunks is buffered, and by default the buffer grows with the bytes that have arrived, not with the announced length.
  */
 import { lengthFieldBytes, maxFrameBytes, readLength } from './frame.ts';
 
 /** Receives one frame, including its length field: the part of `bytes` from `start` to `end`. */
 export type TakeFrame = (bytes: Uint8Array, start: number, end: number) => void;
-
-/** A higher factor copies less of a frame that comes in many chunks, but lets a peer pin more memory per byte sent. */
-const growth = 4;
 
 export class FrameCutter {
   /**
@@ -23,12 +20,18 @@ export class FrameCutter {
   #buffer = new Uint8Array(lengthFieldBytes);
   #held = 0;
   #size = lengthFieldBytes;
+  readonly #growth: number;
 
-  constructor(maxBytes: number = maxFrameBytes) {
+  /**
+   * @param growth the most memory to hold for each byte that has arrived. A higher factor copies less of a frame that
+   *   comes in many chunks, but lets a peer pin more memory per byte sent
+   */
+  constructor(maxBytes: number = maxFrameBytes, growth = 4) {
     this.maxBytes = maxBytes;
+    this.#growth = growth;
   }
 
-  /** Bytes of memory held for the partial frame: at most {@link growth} times the bytes that have arrived. */
+  /** Bytes of memory held for the partial frame: at most `growth` times the bytes that have arrived. */
   get bufferedBytes(): number {
     return this.#buffer.length;
   }
@@ -73,7 +76,7 @@ export class FrameCutter {
   #append(part: Uint8Array): void {
     const held = this.#held + part.length;
     if (held > this.#buffer.length) {
-      const grown = new Uint8Array(Math.min(this.#size, growth * held));
+      const grown = new Uint8Array(Math.min(this.#size, this.#growth * held));
       grown.set(this.#buffer.subarray(0, this.#held));
       this.#buffer = grown;
     }

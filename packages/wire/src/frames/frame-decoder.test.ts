@@ -75,6 +75,14 @@ describe('FrameDecoder', () => {
     }
   });
 
+  it('allocates a whole frame at its first chunk if its growth has no limit', () => {
+    const frame = write(100_000);
+    const decoder = new FrameDecoder(undefined, Infinity);
+    decoder.push(frame.subarray(0, 10));
+    expect(decoder.bufferedBytes).toBe(frame.length);
+    deepStrictEqual(decoder.push(frame.subarray(10)), [decodeFrame(frame)]);
+  });
+
   it('refuses an oversized length from its four bytes, before it holds any of the frame', () => {
     const decoder = new FrameDecoder(1000);
     expect(decoder.push(Uint8Array.of(0, 0, 3))).toStrictEqual([]);

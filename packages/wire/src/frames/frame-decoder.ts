@@ -8,13 +8,16 @@ export class FrameDecoder {
   readonly #cutter: FrameCutter;
   #failure: WireError | undefined;
 
-  /** @param maxBytes the maximum length of a frame without its length field */
-  constructor(maxBytes: number = maxFrameBytes) {
+  /**
+   * @param maxBytes the maximum length of a frame without its length field
+   * @param growth as for {@link FrameCutter}; default 4
+   */
+  constructor(maxBytes: number = maxFrameBytes, growth?: number) {
     this.#maxBytes = maxBytes;
-    this.#cutter = new FrameCutter(maxBytes);
+    this.#cutter = new FrameCutter(maxBytes, growth);
   }
 
-  /** Bytes of memory held for the partial frame: at most four times the bytes that have arrived. */
+  /** Bytes of memory held for the partial frame: at most `growth` times the bytes that have arrived. */
   get bufferedBytes(): number {
     return this.#cutter.bufferedBytes;
   }

@@ -103,7 +103,8 @@ export class Session {
   readonly address: string;
   readonly #handlers: SessionHandlers;
   readonly #link: Link;
-  readonly #decoder = new FrameDecoder();
+  /** A client trusts its node, so a long frame gets all its memory at once. */
+  readonly #decoder = new FrameDecoder(undefined, Infinity);
   readonly #greeting: Timer;
   /** Requests that were sent and not answered. */
   readonly #sent = new OpenRequests<PendingRequest>();
