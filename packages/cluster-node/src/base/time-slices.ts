@@ -18,10 +18,7 @@ interface TimeSlicesParts {
 
 export class TimeSlices {
   readonly #parts: TimeSlicesParts;
-  /**
-   * Resolves in a later turn of the event loop, when the next slice may begin. It never resolves if this member has
-   * stopped by then.
-   */
+  /** Resolves in a later turn of the event loop, when the next slice may begin. */
   #sliceEnded: Promise<void> | undefined;
   /** When the present slice ends, in monotonic milliseconds. */
   #until = 0;
@@ -39,19 +36,31 @@ export class TimeSlices {
   }
 
   /** Runs one step as soon as a slice has time for it. The conditions of {@link run} apply. */
-  async do<Result>(step: () => Result): Promise<Result> {
-    while (this.#sliceEnded !== undefined && this.#parts.clock.monotonicMs() >= this.#until) await this.#sliceEnded;
+  do<Result>(step: () => Result): Promise<Result> {
+    return this.#inSlice(step, this.#parts.ready);
+  }
+
+  /** Like {@link do}, but the step runs even if the member stops first, because a caller waits for its answer. */
+  answer(step: () => void): Promise<void> {
+    return this.#inSlice(step, () => true);
+  }
+
+  async #inSlice<Result>(step: () => Result, isWanted: () => boolean): Promise<Result> {
+    while (this.#sliceEnded !== undefined && this.#parts.clock.monotonicMs() >= this.#until) {
+      await this.#sliceEnded;
+      if (!isWanted()) return new Promise<never>(() => undefined);
+    }
     this.#sliceEnded ??= this.#begin();
     return step();
   }
 
   #begin(): Promise<void> {
-    const { clock, ready, timers } = this.#parts;
+    const { clock, timers } = this.#parts;
     this.#until = clock.monotonicMs() + sliceMs;
     return new Promise((resume) => {
       timers.set(0, () => {
         this.#sliceEnded = undefined;
-        if (ready()) resume();
+        resume();
       });
     });
   }

@@ -17,15 +17,18 @@ import { keyOrders } from './merge-answers.ts';
 import { OrderedWalk } from './ordered-walk.ts';
 import { Page, type PageParts, type Walk } from './page.ts';
 import { PartitionWalk } from './partition-walk.ts';
-import { type PageEntry, scanEntry } from './scan-entry.ts';
+import { type PageEntry, scanEntry, unpacked } from './scan-entry.ts';
 import { type CursorOrigin, planScan, type ScanRequest, type ScanResult } from './scan-request.ts';
 import { StretchReader, type StretchReaderParts } from './stretch-reader.ts';
 import { TreeShortcut, type TreeShortcutParts } from './tree-shortcut.ts';
 
-type ScannerParts = CoordinatorDependencies & PageParts & TreeShortcutParts & Uses<'timers'>;
+type ScannerParts = CoordinatorDependencies & PageParts & TreeShortcutParts & Uses<'slices' | 'timers'>;
 
 /** Local answers arrive synchronously. A scan yields to the event loop after this long. */
 const yieldAfterMs = 5;
+
+/** A page of this size waits for a time slice. Decompressing and encoding a smaller one takes about as long as a few gets. */
+const largePageBytes = 64 * 1024;
 
 export type PageResult = ScanResult<PageEntry>;
 
@@ -72,11 +75,18 @@ export class Scanner {
       until: startedAt + Math.min(options.scanPageMs, timeoutMs / 2),
       deadline: startedAt + Math.min(timeoutMs, maxTimeoutMs),
     });
-    void this.#fill(page, this.#walkFor(page)).then((result) => {
+    const answer = (filled: PageResult): void => {
+      const result =
+        filled.outcome === 'page'
+          ? { ...filled, entries: filled.entries.map((entry) => unpacked(entry, page.request)) }
+          : filled;
       const recordKey = { keyspaceId: plan.keyspace.id, partition: plan.partition, key: plan.bounds.prefix };
       countPage(this.#parts, recordKey, result, clock.monotonicMs() - startedAt);
       done(result);
-    });
+    };
+    void this.#fill(page, this.#walkFor(page)).then((filled) =>
+      page.bytes < largePageBytes ? answer(filled) : this.#parts.slices.answer(() => answer(filled)),
+    );
   }
 
   #cursorOrigin(): CursorOrigin {

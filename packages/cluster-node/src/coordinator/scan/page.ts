@@ -1,6 +1,7 @@
 /** Collects the entries of one page, until it reaches its limit of entries or bytes. */
 import type { ReplicaPlan, RequestedQuorum } from '@kv/quorum';
 import type { Uses } from '../../base/basics.ts';
+import { plainLength, type StoredRecord } from '../../base/record.ts';
 import type { GetResult } from '../../base/requests.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
 import type { Coordinator } from '../coordinator.ts';
@@ -64,6 +65,11 @@ export class Page {
     return this.room <= 0 || (this.entries.length > 0 && this.#bytes >= this.#maxBytes);
   }
 
+  /** The size of the keys and the uncompressed values. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /** The number of entries that the page still needs. */
   get room(): number {
     return this.request.limit - this.entries.length;
@@ -121,6 +127,7 @@ export class Page {
 }
 
 function valueBytesOf(entry: PageEntry): number {
+  if ('meta' in entry) return entry.value === undefined ? 0 : plainLength(entry as StoredRecord);
   if (!('siblings' in entry)) return entry.value?.length ?? 0;
   return entry.siblings?.reduce((sum, { value }) => sum + (value?.length ?? 0), 0) ?? 0;
 }

@@ -26,6 +26,8 @@ export class PartitionWalk implements Walk {
   readonly #grouped = new Map<number, Promise<ReadonlyMap<number, readonly MergedEntry[]> | undefined>>();
   /** The groups of all partitions before this one have been asked. */
   #groupedTo = 0;
+  /** True once the stretch of a group has ended after only a few entries. */
+  #hasLargeValues = false;
 
   constructor(page: Page, reader: StretchReader, partitionOf: PlacedTopology['partitionOf'] | undefined) {
     this.#page = page;
@@ -61,7 +63,9 @@ export class PartitionWalk implements Walk {
     const grouped = this.#grouped.get(partition);
     const whole = grouped && (await grouped);
     if (whole !== undefined) return { outcome: 'scanned', entries: whole.get(partition) ?? [], through: undefined };
-    for (let next = partition; next < Math.min(end, partition + maxFullStretches); next += 1) {
+    // An empty page cannot tell how much more will fit, and a few large values may fill it.
+    const ahead = this.#hasLargeValues && entries.length === 0 ? Math.min(passed, maxFullStretches) : maxFullStretches;
+    for (let next = partition; next < Math.min(end, partition + ahead); next += 1) {
       if (!this.#alone.has(next) && !this.#grouped.has(next)) this.#alone.set(next, this.#read(next));
     }
     return this.#alone.get(partition) as Promise<PartitionScanResult>;
@@ -79,7 +83,11 @@ export class PartitionWalk implements Walk {
     for (const group of groups) {
       const limit = minEntries + Math.ceil((2 * this.#page.room * group.length) / (this.#groupedTo - first));
       const reading = this.#reader.ofGroup(group, {}, limit, groups.length);
-      const whole = reading.then((stretch) => this.#byPartition(group, stretch, partitionOf));
+      const whole = reading.then((stretch) => {
+        const isCut = stretch.outcome === 'scanned' && stretch.through !== undefined;
+        if (isCut && stretch.entries.length < minEntries) this.#hasLargeValues = true;
+        return this.#byPartition(group, stretch, partitionOf);
+      });
       for (const partition of group) this.#grouped.set(partition, whole);
     }
   }

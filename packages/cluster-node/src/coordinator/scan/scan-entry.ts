@@ -13,7 +13,7 @@ import {
   WireError,
 } from '@kv/wire';
 import type { KeyspaceKind } from '../../base/keyspace-kind.ts';
-import { isDeletion, isExpired, plainRecord, type StoredRecord } from '../../base/record.ts';
+import { isDeletion, isDropped, isExpired, plainRecord, type StoredRecord } from '../../base/record.ts';
 import type { FoundValue, GetResult } from '../../base/requests.ts';
 import { foundIn } from '../siblings/stored-set.ts';
 import type { MergedEntry } from './merge-answers.ts';
@@ -28,7 +28,7 @@ export interface EntryOptions extends Pick<ScanPlan, 'keyspace' | 'settled' | 'v
   readonly nowMs: number;
 }
 
-/** An entry of a page. A plain value stays in the form in which clients receive it, so its meta need not be decoded. */
+/** An entry of a page. A plain value stays a record, so its meta need not be decoded. It is compressed until {@link unpacked}. */
 export type PageEntry = ScannedEntry | ScanEntry;
 
 /** `unsettled` means that the key must be read by a get. */
@@ -63,13 +63,19 @@ export function stateRead(
   return { key, ...described(found[0] as FoundValue, values) };
 }
 
-function recordState(entry: ScannedEntry, { values, codec, nowMs, pool }: EntryOptions): KeyState {
+function recordState(entry: ScannedEntry, { values, nowMs }: EntryOptions): KeyState {
   const { key, meta, value } = entry;
   if (isTombstoneMeta(meta) || isExpired({ meta }, nowMs)) return 'absent';
   if (!values) return { key, meta: plainMeta(meta) };
   // The owner has dropped the bytes, or sent only the version.
-  const record = value && plainRecord({ meta, value }, codec, nowMs, pool);
-  return record === undefined ? 'unsettled' : { key, ...record };
+  return value === undefined || isDropped({ meta, value }) ? 'unsettled' : { key, meta, value };
+}
+
+/** Returns the entry as clients receive it, with its value decompressed. */
+export function unpacked(entry: PageEntry, { codec, nowMs, pool }: EntryOptions): PageEntry {
+  if (!('meta' in entry) || entry.value === undefined) return entry;
+  const { meta, value } = plainRecord(entry as StoredRecord, codec, nowMs, pool) as StoredRecord;
+  return { key: entry.key, meta, value };
 }
 
 /**
