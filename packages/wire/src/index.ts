@@ -212,14 +212,11 @@ export {
   type GroupCompareReply,
   type GroupScan,
   maxGroupPartitions,
-  maxScanEntries,
   type ReplicaScan,
   type ReplicaScanReply,
-  type Scan,
   type ScanMessage,
-  type ScannedEntry,
-  type ScanReply,
-} from './messages/scan.ts';
+} from './messages/replica-scan.ts';
+export { maxScanEntries, type Scan, type ScannedEntry, type ScanReply } from './messages/scan.ts';
 export type { ChangeMemory, RegisterValue } from './messages/short-register.ts';
 export { decodeContext, encodeContext, maxContextActors, maxContextBytes } from './messages/sibling-context.ts';
 export {

@@ -11,8 +11,6 @@ import { writeUtf8 } from './utf8.ts';
  * of 1 MiB. The operating system allocates only the part that was ever written.
  */
 const keptBytes = 2304 * 1024;
-/** Extra room after a long field, so that the following fields do not make the buffer grow again. */
-const slackBytes = 4 * 1024;
 /** Up to this length, a loop is faster than a call of `set`. */
 const fewBytes = 48;
 
@@ -135,7 +133,7 @@ export class ByteWriter {
     }
     const begun = this.#bytes.subarray(0, this.#at);
     // The buffer at least doubles. Otherwise a page of many long values would be copied once for each value.
-    this.#renew(Math.max(size + slackBytes, 2 * this.#bytes.length));
+    this.#renew(Math.max(size, 2 * this.#bytes.length));
     this.#bytes.set(begun);
   }
 

@@ -12,7 +12,7 @@ import { type RegisterMessage, registerMessages } from './register.ts';
 import { type ReplicaMessage, replicaMessages } from './replica.ts';
 import { type RoomMessage, roomMessages } from './room.ts';
 import { type ScalingMessage, scalingMessages } from './scaling.ts';
-import { type ReplicaScanMessage, replicaScanMessages } from './scan.ts';
+import { type ReplicaScanMessage, replicaScanMessages } from './replica-scan.ts';
 import { type TopologyRegisterMessage, topologyRegisterMessages } from './topology-register.ts';
 import { type TreeMessage, treeMessages } from './tree.ts';
 import { type ReplicaWatchMessage, replicaWatchMessages } from './watch.ts';

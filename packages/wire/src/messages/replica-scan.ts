@@ -1,0 +1,129 @@
+/** A coordinator's requests to the owners of one partition or of a group of partitions, for a page of a scan. */
+import { longBytes } from '../layout/byte-strings.ts';
+import { list, type MessageLayouts, optional, struct, trailing } from '../layout/composites.ts';
+import { key } from '../layout/fields.ts';
+import { boolean, constant, u16, u32, u48 } from '../layout/scalars.ts';
+import { type Draft, straight } from '../layout/straight.ts';
+import { boundsFields as bounds, type ScanBounds, type ScanOrder, scanOrder } from './scan-bounds.ts';
+import { type ClientScanMessage, entries, readEntries, type ScannedEntry, writeEntries } from './scan.ts';
+import { type Want, want } from './want.ts';
+
+export interface ReplicaScan extends ScanBounds {
+  readonly type: 'replica-scan';
+  readonly partition: number;
+  /** The reply starts after this key. */
+  readonly after?: Uint8Array;
+  /** The maximum number of entries, 1 to 1024. */
+  readonly limit: number;
+  /** The reply ends with the entry that brings its keys, metas and values to this many bytes. */
+  readonly maxBytes: number;
+  readonly want: Want;
+  /**
+   * Milliseconds since 1970. The owner leaves out most keys that are deleted or have expired by then. Only to members
+   * with the feature `sparseScans`; in strong keyspaces and those with siblings, `allSparseScans`.
+   */
+  readonly deadBy?: number;
+}
+
+/** The maximum number of partitions in a group. */
+export const maxGroupPartitions = 256;
+
+/** Partitions that have the same owners. Only to members with the feature `orderedScans`. */
+interface PartitionGroup {
+  readonly partition: number;
+  /** The other partitions of the group, at most 255. */
+  readonly others: readonly number[];
+}
+
+/** Like {@link ReplicaScan}, for the keys of all partitions of a group in one order. */
+export interface GroupScan extends PartitionGroup, Omit<ReplicaScan, 'type' | 'after'> {
+  readonly type: 'group-scan';
+  readonly order: ScanOrder;
+  /** An entry with a larger value is sent without it. */
+  readonly maxValueBytes: number;
+}
+
+/** Asks an owner whether it has the same records as the sender in all partitions of a group. */
+export interface GroupCompare extends PartitionGroup {
+  readonly type: 'group-compare';
+  /** The two halves of the exclusive or of the roots of their hash trees. */
+  readonly high: number;
+  readonly low: number;
+}
+
+export interface GroupCompareReply {
+  readonly type: 'group-compare-reply';
+  /** False also if the owner cannot tell. */
+  readonly isSame: boolean;
+}
+
+export interface ReplicaScanReply {
+  readonly type: 'replica-scan-reply';
+  /** In the order of the request, including tombstones unless the request had `deadBy`; at most 1024. */
+  readonly entries: readonly ScannedEntry[];
+  /** True if more entries may follow. */
+  readonly truncated: boolean;
+  /** True in a strong keyspace. Members of version 0.1.0 do not send it, and find no entries there. */
+  readonly registers?: boolean;
+  /**
+   * Present in a strong keyspace if deletions were left out because of `deadBy`. It has 8 bytes for each entry and 8
+   * for the end: a digest of the deletions left out right before that position, or zeros if there are none.
+   */
+  readonly leftOut?: Uint8Array;
+}
+
+export type ScanMessage = ClientScanMessage | ReplicaScanMessage;
+export type ReplicaScanMessage = ReplicaScan | ReplicaScanReply | GroupScan | GroupCompare | GroupCompareReply;
+
+const group = { partition: u16, others: list(u16, maxGroupPartitions - 1) };
+
+const replicaScanReply = straight<ReplicaScanReply>(
+  struct<ReplicaScanReply>({
+    type: constant('replica-scan-reply'),
+    entries,
+    truncated: boolean,
+    registers: trailing(boolean),
+    leftOut: trailing(longBytes),
+  }),
+  {
+    read(from) {
+      const reply: Draft<ReplicaScanReply> = {
+        type: 'replica-scan-reply',
+        entries: readEntries(from),
+        truncated: boolean.read(from),
+      };
+      if (from.remaining > 0) reply.registers = boolean.read(from);
+      if (from.remaining > 0) reply.leftOut = longBytes.read(from);
+      return reply;
+    },
+    write(to, message) {
+      writeEntries(to, message.entries);
+      boolean.write(to, message.truncated);
+      if (message.registers !== undefined) boolean.write(to, message.registers);
+      if (message.leftOut !== undefined) longBytes.write(to, message.leftOut);
+    },
+  },
+);
+
+export const replicaScanMessages: MessageLayouts<ReplicaScanMessage> = {
+  'replica-scan': [
+    70,
+    { partition: u16, ...bounds, after: optional(key), limit: u16, maxBytes: u32, want, deadBy: trailing(u48) },
+  ],
+  'replica-scan-reply': [71, replicaScanReply],
+  'group-scan': [
+    74,
+    {
+      ...group,
+      ...bounds,
+      order: scanOrder,
+      limit: u16,
+      maxBytes: u32,
+      maxValueBytes: u32,
+      want,
+      deadBy: trailing(u48),
+    },
+  ],
+  'group-compare': [75, { ...group, high: u32, low: u32 }],
+  'group-compare-reply': [76, { isSame: boolean }],
+};
