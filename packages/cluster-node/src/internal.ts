@@ -5,3 +5,4 @@ export { type HealingRules, healingRules } from './services/lost-members/rules.t
 export { RingTopology } from './cluster/topology/ring-topology.ts';
 export type { ClientCall } from './node/clients/client-call.ts';
 export { clientRequest } from './node/clients/client-requests.ts';
+export type { CollectedHistory } from './services/activity/history-reports.ts';

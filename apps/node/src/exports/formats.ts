@@ -1,6 +1,7 @@
 /** The files, credentials and answers of a node that the command `kv` and the dashboard read or write. */
 export { encodeFounding, foundingFile, readFounding } from '../bootstrap/founding-file.ts';
 export type { CallerView } from '../fronts/http/access/access-openapi.ts';
+export type { HistoryView } from '../fronts/http/activity/history-route.ts';
 export type { roomSchema, scrubSchema } from '../fronts/http/cluster/disk-routes.ts';
 export type { PlanView, RingView } from '../fronts/http/cluster/plan-schema.ts';
 export type { repairSchema } from '../fronts/http/cluster/repair-routes.ts';

@@ -31,6 +31,7 @@ import type { KeyspaceSizes } from '../replica/trees/keyspace-sizes.ts';
 import { saveTrees } from '../replica/trees/saved-trees.ts';
 import type { AccessControl, Caller } from '../services/access/access-control.ts';
 import type { ActivityReports } from '../services/activity/activity-reports.ts';
+import type { HistoryReports } from '../services/activity/history-reports.ts';
 import type { TrafficMeter } from '../services/activity/traffic-meter.ts';
 import type { RepairDebt } from '../services/anti-entropy/repairer.ts';
 import { RequestedRepairs } from '../services/anti-entropy/requested-repairs.ts';
@@ -60,6 +61,7 @@ export class ClusterNode {
   readonly durations: Durations;
   readonly traffic: Pick<TrafficMeter, 'totals'>;
   readonly activity: Pick<ActivityReports, 'collect'>;
+  readonly history: Pick<HistoryReports, 'collect'>;
   readonly sizes: Pick<KeyspaceSizes, 'estimate'>;
   readonly access: AccessControl;
   /** The memory budget of requests. `serve` admits its frames. Admit a request yourself before you call another method for it. */
@@ -91,6 +93,7 @@ export class ClusterNode {
     this.durations = parts.durations;
     this.traffic = parts.traffic;
     this.activity = parts.activity;
+    this.history = parts.history;
     this.sizes = parts.sizes;
     this.access = parts.access;
     this.copies = parts.backupBarrier;

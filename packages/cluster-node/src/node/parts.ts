@@ -56,6 +56,7 @@ import { KeyspaceSizes } from '../replica/trees/keyspace-sizes.ts';
 import { RangeTrees } from '../replica/trees/range-trees.ts';
 import { AccessControl } from '../services/access/access-control.ts';
 import { ActivityReports } from '../services/activity/activity-reports.ts';
+import { HistoryReports } from '../services/activity/history-reports.ts';
 import { TrafficMeter } from '../services/activity/traffic-meter.ts';
 import { RecordCopy } from '../services/anti-entropy/record-copy.ts';
 import { Repairer } from '../services/anti-entropy/repairer.ts';
@@ -194,6 +195,7 @@ export class Parts extends PartsBase implements Basics {
   readonly rebalancer: Rebalancer = new Rebalancer(this);
   readonly scaling: Scaling = new Scaling(this, this.inputs.ports.autoscaler);
   readonly activity: ActivityReports = new ActivityReports(this, this.inputs.ports.release);
+  readonly history: HistoryReports = new HistoryReports(this);
   readonly plans: MovePlans = new MovePlans(this);
   readonly lostMembers: LostMembers = new LostMembers(this);
   readonly ownRecords = (): BatchOperation[] => this.services.flatMap((service) => service.ownRecords?.() ?? []);
@@ -221,6 +223,7 @@ export class Parts extends PartsBase implements Basics {
     this.access,
     this.traffic,
     this.activity,
+    this.history,
     // Last: it releases the writes that waited for an epoch, and these must find the hash tree of their range.
     { onTopology: () => this.follower.releaseHeld() },
   ];

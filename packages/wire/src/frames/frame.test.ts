@@ -351,6 +351,7 @@ describe('the frozen bytes', () => {
     ],
     [{ type: 'healing-verdict', members: [], rule: 'ab', because: 'c' }, '00000000 0002 6162 0001 63'],
     [{ type: 'activity-request', samples: true }, '01'],
+    [{ type: 'history-request', span: '1h' }, '02'],
   ])('of $type', (message, bytes) => {
     expect(bodyOf(message)).toBe(bytes.replaceAll(' ', ''));
   });

@@ -99,6 +99,8 @@ it('the codes of the message types never change', () => {
     'healing-verdict': 162,
     'activity-request': 110,
     'activity-report': 111,
+    'history-request': 112,
+    'history-report': 113,
     'atomic-change': 120,
     'atomic-change-reply': 121,
     'atomic-read': 122,

@@ -1,4 +1,4 @@
-/** The report in which a member tells another one what it has done in the last seconds. */
+/** The reports in which a member tells another one what it has done in the last seconds, and in the last hour. */
 import type { Receipt } from '@kv/quorum';
 import { shortBytes, text } from '../layout/byte-strings.ts';
 import { list, type MessageLayouts, optional, struct } from '../layout/composites.ts';
@@ -91,7 +91,38 @@ export interface SlowSample extends SampledKey {
   readonly receipt?: Receipt;
 }
 
-export type ActivityMessage = ActivityRequest | ActivityReport;
+/** How far a history goes back. */
+export type HistorySpan = '5m' | '1h';
+
+/** Only for members with the feature `release4`. */
+export interface HistoryRequest {
+  readonly type: 'history-request';
+  readonly span: HistorySpan;
+}
+
+/** Answers `history-request`. */
+export interface HistoryReport {
+  readonly type: 'history-report';
+  /** The oldest first. The last one may still run. */
+  readonly periods: readonly HistoryPeriod[];
+}
+
+/** The requests of all kinds and keyspaces in one period, and the member's other work. */
+export interface HistoryPeriod extends Pick<TrafficCounts, 'failures' | 'firstBucket' | 'durations'> {
+  /** When the period ends, in milliseconds since 1970. All members use the same ends. */
+  readonly endMs: number;
+  /** The time that the counts cover. */
+  readonly windowMs: number;
+  /** Reads and pages of scans that did not fail. */
+  readonly reads: number;
+  /** Writes that did not fail. */
+  readonly writes: number;
+  /** The most hints that the member kept during the period. */
+  readonly hints: number;
+  readonly work: WorkCounts;
+}
+
+export type ActivityMessage = ActivityRequest | ActivityReport | HistoryRequest | HistoryReport;
 
 const operation = choice<OperationKind>({ read: 1, write: 2, scan: 3 });
 const sampledKey = { keyspaceId: u32, key: shortBytes(0, maxSampledKeyBytes), truncated: boolean };
@@ -131,6 +162,18 @@ const samples = struct<ActivitySamples>({
   slow: list(slow, 256),
 });
 
+const period = struct<HistoryPeriod>({
+  endMs: u48,
+  windowMs: u48,
+  reads: u32,
+  writes: u32,
+  failures: u32,
+  firstBucket: u8,
+  durations: list(u32, 256),
+  hints: u64,
+  work,
+});
+
 export const activityMessages: MessageLayouts<ActivityMessage> = {
   'activity-request': [110, { samples: boolean }],
   'activity-report': [
@@ -148,4 +191,6 @@ export const activityMessages: MessageLayouts<ActivityMessage> = {
       samples: optional(samples),
     },
   ],
+  'history-request': [112, { span: choice<HistorySpan>({ '5m': 1, '1h': 2 }) }],
+  'history-report': [113, { periods: list(period, 256) }],
 };

@@ -33,6 +33,7 @@ const replyTypes = {
   'load-told': 'scaling-told',
   'absence-query': 'absence-reply',
   'activity-request': 'activity-report',
+  'history-request': 'history-report',
   'topology-request': 'topology',
   'topology-prepare': 'topology-reply',
   'topology-accept': 'topology-reply',

@@ -1,6 +1,7 @@
 /** The messages about the activity of a member, as fast-check arbitraries. */
 import fc, { type Arbitrary } from 'fast-check';
 import { type ActivityReport, type ActivityRequest, maxSampledKeyBytes } from '../index.ts';
+import type { HistoryReport, HistoryRequest } from '../internal.ts';
 import { bytes, receipt, record, safe, text, u16, u32, u48, u8 } from './field-arbitraries.test.ts';
 
 const few = { maxLength: 3 };
@@ -8,6 +9,28 @@ const operation = fc.constantFrom('read' as const, 'write' as const, 'scan' as c
 const sampledKey = { keyspaceId: u32, key: bytes(0, 20, maxSampledKeyBytes), truncated: fc.boolean() };
 const durationMs = u32.map((us) => us / 1000);
 const durations = fc.array(u32, few);
+
+const work = record({
+  refusals: safe,
+  replicaReads: safe,
+  replicaWrites: safe,
+  cacheHits: safe,
+  cacheMisses: safe,
+  diskReads: safe,
+  diskSyncs: safe,
+  diskWrittenBytes: safe,
+});
+const period = record({
+  endMs: u48,
+  windowMs: u48,
+  reads: u32,
+  writes: u32,
+  failures: u32,
+  firstBucket: u8,
+  durations,
+  hints: safe,
+  work,
+});
 
 const samples = record({
   keys: fc.array(record({ ...sampledKey, hash: u32, partition: u16, requests: u32, writes: u32 }), few),
@@ -18,7 +41,11 @@ const samples = record({
 export const activityMessages: {
   readonly 'activity-request': Arbitrary<ActivityRequest>;
   readonly 'activity-report': Arbitrary<ActivityReport>;
+  readonly 'history-request': Arbitrary<HistoryRequest>;
+  readonly 'history-report': Arbitrary<HistoryReport>;
 } = {
+  'history-request': record({ type: fc.constant('history-request'), span: fc.constantFrom('5m', '1h') }),
+  'history-report': record({ type: fc.constant('history-report'), periods: fc.array(period, few) }),
   'activity-request': record({ type: fc.constant('activity-request'), samples: fc.boolean() }),
   'activity-report': record(
     {
@@ -28,16 +55,7 @@ export const activityMessages: {
       storedBytes: safe,
       hints: record({ count: safe, bytes: safe }),
       windowMs: safe,
-      work: record({
-        refusals: safe,
-        replicaReads: safe,
-        replicaWrites: safe,
-        cacheHits: safe,
-        cacheMisses: safe,
-        diskReads: safe,
-        diskSyncs: safe,
-        diskWrittenBytes: safe,
-      }),
+      work,
       traffic: fc.array(
         record({ keyspaceId: u32, operation, failures: u32, bytes: safe, firstBucket: u8, durations }),
         few,

@@ -7,6 +7,7 @@ import { isProblemCode, Problem, type ProblemCode, withOutcome } from '../../bas
 import type { FoundingView } from '../../bootstrap/founding-file.ts';
 import { type AccessRoutesDependencies, addAccessRoutes } from './access/access-routes.ts';
 import { type ActivityRouteDependencies, addActivityRoute } from './activity/activity-route.ts';
+import { addHistoryRoute, type HistoryRouteDependencies } from './activity/history-route.ts';
 import { addAtomicRoutes } from './atomic/atomic-routes.ts';
 import { addWhoamiRoute } from './access/whoami-route.ts';
 import { addBackupRoutes, type BackupRoutesDependencies } from './backups/backup-routes.ts';
@@ -48,6 +49,7 @@ export interface HttpAppDependencies extends ClusterRoutesDependencies, MetricsD
     ReturnType<ActivityRouteDependencies['member']> &
     ReturnType<BackupRoutesDependencies['member']> &
     ReturnType<DiskRoutesDependencies['member']> &
+    ReturnType<HistoryRouteDependencies['member']> &
     ReturnType<RepairRoutesDependencies['member']> &
     ReturnType<MaintenanceRoutesDependencies['member']> &
     ReturnType<MemberRoutesDependencies['member']> &
@@ -119,6 +121,7 @@ export function createHttpApp(dependencies: HttpAppDependencies): HttpApp {
   addClusterRoutes(app, dependencies);
   if (dependencies.founding !== undefined) addFoundingRoute(app, dependencies.founding);
   addActivityRoute(app, withEntrance);
+  addHistoryRoute(app, dependencies);
   addMemberRoutes(app, dependencies);
   addMaintenanceRoutes(app, dependencies);
   addPlanRoutes(app, dependencies);

@@ -1,17 +1,20 @@
-/** Measures the requests that this member coordinates: by keyspace since its start, and in detail for the last seconds. */
+/** Measures the requests that this member coordinates: by keyspace since its start, in detail for the last seconds, and in sum for the last hour. */
 import type { ActivityReport, ActivitySamples, OperationKind, TrafficCounts, WorkCounts } from '@kv/wire';
-import type { HotSpot } from '@kv/wire/internal';
+import type { HistoryPeriod, HistorySpan, HotSpot } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import type { AnsweredRequest, RequestClass, RequestRecorder } from '../../base/count-requests.ts';
 import type { MemberClocks } from '../../cluster/clocks/member-clocks.ts';
 import type { Service } from '../../cluster/service.ts';
 import type { PlacedTopology } from '../../cluster/topology/topology.ts';
+import type { HintStore } from '../handoff/hint-store.ts';
+import { addWork, History } from './history.ts';
 import { HotKeys, sampledKey } from './hot-keys.ts';
 import { SlowRequests } from './slow-requests.ts';
 import { Tally } from './tally.ts';
 
 interface TrafficMeterParts extends Uses<'clock' | 'counters' | 'engine'> {
   readonly clocks: MemberClocks;
+  readonly hints: HintStore;
   readonly topology: () => PlacedTopology;
 }
 
@@ -47,6 +50,7 @@ export class TrafficMeter implements RequestRecorder, Service {
   readonly #parts: TrafficMeterParts;
   readonly #keys = new HotKeys(earlierSeconds);
   readonly #slow = new SlowRequests();
+  readonly #histories: Readonly<Record<HistorySpan, History>> = { '5m': new History('5m'), '1h': new History('1h') };
   /** All seconds before the current one. */
   readonly #totals = new Tallies();
   #current: Second;
@@ -87,8 +91,10 @@ export class TrafficMeter implements RequestRecorder, Service {
     if (clock.monotonicMs() - this.#current.startedAt < 1000) return;
     this.#totals.add(this.#current.tallies);
     this.#totals.keepOnly((keyspaceId) => topology().keyspaceById(keyspaceId) !== undefined);
-    this.#earlier = [...this.#earlier, this.#current].slice(-earlierSeconds);
+    const ended = this.#current;
+    this.#earlier = [...this.#earlier, ended].slice(-earlierSeconds);
     this.#current = this.#beginSecond();
+    this.#addToHistories(ended, this.#current);
     this.#keys.advance();
     this.#slow.advance();
   }
@@ -106,13 +112,15 @@ export class TrafficMeter implements RequestRecorder, Service {
 
   recent(): Pick<ActivityReport, 'windowMs' | 'work' | 'traffic'> {
     const { startedAt, workAtStart } = this.#earlier[0] ?? this.#current;
-    const work = { ...this.#workSoFar() };
-    for (const name of Object.keys(work) as (keyof WorkCounts)[]) work[name] -= workAtStart[name];
     return {
       windowMs: Math.ceil(this.#parts.clock.monotonicMs() - startedAt),
-      work,
+      work: addWork(this.#workSoFar(), workAtStart, -1),
       traffic: Tallies.sum([...this.#earlier, this.#current].map(({ tallies }) => tallies)).counts(),
     };
+  }
+
+  history(span: HistorySpan): HistoryPeriod[] {
+    return this.#histories[span].periods();
   }
 
   samples(): ActivitySamples {
@@ -138,6 +146,18 @@ export class TrafficMeter implements RequestRecorder, Service {
       if (requests > most) [hottest, most] = [partition, requests];
     }
     return most > minHotShare * all ? this.#keys.hotSpotIn(hottest) : undefined;
+  }
+
+  #addToHistories(ended: Second, next: Second): void {
+    const { clock, clocks, hints } = this.#parts;
+    const second = {
+      atMs: Math.max(0, clock.wallMs() + clocks.offsets.correctionMs),
+      windowMs: Math.round(next.startedAt - ended.startedAt),
+      traffic: ended.tallies.counts(),
+      work: addWork(next.workAtStart, ended.workAtStart, -1),
+      hints: hints.ledger.totals().reduce((sum, { count }) => sum + count, 0),
+    };
+    for (const history of Object.values(this.#histories)) history.add(second);
   }
 
   #beginSecond(): Second {

@@ -1,12 +1,13 @@
 // @module-tag thorough
 import type { ClusterActivity } from '@kv/admin-client';
 import { connect } from '@kv/client-sdk';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { readRelease } from '../../../system/release.ts';
 import { problemOf, type RawRequest, send } from '../../../testing/raw-http.ts';
 import { TestCertificates } from '../../../testing/test-certificates.ts';
 import { eventually, TestCluster } from '../../../testing/test-cluster.ts';
 import { activitySchema } from './activity-schema.ts';
+import { historySchema, type HistoryView } from './history-route.ts';
 
 const certificates = await TestCertificates.create();
 const administrator = await certificates.client();
@@ -95,4 +96,29 @@ it('refuses a token without the right to metrics, and unknown parameters', async
   expect(problemOf(await ask('GET', '/v1/cluster/activity', holder))).toMatchObject({ code: 'FORBIDDEN' });
   expect(problemOf(await ask('GET', '/v1/cluster/activity?samples=1'))).toMatchObject({ code: 'INVALID_PARAMETER' });
   expect(problemOf(await ask('GET', '/v1/cluster/activity?keys=true'))).toMatchObject({ code: 'UNKNOWN_PARAMETER' });
+});
+
+it('the history has the requests of all members, or of one', async () => {
+  const holder = withToken(await tokenFor({ metrics: true }));
+  const history = async (query = '') =>
+    historySchema.parse(JSON.parse((await ask('GET', `/v1/cluster/history?span=5m${query}`, holder)).body.toString()));
+  for (const port of cluster.ports) await ask('PUT', '/v1/keyspaces/default/keys/past', { body: 'v', port });
+  const writesIn = ({ samples }: HistoryView) => samples.reduce((sum, { writesPerSecond }) => sum + writesPerSecond, 0);
+  // The writes appear when their period has ended.
+  const check = async () => {
+    const all = await history();
+    expect(all).toMatchObject({ stepMs: 5000, missing: [] });
+    const [first, second] = [writesIn(await history('&member=node-1')), writesIn(await history('&member=node-2'))];
+    expect(Math.min(first, second)).toBeGreaterThan(0);
+    expect(writesIn(all)).toBeCloseTo(first + second, 1);
+    expect(all.samples.findLast(({ writesPerSecond }) => writesPerSecond > 0)?.p99Ms).toBeGreaterThan(0);
+  };
+  await vi.waitFor(check, { timeout: 60_000, interval: 500 });
+});
+
+it('the history refuses a token without the right to metrics, another span, and an unknown member', async () => {
+  const holder = withToken(await tokenFor({ allow: [{ verbs: ['get', 'scan'] }] }));
+  expect(problemOf(await ask('GET', '/v1/cluster/history', holder))).toMatchObject({ code: 'FORBIDDEN' });
+  expect(problemOf(await ask('GET', '/v1/cluster/history?span=2h'))).toMatchObject({ code: 'INVALID_PARAMETER' });
+  expect(problemOf(await ask('GET', '/v1/cluster/history?member=other'))).toMatchObject({ code: 'UNKNOWN_MEMBER' });
 });

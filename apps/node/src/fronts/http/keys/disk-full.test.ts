@@ -57,6 +57,7 @@ function askFor(method: string, write: DataMember['delete']): Promise<Response> 
     healing: {} as ClusterNode['healing'],
     plans: {} as ClusterNode['plans'],
     activity: {} as ClusterNode['activity'],
+    history: {} as ClusterNode['history'],
     watches: {} as ClusterNode['watches'],
     access: {} as ClusterNode['access'],
     refreshTopology: (done: (unheard: undefined) => void) => done(undefined),

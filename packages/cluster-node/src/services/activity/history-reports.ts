@@ -1,0 +1,67 @@
+/** Reports the history of this member to others, and collects theirs. Nothing is sent unless somebody asks. */
+import { features, type TopologyMember } from '@kv/wire';
+import type { HistoryPeriod, HistorySpan } from '@kv/wire/internal';
+import type { Uses } from '../../base/basics.ts';
+import type { StateOf } from '../../base/member-state.ts';
+import type { Handlers } from '../../cluster/calls/handler.ts';
+import type { Handshake } from '../../cluster/calls/handshake.ts';
+import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
+import type { Service } from '../../cluster/service.ts';
+import { historySpans } from './history.ts';
+import type { TrafficMeter } from './traffic-meter.ts';
+
+interface HistoryParts extends Uses<'clock' | 'corrected' | 'self'> {
+  readonly handshake: Handshake;
+  readonly peers: PeerRequests;
+  readonly stateOf: StateOf;
+  readonly traffic: TrafficMeter;
+}
+
+export interface CollectedHistory {
+  /** When the members were asked, in milliseconds since 1970. */
+  readonly atMs: number;
+  readonly stepMs: number;
+  /** The periods of all members that ended within the span, in no order. */
+  readonly periods: readonly HistoryPeriod[];
+  /** The names of the members that are down, did not answer in time, or run a release before 0.4.0. */
+  readonly missing: readonly string[];
+}
+
+/** A collection waits this long for a member. */
+const waitMs = 2000;
+
+export class HistoryReports implements Service {
+  readonly handlers: Handlers = {
+    'history-request': {
+      serve: ({ span }, _, reply) => reply({ type: 'history-report', periods: this.#parts.traffic.history(span) }),
+    },
+  };
+  readonly #parts: HistoryParts;
+
+  constructor(parts: HistoryParts) {
+    this.#parts = parts;
+  }
+
+  /** It never rejects. */
+  async collect(span: HistorySpan, members: readonly TopologyMember[]): Promise<CollectedHistory> {
+    const { stepMs, periods } = historySpans[span];
+    const atMs = Math.floor(this.#parts.corrected.wallMs());
+    const answers = await Promise.all(members.map(({ id }) => this.#ask(id, span)));
+    const isInSpan = ({ endMs }: HistoryPeriod): boolean => endMs <= atMs && endMs > atMs - stepMs * periods;
+    return {
+      atMs,
+      stepMs,
+      periods: answers.flatMap((answer) => answer?.filter(isInSpan) ?? []),
+      missing: members.filter((_, index) => answers[index] === undefined).map(({ name }) => name),
+    };
+  }
+
+  async #ask(to: string, span: HistorySpan): Promise<readonly HistoryPeriod[] | undefined> {
+    const { clock, handshake, peers, self, stateOf, traffic } = this.#parts;
+    if (to === self) return traffic.history(span);
+    if (stateOf(to) === 'down' || !handshake.knowsFeature(to, features.release4, false)) return undefined;
+    const deadline = clock.monotonicMs() + waitMs;
+    const answer = await peers.call({ to, keyspaceId: 0, message: { type: 'history-request', span }, deadline });
+    return answer.type === 'error' ? undefined : answer.periods;
+  }
+}
