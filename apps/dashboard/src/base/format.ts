@@ -52,3 +52,8 @@ export function asSentence(text: string): string {
 }
 
 export const byName = new Intl.Collator('en', { numeric: true }).compare;
+
+/** Shows a dash for a figure that is unknown. */
+export function orDash(value: number | undefined, format: (value: number) => string): string {
+  return value === undefined ? '–' : format(value);
+}

@@ -1,4 +1,4 @@
-/** The fragment of the URL names the view and its keyspace, prefix and key. So links and the back button work. */
+/** The fragment of the URL names the view and its keyspace, prefix and key, or its member. So links and the back button work. */
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
 import { type Bytes, fromBase64, bytesOf, textOf, toBase64url } from './bytes.ts';
 
@@ -7,10 +7,15 @@ export interface Route {
   readonly keyspace?: string | undefined;
   readonly prefix?: string | undefined;
   readonly key?: Bytes | undefined;
+  readonly member?: string | undefined;
 }
 
-export function linkTo({ view, keyspace, prefix, key }: Route): string {
-  const query = new URLSearchParams({ ...(keyspace && { keyspace }), ...(prefix && { prefix }) });
+export function linkTo({ view, keyspace, prefix, key, member }: Route): string {
+  const query = new URLSearchParams({
+    ...(keyspace && { keyspace }),
+    ...(prefix && { prefix }),
+    ...(member && { member }),
+  });
   if (key !== undefined && key.length > 0) {
     const text = textOf(key);
     query.set(text === undefined ? 'key64' : 'key', text ?? toBase64url(key));
@@ -21,7 +26,8 @@ export function linkTo({ view, keyspace, prefix, key }: Route): string {
 export function parseRoute(fragment: string): Route {
   const [, view = '', text = ''] = /^#\/([^?]*)\??(.*)/.exec(fragment) ?? [];
   const query = new URLSearchParams(text);
-  return { view, keyspace: query.get('keyspace') ?? undefined, prefix: query.get('prefix') ?? '', key: keyIn(query) };
+  const [keyspace, member] = [query.get('keyspace') ?? undefined, query.get('member') ?? undefined];
+  return { view, keyspace, prefix: query.get('prefix') ?? '', key: keyIn(query), member };
 }
 
 function keyIn(query: URLSearchParams): Bytes | undefined {

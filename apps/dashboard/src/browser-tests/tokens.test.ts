@@ -46,7 +46,7 @@ describe.skipIf(lacksChromium)(titled('the dashboard of a node with a certificat
     await page.getByRole('link', { name: 'mine:', exact: true }).click();
     await page.getByRole('link', { name: 'mine:1' }).click();
     await shows('"key": "mine:1"');
-    expect(await page.getByRole('button', { name: /Edit|Delete/ }).count()).toBe(0);
+    expect(await page.getByRole('button', { name: /Edit|Delete|New key/ }).count()).toBe(0);
     await page.getByRole('link', { name: 'Overview' }).click();
     await shows('Your token may not see the cluster');
     await administer('DELETE', `/v1/access/${id}`);
@@ -59,9 +59,15 @@ describe.skipIf(lacksChromium)(titled('the dashboard of a node with a certificat
     await shows('The only member is up');
     expect(await page.getByRole('navigation').getByRole('link').allTextContents()).toEqual([
       'Overview',
+      'Requests',
       'The ring',
       'Keys',
     ]);
+    expect(await page.getByRole('button', { name: 'New keyspace' }).count()).toBe(0);
+    await administer('GET', '/v1/keyspaces/default/keys/theirs:1');
+    await page.getByRole('link', { name: 'Requests' }).click();
+    await shows('default / hidden');
+    expect(await page.content()).not.toContain('theirs');
     await page.getByRole('link', { name: 'Keys', exact: true }).click();
     await shows('Your token may not use any keyspace');
     expect(

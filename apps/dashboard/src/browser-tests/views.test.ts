@@ -5,6 +5,7 @@ import { type AddressInfo, connect, createServer as createTcpServer } from 'node
 import { pipeline } from 'node:stream';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import type { History } from '../api/types.ts';
 import { findFlaws, lacksChromium, launchBrowser, openPage, titled } from '../testing/browser.ts';
 import { mockLargeCluster } from '../testing/large-cluster.ts';
 import { type StartedCluster, startCluster } from '../testing/started-cluster.ts';
@@ -55,7 +56,105 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
         .getByText(/3 members|No decision yet/)
         .first()
         .waitFor();
+      await shows('A majority of them must agree');
+      await page.getByText(/^epoch \d+$/).focus();
+      await page.getByRole('tooltip', { name: /The epoch is the version/ }).waitFor();
       expect(await findFlaws(page)).toEqual([]);
+    });
+
+    it('charts what happened before the page was opened', { tags: 'thorough' }, async () => {
+      const writtenAt = Date.now();
+      const lastEndMs = async () => {
+        const answer = await cluster.ask('GET', '/v1/cluster/history?span=5m');
+        return ((await answer.json()) as History).samples.at(-1)?.atMs;
+      };
+      await expect.poll(lastEndMs, { ...patiently, interval: 1000 }).toBeGreaterThan(writtenAt + 6000);
+      await page.reload();
+      // The legend shows the time of the sample under the pointer, which here is the oldest.
+      const oldest = async () => {
+        for (const x of [52, 50])
+          await region('Operations')
+            .locator('.plot')
+            .hover({ position: { x, y: 40 } });
+        const [hours = NaN, minutes, seconds] = (await region('Operations').locator('.aside').innerText())
+          .split(':')
+          .map(Number);
+        const ageMs = Date.now() - new Date().setHours(hours, minutes, seconds);
+        return Date.now() - ((ageMs + 86_400_000) % 86_400_000);
+      };
+      await expect.poll(oldest, patiently).toBeLessThan(writtenAt + 6000);
+      const asked = page.waitForResponse(/history\?span=1h$/);
+      await button('1 hour').click();
+      expect((await asked).status()).toBe(200);
+      await button('5 minutes').click();
+    });
+
+    it('leads to a page for each member, with its own figures', { tags: 'thorough' }, async () => {
+      const asked = page.waitForResponse(/history\?span=5m&member=node-1$/);
+      await region('Members').getByRole('link', { name: 'node-1' }).click();
+      await page.getByRole('heading', { name: 'node-1', level: 1 }).waitFor();
+      expect((await asked).status()).toBe(200);
+      await region('The member').getByText(new URL(cluster.origin).host).waitFor();
+      await expect
+        .poll(() => put('default', 'a', 'b').then(() => numberIn('Operations', 'Writes')), patiently)
+        .toBeGreaterThan(0);
+      await region('Busiest keyspaces').getByRole('link', { name: 'default' }).waitFor();
+      expect(await findFlaws(page)).toEqual([]);
+      await open('member', { member: 'node-9' });
+      await shows('The cluster has no such member');
+    });
+
+    it('creates a keyspace and a key in it, and replaces none that exists', { tags: 'thorough' }, async () => {
+      await open('overview');
+      await button('New keyspace').click();
+      await page.getByRole('textbox', { name: 'Name' }).fill('bank');
+      await button('Create').click();
+      await page.getByRole('dialog').getByRole('alert').getByText('There is a keyspace bank already.').waitFor();
+      expect(await findFlaws(page)).toEqual([]);
+      await page.getByRole('textbox', { name: 'Name' }).fill('made');
+      await page.getByRole('radio', { name: /^Strong/ }).check();
+      await page.getByLabel('Copies of each key').fill('1');
+      await button('Create').click();
+      await shows('strong · 1 copy');
+      const nameKey = async () => {
+        await button('New key').click();
+        await page.getByRole('textbox', { name: 'Key', exact: true }).fill('first');
+        await page.keyboard.press('Enter');
+      };
+      await nameKey();
+      await page.getByRole('textbox', { name: 'Value' }).fill('hello');
+      await button('Save').click();
+      await region('Receipt of the write').waitFor();
+      expect(await (await get('made', 'first')).text()).toBe('hello');
+      await nameKey();
+      await shows('This key exists already');
+      expect(await button('Save').count()).toBe(0);
+      await open('overview');
+      await region('Keyspaces')
+        .getByRole('row', { name: /^made strong 1 \d+ \d/ })
+        .waitFor();
+      await cluster.ask('DELETE', '/v1/keyspaces/made?confirm=made');
+    });
+  });
+
+  describe('Requests', { tags: 'thorough' }, () => {
+    it('names a hot key as text, and stands still while the receipt of a slow request is open', async () => {
+      const key = `<b>hot</b>${'x'.repeat(200)}`;
+      await open('requests');
+      const link = region('Hot keys').getByRole('link', { name: key });
+      const heat = () => Promise.all(Array.from({ length: 10 }, () => put('default', key, '')));
+      await put('default', 'cold', '');
+      await expect.poll(() => heat().then(() => link.count()), { ...patiently, interval: 500 }).toBe(1);
+      expect(await region('Hot keys').getByRole('link', { name: 'cold' }).count()).toBe(0);
+      await region('Slowest requests').getByRole('button').first().click();
+      await region('Receipt of the request')
+        .getByText(/needed \d answer/)
+        .waitFor();
+      await shows('The lists are as they were at');
+      expect(await findFlaws(page)).toEqual([]);
+      await button('Resume').click();
+      await region('Receipt of the request').waitFor({ state: 'detached' });
+      for (const each of [key, 'cold']) await cluster.ask('DELETE', pathOf('default', each));
     });
   });
 
@@ -304,7 +403,11 @@ describe.skipIf(lacksChromium)(titled('the dashboard'), () => {
       const asked = await mockLargeCluster(large);
       await large.goto(cluster.dashboard);
       await large.getByText('49 of 50 up').waitFor();
+      await large.getByText('Earlier figures of node-7 are missing.').waitFor();
       expect(await large.getByRole('rowheader', { name: /^(berlin|paris) · rack r\d/ }).count()).toBe(6);
+      await large.getByRole('link', { name: 'node-7', exact: true }).click();
+      await large.getByText('The member does not report.').waitFor();
+      await large.getByRole('region', { name: 'Health' }).getByText('node-7 is down.').waitFor();
       await large.getByRole('link', { name: 'The ring' }).click();
       await large.getByText('4,096').waitFor();
       expect(await large.locator('.ring path').count()).toBeLessThan(60);

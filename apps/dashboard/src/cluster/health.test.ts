@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Status } from '../api/types.ts';
 import { healthOf } from './health.ts';
-import { withSample } from './history.ts';
 import type { Member } from './members.ts';
 
 function health(states: string, availability: number, more: object = {}, canLose: object = {}) {
@@ -76,15 +75,5 @@ describe('the health', () => {
   it('warns although all members are up', () => {
     const certificateExpires = new Date(3 * 86_400_000).toISOString();
     expect(health('up up up', 1, { certificateExpires })).toMatch(/^warning: .*expires in 3 days/);
-  });
-});
-
-describe('the history', () => {
-  it('has a gap where the page got no answers, and forgets what is older than five minutes', () => {
-    const history = [0, 200_000, 301_000].reduce<ReturnType<typeof withSample>>(
-      (kept, atMs) => withSample(kept, { atMs, reads: 1 }),
-      [],
-    );
-    expect(history).toEqual([{ atMs: 200_000, reads: 1 }, { atMs: 200_001 }, { atMs: 301_000, reads: 1 }]);
   });
 });

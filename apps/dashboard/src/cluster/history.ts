@@ -1,5 +1,5 @@
-/** The figures of the whole cluster over time, for the charts. Nodes keep no history, so it begins when the page opens. */
-import type { ClusterActivity } from '../api/types.ts';
+/** Figures over time, for the charts: the samples that the page takes each second, and the history that the members keep. */
+import type { ClusterActivity, History } from '../api/types.ts';
 import { type Member, sumOf } from './members.ts';
 
 export type Figure =
@@ -20,13 +20,17 @@ export type Figure =
 /** A figure that is absent makes a gap in its line. */
 export type Sample = { readonly atMs: number } & { readonly [figure in Figure]?: number | undefined };
 
-export const keptMs = 5 * 60_000;
-/** A line does not bridge a longer time without samples. */
-const longestStepMs = 6000;
+export type Span = '5m' | '1h';
+
+/** `stepMs` is the length of the members' periods. */
+const spans = {
+  '5m': { lengthMs: 5 * 60_000, stepMs: 5000 },
+  '1h': { lengthMs: 60 * 60_000, stepMs: 30_000 },
+} as const;
 
 /** @param atMs the time in the browser: the answering node can change, and its clock with it */
 export function sampleOf(
-  { total, operations, refusedPerSecond }: ClusterActivity,
+  { total, operations, refusedPerSecond }: Pick<ClusterActivity, 'total' | 'operations' | 'refusedPerSecond'>,
   members: readonly Member[],
   atMs: number,
 ): Sample {
@@ -53,8 +57,44 @@ function succeeded({ perSecond, failedPerSecond }: ClusterActivity['total']): nu
   return Math.max(0, perSecond - failedPerSecond);
 }
 
-export function withSample(history: readonly Sample[], sample: Sample): Sample[] {
-  const kept = history.filter(({ atMs }) => atMs > sample.atMs - keptMs && atMs < sample.atMs);
-  const lastMs = kept.at(-1)?.atMs ?? sample.atMs;
-  return [...kept, ...(sample.atMs - lastMs > longestStepMs ? [{ atMs: lastMs + 1 }] : []), sample];
+/** The page keeps its own samples for five minutes. */
+export function withSample(live: readonly Sample[], sample: Sample): Sample[] {
+  return [...live.filter(({ atMs }) => atMs > sample.atMs - spans['5m'].lengthMs && atMs < sample.atMs), sample];
+}
+
+/** @param nowMs the time in the browser, to which the samples are shifted */
+export function samplesIn(history: History, nowMs: number): Sample[] {
+  return history.samples.map((sample) => ({
+    atMs: sample.atMs - history.atMs + nowMs,
+    reads: sample.readsPerSecond,
+    writes: sample.writesPerSecond,
+    failed: sample.failedPerSecond,
+    refused: sample.refusedPerSecond,
+    p50: sample.p50Ms,
+    p99: sample.p99Ms,
+    replicaReads: sample.replicaReadsPerSecond,
+    cacheHits: sample.cacheHitsPerSecond,
+    cacheMisses: sample.cacheMissesPerSecond,
+    diskWritten: sample.diskWrittenBytesPerSecond,
+    diskReads: sample.diskReadsPerSecond,
+    diskSyncs: sample.diskSyncsPerSecond,
+    hints: sample.hints,
+  }));
+}
+
+/**
+ * Fills the times without live samples from the members' history. Live samples go first: they are finer, and they include
+ * members that have stopped since. A sample without figures marks each gap.
+ */
+export function joinSamples(past: readonly Sample[], live: readonly Sample[], span: Span): Sample[] {
+  const { lengthMs, stepMs } = spans[span];
+  const filling = past.filter(({ atMs }) => live.every((sample) => Math.abs(sample.atMs - atMs) > stepMs / 2));
+  const all = [...filling, ...live].sort((a, b) => a.atMs - b.atMs);
+  const startMs = (all.at(-1)?.atMs ?? 0) - lengthMs;
+  return all
+    .filter(({ atMs }) => atMs > startMs)
+    .flatMap((sample, at, kept) => {
+      const beforeMs = kept[at - 1]?.atMs ?? sample.atMs;
+      return sample.atMs - beforeMs > 2 * stepMs ? [{ atMs: beforeMs + 1 }, sample] : [sample];
+    });
 }

@@ -22,6 +22,7 @@ export interface Cluster {
   readonly activity?: ClusterActivity | undefined;
   readonly plan?: Plan | undefined;
   readonly members: readonly Member[];
+  /** The samples that the page has taken itself. */
   readonly history: readonly Sample[];
   /** The newest first. */
   readonly events: readonly ClusterEvent[];
@@ -36,7 +37,8 @@ export interface Cluster {
 const timeoutMs = 4000;
 const keptEvents = 50;
 
-export function useCluster(session: Session): Cluster {
+/** @param wantsSamples true if the activity must have the hot keys and the slow requests */
+export function useCluster(session: Session, wantsSamples: boolean): Cluster {
   const [cluster, setCluster] = useState<Cluster>({ members: [], history: [], events: [], returns: 0 });
   const latest = useRef(cluster);
   const isVisible = useIsVisible();
@@ -44,19 +46,24 @@ export function useCluster(session: Session): Cluster {
     async (signal) => {
       while (isVisible && !signal.aborted) {
         const before = latest.current;
-        const after = await poll(session, before, signal).catch((error: Error) => ({ ...before, error }));
+        const after = await poll(session, before, wantsSamples, signal).catch((error: Error) => ({ ...before, error }));
         if (signal.aborted) return;
         setCluster((latest.current = after));
         // The answering node asks every member, so a large cluster is polled less often.
         await pause(after.members.length > 16 ? 2000 : 1000, signal);
       }
     },
-    [session, isVisible],
+    [session, isVisible, wantsSamples],
   );
   return cluster;
 }
 
-async function poll({ connection, caller }: Session, before: Cluster, signal: AbortSignal): Promise<Cluster> {
+async function poll(
+  { connection, caller }: Session,
+  before: Cluster,
+  wantsSamples: boolean,
+  signal: AbortSignal,
+): Promise<Cluster> {
   const ask = <Answer>(path: string): Promise<Answer> => connection.json(path, { signal, timeoutMs });
   if (connection.isRelayed) await connection.tryOwnNode();
   const returns = before.returns + (before.error === undefined ? 0 : 1);
@@ -66,7 +73,7 @@ async function poll({ connection, caller }: Session, before: Cluster, signal: Ab
   }
   const [status, activity] = await Promise.all([
     ask<Status>('v1/cluster/status'),
-    ask<ClusterActivity>('v1/cluster/activity').catch(unlessStarting),
+    ask<ClusterActivity>(`v1/cluster/activity?samples=${wantsSamples}`).catch(unlessStarting),
   ]);
   const isSettled = before.plan?.state === 'still' && before.plan.epoch === status.epoch;
   const plan = isSettled ? before.plan : await ask<Plan>('v1/cluster/plan').catch(unlessStarting);

@@ -87,6 +87,13 @@ function roundUp(value: number): number {
   return power * ([1, 2, 4, 6, 8].find((step) => step * power >= value) ?? 10);
 }
 
+/** A value between two gaps has no line, so it gets a dot. */
+function lonePoints({ data }: uPlot, series: number): number[] {
+  const values = Array.from(data[series] ?? []);
+  const has = (at: number): boolean => typeof values[at] === 'number';
+  return [...values.keys()].filter((at) => has(at) && !has(at - 1) && !has(at + 1));
+}
+
 function optionsOf(kind: ChartKind, element: HTMLElement, point: (index: number | undefined) => void): uPlot.Options {
   // A canvas cannot use CSS variables. These are read at each drawing, so they follow the theme.
   const stroke = (): string => getComputedStyle(element).color;
@@ -125,7 +132,12 @@ function optionsOf(kind: ChartKind, element: HTMLElement, point: (index: number 
     ],
     series: [
       {},
-      ...kind.lines.map(({ colour }) => ({ stroke: colour, fill: `${colour}14`, width: 1.5, points: { show: false } })),
+      ...kind.lines.map(({ colour }) => ({
+        stroke: colour,
+        fill: `${colour}14`,
+        width: 1.5,
+        points: { show: false, filter: lonePoints, size: 4, fill: colour },
+      })),
     ],
   };
 }

@@ -1,6 +1,7 @@
 /** A member has the same colour and the same words for its state in every view. */
 import type { VNode } from 'preact';
 import type { Owner } from '../api/types.ts';
+import { linkTo } from '../base/route.ts';
 import type { Member } from '../cluster/members.ts';
 import { Badge } from './layout.tsx';
 
@@ -24,6 +25,14 @@ export function MemberName({ name }: { readonly name: Owner }): VNode {
       <i class="swatch" style={{ background: colourOf(name) }} />
       {name ?? 'a lost member'}
     </span>
+  );
+}
+
+export function MemberLink({ name }: { readonly name: string }): VNode {
+  return (
+    <a href={linkTo({ view: 'member', member: name })}>
+      <MemberName name={name} />
+    </a>
   );
 }
 

@@ -9,8 +9,11 @@ import type { ClusterViewProps, ViewProps } from '../cluster/view-props.ts';
 import { Icon, type IconName } from '../parts/icon.tsx';
 import { Empty, Loading } from '../parts/layout.tsx';
 import { colourOf } from '../parts/member.tsx';
+import { Epoch } from '../parts/terms.tsx';
 import { KeysView } from '../views/keys/keys-view.tsx';
+import { MemberView } from '../views/member/member-view.tsx';
 import { Overview } from '../views/overview/overview.tsx';
+import { RequestsView } from '../views/requests/requests-view.tsx';
 import { RingView } from '../views/ring/ring-view.tsx';
 import { TryIt } from '../views/try-it/try-it.tsx';
 import { Brand } from './brand.tsx';
@@ -36,9 +39,12 @@ function ofCluster(Content: FunctionComponent<ClusterViewProps>): View['Content'
 }
 
 const overview: View = { name: 'overview', title: 'Overview', Content: ofCluster(Overview) };
+const requests: View = { name: 'requests', title: 'Requests', Content: ofCluster(RequestsView) };
 const ring: View = { name: 'ring', title: 'The ring', Content: ofCluster(RingView) };
 const keys: View = { name: 'keys', title: 'Keys', Content: KeysView };
 const tryIt: View = { name: 'try-it', title: 'Try it', Content: ofCluster(TryIt) };
+/** The page of a member belongs to the overview in the navigation. */
+const member: View = { name: 'overview', title: 'Member', Content: ofCluster(MemberView) };
 
 interface Props {
   readonly session: Session;
@@ -47,17 +53,20 @@ interface Props {
 
 export function Shell({ session, onSignOut }: Props): VNode {
   const { connection, caller } = session;
-  const [route, cluster] = [useRoute(), useCluster(session)];
+  const route = useRoute();
+  const cluster = useCluster(session, route.view === requests.name);
   const { keyspaces, status, error } = cluster;
-  const views = [overview, ring, keys, ...(connection.starter === undefined ? [] : [tryIt])];
-  const view = views.find(({ name }) => name === route.view) ?? (maySeeCluster(caller) ? overview : keys);
+  const views = [overview, requests, ring, keys, ...(connection.starter === undefined ? [] : [tryIt])];
+  const named = route.view === 'member' ? member : views.find(({ name }) => name === route.view);
+  const view = named ?? (maySeeCluster(caller) ? overview : keys);
+  const heading = cluster.members.find(({ name }) => view === member && name === route.member)?.name ?? view.title;
   const main = useRef<HTMLElement>(null);
   // Colours then follow the order of the names, whichever view comes first.
   for (const { name } of cluster.members) colourOf(name);
   useEffect(() => {
-    document.title = `${view.title} · kv`;
+    document.title = `${heading} · kv`;
     scrollTo(0, 0);
-  }, [view]);
+  }, [heading]);
   useEffect(() => {
     if (hasCode(error, ...refusedCodes)) onSignOut(error);
   }, [error]);
@@ -92,12 +101,22 @@ export function Shell({ session, onSignOut }: Props): VNode {
       </header>
       <main ref={main} tabIndex={-1}>
         <div class="title">
-          <h1>{view.title}</h1>
+          <div class="row">
+            {view === member && (
+              <span class="muted crumb">
+                <a href={linkTo({ view: overview.name })}>Members</a> /
+              </span>
+            )}
+            <h1>{heading}</h1>
+          </div>
           {keyspaces && (
             <p class="muted">
               <i class={`dot ${error === undefined ? 'good' : 'bad'}`} />
-              {error === undefined ? `Live from ${status?.name ?? location.host}` : 'Not connected'}
-              {status && ` · epoch ${status.epoch}`}
+              <span>
+                {error === undefined ? `Live from ${status?.name ?? location.host}` : 'Not connected'}
+                {status && ' · '}
+                {status && <Epoch number={status.epoch} />}
+              </span>
             </p>
           )}
         </div>

@@ -50,6 +50,7 @@ const answers: Readonly<Record<string, (query: URLSearchParams) => object>> = {
     keyspaces: [],
     members: reports,
   }),
+  '/v1/cluster/history': () => ({ atMs: Date.now(), stepMs: 5000, samples: [], missing: ['node-7'] }),
   '/v1/cluster/plan': () => ({ epoch: 412, state: 'still', members: [] }),
   '/v1/cluster/ring': () => ({ keyspace: 'default', partitions }),
   '/v1/keyspaces/default/keys': pageOf,

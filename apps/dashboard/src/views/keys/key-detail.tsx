@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { useRef, useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import { ApiError, hasCode } from '../../api/connection.ts';
 import type { Change, Entry, Keys, Value, Written } from '../../api/keys.ts';
 import { may, maySeeCluster } from '../../api/rights.ts';
@@ -12,9 +12,9 @@ import { Confirm } from '../../parts/confirm.tsx';
 import { Icon } from '../../parts/icon.tsx';
 import { kindOf } from '../../parts/keyspace.tsx';
 import { Badge, Card, Empty, Failure, Loading, Notice } from '../../parts/layout.tsx';
+import { ReceiptView } from '../../parts/receipt-view.tsx';
 import { Editor } from './editor.tsx';
 import { OtherValues } from './other-values.tsx';
-import { ReceiptView } from './receipt-view.tsx';
 import { useLive } from './use-live.ts';
 import { ValueView } from './value-view.tsx';
 
@@ -31,6 +31,8 @@ interface Props extends ViewProps {
   readonly quorums: Quorums;
   readonly onQuorums: (quorums: Quorums) => void;
   readonly onWritten: () => void;
+  /** Present while the user waits to write this key as a new one. It is called when the key has been read. */
+  readonly onNewKeyRead: (() => void) | undefined;
 }
 
 /** An edit or a deletion refers to what the user saw when it began, whatever is read later. */
@@ -46,11 +48,12 @@ const rules = {
 const unseen: Entry = { values: [], context: undefined, receipt: undefined };
 
 export function KeyDetail(props: Props): VNode {
-  const { session, cluster, route, keys, keyspace, name, quorums, onWritten } = props;
+  const { session, cluster, route, keys, keyspace, name, quorums, onWritten, onNewKeyRead } = props;
   const allows = (verb: Verb): boolean => may(session.caller, verb, keyspace.name, name);
   const [reads, setReads] = useState(0);
   const [intent, setIntent] = useState<Intent | undefined>(undefined);
   const [written, setWritten] = useState<(Written & { readonly title: string }) | undefined>(undefined);
+  const [isTaken, setTaken] = useState(false);
   const heading = useRef<HTMLHeadingElement>(null);
   const deleting = useAction();
   const live = useLive(session.connection, allows('get') ? keys.watchPath(name) : undefined);
@@ -65,6 +68,7 @@ export function KeyDetail(props: Props): VNode {
   };
   const write = async (change: Omit<Change, 'w'>): Promise<void> => {
     const title = change.to === undefined ? 'Delete' : 'Write';
+    setTaken(false);
     try {
       setWritten({
         title,
@@ -86,6 +90,12 @@ export function KeyDetail(props: Props): VNode {
     setWritten(undefined);
     setIntent({ type: 'edit', seen, value });
   };
+  useEffect(() => {
+    if (onNewKeyRead === undefined || entry === undefined) return;
+    setTaken(entry.values.length > 0);
+    if (entry.values.length === 0) edit(entry);
+    onNewKeyRead();
+  }, [onNewKeyRead, entry]);
   const values = entry?.values ?? [];
   const mayDelete = allows('delete') && (values.length > 0 || !allows('get'));
   const readReceipt = entry?.receipt ?? (error instanceof ApiError ? error.receipt : undefined);
@@ -118,6 +128,7 @@ export function KeyDetail(props: Props): VNode {
         </header>
         <div class="body stack wide">
           <Failure error={error ?? deleting.error} />
+          {isTaken && <Notice tone="warning">This key exists already.</Notice>}
           {written?.outcome === 'superseded' && (
             <Notice tone="warning">The write was stored, but a newer one has won.</Notice>
           )}

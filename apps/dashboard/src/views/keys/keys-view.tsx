@@ -1,12 +1,13 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { Keys } from '../../api/keys.ts';
-import { mayUse } from '../../api/rights.ts';
+import { may, mayUse, prefixesFor } from '../../api/rights.ts';
 import type { Keyspace } from '../../api/types.ts';
-import { bytesOf, toBase64url } from '../../base/bytes.ts';
+import { bytesOf, textOf, toBase64url } from '../../base/bytes.ts';
 import { plural } from '../../base/format.ts';
 import { go, linkTo, replaceRoute } from '../../base/route.ts';
 import type { ViewProps } from '../../cluster/view-props.ts';
+import { FormDialog } from '../../parts/form-dialog.tsx';
 import { Icon } from '../../parts/icon.tsx';
 import { KeyspaceSelect, kindOf } from '../../parts/keyspace.tsx';
 import { Empty } from '../../parts/layout.tsx';
@@ -50,10 +51,19 @@ function Browser(props: ViewProps & { readonly keyspace: Keyspace }): VNode {
   const { key, prefix = '' } = route;
   const [writes, setWrites] = useState(0);
   const [quorums, setQuorums] = useState<Quorums>({});
+  const [isNaming, setNaming] = useState(false);
+  const [newKey, setNewKey] = useState<string | undefined>(undefined);
   const keys = new Keys(session.connection, keyspace);
   const open = (event: Event): void => {
     event.preventDefault();
     go({ ...route, key: bytesOf(prefix) });
+  };
+  const openNew = (field: (name: string) => string): void => {
+    const name = bytesOf(field('key'));
+    if (!may(session.caller, 'put', keyspace.name, name)) throw new Error('your token may not write this key');
+    setNaming(false);
+    setNewKey(field('key'));
+    go({ ...route, key: name });
   };
   return (
     <div class={key === undefined ? 'browser' : 'browser open'}>
@@ -65,9 +75,15 @@ function Browser(props: ViewProps & { readonly keyspace: Keyspace }): VNode {
               chosen={keyspace}
               onChoose={(name) => go({ view: 'keys', keyspace: name })}
             />
-            <span class="muted push">
+            <span class="muted">
               {kindOf(keyspace)} · {plural(keyspace.replicas, 'copy', 'copies')}
             </span>
+            {prefixesFor(session.caller, 'put', keyspace.name).length > 0 && (
+              <button type="button" class="push" onClick={() => setNaming(true)}>
+                <Icon name="plus" />
+                New key
+              </button>
+            )}
           </div>
           <div class="row">
             <label class="search">
@@ -91,7 +107,7 @@ function Browser(props: ViewProps & { readonly keyspace: Keyspace }): VNode {
       {key === undefined ? (
         <div class="card unchosen">
           <Empty icon="keys" title="Choose a key">
-            You see its value, and what each replica answered. To write a new key, type it and press Enter.
+            You see its value, and what each replica answered.
           </Empty>
         </div>
       ) : (
@@ -101,7 +117,28 @@ function Browser(props: ViewProps & { readonly keyspace: Keyspace }): VNode {
           name={key}
           onQuorums={setQuorums}
           onWritten={() => setWrites((before) => before + 1)}
+          onNewKeyRead={newKey !== undefined && textOf(key) === newKey ? () => setNewKey(undefined) : undefined}
         />
+      )}
+      {isNaming && (
+        <FormDialog
+          title={`New key in ${keyspace.name}`}
+          action="Continue"
+          onSubmit={openNew}
+          onClose={() => setNaming(false)}
+        >
+          <label class="field">
+            Key
+            <input
+              name="key"
+              required
+              defaultValue={prefix}
+              autocomplete="off"
+              autocapitalize="off"
+              spellcheck={false}
+            />
+          </label>
+        </FormDialog>
       )}
     </div>
   );

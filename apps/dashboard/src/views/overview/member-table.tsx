@@ -1,8 +1,9 @@
 import type { VNode } from 'preact';
-import { byName, formatBytes, formatCount, formatLatency, formatRate, formatShare } from '../../base/format.ts';
+import { byName, formatBytes, formatCount, formatLatency, formatRate, formatShare, orDash } from '../../base/format.ts';
 import type { Member } from '../../cluster/members.ts';
 import { Card } from '../../parts/layout.tsx';
-import { MemberBadge, MemberName } from '../../parts/member.tsx';
+import { MemberBadge, MemberLink } from '../../parts/member.tsx';
+import { votersExplained } from '../../parts/terms.tsx';
 
 const upOf = (members: readonly Member[]): string =>
   `${members.filter(({ state }) => state === 'up').length} of ${members.length} up`;
@@ -40,6 +41,7 @@ export function MemberTable({ members }: { readonly members: readonly Member[] }
           </tbody>
         ))}
       </table>
+      <p class="footnote optional">{votersExplained}</p>
     </Card>
   );
 }
@@ -56,23 +58,21 @@ function byPlace(members: readonly Member[]): [place: string, members: Member[]]
 
 function Row({ member }: { readonly member: Member }): VNode {
   const { name, address, share, voter, figures, isOld } = member;
-  const shown = (value: number | undefined, format: (value: number) => string): string =>
-    value === undefined ? '–' : format(value);
   return (
     <tr>
       <th scope="row">
-        <MemberName name={name} /> {voter && <span class="tag optional">voter</span>}
+        <MemberLink name={name} /> {voter && <span class="tag optional">voter</span>}
       </th>
       <td>
         <MemberBadge member={member} />
       </td>
       <td class="optional muted">{address}</td>
       <td class="number optional">{formatShare(share)}</td>
-      <td class="number">{shown(figures?.total.perSecond, formatRate)}</td>
-      <td class="number optional">{shown(figures?.total.p99Ms, formatLatency)}</td>
-      <td class="number">{shown(figures?.storedBytes, formatBytes)}</td>
-      <td class="number optional">{shown(figures?.disk?.free, formatBytes)}</td>
-      <td class="number optional">{shown(figures?.hints.count, formatCount)}</td>
+      <td class="number">{orDash(figures?.total.perSecond, formatRate)}</td>
+      <td class="number optional">{orDash(figures?.total.p99Ms, formatLatency)}</td>
+      <td class="number">{orDash(figures?.storedBytes, formatBytes)}</td>
+      <td class="number optional">{orDash(figures?.disk?.free, formatBytes)}</td>
+      <td class="number optional">{orDash(figures?.hints.count, formatCount)}</td>
       <td class="number rare muted">{figures?.version ?? (isOld ? 'older' : '–')}</td>
     </tr>
   );

@@ -7,31 +7,27 @@ import {
   formatDuration,
   formatLatency,
   formatRate,
+  orDash,
   plural,
 } from '../../base/format.ts';
 import { linkTo } from '../../base/route.ts';
 import { type Member, sumOf } from '../../cluster/members.ts';
 import type { ClusterViewProps } from '../../cluster/view-props.ts';
-import { Chart } from '../../parts/chart.tsx';
-import { chartKinds } from '../../parts/chart-kinds.ts';
+import { Charts } from '../../parts/charts.tsx';
 import { HealthBanner } from '../../parts/health-banner.tsx';
 import { kindOf } from '../../parts/keyspace.tsx';
 import { Badge, Card, Facts } from '../../parts/layout.tsx';
+import { NewKeyspace } from '../../parts/new-keyspace.tsx';
 import { Rebalance } from '../../parts/rebalance.tsx';
 import { MemberTable } from './member-table.tsx';
 
 export function Overview(props: ClusterViewProps): VNode {
   const { session, cluster, status } = props;
-  const { operations, latency, cache, disk } = chartKinds;
   return (
     <>
       <HealthBanner status={status} cluster={cluster} />
       <Rebalance plan={cluster.plan} session={session} />
-      <div class="charts">
-        {[operations, latency, cache, disk].map((kind) => (
-          <Chart key={kind.title} kind={kind} history={cluster.history} />
-        ))}
-      </div>
+      <Charts {...props} live={cluster.history} />
       <div class="columns">
         <div class="stack wide">
           <MemberTable members={cluster.members} />
@@ -46,22 +42,19 @@ export function Overview(props: ClusterViewProps): VNode {
   );
 }
 
-function Keyspaces({ keyspaces, cluster, status }: ClusterViewProps): VNode {
+function Keyspaces(props: ClusterViewProps): VNode {
+  const { keyspaces, cluster, status } = props;
   const traffic = new Map(cluster.activity?.keyspaces.map(({ name, total }) => [name, total]));
   return (
-    <Card title="Keyspaces" aside={keyspaces.length}>
+    <Card title="Keyspaces" aside={<NewKeyspace {...props} />}>
       <table>
         <thead>
           <tr>
             <th>Name</th>
             <th>Kind</th>
-            <th class="number">Copies</th>
-            <th class="number" title="Estimated. Expired keys count until they are removed.">
-              Keys ≈
-            </th>
-            <th class="number optional" title="Estimated bytes of one copy in storage">
-              Size ≈
-            </th>
+            <th class="number optional">Copies</th>
+            <th class="number">Keys</th>
+            <th class="number">Size</th>
             <th class="number optional">Time to live</th>
             <th class="number">Ops/s</th>
             <th class="number optional">p99</th>
@@ -78,17 +71,18 @@ function Keyspaces({ keyspaces, cluster, status }: ClusterViewProps): VNode {
                   <a href={linkTo({ view: 'keys', keyspace: name })}>{name}</a>
                 </th>
                 <td>{kindOf(keyspace)}</td>
-                <td class="number">{replicas}</td>
-                <td class="number">{size === undefined ? '–' : formatCount(size.keys)}</td>
-                <td class="number optional">{size === undefined ? '–' : formatBytes(size.bytes)}</td>
-                <td class="number optional">{ttlMs === undefined ? '–' : formatDuration(ttlMs)}</td>
-                <td class="number">{perSecond === undefined ? '–' : formatRate(perSecond)}</td>
-                <td class="number optional">{p99Ms === undefined ? '–' : formatLatency(p99Ms)}</td>
+                <td class="number optional">{replicas}</td>
+                <td class="number">{orDash(size?.keys, formatCount)}</td>
+                <td class="number">{orDash(size?.bytes, formatBytes)}</td>
+                <td class="number optional">{orDash(ttlMs, formatDuration)}</td>
+                <td class="number">{orDash(perSecond, formatRate)}</td>
+                <td class="number optional">{orDash(p99Ms, formatLatency)}</td>
               </tr>
             );
           })}
         </tbody>
       </table>
+      <p class="footnote">Keys and sizes are estimates. The size is what one copy takes in storage.</p>
     </Card>
   );
 }

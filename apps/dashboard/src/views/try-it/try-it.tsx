@@ -6,6 +6,7 @@ import { formatClock, formatCount } from '../../base/format.ts';
 import { pause, useAction, useIsVisible, useTask } from '../../base/hooks.ts';
 import { linkTo } from '../../base/route.ts';
 import type { Cluster } from '../../cluster/use-cluster.ts';
+import { useHistory } from '../../cluster/use-history.ts';
 import { useRing } from '../../cluster/use-ring.ts';
 import type { ClusterViewProps } from '../../cluster/view-props.ts';
 import { Chart } from '../../parts/chart.tsx';
@@ -20,6 +21,7 @@ import { Nodes, type Press } from './nodes.tsx';
 export function TryIt(props: ClusterViewProps): VNode {
   const { session, cluster, status, keyspaces } = props;
   const { state, isGone, press } = useStarter(session.connection);
+  const { samples } = useHistory(props, '5m', cluster.history);
   if (isGone) {
     return (
       <Empty icon="warning" title="The starter does not answer">
@@ -39,8 +41,8 @@ export function TryIt(props: ClusterViewProps): VNode {
           <Load load={state.load} press={press} />
           <Nodes {...{ state, keyspaces, press, gateway }} members={cluster.members} />
           <div class="charts pair">
-            <Chart kind={chartKinds.operations} history={cluster.history} />
-            <Chart kind={chartKinds.hints} history={cluster.history} />
+            <Chart kind={chartKinds.operations} history={samples} />
+            <Chart kind={chartKinds.hints} history={samples} />
           </div>
           <Rebalance plan={cluster.plan} session={session} />
         </div>

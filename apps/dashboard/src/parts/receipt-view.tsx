@@ -1,9 +1,9 @@
 /** A receipt as a timeline: one bar for each replica, up to its answer. */
 import type { VNode } from 'preact';
-import type { Receipt } from '../../api/types.ts';
-import { formatLatency, plural } from '../../base/format.ts';
-import { Badge } from '../../parts/layout.tsx';
-import { colourOf, MemberName } from '../../parts/member.tsx';
+import type { Receipt } from '../api/types.ts';
+import { formatLatency, plural } from '../base/format.ts';
+import { Badge } from './layout.tsx';
+import { colourOf, MemberName } from './member.tsx';
 
 type Replica = Receipt['replicas'][number];
 
