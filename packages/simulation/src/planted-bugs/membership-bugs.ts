@@ -100,6 +100,16 @@ export const forgetsGivenPromises: PlantedBug = {
     }),
 };
 
+/** Without the sender's ballot ceiling, the seal of a strong range is only as high as its seal for hints. */
+export const givesOnlySeal: PlantedBug = {
+  name: 'gives-only-seal',
+  wrong: 'hands over the seal of a strong range, but not the promises that it has in memory',
+  strategies: (defaults) =>
+    withHandoverAnswers(defaults, (isStrong) => (answer) => {
+      return isStrong && answer.type === 'handed-over' ? { ...answer, sealed: answer.hintsSealed } : answer;
+    }),
+};
+
 /** The new voters may not know of the change of voters, so one epoch can get two topologies. */
 export const oldVotersDecide: PlantedBug = {
   name: 'old-voters-decide',

@@ -46,6 +46,7 @@ const readsFromRuns: Condition = ({ options: { cluster, keyspaces } }) =>
   cluster.memtableBytes < 8192 && cluster.cacheBytes <= 4096 && keyspaces.some(({ keys }) => keys > 5);
 const losesPower: Condition = ({ plan }) => plan.filter(({ kind }) => kind === 'crash').length > 3;
 const purges: Condition = ({ options }) => purgesTombstones(options.cluster.purge);
+const purgesSoon: Condition = (drawn) => purges(drawn) && !needsLeaps(drawn.options.cluster.purge);
 const repairs: Condition = ({ options }) => options.cluster.repairIntervalMs <= 60_000;
 const framesOvertake: Condition = ({ options }) => options.network.mode === 'datagram' && options.network.jitterMs > 3;
 const staysWhole = hasNo('bit-rot', 'wipe');
@@ -142,7 +143,11 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
     (drawn) => drawn.options.cluster.hintMaxAgeMs <= 3000 && !repairs(drawn),
     keyspace('eventual', ({ deleteShare, keys, replicas }) => deleteShare > 0 && keys > 5 && replicas > 1),
   ],
-  'purges-promises': [purges, keyspace('strong', ({ deleteShare }) => deleteShare > 0), ownersMissWrites],
+  'purges-promises': [
+    purgesSoon,
+    keyspace('strong', ({ deleteShare, keys }) => deleteShare > 0 && keys > 2),
+    has('loss'),
+  ],
   'removes-at-once': [hasSpareNodes(3, 1), incident('death', () => true)],
   'removes-many': [
     hasSpareNodes(5, 2),
@@ -158,7 +163,7 @@ export const conditionsOfBugs: Readonly<Record<string, readonly Condition[]>> = 
   'repairs-backwards': [repairs, staysWhole, ownersMissWrites],
   'serves-earlier-names': [({ hasRenames }) => hasRenames === true],
   'skips-purged-deletions': [
-    ({ options }) => purgesTombstones(options.cluster.purge) && !needsLeaps(options.cluster.purge),
+    purgesSoon,
     keyspace(
       'eventual',
       ({ deleteShare, keys, changesKeptMs = 0 }) => deleteShare > 0 && keys > 5 && changesKeptMs > 10_000,

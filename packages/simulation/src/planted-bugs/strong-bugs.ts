@@ -5,11 +5,9 @@ import {
   type AcceptorState,
   type AcceptorStep,
   type Ballot,
-  compareStamps,
   noOperations,
   prepare,
   RegisterRead,
-  type Stamp,
   Voters,
   zeroStamp,
 } from '@kv/quorum';
@@ -28,24 +26,25 @@ class NoNextSeal extends Watermarks {
   }
 }
 
-/** A purge drops the promises that are in memory, even those above its seal. */
+/** A purge drops the promises that are in memory, as if its seal were above all of them. */
 export const purgesPromises: PlantedBug = {
   name: 'purges-promises',
-  wrong: 'forgets the promises of a range of a strong keyspace when it purges the range',
+  wrong: 'forgets the promises of a strong keyspace in a purge',
   strategies: (defaults) => ({
     ...defaults,
+    watermarks: (dependencies) => new CountsPurges(dependencies),
     acceptorStore: (dependencies, rules) => {
       const { promises: real, watermarks } = dependencies;
-      if (real === undefined) throw new Error('the node keeps no promises in memory');
-      const sealsAtPromise = new Map<string, Stamp>();
-      const isKept = (at: Parameters<typeof real.of>[0]): boolean =>
-        compareStamps(sealsAtPromise.get(at.key.join()) ?? zeroStamp, watermarks.of(at).sealed) === 0;
+      if (real === undefined || !(watermarks instanceof CountsPurges)) throw new Error('the bug cannot be planted');
+      const purgesAtPromise = new Map<string, number>();
+      const isKept = ({ key }: Parameters<typeof real.of>[0]): boolean =>
+        purgesAtPromise.get(key.join()) === watermarks.purges;
       const promises: typeof real = {
         cover: (...given) => real.cover(...given),
         of: (at) => (isKept(at) ? real.of(at) : undefined),
         answeredFor: (at) => (isKept(at) ? real.answeredFor(at) : undefined),
         hold: (at, ballot) => {
-          sealsAtPromise.set(at.key.join(), watermarks.of(at).sealed);
+          purgesAtPromise.set(at.key.join(), watermarks.purges);
           real.hold(at, ballot);
         },
         answering: (...given) => real.answering(...given),
@@ -54,6 +53,16 @@ export const purgesPromises: PlantedBug = {
     },
   }),
 };
+
+class CountsPurges extends Watermarks {
+  purges = 0;
+
+  /** Every purge round begins with this step. */
+  override sealHints(...given: Parameters<Watermarks['sealHints']>): void {
+    this.purges += 1;
+    super.sealHints(...given);
+  }
+}
 
 /** An acceptor ignores its promise when it is asked to accept. */
 export const acceptsAnything: PlantedBug = {
