@@ -52,6 +52,27 @@ async function dial(path?: string): Promise<RawConnection> {
 }
 
 describe('a node that has as many connections as it may', () => {
+  it('spares an idle connection that got a new request, and counts it as idle from its last answer', () => {
+    const sockets = Array.from({ length: 6 }, () => new PassThrough());
+    const serve = (index: number) => {
+      limiter.begin(sockets[index]!);
+      limiter.end(sockets[index]!);
+    };
+    const closedBy = (index: number) => {
+      limiter.admit(sockets[index]!);
+      serve(index);
+      return sockets.flatMap((socket, at) => (socket.destroyed ? [at] : []));
+    };
+    for (const index of [0, 1, 2]) closedBy(index);
+    limiter.begin(sockets[0]!);
+    expect(closedBy(3)).toEqual([1]);
+    limiter.end(sockets[0]!);
+    serve(2);
+    serve(2);
+    expect(closedBy(4)).toEqual([1, 3]);
+    expect(closedBy(5)).toEqual([0, 1, 3]);
+  });
+
   it('closes those on which nothing was asked, then those that are idle, the oldest first', async () => {
     const idle = [await dial('/'), await dial('/')];
     const silent = await dial();

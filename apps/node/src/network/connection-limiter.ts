@@ -28,6 +28,8 @@ interface Admitted {
   readonly address: string;
   /** Requests in progress. */
   underWay: number;
+  /** True once it has sent a request. */
+  isUsed: boolean;
   isStream: boolean;
 }
 
@@ -50,8 +52,13 @@ export class ConnectionLimiter {
   readonly #new = new Set<Duplex>();
   /** Older connections without a request, the oldest first. */
   readonly #silent = new Set<Duplex>();
-  /** Connections whose requests are all answered, the longest idle first. */
+  /**
+   * Connections whose requests are all answered, the longest idle first. One that gets a new request is removed only by
+   * the next search, so that a series of requests on one connection does not change the set.
+   */
   readonly #idle = new Set<Duplex>();
+  /** The last connection in `#idle`, if it is known. */
+  #latestIdle: Admitted | undefined;
 
   constructor(dependencies: ConnectionLimiterDependencies) {
     this.#dependencies = dependencies;
@@ -70,7 +77,7 @@ export class ConnectionLimiter {
   admit(socket: Duplex): void {
     const { remoteAddress: address = 'unknown' } = socket as Socket;
     if (!this.#makeRoom(socket, address)) return;
-    this.#open.set(socket, { address, underWay: 0, isStream: false });
+    this.#open.set(socket, { address, underWay: 0, isUsed: false, isStream: false });
     count(this.#ofAddress, address, 1);
     this.#new.add(socket);
     // If the event loop was busy, the timer fires before Node reads what has arrived: wait until it has.
@@ -92,14 +99,20 @@ export class ConnectionLimiter {
     const admitted = this.#open.get(socket);
     if (admitted === undefined) return;
     admitted.underWay += 1;
-    for (const unused of [this.#new, this.#silent, this.#idle]) unused.delete(socket);
+    if (admitted.isUsed) return;
+    admitted.isUsed = true;
+    this.#new.delete(socket);
+    this.#silent.delete(socket);
   }
 
   end(socket: Duplex): void {
     const admitted = this.#open.get(socket);
     if (admitted === undefined) return;
     admitted.underWay -= 1;
-    if (admitted.underWay === 0) this.#idle.add(socket);
+    if (admitted.underWay !== 0 || this.#latestIdle === admitted) return;
+    this.#idle.delete(socket);
+    this.#idle.add(socket);
+    this.#latestIdle = admitted;
   }
 
   /** Counts the connection as an event stream until it closes. Returns false if that would leave too few for requests. */
@@ -136,7 +149,7 @@ export class ConnectionLimiter {
   }
 
   #leastNeededOf(address: string): Duplex | undefined {
-    for (const unused of [this.#silent, this.#idle]) {
+    for (const unused of [this.#silent, this.#stillIdle()]) {
       for (const socket of unused) if (this.#open.get(socket)?.address === address) return socket;
     }
     return undefined;
@@ -146,8 +159,16 @@ export class ConnectionLimiter {
   #leastNeeded(): Duplex | undefined {
     const [silent] = this.#silent;
     if (silent !== undefined || this.#new.size >= this.#dependencies.max / 2) return silent;
-    const [idle] = this.#idle;
+    const [idle] = this.#stillIdle();
     return idle;
+  }
+
+  *#stillIdle(): Generator<Duplex> {
+    this.#latestIdle = undefined;
+    for (const socket of this.#idle) {
+      if (this.#open.get(socket)?.underWay === 0) yield socket;
+      else this.#idle.delete(socket);
+    }
   }
 
   #forget(socket: Duplex): void {
