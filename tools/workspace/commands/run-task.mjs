@@ -157,7 +157,8 @@ async function soak(argv, progress) {
   await follow('upgrades', soakTests('test-e2e', 1, ['src/upgrade'], limit));
   await follow('Redis parser', soakTests('packages/resp', 1, ['src/protocol'], limit));
   await follow('Redis replies', soakTests('apps/node', 1, ['src/fronts/redis/differential'], limit));
-  await follow('Redis clients under kills', soakTests('test-e2e', 1, ['src/redis'], limit));
+  await follow('Redis clients under kills', soakTests('test-e2e', 1, ['src/redis/kill'], limit));
+  await follow('Redis applications', soakTests('test-e2e', 1, ['src/redis/applications'], limit));
   await follow('backups', soakTests('apps/cli', 1, ['src/backup/model'], limit));
   await follow('storage engine', soakTests('packages/lsm-storage', 10, [], limit));
   for (const outcome of outcomes) console.log(outcome);
