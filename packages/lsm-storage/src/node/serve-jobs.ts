@@ -5,7 +5,7 @@
  */
 
 import { parentPort } from 'node:worker_threads';
-import { CHUNK_BYTES } from '../core/commit-log/segment-reader.ts';
+import { GROUP_BYTES } from '../core/commit-log/frame.ts';
 import { pacer } from '../core/io/pacer.ts';
 import type { JobPorts } from '../core/jobs/flush.ts';
 import { SlabPool } from '../core/memtable/slab-pool.ts';
@@ -35,7 +35,8 @@ export function serveJobs(execute: (job: Job, ports: JobPorts) => Promise<JobRes
   const port = parentPort;
   if (port === null) throw new Error('jobs are served by worker threads, this is the main thread');
   // A flush returns its slabs, so the pool grows only to the size of the largest memtable.
-  const pool = new SlabPool(CHUNK_BYTES, Infinity);
+  // A frame lies in one slab. In smaller slabs, large groups would leave up to half of the memory unused.
+  const pool = new SlabPool(2 * GROUP_BYTES, Infinity);
 
   const answer = async ({ job, settings, flag, progress }: JobRequest): Promise<void> => {
     const cancelled = (): boolean => Atomics.load(flag, 0) === CANCELLED;

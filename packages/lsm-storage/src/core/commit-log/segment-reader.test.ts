@@ -4,6 +4,7 @@ import { addTo, LoggedMemtable } from '../../testing/log.ts';
 import { concatBytes } from '../base/bytes.ts';
 import { FILE_HEADER_BYTES } from '../io/file-header.ts';
 import { segmentFileName } from '../io/file-names.ts';
+import { SlabPool } from '../memtable/slab-pool.ts';
 import { CHUNK_BYTES, readSegment, type SegmentEnd } from './segment-reader.ts';
 
 const SEGMENT = 1;
@@ -46,6 +47,19 @@ describe('segment reader', () => {
     expect(await read(open.disk)).toMatchObject({ end: { kind: 'complete', sealed: false }, sequences: [1, 2, 3] });
     const sealed = await writeLog(3, true);
     expect(await read(sealed.disk)).toMatchObject({ end: { kind: 'complete', sealed: true }, sequences: [1, 2, 3] });
+  });
+
+  it('fills the large slabs of a pool, so that long groups share them', async () => {
+    const disk = new CrashableFileSystem();
+    const logged = new LoggedMemtable(disk, SEGMENT);
+    await logged.begin();
+    const value = new Uint8Array(CHUNK_BYTES / 2);
+    for (const key of 'abcdef') await logged.append((memtable) => addTo(memtable, key, value));
+    await logged.log.close();
+    const slabs = new Set<Uint8Array>();
+    const pool = new SlabPool(2 * CHUNK_BYTES, 0);
+    await readSegment(await disk.open(PATH, 'read'), SEGMENT, (frame) => void slabs.add(frame.bytes), pool);
+    expect(slabs.size).toBe(2);
   });
 
   it('reads groups that are longer than a chunk only once', async () => {

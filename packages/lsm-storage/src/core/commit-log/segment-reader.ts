@@ -42,7 +42,7 @@ export type SegmentEnd =
 
 export type ReadableFile = Pick<StorageFile, 'size' | 'read'>;
 
-/** Bytes read at a time. */
+/** Bytes read at a time, unless the pool has larger slabs. */
 export const CHUNK_BYTES: number = 1024 * 1024;
 
 /**
@@ -131,7 +131,8 @@ class SegmentReader {
   async #readChunk(position: number, length: number): Promise<void> {
     // Read the next header together with a long frame. Otherwise a whole chunk would be read for it, and then read
     // again.
-    const bytes = Math.min(Math.max(length + FRAME_HEADER_BYTES, CHUNK_BYTES), this.#bytes - position);
+    const wanted = Math.max(length + FRAME_HEADER_BYTES, CHUNK_BYTES, this.#pool?.slabBytes ?? 0);
+    const bytes = Math.min(wanted, this.#bytes - position);
     const memory = this.#pool?.take(bytes);
     const read = await this.#file.read(position, bytes, memory);
     this.#chunk = memory ?? read;
