@@ -2,7 +2,7 @@
  * Caches the result of this member's last round for each key, so that the next round can skip the prepare phase. A
  * stale entry is safe: acceptors refuse a proposal that builds on an older value.
  */
-import type { Accepted, Ballot } from '@kv/quorum';
+import { type Accepted, type Ballot, compareBallots } from '@kv/quorum';
 import { decodeRegisterValue, type RegisterValue } from '@kv/wire';
 
 export interface LastRound {
@@ -31,6 +31,12 @@ export class LastRounds {
     this.#drop(key, round);
     if (round.epoch !== epoch) return undefined;
     return { ballot: round.ballot, value: decodeRegisterValue(round.value) };
+  }
+
+  /** Removes the entry if its ballot is lower than this one. */
+  forgetBelow(key: string, ballot: Ballot): void {
+    const round = this.#rounds.get(key);
+    if (round !== undefined && compareBallots(round.ballot, ballot) < 0) this.#drop(key, round);
   }
 
   clear(): void {

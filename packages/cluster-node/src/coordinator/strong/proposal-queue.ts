@@ -5,6 +5,7 @@
 import {
   type Ballot,
   type Change,
+  higherBallot,
   primary,
   reachableServers,
   type Receipt,
@@ -90,6 +91,8 @@ class Round {
   askedAt: number | undefined;
   /** True from a voter's refusal of the ballot until the next attempt. */
   isOutbid = false;
+  /** The highest promise for which a voter has refused this round, or an earlier round of the key while this one ran. */
+  refusedBelow: Ballot | undefined;
   /** The ballot and the value that the voters are asked to accept. */
   offered: LastRound | undefined;
   /** Undefined if this member remembers the key, or does not own it. */
@@ -277,6 +280,7 @@ export class ProposalQueue {
           const now = clock.monotonicMs();
           if (reply.outcome === 'outbid') {
             round.isOutbid ||= round.receipt === receipt;
+            this.#noteRefusal(nameOfKey(recordKey), reply.promised);
             ledger.answered(voter, { answer: 'refused', reason: 'OUTBID' }, now);
             return answered({ type: 'outbid', promised: reply.promised });
           }
@@ -314,9 +318,20 @@ export class ProposalQueue {
     return deletes && knows(features.increments) ? { type, partition, key, ballot, deletes } : prepare;
   }
 
+  /**
+   * A refusal may arrive after a majority has accepted. Rounds that skip the prepare phase never get above the voter's
+   * promise, so it would refuse all of them, also those of repair. The next round must therefore take a new ballot.
+   */
+  #noteRefusal(key: string, promised: Ballot): void {
+    const round = this.#rounds.get(key);
+    if (round === undefined) this.#lastRounds.forgetBelow(key, promised);
+    else round.refusedBelow = higherBallot(round.refusedBelow, promised);
+  }
+
   #ended(key: string, round: Round, failure: RegisterFailure | undefined): void {
-    const { batch, offered, isFenced } = round;
+    const { batch, offered, isFenced, refusedBelow } = round;
     if (failure === undefined && offered !== undefined) this.#lastRounds.keep(key, offered);
+    if (refusedBelow !== undefined) this.#lastRounds.forgetBelow(key, refusedBelow);
     const receipt = round.receipt();
     this.#begin(key, round.queued);
     for (const waiting of batch) {
