@@ -84,8 +84,7 @@ export function writeRecord(
       note = tree?.writing(recordKey.key, before, hadValue) ?? false;
       if (hasValue && !hadValue) sizes?.created(recordKey, next, (decision === 'replace' ? offer : decision).value);
     }
-    // A bare promise does not count as a deletion, although it can be purged too. Otherwise every new key would cause a
-    // purge round.
+    // A bare promise does not count as a deletion, although it can be purged too: an accept usually follows at once.
     addedPromises = Number(next.length > 0 && after === undefined) - Number(!!current?.length && before === undefined);
     dueMs = after === undefined ? undefined : records.dueMs(next);
     return decision;

@@ -72,7 +72,7 @@ export class Deletions {
     }
   }
 
-  /** Bare promises start no purge round, because every new key has one for a moment. The next incarnation purges those that stay. */
+  /** Bare promises start no purge round, because an accept usually follows at once. The next incarnation purges those that stay. */
   countBarePromises(range: Range, change: number): void {
     const number = numberOfRange(range);
     const count = (this.#barePromises.get(number) ?? 0) + change;
