@@ -74,9 +74,11 @@ export class Interpreter {
       throw new ReplyError(`the result of the script ${reason}; nothing was changed`);
     }
     const [kind, detail, last = null] = outcome;
-    if (typeof detail === 'number') return encodeResult(last, protocol, detail === 3);
-    if (textOf(kind) === 'invalid') throw new ReplyError(`Error compiling script (new function): ${textOf(detail)}`);
-    throw failureOf(textOf(detail), script.sha, textOf(last as Buffer));
+    if (textOf(kind) === 'done') return encodeResult(last, protocol, detail === 3);
+    // With `__tostring`, a script can make its message any value.
+    const message = detail instanceof Uint8Array ? textOf(detail) : 'unknown error';
+    if (textOf(kind) === 'invalid') throw new ReplyError(`Error compiling script (new function): ${message}`);
+    throw failureOf(message, script.sha, textOf(last as Buffer));
   }
 
   #runPrelude(memory: Uint8Array): void {

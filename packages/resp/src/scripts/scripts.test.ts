@@ -73,6 +73,7 @@ it('refuses scripts if the host has no interpreter', async () => {
 describe('atomicity', () => {
   it.each([
     ["error('no')", /^-ERR user_script:1: no script: [0-9a-f]{40}, on @user_script:1\.$/],
+    ['error({err = setmetatable({}, {__tostring = function() return 2 end})})', /^-ERR unknown error script/],
     ["redis.call('incr', KEYS[1])", /^-ERR value is not an integer/],
     ["redis.call('get', 'other')", /^-ERR .* undeclared key 'other'/],
     ["struct.pack('>i8', 1)", /^-ERR .* more than 4 bytes are unsupported/],
