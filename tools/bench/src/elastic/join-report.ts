@@ -21,7 +21,7 @@ export function judgeJoin(join: Join): TargetResult[] {
 }
 
 function timesStreaming({ giversSeconds, receiverSeconds, emptySeconds, streamed }: Join): number {
-  return (giversSeconds + receiverSeconds - emptySeconds) / streamed.processorSeconds;
+  return Math.max(0, giversSeconds + receiverSeconds - emptySeconds) / streamed.processorSeconds;
 }
 
 export function printJoinReport(report: JoinReport, print: (line: string) => void): void {

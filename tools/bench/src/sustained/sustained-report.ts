@@ -66,7 +66,8 @@ export function describeSustained(report: SustainedReport): string[] {
   ];
 }
 
-function describeSystem({ engine, bestPerSecond, failed, windows }: Sustained, data: SustainedData): string[] {
+function describeSystem(system: Sustained, data: SustainedData): string[] {
+  const { engine, loadWrittenBytes, bestPerSecond, failed, windows } = system;
   const rows = figures.map(({ label, read }) => {
     const values = windows.map((window) => read(window, data));
     const mean = values.reduce((sum, value) => sum + value, 0) / values.length;
@@ -74,6 +75,7 @@ function describeSystem({ engine, bestPerSecond, failed, windows }: Sustained, d
   });
   return [
     `\n${engine}: ${formatNumber(bestPerSecond / 2)} operations a second, half of its best rate; ${failed} failed`,
+    `bytes written for one loaded: ${formatNumber(loadWrittenBytes / (data.documents * data.compressedBytes))}`,
     ...alignColumns([['', 'median', 'mean', 'most', 'at the end'], ...rows], 1),
   ];
 }

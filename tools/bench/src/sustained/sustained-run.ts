@@ -9,6 +9,7 @@ import { keyOf, Records } from '../cluster/workloads/records.ts';
 import { storeRecords } from '../cluster/workloads/store-records.ts';
 import { manyCallers } from '../cluster/workloads/workload.ts';
 import { allocatedBytes, withFolder } from '../measurement/directory.ts';
+import { readDiskWriteBytes } from '../measurement/disk-writes.ts';
 import { documentBytes } from '../measurement/documents.ts';
 import { Histogram } from '../measurement/histogram.ts';
 import { readMemory, readWriteBytes } from '../measurement/process-io.ts';
@@ -40,6 +41,8 @@ export interface Window {
 
 export interface Sustained {
   readonly engine: EngineName;
+  /** Bytes that one node wrote during the load. */
+  readonly loadWrittenBytes: number;
   readonly bestPerSecond: number;
   /** Operations that failed, or were left out because too many were under way. Their latency is in no window. */
   readonly failed: number;
@@ -67,14 +70,16 @@ export function runSustained(
     withServers(engine, { data, memoryBudgetMib, signal }, async ({ addresses, pids }) => {
       const client = await openClient({ engine, addresses });
       try {
+        const writtenBefore = writtenByOneNode(pids, data);
         const load = await store(client, documents, say, signal);
+        const loadWrittenBytes = writtenByOneNode(pids, data) - writtenBefore;
         say('finding the best rate');
         const runStretch = (seconds: number) => measure({ pids, disks: [] }, load, manyCallers, seconds);
         await warmUp(() => runStretch(windowSeconds / 5), maxWarmUpStretches);
         const { opsPerSecond: bestPerSecond } = await runStretch(windowSeconds);
         const recorder = new Recorder(pids, data, load, windowSeconds);
         const failed = await runSteadily(load, bestPerSecond / 2, recorder, request, say, signal);
-        return { engine, bestPerSecond, failed, windows: recorder.windows };
+        return { engine, loadWrittenBytes, bestPerSecond, failed, windows: recorder.windows };
       } finally {
         await client.close();
       }
@@ -124,6 +129,12 @@ async function runSteadily(
   }
 }
 
+/** Only the difference between two calls has a meaning. */
+function writtenByOneNode(pids: readonly number[], folder: string): number {
+  const written = readDiskWriteBytes(folder) ?? pids.reduce((sum, pid) => sum + (readWriteBytes(pid) ?? 0), 0);
+  return written / pids.length;
+}
+
 class Recorder {
   readonly windows: Window[] = [];
   succeeded = 0;
@@ -164,7 +175,6 @@ class Recorder {
   }
 
   #totals(): Pick<Window, 'puts' | 'writtenBytes'> {
-    const written = this.#pids.reduce((sum, pid) => sum + (readWriteBytes(pid) ?? 0), 0);
-    return { puts: this.#load.puts(), writtenBytes: written / this.#pids.length };
+    return { puts: this.#load.puts(), writtenBytes: writtenByOneNode(this.#pids, this.#folder) };
   }
 }

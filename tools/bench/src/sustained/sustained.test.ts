@@ -9,7 +9,7 @@ import { runSustained, type Sustained } from './sustained-run.ts';
 function system(p99s: readonly number[], failed = 0): Sustained {
   const rest = { p50Us: 500, puts: 10, writtenBytes: 60_000, diskBytes: 3e6, memoryBytes: 2 ** 28 };
   const windows = p99s.map((p99Us, index) => ({ ...rest, p99Us, seconds: 10 * (index + 1) }));
-  return { engine: 'ours', bestPerSecond: 2000, failed, windows };
+  return { engine: 'ours', loadWrittenBytes: 4e6, bestPerSecond: 2000, failed, windows };
 }
 
 it('compares the worst window with the median one, unless operations failed', () => {
