@@ -19,6 +19,8 @@ export type RedisKey = { readonly key: Buffer } & ({ readonly entry: Entry } | {
 /** The keys that are read at the same time. Each may have a value of 1 MiB. */
 const pageKeys = 128;
 const timeoutMs = 30_000;
+/** The end of the year 9999, when all deadlines of a cluster end. Redis takes later ones, too large for a write to carry. */
+const maxDeadlineMs = Date.UTC(10_000, 0) - 1;
 const typeNames: Readonly<Record<string, string>> = { zset: 'sorted set' };
 
 /** @throws CommandError, whose message does not quote the URL, because that may have a password */
@@ -107,7 +109,8 @@ export class RedisSource implements Disposable {
       // The time to live counts from this machine's clock, so that the clock of the Redis does not matter.
       const ttlMs = await this.#redis.pttl(key);
       if (value === undefined || ttlMs === -2) return undefined;
-      return { key, entry: { ...value, deadline: ttlMs < 0 ? undefined : Date.now() + ttlMs } };
+      const deadline = ttlMs < 0 ? undefined : Math.min(Date.now() + ttlMs, maxDeadlineMs);
+      return { key, entry: { ...value, deadline } };
     } catch (error) {
       if (!/^(WRONGTYPE|NOPERM) /.test((error as Error).message)) throw error;
       return { key, refusal: `Redis answered ${(error as Error).message}` };
