@@ -32,6 +32,7 @@ describe('a node', () => {
     expect(config?.options).toEqual({
       requestBytes: 64 * 1024 * 1024,
       requestBytesPerClient: 32 * 1024 * 1024,
+      sizeIntervalMs: 10_000,
       watchBytes: expect.any(Number) as number,
       storage: { memoryBudget: 16 * 1024 * 1024, readsInFlight: expect.any(Number) as number },
     });

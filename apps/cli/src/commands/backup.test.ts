@@ -115,26 +115,36 @@ it('restores from the other copies if one is damaged', { tags: 'thorough' }, asy
   expect(said).toContain('keyspace default is restored: 500 values');
 });
 
-it('restores everything if each copy is damaged in a different part', { tags: 'thorough' }, async () => {
-  const values = Array.from({ length: 600 }, (_, index) => [`${index}`, randomBytes(500).toString('hex')] as const);
-  await kv.keyspace('default').setMany(values);
-  await backUp();
-  for (const [member, place] of [0.2, 0.5, 0.8].entries()) {
-    const ofMember = join(to(), 'files', memberId(member));
-    const [run = ''] = readdirSync(ofMember).filter((file) => file.includes('.run-'));
-    const bytes = readFileSync(join(ofMember, run));
-    const at = Math.floor(bytes.length * place);
-    writeFileSync(join(ofMember, run), bytes.fill(1, at, at + 20));
-  }
-  const said = await restoreFrom('--keyspace', 'default');
-  expect(said.match(/the copy of node-\d is damaged/g)).toHaveLength(3);
-  expect(said).toContain('keyspace default is restored: 600 values');
-  const found = await kv.keyspace('default').getMany(
-    values.map(([key]) => key),
-    { values: true },
-  );
-  expect(found).toEqual(values.map(([, value]) => value));
-});
+it.for([
+  ['run', 400],
+  ['values', 1000],
+] as const)(
+  'restores everything if each copy has damage in another part of its .%s file',
+  {
+    tags: 'thorough',
+  },
+  async ([kind, length]) => {
+    const text = () => randomBytes(length / 2).toString('hex');
+    const values = Array.from({ length: 600 }, (_, index) => [`${index}`, text()] as const);
+    await kv.keyspace('default').setMany(values);
+    await backUp();
+    for (const [member, place] of [0.2, 0.5, 0.8].entries()) {
+      const ofMember = join(to(), 'files', memberId(member));
+      const [name = ''] = readdirSync(ofMember).filter((file) => file.includes(`.${kind}-`));
+      const bytes = readFileSync(join(ofMember, name));
+      const at = Math.floor(bytes.length * place);
+      writeFileSync(join(ofMember, name), bytes.fill(1, at, at + 20));
+    }
+    const said = await restoreFrom('--keyspace', 'default');
+    expect(said.match(/the copy of node-\d is damaged/g)).toHaveLength(3);
+    expect(said).toContain('keyspace default is restored: 600 values');
+    const found = await kv.keyspace('default').getMany(
+      values.map(([key]) => key),
+      { values: true },
+    );
+    expect(found).toEqual(values.map(([, value]) => value));
+  },
+);
 
 describe('one keyspace', () => {
   const keyspace = {
