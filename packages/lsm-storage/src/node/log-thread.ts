@@ -3,14 +3,17 @@
  * threads for the second one costs a busy server about a tenth of its processor time.
  */
 
+/// <reference lib="es2024.sharedmemory" />
+
 import { pathToFileURL } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { StorageError } from '../core/base/errors.ts';
 import { loaderOptions } from './job-pool.ts';
-import type { LogMemory, LogReply } from './log-messages.ts';
+import type { LogMemory, LogMessage } from './log-messages.ts';
 import { workerEntry } from './package-files.ts';
 import { fileError } from './system/file-errors.ts';
 import type { SyncedWrites } from './system/node-file.ts';
+import { nextTurn } from './system/timers.ts';
 
 /** Beside a larger write, the second trip does not count. */
 const MAX_BYTES = 256 * 1024;
@@ -47,9 +50,11 @@ export class LogThread implements SyncedWrites {
     }
     memory.request.set([descriptor, position, length]);
     this.#worker?.ref();
+    const ended = new Promise<void>((resolve, reject) => (this.#request = { path, resolve, reject }));
+    void this.#awaitSuccess(memory);
     Atomics.add(memory.requests, 0, 1);
     Atomics.notify(memory.requests, 0);
-    return new Promise((resolve, reject) => (this.#request = { path, resolve, reject }));
+    return ended;
   }
 
   /** Ends the thread. All later writes are declined. */
@@ -65,6 +70,7 @@ export class LogThread implements SyncedWrites {
   #start(): void {
     const memory: LogMemory = {
       requests: new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)),
+      successes: new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)),
       request: new Float64Array(new SharedArrayBuffer(3 * Float64Array.BYTES_PER_ELEMENT)),
       bytes: new Uint8Array(new SharedArrayBuffer(MAX_BYTES)),
     };
@@ -77,26 +83,43 @@ export class LogThread implements SyncedWrites {
       return;
     }
     this.#worker = worker;
-    worker.on('message', (reply: LogReply) => {
-      if (this.#worker === worker) this.#memory = memory;
-      this.#settle(reply);
+    worker.on('message', (failure: LogMessage) => {
+      if (failure !== null) this.#fail(memory, failure);
+      else if (this.#worker === worker) this.#memory = memory;
     });
     // An error is followed by the exit.
     worker.on('error', () => undefined);
     worker.on('exit', () => {
       this.#memory = undefined;
-      this.#settle({ failed: 'sync', code: 'the thread of the log ended' });
+      this.#fail(memory, { failed: 'sync', code: 'the thread of the log ended' });
     });
     worker.unref();
   }
 
-  #settle(reply: LogReply): void {
+  /** Must begin before the worker gets the request. It also ends if the request fails. */
+  async #awaitSuccess({ successes }: LogMemory): Promise<void> {
     const request = this.#request;
-    if (request === undefined) return;
+    const before = Atomics.load(successes, 0);
+    // The notification of the previous request may come late, and wake this wait too.
+    while (this.#request === request && Atomics.load(successes, 0) === before) {
+      await Atomics.waitAsync(successes, 0, before).value;
+    }
+    // The event loop first reads its sockets, so that the writes that have arrived meanwhile join the next group.
+    await nextTurn();
+    if (this.#request === request) this.#takeRequest()?.resolve();
+  }
+
+  #fail({ successes }: LogMemory, { failed, code }: NonNullable<LogMessage>): void {
+    const request = this.#takeRequest();
+    Atomics.notify(successes, 0);
+    if (failed === 'write') request?.reject(fileError({ code }, `writing ${request.path}`));
+    else request?.reject(new StorageError('IO_ERROR', `a sync of ${request.path} failed: ${code}`));
+  }
+
+  #takeRequest(): Request | undefined {
+    const request = this.#request;
     this.#request = undefined;
     this.#worker?.unref();
-    if (reply === null) request.resolve();
-    else if (reply.failed === 'write') request.reject(fileError({ code: reply.code }, `writing ${request.path}`));
-    else request.reject(new StorageError('IO_ERROR', `a sync of ${request.path} failed: ${reply.code}`));
+    return request;
   }
 }
