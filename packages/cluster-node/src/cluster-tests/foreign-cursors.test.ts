@@ -48,6 +48,15 @@ it('gives cursors that a member of an earlier release accepts, as long as there 
   expect(decodeScanCursor(await cursorOf(cluster, member)).filter).toBe(plainFilter);
 });
 
+it('gives such cursors also while a member restarts, because it may return with an earlier release', async () => {
+  const [cluster, member] = await found(1, ['a', 'b']);
+  const hello = cluster.members[1]!.node!.hello('node');
+  member.node!.linkLost(hello.nodeId);
+  expect(decodeScanCursor(await cursorOf(cluster, member)).filter).toBe(plainFilter);
+  member.node!.checkHello(hello);
+  expect(decodeScanCursor(await cursorOf(cluster, member)).filter).not.toBe(plainFilter);
+});
+
 it('resets a cursor of changes from a cluster with other members, and one whose listing began in another founding', async () => {
   const [earlier, itsMember] = await found(1, ['a', 'b']);
   const following = decodeChangesCursor((await new TestMirror(earlier).catchUp(itsMember)).cursor!);

@@ -202,6 +202,7 @@ export class ClusterNode {
   linkLost(member: string): void {
     if (!this.#takesFrames) return;
     this.counters.linksLost += 1;
+    this.#parts.handshake.linkLost(member);
     this.#parts.membership.unreachable(member);
     this.#parts.peers.linkLost(member);
     this.#parts.strong.linkLost(member);

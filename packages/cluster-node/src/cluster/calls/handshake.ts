@@ -33,6 +33,8 @@ export class Handshake {
   readonly #codec: Codec;
   /** The features that each member named last. This member is included. */
   readonly #features = new Map<string, number>();
+  /** Members whose link was lost after their last hello. They may return with another release. */
+  readonly #disconnected = new Set<string>();
 
   constructor(identity: Identity, codec: Codec, founding?: string) {
     this.identity = identity;
@@ -91,6 +93,11 @@ export class Handshake {
     }
     this.#features.set(nodeId, theirs.features);
     this.#foundings.set(nodeId, foundingIn(theirs));
+    this.#disconnected.delete(nodeId);
+  }
+
+  linkLost(member: string): void {
+    this.#disconnected.add(member);
   }
 
   /**
@@ -116,6 +123,11 @@ export class Handshake {
   /** Returns the members that lack a feature. An empty list allows the feature. See {@link knowsFeature} for the arguments. */
   membersWithout(members: readonly TopologyMember[], feature: number, ifUnknown: boolean): TopologyMember[] {
     return members.filter(({ id }) => !this.knowsFeature(id, feature, ifUnknown));
+  }
+
+  /** True if all members have named the feature, and none can have restarted with an earlier release since. */
+  allCertainlyKnow(members: readonly TopologyMember[], feature: number): boolean {
+    return members.every(({ id }) => this.knowsFeature(id, feature, false) && !this.#disconnected.has(id));
   }
 
   /**

@@ -95,7 +95,7 @@ export class Scanner {
     const { founding = defaultFounding } = handshake;
     return {
       checksum: crc32(new TextEncoder().encode(clusterId + founding)),
-      isWritten: handshake.membersWithout(members, features.release4, false).length === 0,
+      isWritten: handshake.allCertainlyKnow(members, features.release4),
     };
   }
 
