@@ -78,6 +78,18 @@ export async function until(isSo: () => boolean): Promise<void> {
   }
 }
 
+/** Each member handles one frame after the other, and needs this long for each. */
+export function slowDown(frameMs: number): void {
+  for (const member of cluster.members) {
+    let freeAt = 0;
+    member.intercept = (frame, from) => {
+      const now = cluster.time.monotonicMs();
+      freeAt = Math.max(freeAt, now) + frameMs;
+      cluster.time.set(freeAt - now, () => member.node?.receive(from, frame));
+    };
+  }
+}
+
 export async function resultOf<Result>(ended: { result?: Result; error?: RequestError }): Promise<Result> {
   await until(() => ended.result !== undefined || ended.error !== undefined);
   if (ended.error !== undefined) throw ended.error;

@@ -104,6 +104,10 @@ export class AtomicModel implements Registers {
     return this.step(step);
   }
 
+  wave(steps: readonly AtomicStep[]): Promise<StepAnswer[]> {
+    return Promise.all(steps.slice(0, this.#next() < 0.8 ? steps.length : 1).map((step) => this.step(step)));
+  }
+
   newAttempt(): Promise<Version> {
     return Promise.resolve(this.#newVersion());
   }

@@ -27,6 +27,7 @@ import type { Refused } from '../request/request-driver.ts';
 import { checkSendQueues, knownKeyspace, PartitionPlans, type RequestPlan } from '../request/request-plan.ts';
 import type { Intents, Priority, RegisterReading, Retry, StrongRequest } from '../strong/dependencies.ts';
 import { holdsFor } from '../strong/register-change.ts';
+import { emptyReceipt } from '../strong/proposal-queue.ts';
 import { reasonOf } from '../strong/proposer.ts';
 import { readResult } from '../strong/strong-coordinator.ts';
 import {
@@ -38,6 +39,7 @@ import {
   checkedParts,
   limitsOf,
 } from './atomic-request.ts';
+import { BulkQueue } from './bulk-queue.ts';
 import { IntentWaiters, type Settler } from './intent-waiters.ts';
 import {
   ignoringRefusal,
@@ -70,6 +72,7 @@ export class AtomicCoordinator implements Intents, Settler {
   readonly #requirement: IntentRequirement;
   readonly #bulkRequirement: IntentRequirement;
   readonly #slowStart: SlowStart;
+  readonly #bulkQueue: BulkQueue;
 
   constructor(parts: AtomicParts) {
     const waiters = new IntentWaiters(parts, this);
@@ -79,6 +82,7 @@ export class AtomicCoordinator implements Intents, Settler {
     this.#requirement = new IntentRequirement(parts, forIntents);
     this.#bulkRequirement = new IntentRequirement(parts, forBulkChanges);
     this.#slowStart = new SlowStart(parts);
+    this.#bulkQueue = new BulkQueue(parts);
   }
 
   /**
@@ -89,7 +93,8 @@ export class AtomicCoordinator implements Intents, Settler {
     const { backupBarrier, clock, counters, deadlineClock, options } = this.#parts;
     if (backupBarrier.delay(() => this.change(request, done, refused), refused)) return;
     const startedAt = clock.monotonicMs();
-    const { keyspace, registers, run } = this.#begin(request);
+    const isBulk = request.parts.length > maxAtomicKeys && request.parts.some(({ to }) => to !== undefined);
+    const { keyspace, registers, run } = this.#begin(request, isBulk ? this.#bulkQueue : undefined);
     const parts = checkedParts(request.parts, keyspace, {
       limits: limitsOf(request),
       maxValueBytes: options.maxValueBytes,
@@ -105,7 +110,10 @@ export class AtomicCoordinator implements Intents, Settler {
       countAnswer(this.#parts, changeCounters[result.outcome], clock.monotonicMs() - startedAt, answered);
       done(result);
     };
-    run.during(this.#change(registers, parts, request.operation)).then(answer, orThrow(refused));
+    const changing = isBulk
+      ? this.#changeInBulk(registers, parts, request.operation, { run, plan: plans[0] as RequestPlan })
+      : this.#change(registers, parts, request.operation);
+    run.during(changing).then(answer, orThrow(refused));
   }
 
   /** The callbacks and errors are those of {@link change}. */
@@ -184,13 +192,25 @@ export class AtomicCoordinator implements Intents, Settler {
     operation: Version | undefined,
   ): Promise<AtomicChangeResult> {
     if (parts.every(({ to }) => to === undefined)) return this.#check(registers, parts, operation);
-    await (parts.length > maxAtomicKeys ? this.#bulkRequirement : this.#requirement).ensure();
-    // A larger change works on one wave of keys at a time.
-    const busyKeys = Math.min(parts.length, maxAtomicKeys);
-    return this.#slowStart.run(busyKeys, registers.deadline, (hasWaited) => {
+    await this.#requirement.ensure();
+    return this.#slowStart.run(parts.length, registers.deadline, (hasWaited) => {
       const mayBeRepeated = operation !== undefined && (hasWaited || parts.length > maxQuickKeys);
       return this.#write(registers, parts, operation, mayBeRepeated);
     });
+  }
+
+  /** The turn of the change lasts until it has released its keys. */
+  async #changeInBulk(
+    registers: KeyspaceRegisters,
+    parts: readonly AtomicPart[],
+    operation: Version | undefined,
+    { run, plan }: { readonly run: Run; readonly plan: RequestPlan },
+  ): Promise<AtomicChangeResult> {
+    await this.#bulkRequirement.ensure();
+    const hasTurn = await this.#bulkQueue.enter(registers.deadline);
+    if (!hasTurn) return { outcome: 'unavailable', reason: 'deadline', receipt: emptyReceipt(plan) };
+    run.onEnd = (): void => this.#bulkQueue.leave();
+    return this.#write(registers, parts, operation, operation !== undefined);
   }
 
   async #write(
@@ -254,7 +274,10 @@ export class AtomicCoordinator implements Intents, Settler {
   }
 
   /** @throws RequestError NOT_READY, UNKNOWN_KEYSPACE, NOT_SUPPORTED */
-  #begin({ keyspace: name, timeoutMs, traceparent, tenant }: AtomicOptions): {
+  #begin(
+    { keyspace: name, timeoutMs, traceparent, tenant }: AtomicOptions,
+    bulk?: BulkQueue,
+  ): {
     readonly keyspace: TopologyKeyspace;
     readonly registers: KeyspaceRegisters;
     readonly run: Run;
@@ -273,7 +296,7 @@ export class AtomicCoordinator implements Intents, Settler {
     return {
       keyspace,
       run,
-      registers: this.#registers({ keyspaceId: keyspace.id, deadline, traceparent, tenant, run }),
+      registers: this.#registers({ keyspaceId: keyspace.id, deadline, traceparent, tenant, run, bulk }),
     };
   }
 

@@ -1,6 +1,6 @@
 /** Gives the protocol the registers of one keyspace: it plans each read and each step, and has the owners agree on it. */
 import { compareStamps, nextStamp, type Stamp, type Version } from '@kv/quorum';
-import { type AtomicStep, features, type RegisterValue, versionOfMeta } from '@kv/wire';
+import { type AtomicStep, features, maxAtomicKeys, type RegisterValue, versionOfMeta } from '@kv/wire';
 import { hasBounds, type Tenant } from '@kv/wire/internal';
 import type { Uses } from '../../base/basics.ts';
 import { RequestError } from '../../base/errors.ts';
@@ -13,6 +13,7 @@ import { planChange } from '../strong/plan-change.ts';
 import { emptyReceipt } from '../strong/proposal-queue.ts';
 import type { StrongCoordinator } from '../strong/strong-coordinator.ts';
 import type { applyStep, StepContext, StepResult } from './apply-step.ts';
+import type { BulkQueue } from './bulk-queue.ts';
 import type { IntentWaiters } from './intent-waiters.ts';
 import type { readPastIntent, Registers, StepAnswer } from './protocol.ts';
 import type { Run } from './running-attempts.ts';
@@ -43,6 +44,8 @@ export interface Scope {
   readonly isHere?: boolean | undefined;
   /** Absent if the work makes no attempts of its own. */
   readonly run?: Run | undefined;
+  /** Present for a bulk change. */
+  readonly bulk?: BulkQueue | undefined;
 }
 
 /** The methods reject with a RequestError if the keyspace was dropped, or this member no longer serves. */
@@ -83,8 +86,14 @@ export class KeyspaceRegisters implements Registers {
   }
 
   withNewDeadline(): Registers {
-    const { keyspaceId, traceparent, tenant, isHere, run } = this.#scope;
-    return new KeyspaceRegisters(this.#shared, { keyspaceId, traceparent, tenant, isHere, run });
+    const { keyspaceId, traceparent, tenant, isHere, run, bulk } = this.#scope;
+    return new KeyspaceRegisters(this.#shared, { keyspaceId, traceparent, tenant, isHere, run, bulk });
+  }
+
+  wave(steps: readonly AtomicStep[]): Promise<StepAnswer[]> {
+    const { bulk } = this.#scope;
+    const answers = steps.slice(0, bulk?.waveSize ?? maxAtomicKeys).map((step) => this.step(step));
+    return bulk === undefined ? Promise.all(answers) : bulk.timeWave(answers);
   }
 
   /** Every step waits while a backup begins. So a backup that has a step also has the steps that it depends on. */

@@ -36,6 +36,8 @@ export interface Registers {
   get(key: Uint8Array): Promise<RegisterReading>;
   /** A step that finds the intent of another attempt waits for it, or settles it. */
   step(step: AtomicStep): Promise<StepAnswer>;
+  /** Takes as many of the first steps as may be under way at once, and returns their answers. */
+  wave(steps: readonly AtomicStep[]): Promise<StepAnswer[]>;
   /** Returns a version that identifies no other attempt or operation. */
   newAttempt(): Promise<Version>;
   /** Starts work that no client waits for, with a deadline of its own. */
@@ -43,9 +45,6 @@ export interface Registers {
   /** Returns the same registers with a deadline that begins now. */
   withNewDeadline(): Registers;
 }
-
-/** A larger change takes its steps in waves, so that other requests do not queue behind all of them. */
-const maxStepsAtOnce = maxAtomicKeys;
 
 /** Returns the index of the primary key. Every try of an operation must choose the same one: it remembers the outcome. */
 export function primaryIndexOf(keys: readonly Uint8Array[]): number {
@@ -144,21 +143,23 @@ async function attemptChange(
 }
 
 /** After a wave in which a step has failed, the other keys are left alone, and count as unavailable. */
-function holdAll(
+async function holdAll(
   registers: Registers,
   { attempt, operation, primary }: Pick<PendingIntent, 'attempt' | 'operation' | 'primary'>,
   parts: readonly AtomicPart[],
 ): Promise<StepAnswer[]> {
-  const hold = ({ key, condition, to }: AtomicPart): Promise<StepAnswer> =>
-    registers.step({ type: 'atomic-step', key, attempt, action: { kind: 'hold', operation, condition, to, primary } });
-  const wave = Promise.all(parts.slice(0, maxStepsAtOnce).map(hold));
-  if (parts.length <= maxStepsAtOnce) return wave;
-  const later = parts.slice(maxStepsAtOnce);
-  return wave.then(async (answers) => {
-    const failure = answers.find((answer) => 'reason' in answer);
-    if (failure === undefined) return answers.concat(await holdAll(registers, { attempt, operation, primary }, later));
-    return answers.concat(later.map(() => ({ ...failure, outcome: 'unavailable' })));
+  const steps = parts.map(({ key, condition, to }): AtomicStep => {
+    return { type: 'atomic-step', key, attempt, action: { kind: 'hold', operation, condition, to, primary } };
   });
+  const answers: StepAnswer[] = [];
+  while (answers.length < steps.length) {
+    const wave = await registers.wave(steps.slice(answers.length));
+    answers.push(...wave);
+    const failure = wave.find((answer) => 'reason' in answer);
+    if (failure === undefined) continue;
+    while (answers.length < steps.length) answers.push({ ...failure, outcome: 'unavailable' });
+  }
+  return answers;
 }
 
 /** True if the attempt can go on to its primary key after this answer to a `hold`. */
@@ -200,12 +201,11 @@ async function releaseAll(
   version?: Version,
 ): Promise<boolean> {
   const action = { kind: 'release', version } as const;
-  const wave = keys.slice(0, maxStepsAtOnce);
-  const answers = await Promise.all(wave.map((key) => registers.step({ type: 'atomic-step', key, attempt, action })));
+  const answers = await registers.wave(keys.map((key) => ({ type: 'atomic-step', key, attempt, action })));
   const isReleased = answers.every(({ outcome }) => outcome === 'released');
-  if (keys.length === wave.length) return isReleased;
+  if (keys.length === answers.length) return isReleased;
   // With one deadline for all waves, a slow cluster might never reach the last one.
-  return (await releaseAll(registers.withNewDeadline(), attempt, keys.slice(wave.length), version)) && isReleased;
+  return (await releaseAll(registers.withNewDeadline(), attempt, keys.slice(answers.length), version)) && isReleased;
 }
 
 /** The committed intent goes last: without it, a pending intent looks aborted. */
@@ -216,7 +216,7 @@ async function complete(
 ): Promise<void> {
   if (others.length === 0) return;
   if (!(await releaseAll(registers, attempt, others, version))) return;
-  await releaseAll(others.length > maxStepsAtOnce ? registers.withNewDeadline() : registers, attempt, [primary]);
+  await releaseAll(others.length >= maxAtomicKeys ? registers.withNewDeadline() : registers, attempt, [primary]);
 }
 
 /** Ends an attempt at its primary key. Returns undefined if that key cannot be reached. */

@@ -24,6 +24,8 @@ export interface Run {
   attempt(attempt: Version): void;
   /** Keeps the attempt running until the work has settled. */
   during<Result>(work: Promise<Result>): Promise<Result>;
+  /** Is called when the request and its work in the background have ended. */
+  onEnd?: () => void;
 }
 
 type AttemptState = 'running' | 'over' | 'silent';
@@ -38,7 +40,7 @@ export class RunningAttempts {
 
   newRun(): Run {
     let [name, works] = ['', 0];
-    return {
+    const run: Run = {
       attempt: (attempt) => {
         this.#running.delete(name);
         name = formatVersion(attempt);
@@ -48,10 +50,13 @@ export class RunningAttempts {
         works += 1;
         return work.finally(() => {
           works -= 1;
-          if (works === 0) this.#running.delete(name);
+          if (works > 0) return;
+          this.#running.delete(name);
+          run.onEnd?.();
         });
       },
     };
+    return run;
   }
 
   runsHere(attempt: Version): boolean {

@@ -9,6 +9,7 @@ import {
   resultOf,
   second,
   set,
+  slowDown,
   stall,
   stamp,
   start,
@@ -22,18 +23,6 @@ beforeEach(async () => {
 afterEach(() => cluster.close());
 
 const sets = (prefix: string, length: number) => Array.from({ length }, (_, index) => set(`${prefix}/${index}`, 'x'));
-
-/** Each member handles one frame after the other, and needs this long for each. */
-function slowDown(frameMs: number): void {
-  for (const member of cluster.members) {
-    let freeAt = 0;
-    member.intercept = (frame, from) => {
-      const now = cluster.time.monotonicMs();
-      freeAt = Math.max(freeAt, now) + frameMs;
-      cluster.time.set(freeAt - now, () => member.node?.receive(from, frame));
-    };
-  }
-}
 
 it('slow members apply a burst of large changes that their client sends to all of them', {
   timeout: 60_000,
