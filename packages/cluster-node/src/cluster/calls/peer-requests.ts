@@ -182,6 +182,17 @@ export class PeerRequests {
     this.#resendDirectly(({ by }) => by === member);
   }
 
+  /**
+   * Ends the requests that the member's earlier process may have taken with it. A machine that loses power closes no
+   * connection, so a handover would wait for its deadline although the sender is back. Requests about keys have other
+   * owners to turn to, and gossip is what has found the new process.
+   */
+  memberRestarted(member: string): void {
+    const waitsInVain = ({ request: { to, message } }: OpenRequest): boolean =>
+      to === member && !('key' in message) && message.type !== 'gossip-syn';
+    this.#end(waitsInVain, 'LINK_LOST');
+  }
+
   /** Ends the requests whose deadline has passed. Their callers have nearly always stopped waiting already. */
   sweep(now: number): void {
     this.#end(({ request }) => request.deadline < now, deadlinePassed);

@@ -342,6 +342,7 @@ export class Membership {
       case 'member-suspected':
       case 'member-down': {
         const { id: member, generation } = effect.member;
+        if (effect.type === 'member-restarted') this.#parts.peers.memberRestarted(member);
         return log[effect.type === 'member-down' ? 'warn' : 'info'](effect.type, { member, generation });
       }
       default:

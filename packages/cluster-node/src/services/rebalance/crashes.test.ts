@@ -113,3 +113,29 @@ describe.each(Object.entries(moves))('while %s', (_, begin) => {
     }
   });
 });
+
+it('a receiver asks again at once when a sender that lost power is back', async () => {
+  cluster = await TestCluster.start({
+    turn: () => setImmediate(),
+    partitions: 8,
+    options: { requestTimeoutMs: 30_000 },
+  });
+  await cluster.elapse(1000);
+  const [first] = cluster.members as [TestMember];
+  const senders = new Set<TestMember>();
+  for (const member of cluster.members) {
+    member.intercept = (frame, from) =>
+      decodeFrame(frame).message.type === 'hand-over' ? void senders.add(member) : member.node?.receive(from, frame);
+  }
+  await cluster.addMember();
+  await cluster.elapseUntil(() => senders.size > 0);
+  for (const member of cluster.members) member.intercept = undefined;
+  // No time passes while a sender is down, so nobody finds its link lost.
+  for (const sender of senders) {
+    await cluster.kill(sender);
+    await cluster.restart(sender);
+  }
+  const restartedAt = cluster.time.monotonicMs();
+  await cluster.elapseUntil(() => first.node?.topology.state.elastic?.moving.length === 0);
+  expect(cluster.time.monotonicMs() - restartedAt).toBeLessThan(15_000);
+});
