@@ -87,7 +87,7 @@ export class ClusterNode {
 
   private constructor(inputs: Pick<MemberInputs, 'ports' | 'opened' | 'strategies'>) {
     const fatal = (error: unknown): void => this.#stopBecause(error);
-    const parts = new Parts({ ...inputs, fatal, ready: () => this.#isRunning });
+    const parts = new Parts({ ...inputs, fatal, ready: () => this.#isRunning() });
     this.id = parts.self;
     this.counters = parts.counters;
     this.durations = parts.durations;
@@ -144,7 +144,7 @@ export class ClusterNode {
    * stopped.
    */
   get ready(): boolean {
-    return this.#isRunning && !this.#parts.health.hasSteppedBack;
+    return this.#isRunning() && !this.#parts.health.hasSteppedBack;
   }
 
   /** This member's judgement of itself. */
@@ -192,7 +192,7 @@ export class ClusterNode {
 
   /** Handles a complete frame from a member. A malformed or unexpected frame changes nothing. */
   receive(from: string, bytes: Uint8Array): void {
-    if (!this.#takesFrames) return;
+    if (!this.#takesFrames()) return;
     const learned = this.#parts.handshake.learnFounding(from);
     if (learned !== undefined) this.#ports.storeFounding?.(learned);
     receiveFrame(this.#parts, from, bytes, this.#state === 'left');
@@ -200,7 +200,7 @@ export class ClusterNode {
 
   /** Reports that the connection to a member broke. The last frames sent to it may be lost. */
   linkLost(member: string): void {
-    if (!this.#takesFrames) return;
+    if (!this.#takesFrames()) return;
     this.counters.linksLost += 1;
     this.#parts.handshake.linkLost(member);
     this.#parts.membership.unreachable(member);
@@ -320,11 +320,11 @@ export class ClusterNode {
     if (isHealthy) await saveTrees(this.#ports, this.#parts);
   }
 
-  get #isRunning(): boolean {
+  #isRunning(): boolean {
     return this.#state === 'running' && this.#parts.membership.mayServe;
   }
 
-  get #takesFrames(): boolean {
+  #takesFrames(): boolean {
     return this.#state === 'running' || this.#state === 'left';
   }
 

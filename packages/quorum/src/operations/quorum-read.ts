@@ -185,8 +185,8 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     if (missing.length > 0) return missing.flatMap((holders) => this.#fetchFromOne(holders));
     if (this.found === undefined) return [this.#answer('absent')];
     const effects = this.#repairWith(this.found);
-    if (this.#holders >= this.#holdersNeeded) effects.push(this.#answer('found'));
-    else if (this.#count((owner) => this.#mayHold(owner)) < this.#holdersNeeded) {
+    if (this.#holders() >= this.#holdersNeeded()) effects.push(this.#answer('found'));
+    else if (this.#count((owner) => this.#mayHold(owner)) < this.#holdersNeeded()) {
       effects.push(this.#answer(sloppy ? 'found' : 'repair-incomplete'));
     }
     return effects;
@@ -198,13 +198,13 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
   }
 
   /** How many owners must hold the result before the read answers. With 2R ≤ N reads promise no order, so none must. */
-  get #holdersNeeded(): number {
+  #holdersNeeded(): number {
     const { replicas, needed } = this.plan;
     return 2 * needed > replicas.length ? replicas.length - needed + 1 : 0;
   }
 
   /** Owners known to hold all that was found. */
-  get #holders(): number {
+  #holders(): number {
     return this.#count(({ state, mark }) => state === 'told' && this.isFound(mark));
   }
 
@@ -268,8 +268,8 @@ export abstract class QuorumRead<Mark, Found extends object, Hint = never> {
     const repairs = {
       sent: this.#count(({ repair }) => repair !== 'none'),
       acknowledged: this.#count(({ repair }) => repair === 'acknowledged'),
-      needed: found === undefined ? 0 : this.#holdersNeeded,
-      held: found === undefined ? 0 : this.#holders,
+      needed: found === undefined ? 0 : this.#holdersNeeded(),
+      held: found === undefined ? 0 : this.#holders(),
     };
     const receipt = this.ledger.receipt({ mode, got: reachable ?? Math.min(got, needed) }, repairs);
     if (outcome !== 'found') return { type: 'answer', result: { outcome, receipt } };

@@ -237,7 +237,7 @@ export class WriteOperation {
     return { type: 'hint', to, intendedOwner: owner.name };
   }
 
-  get #got(): number {
+  #got(): number {
     return this.#durable.owners + this.#durable.fallbacks;
   }
 
@@ -250,13 +250,13 @@ export class WriteOperation {
    * and only the last refusal proves that nothing was stored.
    */
   #settle(): WriteEffect[] {
-    if (this.#got >= this.#plan.needed) return this.#answer(this.#winner === undefined ? 'applied' : 'superseded');
+    if (this.#got() >= this.#plan.needed) return this.#answer(this.#winner === undefined ? 'applied' : 'superseded');
     if (this.#mayBeMet() || this.#ledger.hasPending()) return [];
     if (this.#ledger.everyoneRefused()) return this.#answer('rejected', 'refused');
     return this.#answer('unknown', 'too-few-replicas');
   }
 
-  #answer(outcome: WriteOutcome, reason?: WriteFailure, got: number = this.#got): WriteEffect[] {
+  #answer(outcome: WriteOutcome, reason?: WriteFailure, got: number = this.#got()): WriteEffect[] {
     this.#answered = true;
     this.#over = outcome === 'rejected';
     const { needed, replicas } = this.#plan;

@@ -90,7 +90,7 @@ export abstract class RequestDriver<
   start(): void {
     const { alarm } = this.dependencies;
     this.run(this.begin(this.now()));
-    if (this.#isOver) return;
+    if (this.#isOver()) return;
     this.wakesAt = this.nextWakeAt();
     if (this.operationId === 0) alarm.add(this);
     else alarm.heed(this);
@@ -160,7 +160,7 @@ export abstract class RequestDriver<
       this.execute(effect);
       if (attempt !== this.attempt) return;
     }
-    if (this.#isOver) this.#cancelAlarm();
+    if (this.#isOver()) this.#cancelAlarm();
   }
 
   /** Milliseconds since the request arrived. */
@@ -172,12 +172,12 @@ export abstract class RequestDriver<
     return this.dependencies.clock.monotonicMs();
   }
 
-  get #isOver(): boolean {
+  #isOver(): boolean {
     return this.#isEnded || this.isDone;
   }
 
   #waitsFor({ attempt }: ReplicaCall): boolean {
-    return attempt === this.attempt && !this.#isOver;
+    return attempt === this.attempt && !this.#isOver();
   }
 
   #restart(plan: Plan): void {
