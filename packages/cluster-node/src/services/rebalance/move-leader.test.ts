@@ -77,6 +77,34 @@ it('a member that could not leave gives up its part once fewer copies are wanted
   expect(state.owners).not.toContain(2);
 });
 
+it.each([
+  ['has just got its part', [1, 2, 3], []],
+  ['has just been called back', [1, 2, 3, 4], [3]],
+])('a member gives up its part if it is told to leave when it %s', async (_, founders, leaving) => {
+  const first = { ...clusterOf(founders), members: [1, 2, 3, 4].map(memberOf) };
+  let [now, state]: [number, TopologyState] = [0, { ...first, elastic: { ...emptyElastic, leaving } }];
+  const moveLeader = new MoveLeader({
+    self: idOf(1),
+    clock: { monotonicMs: () => (now += 1000) },
+    topology: () => new RingTopology(state),
+    stateOf: () => 'alive',
+    leader: () => idOf(1),
+    ready: () => false,
+    slices: { run: async (steps: Steps<unknown>) => atOnce(steps) },
+    agree: (next: (current: TopologyState) => TopologyState, _: number, done: (result: object) => void) => {
+      state = next(state);
+      done({ outcome: 'changed' });
+    },
+  } as unknown as MoveLeaderParts);
+  moveLeader.tick();
+  await setImmediate();
+  expect(state.owners).not.toEqual(first.owners);
+  state = { ...state, owners: clusterOf([1, 2, 3, 4]).owners, elastic: { ...emptyElastic, leaving: [3] } };
+  moveLeader.tick();
+  await setImmediate();
+  expect(state.owners).not.toContain(3);
+});
+
 it('a member that leaves does not go because it kept no hints earlier', () => {
   const first = { ...clusterOf([1, 2, 3, 4]), elastic: emptyElastic };
   let [now, state]: [number, TopologyState] = [0, first];

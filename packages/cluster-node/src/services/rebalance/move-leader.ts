@@ -64,7 +64,7 @@ export class MoveLeader {
   #isBusy = false;
   #nextAt = 0;
   #scanAt = 0;
-  /** The members and the numbers of copies for which the ring was last computed. */
+  /** The members and the numbers of copies for which the last computation left the ring as it was. */
   #computedFor = '';
   /** True since a join has left the shares uneven. Every member tracks this, because it may lead later. */
   #isPartial = false;
@@ -223,6 +223,8 @@ export class MoveLeader {
       this.#agree((current) => {
         if (current.epoch === state.epoch) {
           onProposed?.();
+          // The same members may be misplaced on the new ring too, for example a newcomer that is told to leave at once.
+          if (ring.owners.some((owner, partition) => owner !== state.owners[partition])) this.#computedFor = '';
           return withRing(current, ring);
         }
         // Another epoch was agreed on meanwhile. The next tick computes the ring again.
