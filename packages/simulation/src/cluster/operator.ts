@@ -40,7 +40,7 @@ export class Operator {
   attend(node: SimulatedNode, what: string, error: unknown): void {
     const code = codeOf(error);
     const { disk } = node.machine;
-    if (node.isToLeave && code === 'LEFT') this.#events.left(node);
+    if (node.mayLeave && code === 'LEFT') this.#events.left(node);
     else if (this.#events.removed !== undefined && code === 'LEFT') this.#events.removed(node, error);
     else if (disk.wiped && code === 'IDENTITY_MISSING') node.leaveOut();
     else if (disk.isSetBack && code === 'GENERATION_BEHIND') this.#restoreLatest(node);

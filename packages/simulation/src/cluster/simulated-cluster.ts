@@ -33,6 +33,8 @@ export type Recruit = Pick<MemberConfig, 'id' | 'name' | 'address'>;
 
 export class SimulatedCluster {
   readonly topology: TopologyConfig;
+  /** True once a node has been asked to call the moves off. */
+  hasCallOff = false;
   readonly #world: World;
   readonly #config: SimulatedClusterConfig;
   readonly #operator: Operator;
@@ -95,6 +97,7 @@ export class SimulatedCluster {
       ended: (ending, what, error) => this.#operator.attend(ending, what, error),
       ...(unattended && { knowsSpace: true, refused: (sender, error) => this.#tellRefusal(sender, error) }),
     });
+    node.mayBeCalledOff = this.hasCallOff;
     this.#nodes.set(name, node);
     this.#allNodes.set(name, node);
     this.#addresses.set(id, address);

@@ -63,6 +63,8 @@ export class SimulatedNode {
   readonly config: SimulatedNodeConfig;
   /** True once the cluster has been asked to remove this member. */
   isToLeave = false;
+  /** True if it joined after a call-off was asked for. The voters may agree on the call-off later, and it then has to leave. */
+  mayBeCalledOff = false;
   readonly #world: World;
   #node: ClusterNode | undefined;
   #isOut = false;
@@ -106,6 +108,10 @@ export class SimulatedNode {
    */
   get lostRanges(): number {
     return this.#node === undefined ? 0 : (this.#losses?.ranges.length ?? 0);
+  }
+
+  get mayLeave(): boolean {
+    return this.isToLeave || this.mayBeCalledOff;
   }
 
   /** True if the node will not be started again. */

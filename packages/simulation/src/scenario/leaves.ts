@@ -93,7 +93,7 @@ export class Leaves {
     const { world, cluster } = this.#dependencies;
     const nodes = [...cluster.nodes.values()];
     const former = new Set(nodes.flatMap(({ node }) => node?.topology.state.elastic?.former ?? []));
-    for (const node of nodes) if (node.isToLeave && former.has(node.config.nodeId)) cluster.dismiss(node);
+    for (const node of nodes) if (node.mayLeave && former.has(node.config.nodeId)) cluster.dismiss(node);
     world.scheduler.after(lookEveryMs, () => this.#look());
   }
 }

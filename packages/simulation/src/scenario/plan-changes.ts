@@ -40,6 +40,7 @@ export class PlanChanges {
   #callOff(): void {
     const { cluster } = this.#dependencies;
     for (const node of cluster.nodes.values()) node.isToLeave = true;
+    cluster.hasCallOff = true;
     this.#ask('call-off');
   }
 
