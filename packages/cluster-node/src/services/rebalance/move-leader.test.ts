@@ -50,11 +50,10 @@ it('a member that leads again ignores the reports from when it led before', () =
   expect(agreed.map(({ members }) => members.length)).toEqual([3]);
 });
 
-it('a member that could not leave gives up its part once fewer copies are wanted', async () => {
-  let [now, state]: [number, TopologyState] = [
-    0,
-    { ...clusterOf([1, 2, 3]), elastic: { ...emptyElastic, leaving: [2] } },
-  ];
+/** Lets a leader take turns. Each turn starts from the given state, and returns the state that was agreed on. */
+function leaderTurns(): (given: TopologyState) => Promise<TopologyState> {
+  let now = 0;
+  let state: TopologyState;
   const moveLeader = new MoveLeader({
     self: idOf(1),
     clock: { monotonicMs: () => (now += 1000) },
@@ -68,41 +67,32 @@ it('a member that could not leave gives up its part once fewer copies are wanted
       done({ outcome: 'changed' });
     },
   } as unknown as MoveLeaderParts);
-  moveLeader.tick();
-  await setImmediate();
-  expect(state.owners).toContain(2);
-  state = { ...state, keyspaces: state.keyspaces.map((keyspace) => ({ ...keyspace, replicas: 2 })) };
-  moveLeader.tick();
-  await setImmediate();
-  expect(state.owners).not.toContain(2);
+  return async (given) => {
+    state = given;
+    moveLeader.tick();
+    await setImmediate();
+    return state;
+  };
+}
+
+it('a member that could not leave gives up its part once fewer copies are wanted', async () => {
+  const turn = leaderTurns();
+  const stuck = await turn({ ...clusterOf([1, 2, 3]), elastic: { ...emptyElastic, leaving: [2] } });
+  expect(stuck.owners).toContain(2);
+  const keyspaces = stuck.keyspaces.map((keyspace) => ({ ...keyspace, replicas: 2 }));
+  expect((await turn({ ...stuck, keyspaces })).owners).not.toContain(2);
 });
 
 it.each([
-  ['has just got its part', [1, 2, 3], []],
-  ['has just been called back', [1, 2, 3, 4], [3]],
-])('a member gives up its part if it is told to leave when it %s', async (_, founders, leaving) => {
-  const first = { ...clusterOf(founders), members: [1, 2, 3, 4].map(memberOf) };
-  let [now, state]: [number, TopologyState] = [0, { ...first, elastic: { ...emptyElastic, leaving } }];
-  const moveLeader = new MoveLeader({
-    self: idOf(1),
-    clock: { monotonicMs: () => (now += 1000) },
-    topology: () => new RingTopology(state),
-    stateOf: () => 'alive',
-    leader: () => idOf(1),
-    ready: () => false,
-    slices: { run: async (steps: Steps<unknown>) => atOnce(steps) },
-    agree: (next: (current: TopologyState) => TopologyState, _: number, done: (result: object) => void) => {
-      state = next(state);
-      done({ outcome: 'changed' });
-    },
-  } as unknown as MoveLeaderParts);
-  moveLeader.tick();
-  await setImmediate();
-  expect(state.owners).not.toEqual(first.owners);
-  state = { ...state, owners: clusterOf([1, 2, 3, 4]).owners, elastic: { ...emptyElastic, leaving: [3] } };
-  moveLeader.tick();
-  await setImmediate();
-  expect(state.owners).not.toContain(3);
+  ['right after it joined', [1, 2, 3], []],
+  ['right after its leave was called off', [1, 2, 3, 4], [3]],
+])('a member gives up its part if it is told to leave %s', async (_, founders, leaving) => {
+  const turn = leaderTurns();
+  const { members, owners } = clusterOf([1, 2, 3, 4]);
+  const first = { ...clusterOf(founders), members, elastic: { ...emptyElastic, leaving } };
+  const changed = await turn(first);
+  expect(changed.owners).not.toEqual(first.owners);
+  expect((await turn({ ...changed, owners, elastic: { ...emptyElastic, leaving: [3] } })).owners).not.toContain(3);
 });
 
 it('a member that leaves does not go because it kept no hints earlier', () => {
