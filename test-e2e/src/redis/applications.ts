@@ -23,7 +23,10 @@ interface Lock {
   extend(ms: number): Promise<Lock>;
   unlock(): Promise<void>;
 }
-type RedlockClass = new (clients: Redis[], options: object) => { lock(name: string, ms: number): Promise<Lock> };
+interface Locks {
+  lockWithOptions(name: string, ms: number, options: object): Promise<Lock>;
+}
+type RedlockClass = new (clients: Redis[], options: object) => Locks;
 
 // These two come without types.
 const require = createRequire(import.meta.url);
@@ -91,9 +94,11 @@ async function expressLimiter(url: string): Promise<Instance> {
 
 function redlock(url: string): Instance {
   const client = connect(url);
-  const locks = new Redlock([client], { retryCount: -1, retryDelay: 50, retryJitter: 50 });
+  const locks = new Redlock([client], { retryDelay: 50, retryJitter: 50 });
   const step = async (): Promise<string> => {
-    const lock = await (await locks.lock('redlock', 5000)).extend(5000);
+    // Only acquiring retries without end. Redlock releases a lock that it fails to extend, so no retry of that can succeed.
+    const acquired = await locks.lockWithOptions('redlock', 5000, { retryCount: -1 });
+    const lock = await acquired.extend(5000);
     const from = Date.now();
     await sleep(5);
     const until = Date.now();
