@@ -26,7 +26,7 @@ const BYTES_PER_REVEALED = 8;
  * steps must be few. But a step needs space for its output, and no tier is merged while it runs.
  */
 const STEP_SHARE = 1 / 4;
-const MIN_STEP_BYTES = 64 * 1024 * 1024;
+const MIN_STEP_BYTES = 16 * 1024 * 1024;
 const MAX_STEP_BYTES = 4 * 1024 * 1024 * 1024;
 /** Relocated values may fill this share of the free space. The rest is for the merged run, and for new writes. */
 const FREE_SHARE = 1 / 3;
@@ -108,10 +108,10 @@ export function planLeftGarbage(
 }
 
 /** Returns the live bytes that one step may relocate. `files` are all value files. */
-function stepBytes(
+export function stepBytes(
   runs: readonly RunDescription[],
   files: readonly FileGarbage[],
-  { maxBytes = Infinity, freeBytes = Infinity }: CompactionTerms,
+  { maxBytes = Infinity, freeBytes = Infinity }: Pick<CompactionTerms, 'maxBytes' | 'freeBytes'> = {},
 ): number {
   const { bytes, garbage } = totalOf(files);
   const wanted = Math.max(MIN_STEP_BYTES, runBytes(runs), Math.min(MAX_STEP_BYTES, STEP_SHARE * (bytes - garbage)));

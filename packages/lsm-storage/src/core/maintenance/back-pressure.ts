@@ -1,9 +1,15 @@
 /**
  * Stalls writes when flushes and compactions fall behind: first a short delay for each group, then a full stop. Only
  * the promise of the write waits. The thread does not block, and reads are not affected.
+ *
+ * Writes also keep pace with garbage collection. Otherwise the space that a store takes would depend on how much faster
+ * its writers are than its compactions.
  */
 
 import { isDiskFull } from '../base/errors.ts';
+import type { CommitLog } from '../commit-log/commit-log.ts';
+import type { CompactionPlan } from '../compaction/compaction-plan.ts';
+import { garbageOf, stepBytes } from '../compaction/plan-garbage.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { ResolvedOptions } from '../options/options.ts';
 import { monotonicMsOf } from '../ports/clock.ts';
@@ -13,14 +19,34 @@ import type { ReclaimerDependencies } from './reclaimer.ts';
 const WAITING_MEMTABLES = 2;
 /** Pause before each group, for each run above `slowdownRuns`. */
 const PAUSE_PER_RUN_MS = 1;
+/** During one step of garbage collection, writes may add this share of what a full step relocates. */
+const WRITES_PER_STEP = 1 / 4;
+/** Writes may be one memtable ahead of the collection, and at least this far. */
+const MIN_LEAD_BYTES = 2 * 1024 * 1024;
+/** Each group pauses for a millisecond for this many bytes beyond that lead. */
+const BYTES_PER_PAUSE_MS = 256 * 1024;
+/** A collection that is slow or rate-limited must not stop writes. */
+const MAX_COLLECTION_PAUSE_MS = 10;
 
-export type BackPressureDependencies = Pick<ReclaimerDependencies, 'store' | 'flusher' | 'compactor' | 'clock'>;
+export interface BackPressureDependencies
+  extends Pick<ReclaimerDependencies, 'store' | 'flusher' | 'compactor' | 'clock'> {
+  readonly log: Pick<CommitLog, 'bytesWritten'>;
+}
+
+/** A step of garbage collection, as the first write during it found it. */
+interface Collection {
+  readonly plan: CompactionPlan;
+  readonly loggedBytes: number;
+  /** The bytes that may be written until it ends. */
+  readonly allowance: number;
+}
 
 export class BackPressure {
   /** Counters for the statistics, under the same names. */
   readonly counts: { slowdowns: number; stops: number; stalledMs: number } = { slowdowns: 0, stops: 0, stalledMs: 0 };
   readonly #use: BackPressureDependencies;
   readonly #options: ResolvedOptions;
+  #collection: Collection | undefined;
 
   constructor(dependencies: BackPressureDependencies, options: ResolvedOptions) {
     this.#use = dependencies;
@@ -36,10 +62,27 @@ export class BackPressure {
       this.counts.stops++;
       await this.#stalled(this.#stop(memtable, makesRoom));
     }
+    if (this.#use.compactor.running === undefined) return;
     const tooMany = this.#use.store.current.runs.length - this.#options.slowdownRuns;
-    if (tooMany <= 0 || this.#use.compactor.running === undefined) return;
+    const pauseMs = Math.max(tooMany * PAUSE_PER_RUN_MS, this.#pauseForCollection());
+    if (pauseMs <= 0) return;
     this.counts.slowdowns++;
-    await this.#stalled(this.#use.clock.pause(tooMany * PAUSE_PER_RUN_MS));
+    await this.#stalled(this.#use.clock.pause(pauseMs));
+  }
+
+  /** Milliseconds, or at most 0 if the writes are not ahead. Idle work never delays writes. */
+  #pauseForCollection(): number {
+    const { compactor, log, store } = this.#use;
+    const { plan, underWay } = compactor;
+    if (plan?.reason !== 'garbage' || plan.unhurried === true || underWay === undefined) return 0;
+    if (this.#collection?.plan !== plan) {
+      const allowance = WRITES_PER_STEP * stepBytes(store.runs, garbageOf(store.runs, store.valueFiles));
+      this.#collection = { plan, loggedBytes: log.bytesWritten, allowance };
+    }
+    const { loggedBytes, allowance } = this.#collection;
+    const earned = (allowance * underWay.bytesRead) / underWay.bytesTotal;
+    const excess = log.bytesWritten - loggedBytes - earned - Math.max(MIN_LEAD_BYTES, this.#options.memtableBytes);
+    return Math.min(MAX_COLLECTION_PAUSE_MS, Math.floor(excess / BYTES_PER_PAUSE_MS));
   }
 
   async #stalled(waiting: Promise<void>): Promise<void> {

@@ -45,6 +45,7 @@ export class Compactor {
   /** Never rejects: errors go to `#failure`. */
   #running: Promise<void> | undefined;
   #failure: Error | undefined;
+  #plan: CompactionPlan | undefined;
   #underWay: CompactionProgress | undefined;
   /** The error that `onCompaction` threw during the latest compaction. */
   #listenerFailure: Error | undefined;
@@ -63,6 +64,11 @@ export class Compactor {
     this.#use = dependencies;
     this.#options = options;
     this.estimates = new Estimates(dependencies.store, dependencies.reader);
+  }
+
+  /** The plan of the running compaction. */
+  get plan(): CompactionPlan | undefined {
+    return this.#plan;
   }
 
   /** The progress of the running compaction. */
@@ -295,6 +301,7 @@ export class Compactor {
   async #attempt(plan: CompactionPlan): Promise<boolean> {
     const { store, jobs } = this.#use;
     const inputs = store.current.runs.filter((run) => plan.inputs.includes(run.description.number));
+    this.#plan = plan;
     if (plan.unhurried === true) this.#step = 'running';
     try {
       const job = jobs.planCompaction(plan, inputs);
@@ -317,6 +324,7 @@ export class Compactor {
       if (this.#underWay !== undefined) this.#report({ ...this.#underWay, stage: 'failed' });
       return gaveWay;
     } finally {
+      this.#plan = undefined;
       this.#step = undefined;
     }
   }

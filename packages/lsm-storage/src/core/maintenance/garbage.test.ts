@@ -211,6 +211,56 @@ describe('values under a range tombstone', () => {
   });
 });
 
+describe('a step of garbage collection', () => {
+  /** A store whose collection has begun, and has got as far as the test says. */
+  async function collecting() {
+    let held: { advance: (share: number) => void; release: () => void } | undefined;
+    const jobs: Jobs = {
+      ...inlineJobs,
+      async run(job, control, here) {
+        if (held === undefined && job.kind === 'compaction' && job.relocated.length > 0) {
+          const { bytesTotal } = store.engine.stats().compactionUnderWay!;
+          const advance = (share: number) => control.progressed?.({ bytesRead: share * bytesTotal, bytesWritten: 0 });
+          await new Promise<void>((release) => (held = { advance, release }));
+        }
+        return here();
+      },
+    };
+    const store = await loaded({ slowdownRuns: 1000 }, { jobs });
+    const random = seededRandom(3);
+    while (!held) await store.write(range(20).map(() => Math.floor(random() * COUNT)));
+    const writeMib = (mib: number) => store.write(range((mib * MIB) / VALUE_BYTES).map((i) => i % COUNT));
+    return { ...store, ...held, writeMib };
+  }
+
+  it('slows down writes that outrun it, until it has caught up', async () => {
+    const { engine, writeMib, advance, release, settle, isWhole } = await collecting();
+    await writeMib(1.5);
+    expect(engine.stats().slowdowns).toBe(0);
+    await writeMib(1.5);
+    const { slowdowns } = engine.stats();
+    expect(slowdowns).toBeGreaterThan(0);
+    advance(0.75);
+    await writeMib(1);
+    expect(engine.stats()).toMatchObject({ slowdowns, stops: 0 });
+    release();
+    await settle();
+    expect(isWhole(engine)).toBe(true);
+    await engine.close();
+  });
+
+  it('delays a write by at most 10 ms, even if it makes no progress', async () => {
+    const { engine, clock, writeMib, release } = await collecting();
+    await writeMib(6);
+    const put = engine.put(key(0), new Uint8Array(VALUE_BYTES));
+    expect(await isSettled(put)).toBe(false);
+    clock.advance(10);
+    expect(await isSettled(put)).toBe(true);
+    release();
+    await engine.close();
+  });
+});
+
 describe('a step of idle work', () => {
   it('gives way before writes slow down, and is done later, wherever the power fails', {
     tags: 'thorough',

@@ -56,7 +56,7 @@ export class Maintenance {
     const done = (): void => this.#changed();
     this.compactor = new Compactor({ store, jobs, clock, commits, reader, freeBytes, findRoom, done }, options);
     const { flusher, compactor } = this;
-    this.pressure = new BackPressure({ store, clock, flusher, compactor }, options);
+    this.pressure = new BackPressure({ store, log, clock, flusher, compactor }, options);
     const switchMemtable = (): void => {
       this.switchMemtable();
       this.flusher.keepUp();

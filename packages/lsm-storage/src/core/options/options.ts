@@ -68,7 +68,10 @@ export interface StorageOptions {
    * `w < 0` is leveled: each level is `2 - w` times the previous one, with the opposite trade-off.
    */
   readonly scaling?: number;
-  /** The share of garbage in value files that triggers the relocation of live values; default 0.25. */
+  /**
+   * The share of garbage in value files that triggers the relocation of live values; default 0.25. Writes that outrun
+   * the relocation slow down, by at most 10 ms for each group. Larger: faster overwrites, in more space.
+   */
   readonly garbageRatio?: number;
   /** Bytes per second that compactions may read and write; default 0: no limit. */
   readonly compactionBytesPerSecond?: number;
