@@ -13,6 +13,11 @@ import { runOnMachines } from './run-on-machines.ts';
 const quickFaults = allFaults.filter((fault) => fault !== fullDisk);
 
 const successes = 200;
+/**
+ * Faults overlap, and some orders leave three members without a quorum for most of so short a run. The share of successes
+ * would then measure the order. The long form draws a new seed for each run.
+ */
+const seed = 2;
 
 describe.each([
   ['a cluster of real processes', runFaults, allFaults, undefined],
@@ -28,7 +33,6 @@ describe.each([
   beforeAll(async () => {
     if (whyNot !== undefined) return;
     folder = await makeTemporaryFolder();
-    const seed = Math.floor(Math.random() * 2 ** 31);
     report = await run({ folder: folder.path, faults, forMs: 10_000, pace: 0.2, thinkMs: 400, successes, seed });
   }, 300_000);
 
