@@ -14,8 +14,8 @@ const quickFaults = allFaults.filter((fault) => fault !== fullDisk);
 
 const successes = 200;
 /**
- * Faults overlap, and some orders leave three members without a quorum for most of so short a run. The share of successes
- * would then measure the order. The long form draws a new seed for each run.
+ * The seed is fixed, because some orders of overlapping faults leave three members without a quorum for most of a short
+ * run. `npm run e2e -- faults` draws a new seed for each run.
  */
 const seed = 2;
 

@@ -96,7 +96,7 @@ function redlock(url: string): Instance {
   const client = connect(url);
   const locks = new Redlock([client], { retryDelay: 50, retryJitter: 50 });
   const step = async (): Promise<string> => {
-    // Only acquiring retries without end. Redlock releases a lock that it fails to extend, so no retry of that can succeed.
+    // Endless retries apply only here. Redlock releases a lock that it fails to extend, so `extend` would retry for ever.
     const acquired = await locks.lockWithOptions('redlock', 5000, { retryCount: -1 });
     const lock = await acquired.extend(5000);
     const from = Date.now();

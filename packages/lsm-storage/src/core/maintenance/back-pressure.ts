@@ -21,9 +21,9 @@ const WAITING_MEMTABLES = 2;
 const PAUSE_PER_RUN_MS = 1;
 /** During one step of garbage collection, writes may add this share of what a full step relocates. */
 const WRITES_PER_STEP = 1 / 4;
-/** Writes may be one memtable ahead of the collection, and at least this far. */
+/** Writes may lead the collection by one memtable, or by this many bytes if that is more. */
 const MIN_LEAD_BYTES = 2 * 1024 * 1024;
-/** Each group pauses for a millisecond for this many bytes beyond that lead. */
+/** Beyond that lead, this many bytes add one millisecond to the pause of each group. */
 const BYTES_PER_PAUSE_MS = 256 * 1024;
 /** A collection that is slow or rate-limited must not stop writes. */
 const MAX_COLLECTION_PAUSE_MS = 10;
@@ -33,7 +33,7 @@ export interface BackPressureDependencies
   readonly log: Pick<CommitLog, 'bytesWritten'>;
 }
 
-/** A step of garbage collection, as the first write during it found it. */
+/** The running step of garbage collection. The first write during the step records it. */
 interface Collection {
   readonly plan: CompactionPlan;
   readonly loggedBytes: number;

@@ -212,7 +212,7 @@ describe('values under a range tombstone', () => {
 });
 
 describe('a step of garbage collection', () => {
-  /** A store whose collection has begun, and has got as far as the test says. */
+  /** A store whose garbage collection is held. `advance` reports progress for it. */
   async function collecting() {
     let held: { advance: (share: number) => void; release: () => void } | undefined;
     const jobs: Jobs = {
@@ -249,7 +249,7 @@ describe('a step of garbage collection', () => {
     await engine.close();
   });
 
-  it('delays a write by at most 10 ms, even if it makes no progress', async () => {
+  it('delays a write by at most 10 ms, even if the step makes no progress', async () => {
     const { engine, clock, writeMib, release } = await collecting();
     await writeMib(6);
     const put = engine.put(key(0), new Uint8Array(VALUE_BYTES));
@@ -262,6 +262,25 @@ describe('a step of garbage collection', () => {
 });
 
 describe('a step of idle work', () => {
+  it('does not slow down writes that outrun it', async () => {
+    let release: (() => void) | undefined;
+    const jobs: Jobs = {
+      ...inlineJobs,
+      async run(job, _control, here) {
+        if (!release && job.kind === 'compaction' && job.bytesPerSecond > 0) {
+          await new Promise<void>((resolve) => (release = resolve));
+        }
+        return here();
+      },
+    };
+    const { engine, clock, write } = await overwritten({ slowdownRuns: 1000 }, { jobs });
+    await wait(clock, 30);
+    await write(range(COUNT));
+    expect(engine.stats()).toMatchObject({ slowdowns: 0, compactionUnderWay: { reason: 'garbage' } });
+    release?.();
+    await engine.close();
+  });
+
   it('gives way before writes slow down, and is done later, wherever the power fails', {
     tags: 'thorough',
   }, async () => {
