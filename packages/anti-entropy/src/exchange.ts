@@ -10,7 +10,7 @@
  */
 import { compareKeys, type Entry, type ListEntries, type Listing } from './entry-source.ts';
 import { AntiEntropyError } from './errors.ts';
-import { fanOut, type HashTree, keysBelow } from './hash-tree.ts';
+import { type HashTree, keysBelow } from './hash-tree.ts';
 import {
   type CompareResponse,
   exchangeLimits,
@@ -19,6 +19,7 @@ import {
   type ListRequest,
   type ListResponse,
 } from './messages.ts';
+import { fanOut } from './tree-nodes.ts';
 
 /** A key whose versions differ. A version is `undefined` if that side lacks the key. */
 export interface Difference {

@@ -2,8 +2,9 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { digestEntry, hashKey } from './digest.ts';
 import { AntiEntropyError } from './errors.ts';
-import { HashTree, keysBelow, nodesOf } from './hash-tree.ts';
+import { HashTree, keysBelow } from './hash-tree.ts';
 import { bytesOf, TestReplica } from './testing/replica.ts';
+import { nodesOf } from './tree-nodes.ts';
 
 const key = fc.string({ unit: fc.constantFrom('a', 'b', 'c'), maxLength: 3 });
 const version = fc.string({ unit: fc.constantFrom('1', '2', '3'), minLength: 1, maxLength: 2 });

@@ -8,40 +8,30 @@
  *     level 3   4096 leaves                     the first 12
  *
  * A node is the exclusive or of the digests of all entries below it. So a write changes one node of each level, in any
- * order, from the version that was there before and the one that is there now, and no node is ever computed from its
- * children: there is nothing to rebuild and nothing to mark. Trees of different depth agree on the levels that both have.
+ * order, from the version that was there before and the one that is there now: there is nothing to rebuild and nothing
+ * to mark. Trees of different depth agree on the levels that both have.
  */
 import { type Digest, digestEntry, hashKey } from './digest.ts';
 import { AntiEntropyError } from './errors.ts';
+import { bitsPerLevel, maxLevels, nodesOf, TreeNodes } from './tree-nodes.ts';
 
 /** The size of a node's hash. */
 export const hashBytes = 8;
-export const fanOut = 16;
-const bitsPerLevel = 4;
-export const maxLevels = 5;
 /** An encoded tree starts with its levels and its number of entries. */
 const headBytes = 9;
-/**
- * The index of the first node of each level, and of the level after the last. Precomputed, because every write needs
- * them.
- */
-const firstNodes = Array.from({ length: maxLevels + 2 }, (_, level) => (nodesOf(level) - 1) / (fanOut - 1));
+const noDigest: Digest = { high: 0, low: 0 };
 
 export interface HashTreeOptions {
   /**
-   * Levels below the root, 1 to 5; default 3. A tree of l levels takes 8.5 × 16^l bytes, 35 kB with 3, from its first entry
-   * on. One more finds differences among sixteen times as many entries with the same precision.
+   * Levels below the root, 1 to 5; default 3. A tree of l levels takes at most 8.5 × 16^l bytes, 35 kB with 3, and less while
+   * it has few entries. One more level finds differences among sixteen times as many entries with the same precision.
    */
   readonly levels?: number;
 }
 
 export class HashTree {
   readonly levels: number;
-  /**
-   * The two lanes of each node, level by level. `undefined` means all zero, which saves memory because most ranges are
-   * empty.
-   */
-  #lanes: Int32Array | undefined;
+  readonly #nodes: TreeNodes;
   #entries = 0;
 
   /** @throws AntiEntropyError INVALID_OPTION */
@@ -50,6 +40,7 @@ export class HashTree {
       throw new AntiEntropyError('INVALID_OPTION', `levels must be an integer from 1 to ${maxLevels}, got ${levels}`);
     }
     this.levels = levels;
+    this.#nodes = new TreeNodes(levels);
   }
 
   /** The tree that {@link toBytes} wrote. @throws AntiEntropyError INVALID_OPTION for bytes that are no tree */
@@ -64,7 +55,7 @@ export class HashTree {
     for (let leaf = 0; leaf < leaves; leaf += 1) {
       if (((bytes[headBytes + (leaf >> 3)] ?? 0) & (1 << (leaf & 7))) === 0) continue;
       if (at + hashBytes > bytes.length) throw malformed();
-      tree.#toggleLeaf(leaf, view.getInt32(at), view.getInt32(at + 4));
+      tree.#nodes.toggle(leaf, view.getInt32(at), view.getInt32(at + 4));
       at += hashBytes;
     }
     if (at !== bytes.length) throw malformed();
@@ -77,28 +68,25 @@ export class HashTree {
    */
   toBytes(): Uint8Array {
     const leaves = this.#entries === 0 ? 0 : nodesOf(this.levels);
-    const first = firstNodeOf(this.levels);
     const bytes = new Uint8Array(headBytes + leaves / 8 + leaves * hashBytes);
     const view = new DataView(bytes.buffer);
     view.setUint8(0, this.levels);
     view.setBigInt64(1, BigInt(this.#entries));
     let at = headBytes + leaves / 8;
-    for (let leaf = 0; leaf < leaves; leaf += 1) {
-      const high = this.#laneAt(first + leaf, 0);
-      const low = this.#laneAt(first + leaf, 1);
-      if (high === 0 && low === 0) continue;
+    if (leaves === 0) return bytes;
+    this.#nodes.forEachLeaf((leaf, high, low) => {
       const inBitmap = headBytes + (leaf >> 3);
       view.setUint8(inBitmap, view.getUint8(inBitmap) | (1 << (leaf & 7)));
       view.setInt32(at, high);
       view.setInt32(at + 4, low);
       at += hashBytes;
-    }
+    });
     return bytes.slice(0, at);
   }
 
   /** The hash of the whole tree. */
   get root(): Digest {
-    return { high: this.#laneAt(0, 0), low: this.#laneAt(0, 1) };
+    return this.#nodes.hashOf(0, 0);
   }
 
   /** Entries that were added and not removed. */
@@ -112,18 +100,20 @@ export class HashTree {
    */
   replace(key: Uint8Array, before: Uint8Array | undefined, after: Uint8Array | undefined): void {
     const keyHash = hashKey(key);
-    if (before !== undefined) this.#toggle(keyHash, before, -1);
-    if (after !== undefined) this.#toggle(keyHash, after, 1);
+    const removed = before === undefined ? noDigest : digestEntry(keyHash, before);
+    const added = after === undefined ? noDigest : digestEntry(keyHash, after);
+    this.#nodes.toggle(nodeOf(keyHash, this.levels), removed.high ^ added.high, removed.low ^ added.low);
+    this.#entries += Number(after !== undefined) - Number(before !== undefined);
   }
 
   /** The hashes of nodes of one level, {@link hashBytes} each, in the order asked for. */
   hashesOf(level: number, nodes: readonly number[]): Uint8Array {
-    const first = firstNodeOf(level);
     const hashes = new Uint8Array(nodes.length * hashBytes);
     const view = new DataView(hashes.buffer);
     for (const [i, node] of nodes.entries()) {
-      view.setInt32(i * hashBytes, this.#laneAt(first + node, 0));
-      view.setInt32(i * hashBytes + 4, this.#laneAt(first + node, 1));
+      const { high, low } = this.#nodes.hashOf(level, node);
+      view.setInt32(i * hashBytes, high);
+      view.setInt32(i * hashBytes + 4, low);
     }
     return hashes;
   }
@@ -136,32 +126,6 @@ export class HashTree {
       return false;
     });
   }
-
-  /** With exclusive or, adding and removing differ only in the count. */
-  #toggle(keyHash: Digest, version: Uint8Array, count: 1 | -1): void {
-    const { high, low } = digestEntry(keyHash, version);
-    this.#toggleLeaf(nodeOf(keyHash, this.levels), high, low);
-    this.#entries += count;
-  }
-
-  /** Changes a leaf and all nodes above it. */
-  #toggleLeaf(leaf: number, high: number, low: number): void {
-    const lanes = (this.#lanes ??= new Int32Array(2 * firstNodeOf(this.levels + 1)));
-    for (let level = this.levels, node = leaf; level >= 0; level -= 1, node >>>= bitsPerLevel) {
-      const at = 2 * (firstNodeOf(level) + node);
-      lanes[at] = (lanes[at] as number) ^ high;
-      lanes[at + 1] = (lanes[at + 1] as number) ^ low;
-    }
-  }
-
-  #laneAt(node: number, lane: 0 | 1): number {
-    return this.#lanes === undefined ? 0 : (this.#lanes[2 * node + lane] as number);
-  }
-}
-
-/** Nodes of one level: 16^level. */
-export function nodesOf(level: number): number {
-  return fanOut ** level;
 }
 
 /** Returns a test that is true for keys below one of these nodes of a level. */
@@ -173,9 +137,4 @@ export function keysBelow(level: number, nodes: readonly number[]): (key: Uint8A
 /** Returns the node of a level that contains the key with this hash. */
 function nodeOf(keyHash: Digest, level: number): number {
   return level === 0 ? 0 : keyHash.high >>> (32 - bitsPerLevel * level);
-}
-
-/** The index of a level's first node, which is the number of nodes above that level. */
-function firstNodeOf(level: number): number {
-  return firstNodes[level] as number;
 }

@@ -28,7 +28,7 @@ export {
   type ExchangeOptions,
   type ExchangeOutcome,
 } from './exchange.ts';
-export { fanOut, HashTree, type HashTreeOptions } from './hash-tree.ts';
+export { HashTree, type HashTreeOptions } from './hash-tree.ts';
 export {
   type CompareRequest,
   type CompareResponse,
@@ -47,3 +47,4 @@ export {
   type RequestedExchanges,
 } from './repair-schedule.ts';
 export { compareWith, queryOf, respond } from './respond.ts';
+export { fanOut } from './tree-nodes.ts';

@@ -1,7 +1,7 @@
 /** The responding side of an exchange: a function of the request, the tree and the current entries. */
 import type { ListEntries, Query } from './entry-source.ts';
 import { AntiEntropyError } from './errors.ts';
-import { hashBytes, type HashTree, keysBelow, nodesOf } from './hash-tree.ts';
+import { hashBytes, type HashTree, keysBelow } from './hash-tree.ts';
 import {
   type CompareRequest,
   type CompareResponse,
@@ -10,6 +10,7 @@ import {
   type ExchangeResponse,
   type ListRequest,
 } from './messages.ts';
+import { nodesOf } from './tree-nodes.ts';
 
 /**
  * A request for a level that the tree lacks gets `levels` and no differences, which ends the exchange as `refused`.
