@@ -80,7 +80,8 @@ export class CommitLog {
   #active: ActiveSegment | undefined;
   /** Bytes appended since the last sync began. */
   #unsyncedBytes = 0;
-  #bytesWritten = 0;
+  #bytesAppended = 0;
+  #zerosWritten = 0;
   /** Serialises the creation of segments. Never rejects. */
   #beginning: Promise<unknown> = Promise.resolve();
   /** Serialises the removal of segments. Never rejects. */
@@ -118,7 +119,12 @@ export class CommitLog {
 
   /** Bytes written since the store was opened, including preallocated zeros. */
   get bytesWritten(): number {
-    return this.#bytesWritten;
+    return this.#bytesAppended + this.#zerosWritten;
+  }
+
+  /** Bytes of the groups that were appended since the store was opened. */
+  get bytesAppended(): number {
+    return this.#bytesAppended;
   }
 
   get unsyncedBytes(): number {
@@ -176,7 +182,7 @@ export class CommitLog {
     await (synced ?? active.file.write(active.bytes, group.parts));
     active.bytes = end;
     if (synced === undefined) this.#unsyncedBytes += bytes;
-    this.#bytesWritten += bytes;
+    this.#bytesAppended += bytes;
   }
 
   /** Makes everything appended durable. After a failure nothing may be appended any more. */
@@ -259,7 +265,7 @@ export class CommitLog {
     if (end <= active.written) return;
     const written = Math.ceil(end / this.#aheadBytes) * this.#aheadBytes;
     if (written > end) await active.file.write(end, [ZEROS.subarray(0, written - end)]);
-    this.#bytesWritten += written - end;
+    this.#zerosWritten += written - end;
     active.written = written;
     active.extent = Math.max(active.extent, written);
   }

@@ -30,7 +30,7 @@ const MAX_COLLECTION_PAUSE_MS = 10;
 
 export interface BackPressureDependencies
   extends Pick<ReclaimerDependencies, 'store' | 'flusher' | 'compactor' | 'clock'> {
-  readonly log: Pick<CommitLog, 'bytesWritten'>;
+  readonly log: Pick<CommitLog, 'bytesAppended'>;
 }
 
 /** The running step of garbage collection. The first write during the step records it. */
@@ -77,11 +77,11 @@ export class BackPressure {
     if (plan?.reason !== 'garbage' || plan.unhurried === true || underWay === undefined) return 0;
     if (this.#collection?.plan !== plan) {
       const allowance = WRITES_PER_STEP * stepBytes(store.runs, garbageOf(store.runs, store.valueFiles));
-      this.#collection = { plan, loggedBytes: log.bytesWritten, allowance };
+      this.#collection = { plan, loggedBytes: log.bytesAppended, allowance };
     }
     const { loggedBytes, allowance } = this.#collection;
     const earned = (allowance * underWay.bytesRead) / underWay.bytesTotal;
-    const excess = log.bytesWritten - loggedBytes - earned - Math.max(MIN_LEAD_BYTES, this.#options.memtableBytes);
+    const excess = log.bytesAppended - loggedBytes - earned - Math.max(MIN_LEAD_BYTES, this.#options.memtableBytes);
     return Math.min(MAX_COLLECTION_PAUSE_MS, Math.floor(excess / BYTES_PER_PAUSE_MS));
   }
 

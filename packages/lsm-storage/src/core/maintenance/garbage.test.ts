@@ -213,7 +213,7 @@ describe('values under a range tombstone', () => {
 
 describe('a step of garbage collection', () => {
   /** A store whose garbage collection is held. `advance` reports progress for it. */
-  async function collecting() {
+  async function collecting(options: StorageOptions = {}) {
     let held: { advance: (share: number) => void; release: () => void } | undefined;
     const jobs: Jobs = {
       ...inlineJobs,
@@ -226,28 +226,31 @@ describe('a step of garbage collection', () => {
         return here();
       },
     };
-    const store = await loaded({ slowdownRuns: 1000 }, { jobs });
+    const store = await loaded({ slowdownRuns: 1000, ...options }, { jobs });
     const random = seededRandom(3);
     while (!held) await store.write(range(20).map(() => Math.floor(random() * COUNT)));
     const writeMib = (mib: number) => store.write(range((mib * MIB) / VALUE_BYTES).map((i) => i % COUNT));
     return { ...store, ...held, writeMib };
   }
 
-  it('slows down writes that outrun it, until it has caught up', async () => {
-    const { engine, writeMib, advance, release, settle, isWhole } = await collecting();
-    await writeMib(1.5);
-    expect(engine.stats().slowdowns).toBe(0);
-    await writeMib(1.5);
-    const { slowdowns } = engine.stats();
-    expect(slowdowns).toBeGreaterThan(0);
-    advance(0.75);
-    await writeMib(1);
-    expect(engine.stats()).toMatchObject({ slowdowns, stops: 0 });
-    release();
-    await settle();
-    expect(isWhole(engine)).toBe(true);
-    await engine.close();
-  });
+  it.each(['none', 'group'] as const)(
+    'slows down writes that outrun it, until it has caught up (%s)',
+    async (durability) => {
+      const { engine, writeMib, advance, release, settle, isWhole } = await collecting({ durability });
+      await writeMib(1.5);
+      expect(engine.stats().slowdowns).toBe(0);
+      await writeMib(1.5);
+      const { slowdowns } = engine.stats();
+      expect(slowdowns).toBeGreaterThan(0);
+      advance(0.75);
+      await writeMib(1);
+      expect(engine.stats()).toMatchObject({ slowdowns, stops: 0 });
+      release();
+      await settle();
+      expect(isWhole(engine)).toBe(true);
+      await engine.close();
+    },
+  );
 
   it('delays a write by at most 10 ms, even if the step makes no progress', async () => {
     const { engine, clock, writeMib, release } = await collecting();
