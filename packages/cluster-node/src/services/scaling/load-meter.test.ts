@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { diskLoadBetween, diskShareOf } from './load-meter.ts';
 
-const idle = { diskReadMs: 0, syncs: 0, syncMs: 0, slowdowns: 0, stops: 0 };
+const idle = { diskReadMs: 0, syncs: 0, syncMs: 0, stalledMs: 0, stops: 0 };
 
 it.each([
   ['does nothing', {}, 0],
@@ -10,7 +10,9 @@ it.each([
   ['syncs all the time, but quickly', { syncs: 1000, syncMs: 1000 }, 0.02],
   ['syncs all the time, and slowly', { syncs: 10, syncMs: 1000 }, 1],
   ['syncs slowly, but seldom', { syncs: 1, syncMs: 100 }, 0.1],
-  ['is behind with its compactions', { slowdowns: 1 }, 1],
+  ['delays one group of writes', { stalledMs: 10 }, 0.01],
+  ['delays writes most of the time', { stalledMs: 800 }, 0.8],
+  ['is so far behind that writes stop', { stops: 1 }, 1],
 ])('the load of a disk that %s', (_, counts, load) => {
   expect(diskLoadBetween(idle, { ...idle, ...counts }, 1000, 32)).toBeCloseTo(load);
 });

@@ -21,7 +21,7 @@ interface Reading {
   readonly storage: StorageStats;
 }
 
-type DiskCounts = Pick<StorageStats, 'diskReadMs' | 'syncs' | 'syncMs' | 'slowdowns' | 'stops'>;
+type DiskCounts = Pick<StorageStats, 'diskReadMs' | 'syncs' | 'syncMs' | 'stalledMs' | 'stops'>;
 
 type DiskBytes = Pick<StorageStats, 'runBytes' | 'valueBytes' | 'garbageBytes' | 'segmentBytes' | 'compactionFailure'>;
 
@@ -83,13 +83,14 @@ export function diskShareOf(storage: DiskBytes, freeBytes: number, garbageRatio:
 
 /**
  * Returns how busy the disk was during `ms` milliseconds, from 0 to 1. It is 1 if all slots for reads were taken, if the
- * log waited for slow syncs all the time, or if writes were held up because flushes or compactions were behind.
+ * log waited for slow syncs all the time, or if writes stopped because flushes or compactions were behind. Short
+ * delays count by their length: routine garbage collection causes a few on a disk that has time to spare.
  */
 export function diskLoadBetween(before: DiskCounts, now: DiskCounts, ms: number, readsInFlight: number): number {
   const added = (name: keyof DiskCounts): number => now[name] - before[name];
-  if (added('slowdowns') + added('stops') > 0) return 1;
+  if (added('stops') > 0) return 1;
   const reading = added('diskReadMs') / ms / readsInFlight;
   // Writes share syncs, so a few writers keep the log of any disk syncing all the time. Only slow syncs count in full.
   const slowness = Math.min(1, added('syncMs') / Math.max(1, added('syncs')) / overloadedSyncMs);
-  return Math.min(1, Math.max(reading, (added('syncMs') / ms) * slowness));
+  return Math.min(1, Math.max(reading, (added('syncMs') / ms) * slowness, added('stalledMs') / ms));
 }
