@@ -30,7 +30,6 @@ const optional: readonly (readonly [name: string, entry: string, proof?: string]
   ['setup', 'apps/node/src/setup/main.ts', 'apps/node/src/setup/backup.ts'],
   ['setup', 'apps/cli/src/main.ts'],
   [`${engine}/dist/node/manifest-worker`, 'packages/lsm-storage/src/node/manifest-worker.ts'],
-  [`${engine}/dist/node/log-worker`, 'packages/lsm-storage/src/node/log-worker.ts'],
 ];
 const present = optional.filter(([, entry, proof = entry]) => existsSync(join(source, proof)));
 const bundle = await rolldown({

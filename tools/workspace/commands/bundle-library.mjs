@@ -31,7 +31,6 @@ const engine = 'packages/lsm-storage/src/node';
 const folderEntries = {
   'kv-folder-host': 'packages/embedded/src/folder-host.ts',
   'node/job-worker': `${engine}/job-worker.ts`,
-  'node/log-worker': `${engine}/log-worker.ts`,
   'node/manifest-worker': `${engine}/manifest-worker.ts`,
 };
 /** The thread for Lua scripts. Its file must lie beside the code that starts it. */

@@ -63,7 +63,6 @@ async function bundleCommand() {
       node: 'apps/node/src/main.ts',
       ...scriptWorker,
       'node/job-worker': `${engine}/job-worker.ts`,
-      'node/log-worker': `${engine}/log-worker.ts`,
       'node/manifest-worker': `${engine}/manifest-worker.ts`,
     },
   });

@@ -24,6 +24,15 @@ function withoutRewriting(fileSystem: FileSystem): FileSystem {
   );
 }
 
+/** A file system that writes and syncs every second group in one call, and declines the others. */
+function withCombinedCalls(fileSystem: FileSystem, { syncs }: { syncs: boolean }): FileSystem {
+  let calls = 0;
+  return wrapFileSystem(fileSystem, (file) => ({
+    tryWriteAndSync: (position, chunks) =>
+      ++calls % 2 === 0 ? undefined : file.write(position, chunks).then(() => (syncs ? file.sync() : undefined)),
+  }));
+}
+
 /** All calls when it is on, and the more subsets the more it is to do; a part of them when not. */
 const thorough = soak.on ? { every: 1, subsets: soak.times(2) / 5 } : { every: 73, subsets: 4 };
 /** Where more is unsynced at a time there are more disks to a call. */
@@ -83,6 +92,14 @@ describe('power loss at every call', { timeout: soak.timeout }, () => {
     expect(reasons).toContain('garbage');
   });
 
+  it('leaves everything acknowledged if one call writes and syncs a group', async () => {
+    const wrap = (fileSystem: FileSystem): FileSystem => withCombinedCalls(fileSystem, { syncs: true });
+    const plan = { seed: 7, operations: 40, every: soak.on ? 1 : 7, subsets: 1, wrap };
+    const { stats, violations } = await new CrashEnumeration(plan).run();
+    expect(violations).toEqual([]);
+    expect(stats.flushes).toBeGreaterThan(0);
+  });
+
   it('leaves a log that is kept for others without a gap', async () => {
     const plan = { seed: 5, operations: 300, keepsLog: true, ...sparser };
     const { stats, violations } = await new CrashEnumeration(plan).run();
@@ -94,6 +111,12 @@ describe('power loss at every call', { timeout: soak.timeout }, () => {
   it('finds that what a failed sync left in memory alone is not written again', async () => {
     const plan = { seed: 4, operations: 60, failedSyncs: 17, every: 9, subsets: 1, ...large, wrap: withoutRewriting };
     const { violations } = await new CrashEnumeration(plan).run();
+    expect(violations.length).toBeGreaterThan(0);
+  });
+
+  it('finds that a call which should write and sync only writes', async () => {
+    const wrap = (fileSystem: FileSystem): FileSystem => withCombinedCalls(fileSystem, { syncs: false });
+    const { violations } = await new CrashEnumeration({ seed: 7, operations: 40, every: 3, subsets: 1, wrap }).run();
     expect(violations.length).toBeGreaterThan(0);
   });
 

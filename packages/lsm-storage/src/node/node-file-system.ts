@@ -6,7 +6,6 @@ import { accelerateCrc32 } from '../core/base/checksum.ts';
 import { StorageError } from '../core/base/errors.ts';
 import type { FileLock, FileSystem, OpenMode, StorageFile } from '../core/index.ts';
 import { acquireLockFile, type HeldLock } from './lock-file.ts';
-import { LogThread } from './log-thread.ts';
 import { blockingCalls, type FileCalls, pooledCalls } from './system/file-calls.ts';
 import { errnoOf, fileError, ignoreUnsupported } from './system/file-errors.ts';
 import { linkOrCopy } from './system/link-or-copy.ts';
@@ -39,8 +38,6 @@ export class NodeFileSystem implements FileSystem {
   readonly #openFiles: OpenFiles;
   readonly #alwaysPooled: boolean;
   #lock: HeldLock | undefined;
-  /** Exists while the lock is held, and only with `alwaysPooled`: otherwise a small write needs no trip of its own. */
-  #logThread: LogThread | undefined;
 
   /** `root` must be an existing directory. */
   constructor(
@@ -62,7 +59,7 @@ export class NodeFileSystem implements FileSystem {
       if (mode === 'read') return this.#openFiles.open(resolved, this.#calls);
       return new KeptDescriptor(await this.#open(resolved, FLAGS[mode]), this.#calls);
     });
-    return new NodeFile(path, descriptor, mode !== 'read', this.#calls, this.#alwaysPooled, this.#logThread);
+    return new NodeFile(path, descriptor, mode !== 'read', this.#calls, this.#alwaysPooled);
   }
 
   async list(directory: string): Promise<readonly string[]> {
@@ -120,14 +117,8 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async lock(path: string): Promise<FileLock> {
-    const lock = (this.#lock = await acquireLockFile(this.#resolve(path)));
-    const thread = (this.#logThread = this.#alwaysPooled ? new LogThread() : undefined);
-    return {
-      release: async () => {
-        await thread?.stop();
-        await lock.release();
-      },
-    };
+    this.#lock = await acquireLockFile(this.#resolve(path));
+    return this.#lock;
   }
 
   async assertLocked(): Promise<void> {

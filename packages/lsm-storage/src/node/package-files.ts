@@ -22,7 +22,7 @@ const LOADING = runningFiles();
  * Returns the path of a worker entry point, which is TypeScript if this module is. It must have the same version: other
  * code may not know these jobs, or may write other files.
  */
-export function workerEntry(name: 'job-worker' | 'log-worker' | 'manifest-worker' = 'job-worker'): string {
+export function workerEntry(name: 'job-worker' | 'manifest-worker' = 'job-worker'): string {
   const [here = ''] = modulePaths();
   for (const extension of ['.js', '.ts']) {
     // A bundle has another name, and a file beside it with the worker's name would not be ours.

@@ -10,7 +10,7 @@ import { promisify } from 'node:util';
 export interface FileCalls {
   /** True if calls block the calling thread. */
   readonly blocking: boolean;
-  open(path: string, flags: string): Promise<number>;
+  open(path: string, flags: string | number): Promise<number>;
   close(descriptor: number): Promise<void>;
   size(descriptor: number): Promise<number>;
   truncate(descriptor: number, size: number): Promise<void>;

@@ -5,10 +5,11 @@ import { viewOf } from '../../core/base/bytes.ts';
 import { StorageError } from '../../core/base/errors.ts';
 import type { StorageFile } from '../../core/index.ts';
 import type { FileCalls } from './file-calls.ts';
-import { fileError } from './file-errors.ts';
+import { errnoOf, fileError } from './file-errors.ts';
 import type { Descriptor } from './open-files.ts';
 import { QuickReads } from './quick-reads.ts';
 import { SMALL_WRITE_BYTES, writeSmall } from './small-write.ts';
+import { SyncedDescriptor } from './synced-descriptor.ts';
 import { nextTurn } from './timers.ts';
 
 /** Buffers handed to one call: the kernel takes at most 1024 (IOV_MAX). */
@@ -19,39 +20,24 @@ const quickReads = new QuickReads(() => performance.now());
 /** True if {@link NodeFile.isQuick} approved the next read. Only such reads are timed. */
 let isTried = false;
 
-/** Does the work of {@link StorageFile.tryWriteAndSync}. */
-export interface SyncedWrites {
-  tryWrite(
-    path: string,
-    descriptor: number,
-    position: number,
-    chunks: readonly Uint8Array[],
-  ): Promise<void> | undefined;
-}
-
 export class NodeFile implements StorageFile {
   readonly path: string;
   readonly #descriptor: Descriptor;
   readonly #writable: boolean;
   readonly #calls: FileCalls;
   readonly #alwaysPooled: boolean;
-  readonly #syncedWrites: SyncedWrites | undefined;
+  #synced: SyncedDescriptor | undefined;
+  /** Counts the writes and truncations that have ended. Whatever the file held when it was opened counts as one. */
+  #changes = 1;
+  #durableChanges = 0;
   #closed = false;
 
-  constructor(
-    path: string,
-    descriptor: Descriptor,
-    writable: boolean,
-    calls: FileCalls,
-    alwaysPooled = false,
-    syncedWrites?: SyncedWrites,
-  ) {
+  constructor(path: string, descriptor: Descriptor, writable: boolean, calls: FileCalls, alwaysPooled = false) {
     this.path = path;
     this.#descriptor = descriptor;
     this.#writable = writable;
     this.#calls = calls;
     this.#alwaysPooled = alwaysPooled;
-    this.#syncedWrites = syncedWrites;
   }
 
   async size(): Promise<number> {
@@ -104,51 +90,77 @@ export class NodeFile implements StorageFile {
     let bytes = 0;
     for (const chunk of chunks) bytes += chunk.length;
     try {
-      if (bytes > SMALL_WRITE_BYTES || this.#alwaysPooled) return await this.#writeLarge(position, chunks);
+      if (bytes > SMALL_WRITE_BYTES || this.#alwaysPooled)
+        return await this.#writeLarge(this.#descriptor.now, position, chunks);
       writeSmall(this.#descriptor.now, chunks, position);
     } catch (cause) {
       throw fileError(cause, `writing ${this.path}`);
+    } finally {
+      this.#changes++;
     }
     if (!this.#calls.blocking) await nextTurn();
   }
 
   async truncate(size: number): Promise<void> {
     this.#assertWritable();
-    await this.#call('truncating', (descriptor) => this.#calls.truncate(descriptor, size));
+    await this.#call('truncating', (descriptor) => this.#calls.truncate(descriptor, size)).finally(
+      () => this.#changes++,
+    );
   }
 
   async sync(): Promise<void> {
+    const changes = this.#changes;
     await this.#call('syncing', (descriptor) => this.#calls.syncData(descriptor));
+    this.#durableChanges = changes;
   }
 
+  /** Only for a file that is always pooled: otherwise a small write needs no trip of its own. */
   tryWriteAndSync(position: number, chunks: readonly Uint8Array[]): Promise<void> | undefined {
-    if (this.#closed || !this.#writable) return undefined;
-    return this.#syncedWrites?.tryWrite(this.path, this.#descriptor.now, position, chunks);
+    if (this.#closed || !this.#writable || !this.#alwaysPooled || process.platform !== 'linux') return undefined;
+    const { now } = (this.#synced ??= new SyncedDescriptor(this.#descriptor.now, this.#calls));
+    // Such a write would not make earlier changes durable.
+    if (now === undefined || this.#durableChanges !== this.#changes) return undefined;
+    return this.#writeLarge(now, position, chunks).catch((cause: unknown) => this.#syncedWriteFailed(cause));
   }
 
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
     try {
+      // Its writes have all reported their result, so a failure to close it means nothing.
+      if (this.#synced !== undefined) await this.#synced.close().catch(() => undefined);
       await this.#descriptor.close();
     } catch (cause) {
       throw fileError(cause, `closing ${this.path}`);
     }
   }
 
-  async #writeLarge(position: number, chunks: readonly Uint8Array[]): Promise<void> {
+  /**
+   * The error does not say whether the write or its sync failed. Linux reports a failed sync to every open descriptor of
+   * the file, so a sync of the other one tells.
+   */
+  async #syncedWriteFailed(cause: unknown): Promise<never> {
+    try {
+      await this.sync();
+    } catch (failure) {
+      throw new StorageError('IO_ERROR', `a sync of ${this.path} failed: ${errnoOf(cause)}`, { cause: failure });
+    }
+    throw fileError(cause, `writing ${this.path}`);
+  }
+
+  async #writeLarge(descriptor: number, position: number, chunks: readonly Uint8Array[]): Promise<void> {
     let at = position;
     for (let start = 0; start < chunks.length; start += BUFFERS_PER_WRITE) {
-      at = await this.#writeAll(at, chunks.slice(start, start + BUFFERS_PER_WRITE));
+      at = await this.#writeAll(descriptor, at, chunks.slice(start, start + BUFFERS_PER_WRITE));
     }
   }
 
   /** Continues after short writes. Returns the position after the last byte. */
-  async #writeAll(position: number, chunks: Uint8Array[]): Promise<number> {
+  async #writeAll(descriptor: number, position: number, chunks: Uint8Array[]): Promise<number> {
     let at = position;
     let left = chunks.filter((chunk) => chunk.length > 0);
     while (left.length > 0) {
-      const written = await this.#calls.write(this.#descriptor.now, left, at);
+      const written = await this.#calls.write(descriptor, left, at);
       if (written === 0) throw new Error('nothing could be written');
       at += written;
       left = withoutFirst(left, written);
