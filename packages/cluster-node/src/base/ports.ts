@@ -19,6 +19,8 @@ export interface Clock {
 export interface Timers {
   /** Calls `run` once, not before `delayMs` milliseconds have passed. */
   set(delayMs: number, run: () => void): Timer;
+  /** Resolves once the process has handled the input that is waiting. With it, more writes share a sync of the log. */
+  nextTurn?(): Promise<void>;
 }
 
 export interface Timer {

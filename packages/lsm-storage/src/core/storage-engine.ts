@@ -107,6 +107,7 @@ export class StorageEngine extends StoreReads {
     this.keptLog = new KeptLog({ log, underWay, assertWritable, endSegment });
     this.#commits = new GroupCommit(
       {
+        nextTurn: clock.nextTurn?.bind(clock),
         memtable: (nextSequence) => this.#memtableFor(nextSequence),
         admit: (memtable, makesRoom) => this.#maintenance.pressure.admit(memtable, makesRoom),
         append: (group) => logging.append(group),

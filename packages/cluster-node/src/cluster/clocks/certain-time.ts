@@ -80,6 +80,7 @@ export function storageClock(
     now: () => Math.max(0, (storage.certain?.nowMs() ?? 0) - expiredKeptMs),
     monotonicMs: () => clock.monotonicMs(),
     pause: (milliseconds) => new Promise((resolve) => timers.set(milliseconds, resolve)),
+    nextTurn: timers.nextTurn?.bind(timers),
   };
   return storage;
 }

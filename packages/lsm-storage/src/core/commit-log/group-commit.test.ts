@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { bytes, codeOf, turns } from '../../testing/store.ts';
+import { bytes, codeOf, isSettled, turns } from '../../testing/store.ts';
 import { StorageError } from '../base/errors.ts';
 import { hashKey } from '../entries/key-hash.ts';
 import { KIND_PUT } from '../memtable/log-entry.ts';
@@ -22,6 +22,7 @@ class ManualLog implements GroupCommitTarget {
   room: Promise<void> = Promise.resolve();
   /** How often room is found on a full disk. */
   spare = 0;
+  nextTurn?: () => Promise<void>;
   #finish: ((error?: Error) => void) | undefined;
 
   constructor(groupBytes: number = GROUP_BYTES) {
@@ -244,4 +245,20 @@ describe('group commit', () => {
     expect(await write).toBe('POISONED');
     expect(log.appended).toEqual([]);
   });
+});
+
+it.each([
+  ['one turn, if no other write comes', [], GROUP_BYTES, 1, 1],
+  ['until a turn brings no write', [2, 3, 0, 5], GROUP_BYTES, 3, 6],
+  ['four turns, however many writes come', [1, 1, 1, 1, 1, 1], GROUP_BYTES, 4, 5],
+  ['no turn, if it is full', [1], 1, 0, 1],
+])('a group of a server stays open for %s', async (_, arrivals, groupBytes, waited, entries) => {
+  const log = new ManualLog(groupBytes);
+  let turn = 0;
+  log.nextTurn = async () => {
+    for (let count = arrivals[turn++] ?? 0; count > 0; count--) void log.put(`${turn} ${count}`);
+  };
+  void log.put('first');
+  await isSettled(new Promise(() => undefined));
+  expect([turn, log.appended]).toEqual([waited, [[LAST + 1, entries]]]);
 });

@@ -12,6 +12,8 @@ import type { LoggedGroup } from './commit-log.ts';
 import { FRAME_HEADER_BYTES } from './frame.ts';
 
 export interface GroupCommitTarget {
+  /** See `StorageClock.nextTurn`. */
+  readonly nextTurn?: (() => Promise<void>) | undefined;
   /** Returns the memtable for a new group, whose first entry gets `nextSequence`. */
   memtable(nextSequence: number): Memtable;
   /**
@@ -48,6 +50,9 @@ interface Group {
   /** Set when the group is closed. */
   parts: readonly Uint8Array[] | undefined;
 }
+
+/** Under steady load a group would never stop growing, and each turn delays its first write. */
+const MAX_GATHER_TURNS = 4;
 
 export class GroupCommit {
   readonly #target: GroupCommitTarget;
@@ -155,10 +160,12 @@ export class GroupCommit {
   }
 
   async #run(): Promise<void> {
+    const { nextTurn } = this.#target;
     // Wait one microtask, so that a burst of calls forms one group.
     await Promise.resolve();
     for (let group = this.#queue[0]; group !== undefined; group = this.#queue[0]) {
       try {
+        if (nextTurn !== undefined) await gather(group, nextTurn);
         await this.#target.admit(group.memtable, this.#makesRoom());
         if (this.#queue[0] !== group) continue;
         await this.#target.append(close(group));
@@ -215,6 +222,14 @@ function newGroup(memtable: Memtable, firstSequence: number): Group {
     makesRoom: false,
     parts: undefined,
   };
+}
+
+/** Waits until a turn of the event loop adds nothing to the group. A sync costs far more processor time than a turn. */
+async function gather(group: Group, nextTurn: () => Promise<void>): Promise<void> {
+  for (let turn = 0, seen = 0; turn < MAX_GATHER_TURNS && group.parts === undefined && group.entries > seen; turn++) {
+    seen = group.entries;
+    await nextTurn();
+  }
 }
 
 /** The memory that a group added. Overlapping range tombstones can make it much larger than the group's bytes. */

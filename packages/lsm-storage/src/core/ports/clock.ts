@@ -10,6 +10,11 @@ export interface StorageClock {
    * let a process exit with a store left open.
    */
   pause(milliseconds: number, idle?: boolean): Promise<void>;
+  /**
+   * Resolves once the process has handled the input that is waiting. A server should provide it: a group of the log
+   * then stays open for a few turns while writes keep arriving, so that more of them share a sync.
+   */
+  readonly nextTurn?: (() => Promise<void>) | undefined;
 }
 
 export function monotonicMsOf(clock: StorageClock): number {
