@@ -1,5 +1,6 @@
 /** The `Transport` of a member: one outgoing link to each peer, made on first use. */
 import type { Log, Transport } from '@kv/cluster-node';
+import { systemClock } from '@kv/member-host';
 import type { Hello } from '@kv/wire';
 import type { DialedTls } from '../network/upgrade.ts';
 import { PeerLink, type PeerLinkHandlers } from './peer-link.ts';
@@ -26,7 +27,7 @@ export class PeerLinks implements Transport {
   #closed = false;
 
   /** @param now monotonic milliseconds */
-  constructor(dependencies: PeerLinksDependencies, now: () => number = () => performance.now()) {
+  constructor(dependencies: PeerLinksDependencies, now: () => number = () => systemClock.monotonicMs()) {
     this.#dependencies = dependencies;
     this.#now = now;
   }

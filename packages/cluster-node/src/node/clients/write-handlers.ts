@@ -41,5 +41,6 @@ export function serveAtomicChange(message: AtomicChange, call: ClientCall, { ato
 }
 
 function answerWrite({ answer }: ClientCall): (result: PutResult) => void {
-  return (result) => answer({ type: 'write-reply', ...result });
+  // V8 clones an object quickly only if the spread comes first.
+  return (result) => answer({ ...result, type: 'write-reply' });
 }
