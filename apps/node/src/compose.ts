@@ -358,6 +358,7 @@ function optionsOf(config: Config): Partial<ClusterNodeOptions> {
     ...{ requestBytes, requestBytesPerClient: requestBytes / 2 },
     watchBytes: watchBudgetOf(config) * mebibyte,
     sizeIntervalMs: 10_000,
+    hintDiskShare: 0.1,
     ...(refuseWhenCutOff !== undefined && { refuseCutOffAfterMs: refuseWhenCutOff }),
     ...(healAfter !== undefined && { removeDownAfterMs: healAfter }),
     ...(scrubInterval !== undefined && { scrubIntervalMs: scrubInterval }),

@@ -33,6 +33,7 @@ describe('a node', () => {
       requestBytes: 64 * 1024 * 1024,
       requestBytesPerClient: 32 * 1024 * 1024,
       sizeIntervalMs: 10_000,
+      hintDiskShare: 0.1,
       watchBytes: expect.any(Number) as number,
       storage: { memoryBudget: 16 * 1024 * 1024, readsInFlight: expect.any(Number) as number },
     });

@@ -25,6 +25,8 @@ export class ClusterNodeOptions {
   readonly hintAfterMs: number = 500;
   /** The limit of uncompressed hints for one owner. Higher: covers longer outages. Lower: takes less disk space. */
   readonly hintBytesPerOwner: number = 256 * 1024 * 1024;
+  /** Hints may exceed that limit while those of all owners take at most this share of the free disk, and are at most two million. */
+  readonly hintDiskShare: number = 0;
   /**
    * A hint whose write is older is dropped if the other live owners have the write. Its range is then repaired first.
    */
@@ -81,8 +83,8 @@ export class ClusterNodeOptions {
    */
   readonly repairIntervalMs: number = 60_000;
   /**
-   * The depth of a range's hash tree, 1 to 5. Three levels take 35 kB per range and narrow a difference down to 1/4096
-   * of its keys.
+   * The depth of a range's hash tree, 1 to 5. Three levels take up to 35 kB per range and narrow a difference down to
+   * 1/4096 of its keys.
    */
   readonly repairTreeLevels: number = 3;
   /**

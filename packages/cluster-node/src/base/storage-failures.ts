@@ -113,8 +113,9 @@ export class FreeSpace {
    * descriptors.
    */
   #shortage: { readonly since: number; readonly last: number; readonly isDiskFull: boolean } | undefined;
-  #lastCheck: { readonly at: number; readonly lowSpaceError?: StorageError | undefined } = {
+  #lastCheck: { readonly at: number; readonly free: number; readonly lowSpaceError?: StorageError | undefined } = {
     at: Number.NEGATIVE_INFINITY,
+    free: 0,
   };
 
   constructor(parts: FreeSpaceParts) {
@@ -144,6 +145,11 @@ export class FreeSpace {
     }
   }
 
+  /** The free bytes, cached for a short time. 0 if space is short or unknown. */
+  get recentFreeBytes(): number {
+    return this.isShort ? 0 : this.#lastCheck.free;
+  }
+
   /** The free bytes below which this member refuses new data. */
   reserveOf({ total }: DiskSpace): number {
     return Math.min(2 * this.#parts.engine.stats().memtableBytes + mergeBytes, total * maxReservedShare);
@@ -162,7 +168,7 @@ export class FreeSpace {
       const { free, total } = diskSpace();
       const needed = this.reserveOf({ free, total });
       const found = `the disk has ${free} bytes left, and ${Math.ceil(needed)} are kept for deletions`;
-      this.#lastCheck = { at, lowSpaceError: free >= needed ? undefined : new StorageError('DISK_FULL', found) };
+      this.#lastCheck = { at, free, lowSpaceError: free >= needed ? undefined : new StorageError('DISK_FULL', found) };
     }
     return this.#lastCheck.lowSpaceError;
   }

@@ -6,6 +6,20 @@ const limits = { bytesPerOwner: 1000, maxAgeMs: 60_000 };
 const group = { owner: 'a', range: 'r1' };
 
 describe('a ledger of hints', () => {
+  it("admits hints beyond an owner's limit while all hints together fit the overflow", () => {
+    let room = { count: 3, bytes: 2500 };
+    const ledger = new HintLedger({ ...limits, overflow: () => room });
+    ledger.added(group, 1000, 0);
+    ledger.added({ owner: 'b', range: 'r1' }, 1000, 0);
+    expect([500, 501].map((bytes) => ledger.admit('a', bytes, 0, 0))).toEqual(['admitted', 'full']);
+    ledger.added(group, 1, 0);
+    expect(ledger.admit('a', 1, 0, 0)).toBe('full');
+    ledger.cleared({ owner: 'b', range: 'r1' });
+    expect(ledger.admit('a', 1000, 0, 0)).toBe('admitted');
+    room = { count: 0, bytes: 0 };
+    expect(['a', 'b'].map((owner) => ledger.admit(owner, 1000, 0, 0))).toEqual(['full', 'admitted']);
+  });
+
   it('counts what a plain list of hints counts, whatever is added, removed and cleared', () => {
     const step = fc.record({
       type: fc.constantFrom('add', 'add', 'remove', 'clear'),

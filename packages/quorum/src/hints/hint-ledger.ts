@@ -7,6 +7,11 @@
 export interface HintLimits {
   /** The maximum bytes for one owner. A higher limit covers longer outages; a lower one takes less disk. */
   readonly bytesPerOwner: number;
+  /**
+   * An owner may exceed `bytesPerOwner` while the hints of all owners stay within these totals. It is called only for
+   * such a hint, and may follow the free disk.
+   */
+  readonly overflow?: () => { readonly count: number; readonly bytes: number };
   /** A hint is dropped this many milliseconds after its write. By then anti-entropy is cheaper. */
   readonly maxAgeMs: number;
 }
@@ -41,6 +46,7 @@ const never = Number.POSITIVE_INFINITY;
 export class HintLedger {
   readonly #limits: HintLimits;
   readonly #owners = new Map<string, { bytes: number; readonly ranges: Map<string, Counted> }>();
+  readonly #total = { count: 0, bytes: 0 };
 
   constructor(limits: HintLimits) {
     this.#limits = limits;
@@ -50,7 +56,10 @@ export class HintLedger {
   admit(owner: string, bytes: number, writtenMs: number, wallMs: number): HintAdmission {
     if (this.isTooOld(writtenMs, wallMs)) return 'too-old';
     const kept = this.#owners.get(owner)?.bytes ?? 0;
-    return kept + bytes > this.#limits.bytesPerOwner ? 'full' : 'admitted';
+    if (kept + bytes <= this.#limits.bytesPerOwner) return 'admitted';
+    const room = this.#limits.overflow?.();
+    const fits = room !== undefined && this.#total.count < room.count && this.#total.bytes + bytes <= room.bytes;
+    return fits ? 'admitted' : 'full';
   }
 
   isTooOld(writtenMs: number, wallMs: number): boolean {
@@ -123,6 +132,8 @@ export class HintLedger {
     group.oldestMs = Math.min(group.oldestMs, writtenMs);
     group.newcomersMs = Math.min(group.newcomersMs, writtenMs);
     known.bytes += bytes;
+    this.#total.count += count;
+    this.#total.bytes += bytes;
     if (group.count === 0 && group.bytes === 0) known.ranges.delete(range);
     else known.ranges.set(range, group);
     if (known.ranges.size === 0) this.#owners.delete(owner);

@@ -295,6 +295,23 @@ describe('hints are bounded', () => {
     expect(a.node!.counters.exchangesConfirmed).toBeGreaterThan(0);
   });
 
+  it('by a share of the free disk, if that is more', async () => {
+    let free = 2e9;
+    const options = { hintBytesPerOwner: 2000, hintDiskShare: 1e-5 };
+    await start(3, { options, diskSpace: () => ({ free, total: 4e9 }) });
+    const [a, , c] = cluster.members as [TestMember, TestMember, TestMember];
+    await killFor(c, untilDown);
+    const hintedBytesAfter = async (prefix: string) => {
+      await cluster.elapse(2000);
+      for (let i = 0; i < 30; i += 1) await cluster.put(a, `${prefix} ${i}`, 'x'.repeat(1000));
+      await cluster.elapse(500);
+      return a.node!.status().hints[0]!.bytes;
+    };
+    expect(Math.ceil((await hintedBytesAfter('first')) / 2000)).toBe(10);
+    free = 4e9;
+    expect(Math.ceil((await hintedBytesAfter('second')) / 2000)).toBe(20);
+  });
+
   it('in age: an owner that was away too long is left to repair, by a fallback that owns nothing there', {
     tags: 'thorough',
   }, async () => {

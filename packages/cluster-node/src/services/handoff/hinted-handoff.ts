@@ -41,6 +41,9 @@ interface HintStoreParts
   readonly watermarks: Watermarks;
 }
 
+/** A member counts its hints before it serves, so their number bounds the time of a restart. */
+const maxOverflowHints = 2_000_000;
+
 /** Call it before the first write. */
 export function openHints(parts: HintStoreParts): HintStore {
   const { clocks, corrected, dirtyRanges, dotActor, options, self, strategies, topology } = parts;
@@ -64,7 +67,11 @@ export function openHints(parts: HintStoreParts): HintStore {
       isClosed: () => isLeaving(self, topology().state),
       dropped: (range, intendedOwner, cause) => dirtyRanges.dropped(range, intendedOwner, cause),
     },
-    { bytesPerOwner: options.hintBytesPerOwner, maxAgeMs: options.hintMaxAgeMs },
+    {
+      bytesPerOwner: options.hintBytesPerOwner,
+      overflow: () => ({ count: maxOverflowHints, bytes: options.hintDiskShare * failures.freeSpace.recentFreeBytes }),
+      maxAgeMs: options.hintMaxAgeMs,
+    },
   );
 }
 
