@@ -7,7 +7,7 @@ import { emptyElastic } from './next-ring.ts';
 
 /** Call it before the number of copies changes. @throws RequestError NOT_SUPPORTED, MEMBER_DOWN */
 export function checkMoves(state: TopologyState, stateOf: StateOf): void {
-  checkRanges(state);
+  if (mustCountMoves(state)) checkMoveCount((state.elastic?.moving.length ?? 0) + state.partitions, 'planned');
   checkUp(state, state.members, stateOf, 'its data gets no other number of copies before it is back');
 }
 
@@ -26,8 +26,19 @@ export function checkUp(
   if (down !== undefined) throw new RequestError('MEMBER_DOWN', `${down.name} is down: ${consequence}`);
 }
 
-export function checkRanges({ partitions, keyspaces }: TopologyState): void {
-  if (partitions * keyspaces.length <= maxRanges) return;
-  const found = `${partitions} partitions in ${keyspaces.length} keyspaces are more than the ${maxRanges} that can move`;
-  throw new RequestError('NOT_SUPPORTED', `${found}: drop a keyspace first`);
+/** True if the cluster has more ranges than a topology can list as moving. Only then must a change count its moves. */
+export function mustCountMoves({ partitions, keyspaces }: TopologyState): boolean {
+  return partitions * keyspaces.length > maxRanges;
+}
+
+/**
+ * A planned change may fill half of the list of moving ranges. The other half is for a repair, which cannot wait.
+ * @param moves the ranges that would be moving after the change
+ * @throws RequestError NOT_SUPPORTED
+ */
+export function checkMoveCount(moves: number, purpose: 'planned' | 'repair'): void {
+  const limit = purpose === 'repair' ? maxRanges : maxRanges / 2;
+  if (moves <= limit) return;
+  const found = `${moves} ranges would move at once, and at most ${limit} can`;
+  throw new RequestError('NOT_SUPPORTED', `${found}: wait until other moves are over, or drop a keyspace first`);
 }

@@ -110,10 +110,40 @@ it('servers whose joining was called off get nothing when another one joins, tho
   expect(new Set(atOnce(growRing(another)).owners)).toEqual(new Set([0, 3]));
 });
 
-it('no server joins or leaves where more ranges would move than a topology can name', () => {
-  const state = { ...first, partitions: 65_536, keyspaces: [...first.keyspaces, ...first.keyspaces] };
-  const refusal = expect.objectContaining({ code: 'NOT_SUPPORTED' }) as Error;
-  expect(() => changed(state, { kind: 'join', member: memberOf(4) })).toThrow(refusal);
+describe('a cluster with more ranges than can move at once', () => {
+  const keyspaces = Array.from({ length: 64 }, (_, i) => ({ id: i + 1, name: `space-${i}`, replicas: 1 }));
+  const clusterOf = (size: number, partitions: number) => {
+    const members = Array.from({ length: size }, (_, i) => memberOf(i + 1));
+    return firstTopology({ clusterId: idOf(0), partitions, members, keyspaces });
+  };
+  const stateOf = (id: string) => (id === idOf(2) ? 'down' : 'alive');
+
+  it.each<[string, MemberChange]>([
+    ['removes', { kind: 'remove', name: 'm2', acceptDataLoss: true }],
+    ['replaces', { kind: 'join', member: memberOf(9), instead: 'm2', acceptDataLoss: true }],
+  ])('%s a dead member', (_, change) => {
+    const repaired = changeMembers(clusterOf(2, 2048), change, stateOf);
+    expect(repaired.members.map(({ id }) => id)).not.toContain(idOf(2));
+    expect(decodeTopologyRecord(encodeTopologyRecord(repaired)).elastic?.moving).toHaveLength(65_536);
+    expect(() => changeMembers(clusterOf(2, 4096), change, stateOf)).toThrow('131072 ranges would move at once');
+  });
+
+  it('lets servers join while their moves leave room for a repair', () => {
+    const joined = changed(clusterOf(4, 2048), { kind: 'join', member: memberOf(5) });
+    expect(joined.members).toHaveLength(5);
+    const refusal = { code: 'NOT_SUPPORTED', message: expect.stringContaining('at most 32768 can') as string };
+    expect(() => changed(joined, { kind: 'join', member: memberOf(6) })).toThrow(
+      expect.objectContaining(refusal) as Error,
+    );
+  });
+});
+
+it('a server that would hold nothing cannot join, but can replace a member', () => {
+  const members = [1, 2, 3, 4, 5, 6, 7, 8].map(memberOf);
+  const full = firstTopology({ clusterId: idOf(0), partitions: 8, members, keyspaces: first.keyspaces });
+  const join = { kind: 'join', member: memberOf(9) } as const;
+  expect(() => changed(full, join)).toThrow(expect.objectContaining({ code: 'TOO_MANY_MEMBERS' }) as Error);
+  expect(changed(full, { ...join, instead: 'm4' }, 'down').members.at(-1)?.id).toBe(idOf(9));
 });
 
 describe('another weight', () => {

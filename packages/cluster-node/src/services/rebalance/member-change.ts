@@ -10,8 +10,8 @@ import { atOnce, type Steps } from '../../base/time-slices.ts';
 import { centresOf } from '../../cluster/topology/data-centres.ts';
 import { memberOf } from '../../cluster/topology/first-topology.ts';
 import { checkClocks, neighbourOf, newMachineProblem } from '../../cluster/topology/machines.ts';
-import { checkRanges, checkUp } from '../../cluster/topology/move-checks.ts';
-import { emptyElastic, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
+import { checkMoveCount, checkUp, mustCountMoves } from '../../cluster/topology/move-checks.ts';
+import { emptyElastic, growRing, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
 import { copiesWanted, stayingOwners } from '../../cluster/topology/places.ts';
 import { type MemberConfig, nextName } from '../../cluster/topology/topology-config.ts';
 import { deadNamed, memberNamed, recovered, type RemovalOptions, withoutDead, withoutMembers } from './removal.ts';
@@ -51,7 +51,7 @@ const maxMembers = 1024;
 /**
  * @returns the same state if the member has already joined, is already leaving, or already has that weight
  * @throws RequestError MEMBER_LEFT, TOO_MANY_MEMBERS, NAME_TAKEN, ADDRESS_TAKEN, UNKNOWN_MEMBER, TOO_FEW_MEMBERS,
- *   MEMBER_DOWN, MEMBER_ALIVE, DATA_LOSS; NOT_SUPPORTED if there are more ranges than can move
+ *   MEMBER_DOWN, MEMBER_ALIVE, DATA_LOSS; NOT_SUPPORTED if more ranges would move than can
  */
 export function changeMembers(...given: Parameters<typeof changeMembersInSteps>): TopologyState {
   return atOnce(changeMembersInSteps(...given));
@@ -64,11 +64,20 @@ export function* changeMembersInSteps(
   stateOf: StateOf,
 ): Steps<TopologyState> {
   const changed = yield* changedBy(state, change, stateOf);
-  if (changed !== state) checkRanges(state);
+  if (changed !== state && mustCountMoves(state)) yield* countMoves(changed, change);
   // A recovery must go on with the machines that are left.
   const problem = change.kind === 'recover' ? undefined : newMachineProblem(state, changed);
   if (problem !== undefined) throw problem;
   return changed;
+}
+
+/** @throws RequestError NOT_SUPPORTED */
+function* countMoves(changed: TopologyState, change: MemberChange): Steps<void> {
+  const { kind } = change;
+  const isRepair = kind === 'remove' || kind === 'recover' || (kind === 'join' && change.instead !== undefined);
+  // A join or a leave moves nothing yet: the leader changes the ring in a later epoch.
+  const planned = isRepair || kind === 'weigh' ? changed : withRing(changed, yield* growRing(changed));
+  checkMoveCount(planned.elastic?.moving.length ?? 0, isRepair ? 'repair' : 'planned');
 }
 
 function* changedBy(state: TopologyState, change: MemberChange, stateOf: StateOf): Steps<TopologyState> {
@@ -141,7 +150,8 @@ function* joined(
   return yield* withoutDead(next, [deadNamed(state, instead, stateOf)], options, stateOf, member.id);
 }
 
-function checkCanJoin({ members, elastic }: TopologyState, member: TopologyMember, instead: string | undefined): void {
+function checkCanJoin(state: TopologyState, member: TopologyMember, instead: string | undefined): void {
+  const { members, partitions, elastic } = state;
   // The others remember the incarnations of a former member, and would refuse one that starts from the beginning.
   if (elastic?.former.includes(member.id) === true) {
     const found = `member ${member.id} has left the cluster, and cannot join again: the server needs an empty folder`;
@@ -150,6 +160,11 @@ function checkCanJoin({ members, elastic }: TopologyState, member: TopologyMembe
   const others = members.filter(({ name }) => name !== instead);
   if (others.length >= maxMembers) {
     throw new RequestError('TOO_MANY_MEMBERS', `a cluster has at most ${maxMembers} members`);
+  }
+  const sharing = stayingOwners(state, () => true).filter(({ weight }) => weight > 0).length;
+  if (instead === undefined && member.weight > 0 && sharing >= partitions) {
+    const found = `${sharing} members share the ${partitions} partitions of this cluster, so another one would hold nothing`;
+    throw new RequestError('TOO_MANY_MEMBERS', `${found}: restore a backup into a cluster with more partitions`);
   }
   const named = others.find(({ name }) => name === member.name);
   if (named !== undefined) throw new RequestError('NAME_TAKEN', `there is a member ${member.name} already`);

@@ -221,13 +221,14 @@ export class MoveLeader {
     void this.#parts.slices.run(steps).then((ring) => {
       if (ring === undefined) return void (this.#isBusy = false);
       this.#agree((current) => {
-        if (current.epoch === state.epoch) {
+        const next = current.epoch === state.epoch ? withRing(current, ring) : undefined;
+        if (next !== undefined && next.elastic.moving.length <= maxRanges) {
           onProposed?.();
           // The same members may be misplaced on the new ring too, for example a newcomer that is told to leave at once.
           if (ring.owners.some((owner, partition) => owner !== state.owners[partition])) this.#computedFor = '';
-          return withRing(current, ring);
+          return next;
         }
-        // Another epoch was agreed on meanwhile. The next tick computes the ring again.
+        // Another epoch was agreed on meanwhile, or the moves of a repair leave no room for these. The next tick computes the ring again.
         this.#computedFor = '';
         return current;
       });

@@ -87,7 +87,7 @@ export function* withoutDead(
   const lost = ranges.flatMap(({ range, left }) => (losesNothing(range, left) ? [] : [range]));
   if (lost.length > 0 && !acceptDataLoss) throw dataLoss(dead, lost, state);
   const moving = ranges.map(({ range, left }) => {
-    const places = lost.includes(range) ? leftOf(givenBack(range, dead), dead) : left;
+    const places = losesNothing(range, left) ? left : leftOf(givenBack(range, dead), dead);
     return { partition: range.partition, keyspaceId: range.keyspaceId, ...places };
   });
   const keyspaces = state.keyspaces.map((keyspace) => ({ ...keyspace, since: next.epoch }));
