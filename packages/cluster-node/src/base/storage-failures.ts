@@ -145,7 +145,7 @@ export class FreeSpace {
     }
   }
 
-  /** The free bytes, cached for a short time. 0 if space is short or unknown. */
+  /** The free bytes, cached for a short time. 0 if space is short or was never known. */
   get recentFreeBytes(): number {
     return this.isShort ? 0 : this.#lastCheck.free;
   }

@@ -5,7 +5,7 @@
  */
 
 export interface HintLimits {
-  /** The maximum bytes for one owner. A higher limit covers longer outages; a lower one takes less disk. */
+  /** The bytes that each owner may have. A higher limit covers longer outages; a lower one takes less disk. */
   readonly bytesPerOwner: number;
   /**
    * An owner may exceed `bytesPerOwner` while the hints of all owners stay within these totals. It is called only for

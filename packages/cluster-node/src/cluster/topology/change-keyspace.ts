@@ -98,7 +98,10 @@ function created(next: TopologyState, change: KeyspaceChange & { kind: 'create' 
   // A member may be about to join or leave, and that was checked only against the existing keyspaces.
   if (elastic !== undefined && partitions * (keyspaces.length + 1) > maxRanges) {
     const found = `a cluster of ${partitions} partitions whose members come and go`;
-    throw new RequestError('TOO_MANY_KEYSPACES', `${found} has at most ${keyspaces.length} keyspaces: drop one first`);
+    throw new RequestError(
+      'TOO_MANY_KEYSPACES',
+      `${found} has at most ${Math.floor(maxRanges / partitions)} keyspaces: drop one first`,
+    );
   }
   const copies = requestedCopies(change);
   const requested = { name, replicas: copies ?? Math.min(defaultReplicas, stayingOwners(next).length), ...settings };

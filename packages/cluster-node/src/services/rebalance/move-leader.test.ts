@@ -61,6 +61,7 @@ function leaderTurns(): (given: TopologyState) => Promise<TopologyState> {
     stateOf: () => 'alive',
     leader: () => idOf(1),
     ready: () => false,
+    room: { isLacking: () => false },
     slices: { run: async (steps: Steps<unknown>) => atOnce(steps) },
     agree: (next: (current: TopologyState) => TopologyState, _: number, done: (result: object) => void) => {
       state = next(state);
@@ -74,6 +75,21 @@ function leaderTurns(): (given: TopologyState) => Promise<TopologyState> {
     return state;
   };
 }
+
+it('a join that would move too many ranges waits for the present moves, which go on', {
+  timeout: 120_000,
+}, async () => {
+  const keyspaces = Array.from({ length: 33 }, (_, i) => ({ id: i + 1, name: `space-${i}`, replicas: 1 }));
+  const first = firstTopology({ clusterId: idOf(0), partitions: 2048, members: [1, 2].map(memberOf), keyspaces });
+  const joined = { ...first, members: [1, 2, 3].map(memberOf), elastic: emptyElastic };
+  const moving = withRing(joined, { owners: first.owners.map((owner) => 1 - owner).fill(0, 1024) });
+  const turn = leaderTurns();
+  expect(await turn(moving)).toBe(moving);
+  const advanced = await turn(moving);
+  expect(advanced.owners).not.toContain(2);
+  expect(advanced.elastic?.moving.some(({ step }) => step !== undefined)).toBe(true);
+  expect((await turn(joined)).owners).toContain(2);
+});
 
 it('a member that could not leave gives up its part once fewer copies are wanted', async () => {
   const turn = leaderTurns();

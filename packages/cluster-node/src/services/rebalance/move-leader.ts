@@ -12,6 +12,7 @@ import type { TopologyChanger } from '../../cluster/consensus/topology-changer.t
 import type { Incarnations } from '../../cluster/membership/incarnations.ts';
 import { maxRanges } from '../../cluster/topology/change-keyspace.ts';
 import { copiesOf, countCopies } from '../../cluster/topology/data-centres.ts';
+import { mustCountMoves } from '../../cluster/topology/move-checks.ts';
 import { emptyElastic, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
 import { isLeaving } from '../../cluster/topology/places.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
@@ -68,6 +69,8 @@ export class MoveLeader {
   #computedFor = '';
   /** True since a join has left the shares uneven. Every member tracks this, because it may lead later. */
   #isPartial = false;
+  /** True while a new ring waits for the present moves to end, because too many ranges would move at once. */
+  #isRingDeferred = false;
   /** The number of members on the ring of the last topology. */
   #ringSize = Number.POSITIVE_INFINITY;
 
@@ -107,6 +110,10 @@ export class MoveLeader {
     if (this.#isBusy || now < this.#scanAt || (now < this.#nextAt && !this.#isHalfOver(state))) return;
     this.#trackSilence(state, now);
     if (state.elastic === undefined) return this.#correctFirstLayout(current, now);
+    if (this.#isRingDeferred && state.elastic.moving.length === 0) {
+      this.#isRingDeferred = false;
+      this.#computedFor = '';
+    }
     if (this.#changeRing(state) || this.#completeShares(state)) return;
     const next = this.#steps(current, now).find((step) => step(state) !== state);
     if (next === undefined) this.#scanAt = now + rescanMs;
@@ -216,19 +223,23 @@ export class MoveLeader {
     return true;
   }
 
-  #agreeOnRing(state: TopologyState, steps: Steps<RingChange | undefined>, onProposed?: () => void): void {
+  #agreeOnRing(state: TopologyState, steps: Steps<RingChange | undefined>, onTried?: () => void): void {
     this.#isBusy = true;
     void this.#parts.slices.run(steps).then((ring) => {
       if (ring === undefined) return void (this.#isBusy = false);
+      if (!hasRoomFor(state, ring)) {
+        onTried?.();
+        this.#isRingDeferred = state.elastic?.moving.length !== 0;
+        return void (this.#isBusy = false);
+      }
       this.#agree((current) => {
-        const next = current.epoch === state.epoch ? withRing(current, ring) : undefined;
-        if (next !== undefined && next.elastic.moving.length <= maxRanges) {
-          onProposed?.();
+        if (current.epoch === state.epoch) {
+          onTried?.();
           // The same members may be misplaced on the new ring too, for example a newcomer that is told to leave at once.
           if (ring.owners.some((owner, partition) => owner !== state.owners[partition])) this.#computedFor = '';
-          return next;
+          return withRing(current, ring);
         }
-        // Another epoch was agreed on meanwhile, or the moves of a repair leave no room for these. The next tick computes the ring again.
+        // Another epoch was agreed on meanwhile. The next tick computes the ring again.
         this.#computedFor = '';
         return current;
       });
@@ -260,4 +271,10 @@ export class MoveLeader {
       (current) => withoutIdle(current, departures),
     ];
   }
+}
+
+/** While other ranges move, a new ring must leave half of the list of moving ranges for a repair. */
+function hasRoomFor(state: TopologyState, ring: RingChange): boolean {
+  const limit = state.elastic?.moving.length === 0 ? maxRanges : maxRanges / 2;
+  return !mustCountMoves(state) || withRing(state, ring).elastic.moving.length <= limit;
 }

@@ -6,6 +6,7 @@ import { RequestError } from '../../base/errors.ts';
 import type { Handshake } from '../../cluster/calls/handshake.ts';
 import type { TopologyChanger } from '../../cluster/consensus/topology-changer.ts';
 import { centresOf } from '../../cluster/topology/data-centres.ts';
+import { checkMoveCount } from '../../cluster/topology/move-checks.ts';
 import { emptyElastic, growRing, withRing } from '../../cluster/topology/next-ring.ts';
 import { copiesWanted, hasWholeCopy } from '../../cluster/topology/places.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
@@ -226,7 +227,9 @@ function calledOff(state: TopologyState, elastic: Elastic): TopologyState {
     throw new RequestError('NOT_SUPPORTED', `${why}: give it the replicas that it had before`);
   }
   const members = { ...state, elastic: { ...elastic, leaving: newcomers, paused: false } };
-  return withRing(members, { owners: ringBefore });
+  const next = withRing(members, { owners: ringBefore });
+  checkMoveCount(next.elastic.moving.length, 'repair');
+  return next;
 }
 
 /**

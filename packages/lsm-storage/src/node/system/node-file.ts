@@ -118,7 +118,7 @@ export class NodeFile implements StorageFile {
   tryWriteAndSync(position: number, chunks: readonly Uint8Array[]): Promise<void> | undefined {
     if (this.#closed || !this.#writable || !this.#alwaysPooled || process.platform !== 'linux') return undefined;
     const { now } = (this.#synced ??= new SyncedDescriptor(this.#descriptor.now, this.#calls));
-    // Such a write would not make earlier changes durable.
+    // An O_DSYNC write makes only its own bytes durable, so earlier changes need a sync first.
     if (now === undefined || this.#durableChanges !== this.#changes) return undefined;
     return this.#writeLarge(now, position, chunks).catch((cause: unknown) => this.#syncedWriteFailed(cause));
   }
