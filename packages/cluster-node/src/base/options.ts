@@ -25,7 +25,7 @@ export class ClusterNodeOptions {
   readonly hintAfterMs: number = 500;
   /** The limit of uncompressed hints for one owner. Higher: covers longer outages. Lower: takes less disk space. */
   readonly hintBytesPerOwner: number = 256 * 1024 * 1024;
-  /** Hints may exceed that limit while there are fewer than two million, and all of them take at most this share of the free disk. */
+  /** An owner may exceed `hintBytesPerOwner` while this member has fewer than two million hints, and they take at most this share of the free disk. */
   readonly hintDiskShare: number = 0;
   /**
    * A hint whose write is older is dropped if the other live owners have the write. Its range is then repaired first.

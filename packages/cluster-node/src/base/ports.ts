@@ -19,7 +19,7 @@ export interface Clock {
 export interface Timers {
   /** Calls `run` once, not before `delayMs` milliseconds have passed. */
   set(delayMs: number, run: () => void): Timer;
-  /** Resolves once the process has handled the input that is waiting. With it, more writes share a sync of the log. */
+  /** Resolves once the process has handled the input that is waiting. If this method exists, more writes share a sync of the log. */
   nextTurn?(): Promise<void>;
 }
 

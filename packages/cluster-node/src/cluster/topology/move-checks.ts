@@ -31,14 +31,16 @@ export function mustCountMoves({ partitions, keyspaces }: TopologyState): boolea
   return partitions * keyspaces.length > maxRanges;
 }
 
+/** A planned change may fill half of the list of moving ranges. The other half is for a repair, which cannot wait. */
+export const maxMoves: Readonly<Record<'planned' | 'repair', number>> = { planned: maxRanges / 2, repair: maxRanges };
+
 /**
- * A planned change may fill half of the list of moving ranges. The other half is for a repair, which cannot wait.
  * @param moves the ranges that would be moving after the change
  * @throws RequestError NOT_SUPPORTED
  */
-export function checkMoveCount(moves: number, purpose: 'planned' | 'repair'): void {
-  const limit = purpose === 'repair' ? maxRanges : maxRanges / 2;
+export function checkMoveCount(moves: number, purpose: keyof typeof maxMoves): void {
+  const limit = maxMoves[purpose];
   if (moves <= limit) return;
   const found = `${moves} ranges would move at once, and at most ${limit} can`;
-  throw new RequestError('NOT_SUPPORTED', `${found}: wait until other moves are over, or drop a keyspace first`);
+  throw new RequestError('NOT_SUPPORTED', `${found}: drop a keyspace first, or wait if other ranges are moving`);
 }

@@ -128,6 +128,21 @@ describe('a cluster with more ranges than can move at once', () => {
     expect(() => changeMembers(clusterOf(2, 4096), change, stateOf)).toThrow('131072 ranges would move at once');
   });
 
+  it('lets a new member change its address while many ranges move', () => {
+    const joined = changed(clusterOf(3, 2048), { kind: 'join', member: { ...memberOf(4), weight: 0.1 } });
+    const moving = withRing(joined, { owners: joined.owners.map(() => 0) });
+    const { members } = changed(moving, { kind: 'join', member: { ...memberOf(4), address: 'other:4' } });
+    expect(members.at(-1)?.address).toBe('other:4');
+  });
+
+  it('refuses a call-off that would move too many ranges back', () => {
+    const state = clusterOf(2, 2048);
+    const moving = withRing(state, { owners: state.owners.with(0, 1 - state.owners[0]!) });
+    const ringBefore = state.owners.map((owner) => 1 - owner);
+    const late = { ...moving, elastic: { ...moving.elastic, ringBefore } };
+    expect(() => changePlan(late, 'call-off')).toThrow('131072 ranges would move at once');
+  });
+
   it('lets servers join while their moves leave room for a repair', () => {
     const joined = changed(clusterOf(4, 2048), { kind: 'join', member: memberOf(5) });
     expect(joined.members).toHaveLength(5);

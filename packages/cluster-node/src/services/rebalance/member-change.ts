@@ -51,20 +51,22 @@ const maxMembers = 1024;
 /**
  * @returns the same state if the member has already joined, is already leaving, or already has that weight
  * @throws RequestError MEMBER_LEFT, TOO_MANY_MEMBERS, NAME_TAKEN, ADDRESS_TAKEN, UNKNOWN_MEMBER, TOO_FEW_MEMBERS,
- *   MEMBER_DOWN, MEMBER_ALIVE, DATA_LOSS; NOT_SUPPORTED if more ranges would move than can
+ *   MEMBER_DOWN, MEMBER_ALIVE, DATA_LOSS; NOT_SUPPORTED if too many ranges would move at once
  */
 export function changeMembers(...given: Parameters<typeof changeMembersInSteps>): TopologyState {
   return atOnce(changeMembersInSteps(...given));
 }
 
-/** Like {@link changeMembers}, in time slices. The ring is cached, so a following call of `changeMembers` is quick. */
+/** Like {@link changeMembers}, in time slices. The ring is cached, so a following call of `changeMembers` does not compute it again. */
 export function* changeMembersInSteps(
   state: TopologyState,
   change: MemberChange,
   stateOf: StateOf,
 ): Steps<TopologyState> {
   const changed = yield* changedBy(state, change, stateOf);
-  if (changed !== state && mustCountMoves(state)) yield* countMoves(changed, change);
+  // A member that asks to join again only changes its address.
+  const isKnown = change.kind === 'join' && state.members.some(({ id }) => id === change.member.id);
+  if (changed !== state && !isKnown && mustCountMoves(state)) yield* countMoves(changed, change);
   // A recovery must go on with the machines that are left.
   const problem = change.kind === 'recover' ? undefined : newMachineProblem(state, changed);
   if (problem !== undefined) throw problem;

@@ -12,7 +12,7 @@ import type { TopologyChanger } from '../../cluster/consensus/topology-changer.t
 import type { Incarnations } from '../../cluster/membership/incarnations.ts';
 import { maxRanges } from '../../cluster/topology/change-keyspace.ts';
 import { copiesOf, countCopies } from '../../cluster/topology/data-centres.ts';
-import { mustCountMoves } from '../../cluster/topology/move-checks.ts';
+import { maxMoves, mustCountMoves } from '../../cluster/topology/move-checks.ts';
 import { emptyElastic, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
 import { isLeaving } from '../../cluster/topology/places.ts';
 import { RingTopology } from '../../cluster/topology/ring-topology.ts';
@@ -275,6 +275,6 @@ export class MoveLeader {
 
 /** While other ranges move, a new ring must leave half of the list of moving ranges for a repair. */
 function hasRoomFor(state: TopologyState, ring: RingChange): boolean {
-  const limit = state.elastic?.moving.length === 0 ? maxRanges : maxRanges / 2;
+  const limit = state.elastic?.moving.length === 0 ? maxRanges : maxMoves.planned;
   return !mustCountMoves(state) || withRing(state, ring).elastic.moving.length <= limit;
 }

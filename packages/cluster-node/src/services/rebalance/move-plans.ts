@@ -197,7 +197,8 @@ function movesIn({ state: { elastic = emptyElastic } }: PlacedTopology): string 
 }
 
 /**
- * @throws RequestError NOTHING_MOVES, MEMBER_DOWN; NOT_SUPPORTED for calling off a mere change of the number of copies
+ * @throws RequestError NOTHING_MOVES, MEMBER_DOWN; NOT_SUPPORTED for calling off a mere change of the number of copies,
+ *   or if too many ranges would move back
  */
 export function changePlan(state: TopologyState, change: PlanChange): TopologyState {
   const { elastic, epoch } = state;

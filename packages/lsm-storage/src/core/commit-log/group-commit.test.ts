@@ -1,5 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { bytes, codeOf, isSettled, turns } from '../../testing/store.ts';
+import { CrashableFileSystem } from '../../contract/index.ts';
+import { ManualClock } from '../../testing/manual-clock.ts';
+import { bytes, codeOf, isSettled, openOn, turns } from '../../testing/store.ts';
 import { StorageError } from '../base/errors.ts';
 import { hashKey } from '../entries/key-hash.ts';
 import { KIND_PUT } from '../memtable/log-entry.ts';
@@ -261,4 +263,16 @@ it.each([
   void log.put('first');
   await isSettled(new Promise(() => undefined));
   expect([turn, log.appended]).toEqual([waited, [[LAST + 1, entries]]]);
+});
+
+it('a store whose clock has `nextTurn` logs a write of the next turn in the same group', async () => {
+  const waiting: (() => void)[] = [];
+  const clock = Object.assign(new ManualClock(), { nextTurn: () => new Promise<void>((end) => waiting.push(end)) });
+  const engine = await openOn(new CrashableFileSystem(), {}, { clock });
+  const first = engine.put(bytes('a'), bytes('1'));
+  expect(await isSettled(first)).toBe(false);
+  const both = Promise.all([first, engine.put(bytes('b'), bytes('2'))]);
+  while (!(await isSettled(both))) waiting.shift()!();
+  expect(engine.stats().syncs).toBe(1);
+  await engine.close();
 });
