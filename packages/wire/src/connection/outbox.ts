@@ -55,7 +55,7 @@ export class Outbox {
     this.#frames = [];
     this.#lefts = [];
     this.#bytes = 0;
-    this.#socket.cork();
+    if (pieces.length > 0) this.#socket.cork();
     for (const piece of pieces) this.#socket.write(piece);
     this.#socket.write(last, () => {
       for (const piece of pieces) pool?.give(piece);

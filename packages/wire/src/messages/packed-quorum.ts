@@ -17,7 +17,9 @@ export function packQuorum(number: number, level: ConsistencyLevel | undefined):
 }
 
 export function unpackQuorum(packed: number): { readonly number: number; readonly level: CentreLevel | undefined } {
-  const level = levels[(packed >> 4) - firstCode];
+  const index = (packed >> 4) - firstCode;
+  // V8 looks up a negative index slowly, as the name of a property.
+  const level = index < 0 ? undefined : levels[index];
   return { number: level === undefined ? packed : packed & 15, level };
 }
 

@@ -36,11 +36,11 @@ export function serveChange(message: Change, call: ClientCall, { coordinator, to
 }
 
 export function serveAtomicChange(message: AtomicChange, call: ClientCall, { atomic, topology }: HandlerParts): void {
-  const done = (result: AtomicChangeResult): void => call.answer({ ...result, type: 'atomic-change-reply' });
+  const done = (result: AtomicChangeResult): void => call.answer({ type: 'atomic-change-reply', ...result });
   atomic.change(requestOf(message, call, topology()), done, call.refuse);
 }
 
 function answerWrite({ answer }: ClientCall): (result: PutResult) => void {
-  // V8 clones an object quickly only if the spread comes first.
-  return (result) => answer({ ...result, type: 'write-reply' });
+  // A field that is new after a spread would give each reply its own hidden class.
+  return (result) => answer({ type: 'write-reply', ...result });
 }
