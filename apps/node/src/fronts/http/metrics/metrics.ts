@@ -11,6 +11,7 @@ import {
   type MeasuredGate,
 } from './collectors.ts';
 import { addHealthMetrics } from './health-metrics.ts';
+import { addClockOffsetMetric, addHintMetrics, nameOf } from './peer-metrics.ts';
 import { addSizeMetrics } from './size-metrics.ts';
 
 interface MetricName {
@@ -104,6 +105,8 @@ export class NodeMetrics {
   readonly #metrics = new Map<string, Counter<'outcome'> | Gauge<'outcome'>>();
   readonly #recordHealth = addHealthMetrics(this.#registry);
   readonly #recordSizes = addSizeMetrics(this.#registry);
+  readonly #recordClockOffsets = addClockOffsetMetric(this.#registry);
+  readonly #recordHints = addHintMetrics(this.#registry);
   readonly #connections: Gauge;
   readonly #ready: Gauge;
   readonly #members: Gauge<'state'>;
@@ -120,9 +123,6 @@ export class NodeMetrics {
   readonly #scrubAge: Gauge;
   readonly #scrubInterval: Gauge;
   readonly #clockCorrection: Gauge;
-  readonly #clockOffset: Gauge<'member'>;
-  readonly #hints: Readonly<Record<'count' | 'bytes' | 'oldestAgeMs', Gauge<'owner'>>>;
-  readonly #hintsDropped: Counter<'owner'>;
 
   /**
    * @param gate absent on a node without a certificate
@@ -193,24 +193,6 @@ export class NodeMetrics {
       help: "How far the corrected clock is ahead of this node's wall clock.",
       registers,
     });
-    this.#clockOffset = new Gauge({
-      name: 'kv_clock_offset_seconds',
-      help: "How far the wall clocks of the other members are ahead of this node's.",
-      labelNames: ['member'],
-      registers,
-    });
-    const hints = (name: string, help: string) => new Gauge({ name, help, labelNames: ['owner'] as const, registers });
-    this.#hints = {
-      count: hints('kv_hints_queued', 'Hints kept here, by the owner that they are for.'),
-      bytes: hints('kv_hints_bytes', 'Bytes of these hints, uncompressed.'),
-      oldestAgeMs: hints('kv_hints_oldest_seconds', 'Age of the oldest of these hints.'),
-    };
-    this.#hintsDropped = new Counter({
-      name: 'kv_hints_dropped_total',
-      help: countedBy.hintsDropped[1],
-      labelNames: ['owner'],
-      registers,
-    });
     const help = 'Members of the cluster by what this node believes of them.';
     this.#members = new Gauge({ name: 'kv_members', help, labelNames: ['state'], registers });
     this.#membersWanted = new Gauge({
@@ -241,8 +223,10 @@ export class NodeMetrics {
   }
 
   #record(status: NodeStatus): void {
-    const { counters, storage, members, repairDebt, purgeDebt, diskFullForMs, hints } = status;
-    this.#recordClocks(status);
+    const { counters, storage, members, repairDebt, purgeDebt, diskFullForMs } = status;
+    this.#clockCorrection.set(status.clockCorrectionMs / 1000);
+    this.#recordClockOffsets(status);
+    this.#recordHints(status);
     this.#recordHealth(status);
     this.#recordSizes(status);
     this.#requestBytes.set(status.requestBytes);
@@ -255,20 +239,12 @@ export class NodeMetrics {
     this.#scrubAge.set((status.scrub?.ageMs ?? 0) / 1000);
     this.#scrubInterval.set((status.scrub?.intervalMs ?? 0) / 1000);
     this.#lostRanges.set(status.lostRanges);
-    const nameOf = (id: string): string => members.find((member) => member.id === id)?.name ?? id;
-    for (const metric of [...Object.values(this.#hints), this.#hintsDropped]) metric.reset();
-    for (const { owner: id, count, bytes, oldestAgeMs, dropped } of hints) {
-      const owner = nameOf(id);
-      this.#hintsDropped.inc({ owner }, dropped);
-      this.#hints.count.set({ owner }, count);
-      this.#hints.bytes.set({ owner }, bytes);
-      this.#hints.oldestAgeMs.set({ owner }, oldestAgeMs / 1000);
-    }
     for (const gauge of [this.#repairDebt, this.#purgeDebt]) gauge.reset();
-    if (repairDebt !== undefined) this.#repairDebt.set({ member: nameOf(repairDebt.peer) }, repairDebt.ageMs / 1000);
+    if (repairDebt !== undefined)
+      this.#repairDebt.set({ member: nameOf(status, repairDebt.peer) }, repairDebt.ageMs / 1000);
     if (purgeDebt !== undefined) {
       const { member, reason, ageMs } = purgeDebt;
-      this.#purgeDebt.set({ member: nameOf(member), reason }, ageMs / 1000);
+      this.#purgeDebt.set({ member: nameOf(status, member), reason }, ageMs / 1000);
     }
     for (const state of ['alive', 'suspect', 'down'] as const) {
       this.#members.set({ state }, members.filter((member) => member.state === state).length);
@@ -280,15 +256,6 @@ export class NodeMetrics {
     for (const named of counterMetrics) this.#set(named, counters[named.field]);
     for (const [field, named] of entriesOf(storageMetrics)) this.#set(named, storage[field]);
     for (const [field, named] of entriesOf(storageSeconds)) this.#set(named, storage[field] / 1000);
-  }
-
-  #recordClocks({ clockCorrectionMs, clockOffsets, members }: NodeStatus): void {
-    this.#clockCorrection.set(clockCorrectionMs / 1000);
-    this.#clockOffset.reset();
-    for (const { member: id, offsetMs } of clockOffsets) {
-      const member = members.find((other) => other.id === id)?.name ?? id;
-      this.#clockOffset.set({ member }, offsetMs / 1000);
-    }
   }
 
   #add({ name, help }: MetricName, isCounter: boolean): void {

@@ -1,0 +1,59 @@
+/**
+ * The metrics about other members: their clocks, and the hints kept for them. Each names only a few members, because a
+ * series for each pair of members would be a million series in a cluster of a thousand.
+ */
+import { countedBy, type NodeStatus } from '@kv/cluster-node';
+import { Counter, Gauge, type Registry } from 'prom-client';
+
+const maxNamed = 8;
+/** The label of the owners that are not named. No member can have this name. */
+const others = '(others)';
+
+type SetMetrics = (status: NodeStatus) => void;
+
+/** Returns the function that sets the metric. It names the members whose clocks are furthest from this node's. */
+export function addClockOffsetMetric(registry: Registry): SetMetrics {
+  const gauge = new Gauge({
+    name: 'kv_clock_offset_seconds',
+    help: "How far the wall clocks of the other members are ahead of this node's.",
+    labelNames: ['member'],
+    registers: [registry],
+  });
+  return (status) => {
+    gauge.reset();
+    const furthestFirst = status.clockOffsets.toSorted((a, b) => Math.abs(b.offsetMs) - Math.abs(a.offsetMs));
+    for (const { member, offsetMs } of furthestFirst.slice(0, maxNamed)) {
+      gauge.set({ member: nameOf(status, member) }, offsetMs / 1000);
+    }
+  };
+}
+
+/** Returns the function that sets the metrics. They name the owners with the most hints, and join the rest. */
+export function addHintMetrics(registry: Registry): SetMetrics {
+  const options = (name: string, help: string) => ({ name, help, labelNames: ['owner'], registers: [registry] });
+  const queued = new Gauge(options('kv_hints_queued', 'Hints kept here, by the owner that they are for.'));
+  const bytes = new Gauge(options('kv_hints_bytes', 'Bytes of these hints, uncompressed.'));
+  const oldest = new Gauge(options('kv_hints_oldest_seconds', 'Age of the oldest of these hints.'));
+  const dropped = new Counter(options('kv_hints_dropped_total', countedBy.hintsDropped[1]));
+  // A counter must never fall, so dropped hints stay under their first label: only the first owners with any are named.
+  const namedForDrops = new Set<string>();
+  return (status) => {
+    for (const metric of [queued, bytes, oldest, dropped]) metric.reset();
+    const oldestMs = new Map<string, number>();
+    for (const [rank, hints] of status.hints.toSorted((a, b) => b.count - a.count).entries()) {
+      const labelIf = (isNamed: boolean): string => (isNamed ? nameOf(status, hints.owner) : others);
+      const owner = labelIf(rank < maxNamed);
+      queued.inc({ owner }, hints.count);
+      bytes.inc({ owner }, hints.bytes);
+      oldestMs.set(owner, Math.max(oldestMs.get(owner) ?? 0, hints.oldestAgeMs));
+      if (hints.dropped > 0 && namedForDrops.size < maxNamed) namedForDrops.add(hints.owner);
+      dropped.inc({ owner: hints.dropped === 0 ? owner : labelIf(namedForDrops.has(hints.owner)) }, hints.dropped);
+    }
+    for (const [owner, ageMs] of oldestMs) oldest.set({ owner }, ageMs / 1000);
+  };
+}
+
+/** The id stands in for the name of a member that has left. */
+export function nameOf({ members }: NodeStatus, id: string): string {
+  return members.find((member) => member.id === id)?.name ?? id;
+}
