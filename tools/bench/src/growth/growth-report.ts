@@ -45,6 +45,7 @@ export function describeSizeResult(size: SizeResult): string[] {
   return [
     `\n${formatCount(keys)} values of ${formatSize(valueBytes)} on each node (${formatMegabytes(keys * valueBytes)})`,
     ...alignColumns([head, describeOperations('put', size.put), describeOperations('get-cold', size.getCold)], 1),
+    ...(size.isWarm ? [] : ['the caches had not settled yet, so these speeds are too low']),
     `load: ${formatNumber(size.loadedPerSecond)} keys a second, ${formatNumber(size.writeAmplification)} bytes written for one stored`,
     `one node: ${formatMiB(size.memoryBytes)} of memory, ${formatMegabytes(size.diskBytes)} on disk`,
     ...restarts.map(

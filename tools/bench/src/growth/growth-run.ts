@@ -51,6 +51,8 @@ export interface SizeResult {
   readonly getCold: Operations;
   /** The largest resident set of a node after a round of puts or gets. */
   readonly memoryBytes: number;
+  /** False if puts or gets were still getting faster when their warm-up had to end. */
+  readonly isWarm: boolean;
   readonly restarts: readonly Restart[];
 }
 
@@ -117,7 +119,8 @@ class GrowingCluster {
       });
       const memoryBytes = Math.max(put.memoryBytes, get.memoryBytes);
       const restarts = await this.#restart(sayAtSize);
-      return { valueBytes, keys, ...loaded, put: put.operations, getCold: get.operations, memoryBytes, restarts };
+      const measured = { put: put.operations, getCold: get.operations, isWarm: put.isWarm && get.isWarm };
+      return { valueBytes, keys, ...loaded, ...measured, memoryBytes, restarts };
     } finally {
       await client.close();
     }
@@ -151,7 +154,7 @@ class GrowingCluster {
 
   async #measure(
     operate: (caller: number, key: string) => Promise<unknown>,
-  ): Promise<{ readonly operations: Operations; readonly memoryBytes: number }> {
+  ): Promise<{ readonly operations: Operations; readonly memoryBytes: number; readonly isWarm: boolean }> {
     const { seconds, rounds } = this.#request;
     const work = { operate: (caller: number) => operate(caller, keyOf(this.#random.below(this.#keys))) };
     const servers = { pids: this.#pids, disks: this.#disks };
@@ -159,14 +162,14 @@ class GrowingCluster {
       this.#signal.throwIfAborted();
       return measure(servers, work, manyCallers, seconds);
     };
-    await warmUp(runRound, maxWarmUpRounds);
+    const isWarm = await warmUp(runRound, maxWarmUpRounds);
     const measured: (Speed & Cost)[] = [];
     let memoryBytes = 0;
     while (measured.length < rounds) {
       measured.push(await runRound());
       memoryBytes = Math.max(memoryBytes, ...servers.pids.map((pid) => readMemory(pid) ?? 0));
     }
-    return { operations: medians(measured, measuredFigures), memoryBytes };
+    return { operations: medians(measured, measuredFigures), memoryBytes, isWarm };
   }
 
   async #restart(say: (text: string) => void): Promise<Restart[]> {

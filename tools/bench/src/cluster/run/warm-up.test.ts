@@ -8,6 +8,7 @@ it.each([
   ['never settles', [1, 2, 3, 4, 5, 6, 7, 8, 9, 10], [], 8],
 ])('the warm-up of work that %s', async (_, speeds: number[], reads: number[], expected) => {
   let at = 0;
-  await warmUp(async () => ({ opsPerSecond: speeds[at]!, diskReadsPerOperation: reads[at++] }), 8);
+  const isWarm = await warmUp(async () => ({ opsPerSecond: speeds[at]!, diskReadsPerOperation: reads[at++] }), 8);
   expect(at).toBe(expected);
+  expect(isWarm).toBe(expected < 8);
 });
