@@ -129,6 +129,17 @@ describe('is held back', () => {
     expect(small.run(1, () => idle)).toMatchObject({ members: 3, rule: 'bounds' });
   });
 
+  it('by the members that the cluster can still take', () => {
+    const busy = () => ({ operations: 9000 });
+    const full = new Cluster(4, bounds);
+    expect(full.run(hour, busy, { vacancies: 0 })).toMatchObject({ members: 4, rule: 'bounds' });
+    expect(full.last?.because).toMatch(/above the target .*, but the cluster can take no more members$/);
+    const nearlyFull = new Cluster(4, bounds);
+    nearlyFull.run(100, busy, { vacancies: 1 });
+    expect(nearlyFull.members).toBe(5);
+    expect(new Cluster(2, bounds).run(1, () => idle, { vacancies: 0 }).members).toBe(2);
+  });
+
   it('by any measure that the members left would have too much of', () => {
     const cluster = new Cluster(4, { ...bounds, latencyMs: 50 });
     cluster.run(hour, () => ({ disk: 2 }));

@@ -58,7 +58,7 @@ export class Autoscaler {
     this.#members = loads.length;
     this.#down = down;
     if (waitingFor !== undefined) return { members: loads.length + down, rule: 'waits', because: waitingFor };
-    const { members, rule, because } = this.#decideForLive(situation);
+    const { members, rule, because } = withinVacancies(this.#decideForLive(situation), situation);
     const note = down === 0 ? '' : `; ${down === 1 ? '1 member is' : `${down} members are`} down`;
     return { members: members + down, rule, because: because + note };
   }
@@ -185,4 +185,11 @@ export class Autoscaler {
     const name = loads[members.indexOf(peak)]?.name ?? 'one member';
     return `${ofOne[measure](name, figure(peak * target))}, above the limit of ${figure(this.#limitOf(measure) * target)}`;
   }
+}
+
+function withinVacancies(decision: Decision, { loads, vacancies = Number.POSITIVE_INFINITY }: Situation): Decision {
+  const members = loads.length + vacancies;
+  if (decision.members <= members) return decision;
+  const limit = vacancies === 0 ? 'no more members' : `only ${vacancies} more`;
+  return { members, rule: 'bounds', because: `${decision.because}, but the cluster can take ${limit}` };
 }

@@ -30,6 +30,8 @@ export interface Situation {
   readonly hotSpot?: { readonly name: string; readonly share: number } | undefined;
   /** The highest number of copies of any key. There are never fewer members than this. Default 1. */
   readonly copies?: number | undefined;
+  /** How many more members the cluster can take. It never grows by more, whatever the bounds say. Default: no limit. */
+  readonly vacancies?: number | undefined;
   /**
    * Why nothing may change now, for example because a rebalance runs. Measurements so far are
    * discarded.
@@ -42,7 +44,7 @@ export interface Decision {
   readonly members: number;
   /**
    * The reason: the name of a measure that stayed above its target; `spare` if fewer members would do; `bounds` if
-   * `minMembers`, `maxMembers` or `copies` decide; `steady` if all is well; `waits` if `waitingFor` is set.
+   * `minMembers`, `maxMembers`, `copies` or `vacancies` decide; `steady` if all is well; `waits` if `waitingFor` is set.
    * More members would not help if it is `hot` (the hot spot causes the load) or `uneven` (the last new member did not).
    */
   readonly rule: Measure | 'spare' | 'bounds' | 'steady' | 'waits' | 'hot' | 'uneven';

@@ -15,6 +15,8 @@ export interface ScalingSituation {
   readonly hotSpot?: { readonly name: string; readonly share: number };
   /** The highest number of copies of any key. */
   readonly copies: number;
+  /** How many more members the cluster can take. */
+  readonly vacancies?: number;
   /** The reason why the number of members must not change now; `undefined` if it may. */
   readonly waitingFor: string | undefined;
 }

@@ -63,6 +63,18 @@ export function stayingOwners(
   return members.filter(({ id }, index) => elastic?.leaving.includes(index) !== true && isOwner(id, index));
 }
 
+export const maxMembers = 1024;
+
+/** The number of members that hold a share of the partitions, or are about to get one. */
+export function countSharing(state: TopologyState): number {
+  return stayingOwners(state, () => true).filter(({ weight }) => weight > 0).length;
+}
+
+/** How many more members can join and get a share: each needs a partition. */
+export function countVacancies(state: TopologyState): number {
+  return Math.max(0, Math.min(maxMembers - state.members.length, state.partitions - countSharing(state)));
+}
+
 /**
  * Returns the keyspace's target number of copies. While copies are being dropped, its `replicas` is still the old
  * number.

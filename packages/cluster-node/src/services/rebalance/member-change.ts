@@ -12,7 +12,7 @@ import { memberOf } from '../../cluster/topology/first-topology.ts';
 import { checkClocks, neighbourOf, newMachineProblem } from '../../cluster/topology/machines.ts';
 import { checkMoveCount, checkUp, mustCountMoves } from '../../cluster/topology/move-checks.ts';
 import { emptyElastic, growRing, ownersInSteps, withRing } from '../../cluster/topology/next-ring.ts';
-import { copiesWanted, stayingOwners } from '../../cluster/topology/places.ts';
+import { copiesWanted, countSharing, maxMembers, stayingOwners } from '../../cluster/topology/places.ts';
 import { type MemberConfig, nextName } from '../../cluster/topology/topology-config.ts';
 import { deadNamed, memberNamed, recovered, type RemovalOptions, withoutDead, withoutMembers } from './removal.ts';
 
@@ -45,8 +45,6 @@ export type MemberChange =
       RoomOptions & { readonly kind: 'remove'; readonly name: string; readonly alongWith?: readonly string[] })
   /** Removes all lost members when most voters are lost for good. `lost` has the names of these members. */
   | (RemovalOptions & { readonly kind: 'recover'; readonly lost: readonly string[] });
-
-const maxMembers = 1024;
 
 /**
  * @returns the same state if the member has already joined, is already leaving, or already has that weight
@@ -163,7 +161,7 @@ function checkCanJoin(state: TopologyState, member: TopologyMember, instead: str
   if (others.length >= maxMembers) {
     throw new RequestError('TOO_MANY_MEMBERS', `a cluster has at most ${maxMembers} members`);
   }
-  const sharing = stayingOwners(state, () => true).filter(({ weight }) => weight > 0).length;
+  const sharing = countSharing(state);
   if (instead === undefined && member.weight > 0 && sharing >= partitions) {
     const found = `${sharing} members share the ${partitions} partitions of this cluster, so another one would hold nothing`;
     throw new RequestError('TOO_MANY_MEMBERS', `${found}: restore a backup into a cluster with more partitions`);

@@ -15,6 +15,7 @@ import type { PeerRequests } from '../../cluster/calls/peer-requests.ts';
 import type { TopologyChanger } from '../../cluster/consensus/topology-changer.ts';
 import type { Service } from '../../cluster/service.ts';
 import { emptyElastic } from '../../cluster/topology/next-ring.ts';
+import { countVacancies } from '../../cluster/topology/places.ts';
 import type { LostMembers } from '../lost-members/lost-members.ts';
 import { hottestOf } from './hot-spot.ts';
 import { LoadMeter, type LoadMeterParts } from './load-meter.ts';
@@ -154,7 +155,8 @@ export class Scaling implements Service {
     const waitingFor = maintained ?? reasonToWait(topology(), stateOf) ?? silent;
     const hotSpot = hottestOf(loads);
     const hot = hotSpot && { hotSpot: { name: this.#nameOf(hotSpot), share: hotSpot.share } };
-    const decision = policy.decide({ nowMs: now, loads, down: down.length, copies, waitingFor, ...hot });
+    const vacancies = countVacancies(state);
+    const decision = policy.decide({ nowMs: now, loads, down: down.length, copies, vacancies, waitingFor, ...hot });
     const members = countStaying(state);
     const { wanted } = state.elastic ?? emptyElastic;
     const last = this.#decision?.value;
