@@ -22,10 +22,14 @@ export function diskPorts(folder: string): StoragePorts {
   };
 }
 
-/** Like {@link diskPorts}, for a server: no call blocks the main thread, so the member keeps answering while its disk hangs. */
+/**
+ * Like {@link diskPorts}, for a server. No call blocks the main thread, so the member keeps answering while its disk hangs. Flushes and
+ * compactions have a low priority, so they do not take the processor from requests.
+ */
 export function serverDiskPorts(folder: string): StoragePorts {
   const fileSystem = new NodeFileSystem(folder, { alwaysPooled: true });
-  return { ...diskPorts(folder), fileSystem, diskSpace: lastDiskSpace(folder) };
+  const jobs = new WorkerJobs({ directory: folder, compression: 'zstd', lowPriority: true });
+  return { ...diskPorts(folder), fileSystem, jobs, diskSpace: lastDiskSpace(folder) };
 }
 
 /** Each call returns the last reading and starts the next one. A member asks several times a second. */

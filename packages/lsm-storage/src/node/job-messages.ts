@@ -12,6 +12,11 @@ export interface WorkerSettings {
   readonly compression: 'zstd' | 'none';
   /** The zstd level; see {@link ZstdCodec} for the default. */
   readonly level?: number | undefined;
+  /**
+   * On Linux, true lowers the priority of the threads, so that requests go first when all cores are busy. Linux does
+   * not let a thread raise it again, so this lasts for the jobs of all stores in the process. Default false.
+   */
+  readonly lowPriority?: boolean | undefined;
 }
 
 export interface JobRequest {

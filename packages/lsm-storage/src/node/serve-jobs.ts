@@ -14,6 +14,7 @@ import type { Job, JobResult } from '../core/ports/job.ts';
 import type { JobProgress } from '../core/ports/jobs.ts';
 import { CANCELLED, type JobReply, type JobRequest, transferable, type WorkerSettings } from './job-messages.ts';
 import { NodeFileSystem } from './node-file-system.ts';
+import { lowerThreadPriority } from './system/thread-priority.ts';
 import { packError } from './thread-errors.ts';
 import { ZstdCodec } from './zstd-codec.ts';
 
@@ -39,6 +40,7 @@ export function serveJobs(execute: (job: Job, ports: JobPorts) => Promise<JobRes
   const pool = new SlabPool(2 * GROUP_BYTES, Infinity);
 
   const answer = async ({ job, settings, flag, progress }: JobRequest): Promise<void> => {
+    if (settings.lowPriority === true) lowerThreadPriority();
     const cancelled = (): boolean => Atomics.load(flag, 0) === CANCELLED;
     const progressed = ({ bytesRead, bytesWritten }: JobProgress): void => {
       Atomics.store(progress, 1, BigInt(bytesWritten));

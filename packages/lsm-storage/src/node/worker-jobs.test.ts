@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
+import { getPriority } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, it, vi } from 'vitest';
@@ -8,7 +9,16 @@ import { codeOf } from '../contract/primitives.ts';
 import type { JobControl } from '../core/ports/jobs.ts';
 import { transferable } from './job-messages.ts';
 import { programOf } from './testing/program.ts';
-import { CONFESS, CRASH, EXIT, LAST_UNTIL_CANCELLED, PAUSE, rehearsal, SUCCEED } from './testing/rehearsals.ts';
+import {
+  CONFESS,
+  CRASH,
+  EXIT,
+  LAST_UNTIL_CANCELLED,
+  PAUSE,
+  REPORT_PRIORITY,
+  rehearsal,
+  SUCCEED,
+} from './testing/rehearsals.ts';
 import { temporaryDirectory } from './testing/temporary-directory.ts';
 import { WorkerJobs } from './worker-jobs.ts';
 
@@ -60,6 +70,18 @@ describe('jobs on worker threads', () => {
     const others = new WorkerJobs({ directory: directory.path, compression: 'zstd', entry });
     await expect(others.run(rehearsal(CONFESS), wanted)).rejects.toThrow('file 1');
     await others.stop();
+  });
+
+  it.runIf(process.platform === 'linux')('have a low priority only if asked, and only on their threads', async () => {
+    const usual = getPriority();
+    // Another entry has another pool, so the threads of the other tests keep their priority.
+    const options = { directory: '.', compression: 'none', entry: new URL('?low', entry) } as const;
+    const report = (lowPriority: boolean) =>
+      new WorkerJobs({ ...options, lowPriority }).run(rehearsal(REPORT_PRIORITY), wanted);
+    await expect(report(false)).rejects.toThrow(`priority ${usual}.`);
+    for (let job = 0; job < 2; job++)
+      await expect(report(true)).rejects.toThrow(`priority ${Math.min(19, usual + 10)}.`);
+    expect(getPriority()).toBe(usual);
   });
 
   it('end before their threads are stopped, and are refused afterwards', async () => {

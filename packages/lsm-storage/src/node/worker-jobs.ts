@@ -35,8 +35,8 @@ export class WorkerJobs implements Jobs {
    * Starts no thread yet. Throws `IO_ERROR` if the worker code is missing, as in a bundle without this package beside
    * it.
    */
-  constructor({ directory, compression, level, entry = pathToFileURL(workerEntry()) }: WorkerJobsOptions) {
-    this.#settings = { directory: resolve(directory), compression, level };
+  constructor({ directory, compression, level, lowPriority, entry = pathToFileURL(workerEntry()) }: WorkerJobsOptions) {
+    this.#settings = { directory: resolve(directory), compression, level, lowPriority };
     this.#pool = pools.get(entry.href) ?? new JobPool(entry);
     pools.set(entry.href, this.#pool);
   }

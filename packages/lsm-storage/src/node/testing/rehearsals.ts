@@ -10,6 +10,8 @@ export const EXIT = 101;
 export const PAUSE = 102;
 /** Answers with what is in the directory, the codec's id and the thread's in an error. */
 export const CONFESS = 103;
+/** Fails with the priority of its thread as the message. */
+export const REPORT_PRIORITY = 104;
 
 export function rehearsal(run: number): CompactionJob {
   return {

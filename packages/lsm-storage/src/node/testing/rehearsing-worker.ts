@@ -1,9 +1,10 @@
 /** A worker thread for tests: it rehearses jobs, and some of them badly. */
 
+import { getPriority } from 'node:os';
 import { threadId } from 'node:worker_threads';
 import { rehearse } from '../../contract/jobs-contract.ts';
 import { serveJobs } from '../serve-jobs.ts';
-import { CONFESS, CRASH, EXIT, PAUSE, SUCCEED } from './rehearsals.ts';
+import { CONFESS, CRASH, EXIT, PAUSE, REPORT_PRIORITY, SUCCEED } from './rehearsals.ts';
 
 const DAY_SECONDS = 24 * 60 * 60;
 
@@ -22,6 +23,8 @@ serveJobs(async (job, ports) => {
       return rehearse({ ...job, plan: { ...job.plan, run: SUCCEED } }, ports.control);
     case CONFESS:
       throw new Error(`${(await ports.fileSystem.list('')).join()} ${ports.codec.id} ${threadId}`);
+    case REPORT_PRIORITY:
+      throw new Error(`priority ${getPriority()}.`);
     default:
       return rehearse(job, ports.control);
   }
